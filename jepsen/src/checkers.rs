@@ -138,8 +138,9 @@ mod tests {
         history.request("denied", 1_000..1_100, &[("a", 1)], (Kind::Fail, response));
         history.explain("a", 9_000..9_001, 1, |_| ());
         let findings = check_all(&History::new(history.events.clone()), &history.expectations);
-        let seen = findings.iter().find(|finding| finding.check == Check::NoFalseDenial).expect("a finding");
-        assert_eq!((seen.verdict, seen.evidence.len()), (Verdict::Unknown, 1));
+        let denial =
+            findings.iter().find(|finding| finding.check == Check::NoFalseDenial).expect("a finding");
+        assert_eq!((denial.verdict, denial.evidence.len()), (Verdict::Unknown, 1));
     }
 
     #[test]

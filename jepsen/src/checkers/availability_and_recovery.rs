@@ -239,21 +239,20 @@ mod tests {
 
     #[test]
     fn every_node_answers_again_after_the_last_fault() {
-        let asked_after = |began: &[(&'static str, u64)]| {
+        let served_at = |began: &[(&'static str, u64)]| {
             let mut history = planned(&[]);
             history.fault("kill", 20..40, &["n1"], Effect::Crashed);
             history.fault("cut", 30..50, &["n2"], Effect::Hindered);
             serve_at(&mut history, began);
             history.result(Check::Recovery)
         };
-        expect!["Valid: every node recovered within 60 ms"]
-            .assert_eq(&asked_after(&[("n1", 50), ("n2", 100)]));
+        expect!["Valid: every node recovered within 60 ms"].assert_eq(&served_at(&[("n1", 50), ("n2", 100)]));
         expect!["Unknown: n2 had not recovered when the run ended"]
-            .assert_eq(&asked_after(&[("n1", 50), ("n2", 49)]));
+            .assert_eq(&served_at(&[("n1", 50), ("n2", 49)]));
         expect!["Invalid: a node did not recover within 30 s"]
-            .assert_eq(&asked_after(&[("n1", 50), ("n2", 30_050)]));
+            .assert_eq(&served_at(&[("n1", 50), ("n2", 30_050)]));
         expect!["Invalid: n2 did not recover within 30 s"]
-            .assert_eq(&asked_after(&[("n1", 50), ("n1", 30_050)]));
+            .assert_eq(&served_at(&[("n1", 50), ("n1", 30_050)]));
     }
 
     #[test]

@@ -115,7 +115,7 @@ mod tests {
         leaked.rejected("r4", 160..210, &[("a", 1)], "budget_held");
         expect!["Valid: 1 denials, all justified"].assert_eq(&leaked.result(Check::NoFalseDenial));
         leaked.rejected("r5", 5_001..7_500, &[("a", 1)], "budget_held");
-        expect!["Invalid: G2: r5 was wrongly denied with budget_held (a: 1 needed, 1 left)"]
+        expect!["Invalid: G2: r5 wrongly got budget_held (a: 1 needed, 1 left)"]
             .assert_eq(&leaked.result(Check::NoFalseDenial));
     }
 
@@ -150,7 +150,7 @@ mod tests {
         history.explain("a", 20_000..20_001, 0, |balance| balance.in_doubt = 2);
         expect!["Unknown: permits were never all in use after the last fault"]
             .assert_eq(&history.result(Check::Permits));
-        expect!["Invalid: G2: denied was wrongly denied with budget_held (a: 1 needed, 2 left)"]
+        expect!["Invalid: G2: denied wrongly got budget_held (a: 1 needed, 2 left)"]
             .assert_eq(&history.result(Check::NoFalseDenial));
     }
 }

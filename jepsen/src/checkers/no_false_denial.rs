@@ -51,7 +51,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
             let (id, left) = (&request.op.input.id, left.collect::<Vec<_>>().join("; "));
             let code = response.code.as_deref().unwrap_or_default();
             if is_proven(request, response) {
-                let text = format!("G2: {id} was wrongly denied with {code} ({left})");
+                let text = format!("G2: {id} wrongly got {code} ({left})");
                 Finding::invalid(Check::NoFalseDenial, text, vec![request.op.index])
             } else {
                 let text = format!("{id} got {code}, perhaps due to a fault ({left})");

@@ -64,6 +64,7 @@ mod tests {
     use super::*;
     use crate::history::event_values::{Effect, Plan};
     use expect_test::{Expect, expect};
+    use std::ops::Range;
 
     fn check(ends: &[(&str, &str)], expected: &Expect) {
         let mut history = TestHistory::new();
@@ -74,6 +75,16 @@ mod tests {
             history.record("run", "ended", ended);
         }
         expected.assert_eq(&history.result(Check::Survival));
+    }
+
+    /// Checks a history in which `n1` exits at `at_ms`, and a fault of `nemesis` targets `node`.
+    fn exit(nemesis: &str, node: &str, when: Range<u64>, how: &str, at_ms: u64) -> String {
+        let mut history = TestHistory::new();
+        history.record("run", "plan", Plan { nodes: vec!["n1".to_owned()], ..Plan::default() });
+        history.fault(nemesis, when, &[node], Effect::Crashed);
+        history.record("run", "ended", ProcessEvent { process: "n1".to_owned(), how: how.to_owned() });
+        history.events.last_mut().expect("the exit").time = at_ms * MILLISECOND;
+        history.result(Check::Survival)
     }
 
     #[test]
@@ -90,35 +101,22 @@ mod tests {
 
     #[test]
     fn only_a_fault_on_the_node_explains_its_exit() {
-        let ended = |nemesis: &str, nodes: &[&str]| {
-            let mut history = TestHistory::new();
-            history.record("run", "plan", Plan { nodes: vec!["n1".to_owned()], ..Plan::default() });
-            history.fault(nemesis, 0..20, nodes, Effect::Crashed);
-            let how = "exit status: 71".to_owned();
-            history.record("run", "ended", ProcessEvent { process: "n1".to_owned(), how });
-            history.result(Check::Survival)
-        };
-        expect!["Valid: 1 node exits, all explained"].assert_eq(&ended("disk", &["n1"]));
+        let ended = |nemesis, node| exit(nemesis, node, 0..20, "exit status: 71", 0);
+        expect!["Valid: 1 node exits, all explained"].assert_eq(&ended("disk", "n1"));
         let invalid = expect!["Invalid: n1 exited unexpectedly: exit status: 71"];
-        invalid.assert_eq(&ended("disk", &["n2"]));
-        invalid.assert_eq(&ended("partition", &["n1"]));
+        invalid.assert_eq(&ended("disk", "n2"));
+        invalid.assert_eq(&ended("partition", "n1"));
     }
 
     #[test]
     fn a_node_stops_only_on_request() {
-        let stopped = |nemesis: &str, nodes: &[&str], how: &str| {
-            let mut history = TestHistory::new();
-            history.record("run", "plan", Plan { nodes: vec!["n1".to_owned()], ..Plan::default() });
-            history.fault(nemesis, 0..20, nodes, Effect::Crashed);
-            history.record("run", "ended", ProcessEvent { process: "n1".to_owned(), how: how.to_owned() });
-            history.result(Check::Survival)
-        };
+        let stopped = |nemesis, node, how| exit(nemesis, node, 0..20, how, 0);
         let valid = expect!["Valid: 1 node exits, all explained"];
-        valid.assert_eq(&stopped("restart", &["n1"], "exit status: 0"));
-        valid.assert_eq(&stopped("upgrade", &["n1"], "signal: 15 (SIGTERM)"));
+        valid.assert_eq(&stopped("restart", "n1", "exit status: 0"));
+        valid.assert_eq(&stopped("upgrade", "n1", "signal: 15 (SIGTERM)"));
         let invalid = expect!["Invalid: n1 exited unexpectedly: exit status: 0"];
-        invalid.assert_eq(&stopped("partition", &["n1"], "exit status: 0"));
-        invalid.assert_eq(&stopped("restart", &["n2"], "exit status: 0"));
+        invalid.assert_eq(&stopped("partition", "n1", "exit status: 0"));
+        invalid.assert_eq(&stopped("restart", "n2", "exit status: 0"));
     }
 
     #[test]
@@ -142,37 +140,12 @@ mod tests {
 
     #[test]
     fn a_fault_explains_only_later_exits_with_a_matching_code() {
-        let ended = |nemesis: &str, when: std::ops::Range<u64>, how: &str| {
-            let mut history = TestHistory::new();
-            history.record("run", "plan", Plan { nodes: vec!["n1".to_owned()], ..Plan::default() });
-            history.record("run", "ended", ProcessEvent { process: "n1".to_owned(), how: how.to_owned() });
-            history.fault(nemesis, when, &["n1"], Effect::Crashed);
-            // As a node would end 10 s after the run began.
-            for event in history.events.iter_mut().filter(|event| event.f == "ended") {
-                event.time = 10_000 * MILLISECOND;
-            }
-            history.result(Check::Survival)
-        };
-        expect!["Valid: 1 node exits, all explained"].assert_eq(&ended(
-            "disk",
-            1_000..11_000,
-            "exit status: 71",
-        ));
-        expect!["Invalid: n1 exited unexpectedly: exit status: 71"].assert_eq(&ended(
-            "disk",
-            60_000..61_000,
-            "exit status: 71",
-        ));
-        expect!["Invalid: n1 exited unexpectedly: exit status: 0"].assert_eq(&ended(
-            "restart",
-            60_000..61_000,
-            "exit status: 0",
-        ));
+        let ended = |nemesis, when, how| exit(nemesis, "n1", when, how, 10_000);
+        let invalid = |code: u8| format!("Invalid: n1 exited unexpectedly: exit status: {code}");
+        assert_eq!(ended("disk", 1_000..11_000, "exit status: 71"), "Valid: 1 node exits, all explained");
+        assert_eq!(ended("disk", 60_000..61_000, "exit status: 71"), invalid(71));
+        assert_eq!(ended("restart", 60_000..61_000, "exit status: 0"), invalid(0));
         // What was synced is there after a power cut.
-        expect!["Invalid: n1 exited unexpectedly: exit status: 72"].assert_eq(&ended(
-            "power",
-            1_000..5_000,
-            "exit status: 72",
-        ));
+        assert_eq!(ended("power", 1_000..5_000, "exit status: 72"), invalid(72));
     }
 }

@@ -27,8 +27,8 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let unbilled = run.requests.iter().find(is_missing);
     // Where others are on the bill it was read: that is no gap of the run.
     let is_read = run.requests.iter().any(|request| !request.bills.is_empty());
-    let seen = run.failures.iter().map(|(index, _)| *index);
-    let seen = seen.chain(unbilled.filter(|_| is_read).map(|request| request.op.index)).collect();
+    let evidence = run.failures.iter().map(|(index, _)| *index);
+    let evidence = evidence.chain(unbilled.filter(|_| is_read).map(|request| request.op.index)).collect();
     let failures =
         run.failures.iter().map(|(_, failed)| format!("{} failed: {}", failed.nemesis, failed.reason));
     let unbilled = unbilled.map(|request| format!("{} succeeded but was not billed", request.op.input.id));
@@ -49,7 +49,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         let text = format!("{} faults during {n_operations} operations", injected.len());
         Finding::valid(Check::Coverage, text)
     } else {
-        Finding { evidence: seen, ..Finding::unknown(Check::Coverage, gaps.join("; ")) }
+        Finding { evidence, ..Finding::unknown(Check::Coverage, gaps.join("; ")) }
     };
     let mut finding = finding
         .measured("operations", n_operations as f64)
@@ -103,8 +103,7 @@ fn is_idle(run: &IndexedHistory<'_>, nemesis: &str) -> bool {
 
 fn injected_under_load(run: &IndexedHistory<'_>, nemesis: &str) -> bool {
     let faults = run.faults.iter().filter(|fault| fault.fault.nemesis == nemesis && fault.was_injected());
-    let mut spans = run.spans();
-    let spans: Vec<_> = spans.by_ref().collect();
+    let spans: Vec<_> = run.spans().collect();
     faults.into_iter().any(|fault| spans.iter().any(|(began, completed)| fault.overlaps(*began, *completed)))
 }
 

@@ -83,6 +83,13 @@ pub(crate) struct ChatRequest<'a> {
     pub(crate) covered: bool,
 }
 
+impl<'a> ChatRequest<'a> {
+    /// Returns a request of the default shape that has no idempotency key and is not marked as covered.
+    pub(crate) fn new(key: &'a Key, needs: Vec<(String, u64)>) -> Self {
+        Self { key, shape: RequestShape::default(), needs, idempotency: None, covered: false }
+    }
+}
+
 /// Makes the route, with the provider of the stage behind it.
 ///
 /// # Errors
@@ -121,15 +128,16 @@ impl Client {
     /// # Errors
     /// The history cannot be written.
     pub(crate) async fn probe(&mut self, node: usize, key: &Key) -> Result<()> {
-        let request = ChatRequest {
-            key,
-            shape: RequestShape::default(),
-            needs: Vec::new(),
-            idempotency: None,
-            covered: false,
-        };
-        self.chat(node, request).await?;
-        Ok(())
+        self.chat(node, ChatRequest::new(key, Vec::new())).await.map(drop)
+    }
+
+    /// Sends a chat request to a random node.
+    ///
+    /// # Errors
+    /// Fails if the history cannot be written.
+    pub(crate) async fn chat_anywhere(&mut self, chat: ChatRequest<'_>) -> Result<()> {
+        let node = self.any_node();
+        self.chat(node, chat).await.map(drop)
     }
 
     /// Asks the model at a node.

@@ -1,7 +1,7 @@
 //! What grants cover is served, quorum or not: at each node a key of its own, which may do without a quorum and has plenty.
 
 use super::budget_operations::{CreatedBudget, create_budget, lifetime};
-use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
+use super::chat_request::{ChatRequest, Key, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::Kind;
@@ -61,8 +61,7 @@ impl Workload for Grants {
         }
         let needs = vec![(budget.spec.budget.clone(), 1)];
         let covered = served_in_a_row.load(Ordering::Relaxed) >= SERVED_MIN;
-        let request = ChatRequest { key, shape: RequestShape::default(), needs, idempotency: None, covered };
-        if client.chat(node, request).await? == Kind::Ok {
+        if client.chat(node, ChatRequest { covered, ..ChatRequest::new(key, needs) }).await? == Kind::Ok {
             served_in_a_row.fetch_add(1, Ordering::Relaxed);
         } else {
             served_in_a_row.store(0, Ordering::Relaxed);

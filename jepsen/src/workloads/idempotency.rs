@@ -35,10 +35,9 @@ impl Workload for Idempotency {
         let name = (now + client.rng.random_range(0..NAMES)).saturating_sub(age);
         let shape = RequestShape { takes_ms: name % 7 * 20, ..RequestShape::default() };
         let idempotency = Some(format!("name-{name}"));
-        let request = ChatRequest { key: &self.0, shape, needs: Vec::new(), idempotency, covered: false };
-        let node = client.any_node();
-        client.chat(node, request).await?;
-        Ok(())
+        client
+            .chat_anywhere(ChatRequest { shape, idempotency, ..ChatRequest::new(&self.0, Vec::new()) })
+            .await
     }
 
     async fn last_reads(&self, _: &mut Client) -> Result<()> {

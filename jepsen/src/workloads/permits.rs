@@ -57,9 +57,6 @@ impl Permits {
     async fn request(&self, client: &mut Client, takes_ms: u64) -> Result<()> {
         let shape = RequestShape { takes_ms, ..RequestShape::default() };
         let needs = vec![(BUDGET.to_owned(), 1)];
-        let request = ChatRequest { key: &self.key, shape, needs, idempotency: None, covered: false };
-        let node = client.any_node();
-        client.chat(node, request).await?;
-        Ok(())
+        client.chat_anywhere(ChatRequest { shape, ..ChatRequest::new(&self.key, needs) }).await
     }
 }

@@ -1,7 +1,7 @@
 //! Rates: a bucket out of which requests leak, and a budget that begins anew each minute.
 
 use super::budget_operations::{CreatedBudget, create_budget};
-use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
+use super::chat_request::{ChatRequest, Key, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::event_values::{Budget, Span, Unit};
@@ -50,11 +50,7 @@ impl Workload for Rates {
         client.pause(PAUSE).await;
         let (key, budget) = &self.0[usize::from(client.rng.random_bool(0.3))];
         let needs = vec![(budget.spec.budget.clone(), 1)];
-        let request =
-            ChatRequest { key, shape: RequestShape::default(), needs, idempotency: None, covered: false };
-        let node = client.any_node();
-        client.chat(node, request).await?;
-        Ok(())
+        client.chat_anywhere(ChatRequest::new(key, needs)).await
     }
 
     async fn last_reads(&self, client: &mut Client) -> Result<()> {

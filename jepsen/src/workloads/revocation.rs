@@ -1,6 +1,6 @@
 //! Keys are revoked one after the other while everybody uses them, and is turned away by them, at all nodes.
 
-use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
+use super::chat_request::{ChatRequest, Key, create_key, create_route};
 use super::{Client, Workload};
 use crate::admin_client::outcome;
 use crate::checkers::Check;
@@ -50,16 +50,7 @@ impl Workload for Revocation {
         // Those that are just being revoked, those that were, and the next ones.
         let revoked = self.revoked.load(Ordering::Relaxed);
         let number = (revoked + client.rng.random_range(0..5)).saturating_sub(3).min(KEYS - 1);
-        let request = ChatRequest {
-            key: &self.keys[number],
-            shape: RequestShape::default(),
-            needs: Vec::new(),
-            idempotency: None,
-            covered: false,
-        };
-        let node = client.any_node();
-        client.chat(node, request).await?;
-        Ok(())
+        client.chat_anywhere(ChatRequest::new(&self.keys[number], Vec::new())).await
     }
 
     async fn last_reads(&self, _: &mut Client) -> Result<()> {

@@ -1,7 +1,7 @@
 //! Teams of one organisation, between which limits are moved, as money between accounts of a bank: whatever moves, the teams' books are those of the whole.
 
 use super::budget_operations::{CreatedBudget, create_budget, lifetime};
-use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
+use super::chat_request::{ChatRequest, Key, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::Kind;
@@ -62,16 +62,7 @@ impl Workload for Teams {
         client.pause(PAUSE).await;
         let team = client.rng.random_range(0..TEAMS);
         let needs = vec![(self.parts[team].spec.budget.clone(), 1), (ORGANISATION.to_owned(), 1)];
-        let request = ChatRequest {
-            key: &self.keys[team],
-            shape: RequestShape::default(),
-            needs,
-            idempotency: None,
-            covered: false,
-        };
-        let node = client.any_node();
-        client.chat(node, request).await?;
-        Ok(())
+        client.chat_anywhere(ChatRequest::new(&self.keys[team], needs)).await
     }
 
     async fn last_reads(&self, client: &mut Client) -> Result<()> {

@@ -19,8 +19,8 @@ const LIMIT: u64 = 6;
 /// An operation of a thread. At no instant does more than one thing happen.
 type Threaded<O> = (u64, Timed<O>);
 
-/// Up to nine operations of three threads, the last one of each perhaps without an end. `ask` draws what is done, in the order in which it takes effect.
-fn history<O>(random: &mut ChaCha8Rng, mut ask: impl FnMut(&mut ChaCha8Rng) -> O) -> Vec<Threaded<O>> {
+/// Up to nine operations of three threads, the last one of each perhaps without an end. `generate` draws what is done, in the order in which it takes effect.
+fn history<O>(random: &mut ChaCha8Rng, mut generate: impl FnMut(&mut ChaCha8Rng) -> O) -> Vec<Threaded<O>> {
     let mut spans = Vec::new();
     for thread in 0..3 {
         let mut free = 0;
@@ -42,7 +42,7 @@ fn history<O>(random: &mut ChaCha8Rng, mut ask: impl FnMut(&mut ChaCha8Rng) -> O
         // Threads never share an instant.
         let (began, ended) =
             (began * 3 + thread, if unclear && is_last { u64::MAX } else { ended * 3 + thread });
-        (thread, Timed { operation: ask(random), began, ended })
+        (thread, Timed { operation: generate(random), began, ended })
     });
     timed.collect()
 }

@@ -28,18 +28,9 @@ fn a_denial_needs_an_instant_with_too_little_left() {
 
 #[test]
 fn a_denial_while_there_was_enough_is_false() {
-    check(
-        &denied(31, 20..49),
-        &expect!["Invalid: G2: r3 was wrongly denied with budget_held (a: 30 needed, 69 left)"],
-    );
-    check(
-        &denied(30, 20..60),
-        &expect!["Invalid: G2: r3 was wrongly denied with budget_held (a: 30 needed, 30 left)"],
-    );
-    check(
-        &denied(31, 91..99),
-        &expect!["Invalid: G2: r3 was wrongly denied with budget_held (a: 30 needed, 64 left)"],
-    );
+    check(&denied(31, 20..49), &expect!["Invalid: G2: r3 wrongly got budget_held (a: 30 needed, 69 left)"]);
+    check(&denied(30, 20..60), &expect!["Invalid: G2: r3 wrongly got budget_held (a: 30 needed, 30 left)"]);
+    check(&denied(31, 91..99), &expect!["Invalid: G2: r3 wrongly got budget_held (a: 30 needed, 64 left)"]);
 }
 
 #[test]
@@ -62,7 +53,7 @@ fn an_abandoned_request_settles_after_its_attempt_ends() {
     check(&denied_after(1_109..1_110), &expect!["Valid: 1 denials, all justified"]);
     check(
         &denied_after(1_111..1_112),
-        &expect!["Invalid: G2: r2 was wrongly denied with rate_limit_exceeded (a: 1 needed, 1 left)"],
+        &expect!["Invalid: G2: r2 wrongly got rate_limit_exceeded (a: 1 needed, 1 left)"],
     );
 }
 
@@ -83,10 +74,7 @@ fn crash_loss_explains_a_denial_if_the_ledger_shows_it() {
         history
     };
     check(&crashed(35), &expect!["Valid: 1 denials, all justified"]);
-    check(
-        &crashed(34),
-        &expect!["Invalid: G2: r3 was wrongly denied with budget_held (a: 30 needed, 30 left)"],
-    );
+    check(&crashed(34), &expect!["Invalid: G2: r3 wrongly got budget_held (a: 30 needed, 30 left)"]);
     let mut unread = denied(31, 91..99);
     unread.fault("kill", 92..94, &["n1"], Effect::Crashed);
     check(&unread, &expect!["Unknown: r3 got budget_held, perhaps due to a fault (a: 30 needed, 64 left)"]);
@@ -115,7 +103,7 @@ fn an_amount_in_doubt_needs_an_unresponsive_or_dead_node() {
     );
     // Nobody was declared dead.
     let lie = denied(2_500..2_600, "budget_in_doubt");
-    check(&lie, &expect!["Invalid: G2: r3 was wrongly denied with budget_in_doubt (a: 1 needed, 999 left)"]);
+    check(&lie, &expect!["Invalid: G2: r3 wrongly got budget_in_doubt (a: 1 needed, 999 left)"]);
     expect!["Invalid: a is not linearizable: r3 was denied"].assert_eq(&lie.result(Check::Budgets));
 }
 
@@ -132,7 +120,7 @@ fn a_fault_that_costs_nothing_excuses_no_denial() {
     };
     check(
         &denied_after("leader", Effect::Hindered),
-        &expect!["Invalid: G2: r3 was wrongly denied with rate_limit_exceeded (a: 1 needed, 3 left)"],
+        &expect!["Invalid: G2: r3 wrongly got rate_limit_exceeded (a: 1 needed, 3 left)"],
     );
     // What a crash cost leaks for a while.
     check(
@@ -153,7 +141,7 @@ fn spend_does_not_carry_into_the_next_window() {
     check(&denied_at(990..999), &expect!["Valid: 1 denials, all justified"]);
     check(
         &denied_at(1_001..1_002),
-        &expect!["Invalid: G2: r2 was wrongly denied with credit_balance_exhausted (a: 1 needed, 1 left)"],
+        &expect!["Invalid: G2: r2 wrongly got credit_balance_exhausted (a: 1 needed, 1 left)"],
     );
 }
 
@@ -165,10 +153,7 @@ fn denied_requests_do_not_explain_each_other() {
         let at = 1_000 + number * 100;
         history.rejected(&format!("d{number}"), at..at + 500, &[("a", 1)], "rate_limit_exceeded");
     }
-    check(
-        &history,
-        &expect!["Invalid: G2: d0 was wrongly denied with rate_limit_exceeded (a: 1 needed, 3 left)"],
-    );
+    check(&history, &expect!["Invalid: G2: d0 wrongly got rate_limit_exceeded (a: 1 needed, 3 left)"]);
 }
 
 #[test]
@@ -184,9 +169,7 @@ fn requests_that_the_ledger_did_not_charge_explain_no_denial() {
     history.explain("a", 90_000..90_001, 0, |_| ());
     check(
         &history,
-        &expect![
-            "Invalid: G2: denied was wrongly denied with credit_balance_exhausted (a: 1 needed, 10 left)"
-        ],
+        &expect!["Invalid: G2: denied wrongly got credit_balance_exhausted (a: 1 needed, 10 left)"],
     );
     expect!["Invalid: a is not linearizable: denied was denied"].assert_eq(&history.result(Check::Budgets));
 }
@@ -197,10 +180,7 @@ fn a_provider_that_is_slow_takes_no_permits_away() {
     history.budget("a", Unit::Permits, Span::Lifetime, 4);
     history.fault("provider", 1_000..9_000, &[], Effect::Unserving);
     history.rejected("denied", 3_000..5_000, &[("a", 1)], "budget_held");
-    check(
-        &history,
-        &expect!["Invalid: G2: denied was wrongly denied with budget_held (a: 1 needed, 4 left)"],
-    );
+    check(&history, &expect!["Invalid: G2: denied wrongly got budget_held (a: 1 needed, 4 left)"]);
 }
 
 /// One node of five stands still, or most do, while what others spent of a bucket should leak.
@@ -238,8 +218,6 @@ fn a_request_rejected_as_too_large_must_exceed_the_limit() {
     check(&denied_for(101), &expect!["Valid: 1 denials, all justified"]);
     check(
         &denied_for(30),
-        &expect![
-            "Invalid: G2: denied was wrongly denied with request_exceeds_budget (a: 30 needed, 100 left)"
-        ],
+        &expect!["Invalid: G2: denied wrongly got request_exceeds_budget (a: 30 needed, 100 left)"],
     );
 }
