@@ -30,11 +30,7 @@ pub(crate) fn handle(shared: &Shared, method: &Method, path: &str, body: &[u8]) 
         ("GET", "/_stats") => http_reply::json(StatusCode::OK, &shared.stats.counts()),
         ("GET", "/_last_request") => {
             let last = shared.last_request.lock();
-            http_reply::reply(
-                StatusCode::OK,
-                "application/octet-stream",
-                http_reply::full_body(last.1.clone()),
-            )
+            http_reply::octets(last.1.clone())
         }
         ("GET", "/_last_request/headers") => {
             http_reply::json(StatusCode::OK, &headers(&shared.last_request.lock().0))

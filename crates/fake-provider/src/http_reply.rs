@@ -60,3 +60,8 @@ pub(crate) fn event(kind: &str, mut data: Value) -> String {
     data["type"] = json!(kind);
     format!("event: {kind}\ndata: {data}\n\n")
 }
+
+/// Returns a 200 with raw bytes.
+pub(crate) fn octets(bytes: Bytes) -> Reply {
+    reply(StatusCode::OK, "application/octet-stream", full_body(bytes))
+}

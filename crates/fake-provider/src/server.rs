@@ -198,7 +198,7 @@ impl Call<'_> {
         let request: MessagesRequest = parse(body)?;
         if request.max_tokens.is_none() {
             let message = "max_tokens: Field required";
-            return Err(Box::new(http_reply::error(StatusCode::BAD_REQUEST, "invalid_request", message)));
+            return Err(bad_request("invalid_request", message));
         }
         let behaviour = self.admit(&request.model, &request.texts())?;
         reject_if(self.lenient(request.pairing_error()))?;
@@ -283,7 +283,7 @@ impl Call<'_> {
             None => 0,
             Some(id) => self.shared.stored.tokens_of(id).ok_or_else(|| {
                 let message = format!("Previous response with id '{id}' not found.");
-                Box::new(http_reply::error(StatusCode::BAD_REQUEST, "previous_response_not_found", &message))
+                bad_request("previous_response_not_found", &message)
             })?,
         };
         let mut generation = request.generation(behaviour, history);
@@ -440,9 +440,7 @@ impl Call<'_> {
         changes
             .iter()
             .try_fold((*self.behaviour).clone(), |behaviour, changes| behaviour.with(changes))
-            .map_err(|error| {
-                Box::new(http_reply::error(StatusCode::BAD_REQUEST, "bad_behaviour", &error.to_string()))
-            })
+            .map_err(|error| bad_request("bad_behaviour", &error.to_string()))
     }
 }
 
@@ -450,13 +448,17 @@ fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, Box<Reply>>
     serde_json::from_slice(body).map_err(|error| invalid_json(&error))
 }
 
+fn bad_request(code: &str, message: &str) -> Box<Reply> {
+    Box::new(http_reply::error(StatusCode::BAD_REQUEST, code, message))
+}
+
 fn invalid_json(error: &serde_json::Error) -> Box<Reply> {
-    Box::new(http_reply::error(StatusCode::BAD_REQUEST, "invalid_request", &error.to_string()))
+    bad_request("invalid_request", &error.to_string())
 }
 
 /// Turns a conversation's error, if there is one, into a 400.
 fn reject_if(problem: Option<&str>) -> Result<(), Box<Reply>> {
-    let convert = |problem| Box::new(http_reply::error(StatusCode::BAD_REQUEST, "invalid_request", problem));
+    let convert = |problem| bad_request("invalid_request", problem);
     problem.map(convert).map_or(Ok(()), Err)
 }
 

@@ -64,11 +64,7 @@ impl StoredObjects {
             return Some(http_reply::error(StatusCode::NOT_FOUND, "not_found", &message));
         };
         Some(match (method, action) {
-            ("GET", "content") => http_reply::reply(
-                StatusCode::OK,
-                "application/octet-stream",
-                http_reply::full_body(object.content),
-            ),
+            ("GET", "content") => http_reply::octets(object.content),
             ("GET", "input_items") => {
                 let input: Value = serde_json::from_slice(&object.content).unwrap_or_default();
                 let item = json!({"id": "msg_in", "type": "message", "role": "user", "content": input});

@@ -73,16 +73,8 @@ impl Stream {
                 if self.breaks_at(self.chunks()).await {
                     return Some(Err(self.cut(entry)));
                 }
-                match self.generation.format {
-                    ApiFormat::OpenAi | ApiFormat::Anthropic if self.encoded.is_none() => self.finish(),
-                    ApiFormat::OpenAi
-                    | ApiFormat::Anthropic
-                    | ApiFormat::Gemini { .. }
-                    | ApiFormat::Bedrock { .. }
-                    | ApiFormat::Cohere
-                    | ApiFormat::Responses { .. }
-                    | ApiFormat::Transcript { .. } => self.end(entry)?,
-                }
+                let has_finish = matches!(self.generation.format, ApiFormat::OpenAi | ApiFormat::Anthropic);
+                if has_finish && self.encoded.is_none() { self.finish() } else { self.end(entry)? }
             }
             Next::Usage => {
                 self.next = Next::Done;
@@ -176,30 +168,23 @@ impl Stream {
         if let Some(encoded) = &self.encoded {
             return encoded.chunks[usize::try_from(number).unwrap_or_default()].clone();
         }
-        match self.generation.format {
+        let Self { generation, id, .. } = &*self;
+        match generation.format {
             ApiFormat::OpenAi => {}
             ApiFormat::Anthropic => {
-                let opening = if number == 0 {
-                    anthropic::start_events(&self.generation, &self.id)
-                } else {
-                    String::new()
-                };
+                let opening =
+                    if number == 0 { anthropic::start_events(generation, id) } else { String::new() };
                 return (opening + &anthropic::delta_events(&seeded_text::words(seed, from, to - from)))
                     .into();
             }
             ApiFormat::Gemini { .. } => {
-                return gemini::delta_events(&self.generation, &self.id, from, to).into();
+                return gemini::delta_events(generation, id, from, to).into();
             }
-            ApiFormat::Bedrock { .. } => return bedrock::delta_events(&self.generation, from, to).into(),
-            ApiFormat::Cohere => return cohere::delta_events(&self.generation, &self.id, from, to).into(),
+            ApiFormat::Bedrock { .. } => return bedrock::delta_events(generation, from, to).into(),
+            ApiFormat::Cohere => return cohere::delta_events(generation, id, from, to).into(),
             ApiFormat::Responses { .. } | ApiFormat::Transcript { .. } => {
-                return responses_and_transcripts::delta_events(
-                    &self.generation,
-                    self.request_id(),
-                    from,
-                    to,
-                )
-                .into();
+                return responses_and_transcripts::delta_events(generation, self.request_id(), from, to)
+                    .into();
             }
         }
         let delta = |choice| {

@@ -95,10 +95,7 @@ async fn a_stream_reports_usage_only_on_request() {
     assert_eq!((without_usage.matches("data: ").count(), without_usage.contains("usage")), (7, false));
     let options = json!({"stream": true, "stream_options": {"include_usage": true}});
     let stream = provider.call("POST", CHAT, &chat(&options)).await;
-    assert!(
-        stream.contains("\"completion_tokens\":20") && stream.contains("\"usage\":null"),
-        "{stream}"
-    );
+    assert!(stream.contains("\"completion_tokens\":20") && stream.contains("\"usage\":null"), "{stream}");
     assert!(stream.contains("data: [DONE]\n\n"));
 }
 

@@ -95,15 +95,8 @@ fn parts<'a>(content: &'a Value, kind: &str) -> Vec<&'a Value> {
 
 /// Returns the number of reasoning tokens. If the model thinks, they fill the first chunk of a stream.
 fn reasoning_tokens(generation: &Generation) -> u64 {
-    match generation.format {
-        ApiFormat::Gemini { thinks: true } => generation.tokens / generation.behaviour.chunks.max(1),
-        ApiFormat::Gemini { thinks: false }
-        | ApiFormat::OpenAi
-        | ApiFormat::Anthropic
-        | ApiFormat::Bedrock { .. }
-        | ApiFormat::Cohere => 0,
-        ApiFormat::Responses { .. } | ApiFormat::Transcript { .. } => 0,
-    }
+    let thinks = matches!(generation.format, ApiFormat::Gemini { thinks: true });
+    if thinks { generation.tokens / generation.behaviour.chunks.max(1) } else { 0 }
 }
 
 /// Encodes the stream event for the tokens `from..to`.

@@ -1,12 +1,13 @@
 //! OpenAI's `/v1/embeddings`. Each vector depends only on the seed and its input.
 
 use crate::{prompt, seeded_text};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The default vector length. It is short, because the vectors carry no meaning.
 const DIMENSIONS: u64 = 8;
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /// The fields of an embeddings request that the fake provider reads.
 #[derive(Debug, Deserialize)]
@@ -46,7 +47,9 @@ impl EmbeddingsRequest {
                 let embedding = match self.encoding_format {
                     Encoding::Float => json!(vector),
                     Encoding::Base64 => {
-                        json!(base64(&vector.iter().flat_map(|x| x.to_le_bytes()).collect::<Vec<_>>()))
+                        json!(
+                            STANDARD.encode(vector.iter().flat_map(|x| x.to_le_bytes()).collect::<Vec<_>>())
+                        )
                     }
                 };
                 json!({"object": "embedding", "index": index as u64, "embedding": embedding})
@@ -79,21 +82,6 @@ fn vector(seed: u64, input: &str, dimensions: u64) -> Vec<f32> {
     (0..dimensions).map(|position| (f32::from(byte(position)) - 127.5) / 128.0).collect()
 }
 
-fn base64(bytes: &[u8]) -> String {
-    let digit = |group: u32, shift: u32| {
-        char::from(ALPHABET[usize::try_from(group >> shift & 63).unwrap_or_default()])
-    };
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for three in bytes.chunks(3) {
-        let byte = |index: usize| u32::from(three.get(index).copied().unwrap_or_default());
-        let group = byte(0) << 16 | byte(1) << 8 | byte(2);
-        text.extend([digit(group, 18), digit(group, 12)]);
-        text.push(if three.len() > 1 { digit(group, 6) } else { '=' });
-        text.push(if three.len() > 2 { digit(group, 0) } else { '=' });
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -116,13 +104,5 @@ mod tests {
     fn an_input_of_tokens_is_one_input() {
         assert_eq!(response(&json!([1, 2, 3]))["usage"]["prompt_tokens"], 3);
         assert_eq!(response(&json!([1, 2, 3]))["data"].as_array().map(Vec::len), Some(1));
-    }
-
-    #[test]
-    fn base64_is_the_usual_one() {
-        assert_eq!(
-            ["", "f", "fo", "foo", "foob"].map(|text| base64(text.as_bytes())),
-            ["", "Zg==", "Zm8=", "Zm9v", "Zm9vYg=="]
-        );
     }
 }

@@ -39,17 +39,9 @@ impl ResponsesRequest {
 /// Plans the transcript of an audio file. Every four bytes of audio count as one prompt token.
 pub(crate) fn transcript(model: &str, audio: &[u8], behaviour: Behaviour) -> Generation {
     let by_length = model.contains("whisper");
-    Generation {
-        model: model.to_owned(),
-        prompt_tokens: (audio.len() as u64).div_ceil(4),
-        tokens: if by_length { 0 } else { behaviour.completion_tokens },
-        clipped: false,
-        choices: 1,
-        include_usage: true,
-        calls: Vec::new(),
-        format: ApiFormat::Transcript { by_length },
-        behaviour,
-    }
+    let tokens = if by_length { 0 } else { behaviour.completion_tokens };
+    let (prompt_tokens, format) = ((audio.len() as u64).div_ceil(4), ApiFormat::Transcript { by_length });
+    Generation { tokens, ..Generation::new(model, prompt_tokens, None, format, behaviour) }
 }
 
 fn usage(generation: &Generation) -> Value {
