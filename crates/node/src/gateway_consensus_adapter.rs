@@ -140,14 +140,8 @@ impl replica::Replica for ReplicaAdapter {
         timeout: Duration,
     ) -> Eventually<'_, Result<quorate_idempotency::Outcome, Unavailable>> {
         Box::pin(async move {
-            match self.propose(Command::Idempotency(command), timeout).await? {
-                Outcome::Idempotency(outcome) => Ok(outcome),
-                Outcome::Catalog(_)
-                | Outcome::Ledger(_)
-                | Outcome::Membership(_)
-                | Outcome::Done
-                | Outcome::Forgotten => Err(Unavailable::TimedOut),
-            }
+            let outcome = self.propose(Command::Idempotency(command), timeout).await?;
+            if let Outcome::Idempotency(outcome) = outcome { Ok(outcome) } else { Err(Unavailable::TimedOut) }
         })
     }
 
@@ -161,14 +155,8 @@ impl replica::Replica for ReplicaAdapter {
         timeout: Duration,
     ) -> Eventually<'_, Result<quorate_membership::Outcome, Unavailable>> {
         Box::pin(async move {
-            match self.propose(Command::Membership(command), timeout).await? {
-                Outcome::Membership(outcome) => Ok(outcome),
-                Outcome::Catalog(_)
-                | Outcome::Ledger(_)
-                | Outcome::Idempotency(_)
-                | Outcome::Done
-                | Outcome::Forgotten => Err(Unavailable::TimedOut),
-            }
+            let outcome = self.propose(Command::Membership(command), timeout).await?;
+            if let Outcome::Membership(outcome) = outcome { Ok(outcome) } else { Err(Unavailable::TimedOut) }
         })
     }
 

@@ -9,12 +9,17 @@ use quorate_domain::Secret;
 /// # Errors
 /// The operating system supplies no random bytes.
 pub fn mint_key() -> Result<Secret<String>> {
-    let mut random = [0; 40];
-    getrandom::fill(&mut random).map_err(|cause| anyhow!("cannot generate random numbers: {cause}"))?;
+    let random = random_bytes::<40>()?;
     let (id, secret) = random.split_first_chunk::<8>().ok_or_else(|| anyhow!("too few random bytes"))?;
     let secret = secret.try_into()?;
     let text = ApiKeyText::mint(ApiKeyText::draw_id(u64::from_le_bytes(*id)), secret);
     Ok(Secret::new(text.expose().to_owned()))
+}
+
+pub(crate) fn random_bytes<const N: usize>() -> Result<[u8; N]> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).map_err(|error| anyhow!("cannot generate random numbers: {error}"))?;
+    Ok(bytes)
 }
 
 /// Returns 32 random bytes in hex, for an encryption key or a bootstrap secret.

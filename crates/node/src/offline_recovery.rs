@@ -44,21 +44,8 @@ pub fn restore_snapshot(
 ) -> Result<Restored, OfflineError> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
     let restored = recovery::restore(file, data_dir, Wanted { name, peer_address }, &clock);
-    restored.map_err(|error| match error {
-        RecoveryError::Store(error) => snapshot_file_error(&error),
-        error @ (RecoveryError::NotEmpty { .. }
-        | RecoveryError::NoNode { .. }
-        | RecoveryError::OtherCluster { .. }
-        | RecoveryError::Twice { .. }
-        | RecoveryError::LeftBehind { .. }
-        | RecoveryError::Majority { .. }
-        | RecoveryError::NoMember(_)
-        | RecoveryError::NotAsPlanned { .. }
-        | RecoveryError::Plan(_)
-        | RecoveryError::Unsound { .. }
-        | RecoveryError::AuthorityEnded { .. }
-        | RecoveryError::Random(_)
-        | RecoveryError::Certificate(_)) => error.into(),
+    restored.map_err(|error| {
+        if let RecoveryError::Store(error) = &error { snapshot_file_error(error) } else { error.into() }
     })
 }
 

@@ -17,11 +17,8 @@ struct ReplicaPeers(Replica);
 impl Peers for ReplicaPeers {
     fn serving(&self) -> Vec<u64> {
         let members = self.0.state().membership.read();
-        members
-            .iter()
-            .filter(|(_, it)| it.standing == Standing::Serving)
-            .map(|(node, _)| node.get())
-            .collect()
+        let serving = members.iter().filter(|(_, it)| it.standing == Standing::Serving);
+        serving.map(|(node, _)| node.get()).collect()
     }
 
     fn call(&self, node: u64, message: Vec<u8>, timeout: Duration) -> BoxFuture<'_, Result<Vec<u8>, String>> {

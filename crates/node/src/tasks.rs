@@ -1,7 +1,6 @@
 //! Task groups that own a node's background tasks, so that shutdown can wait for them. No other file may
 //! spawn tasks.
 
-use std::future::Future;
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::{JoinError, JoinSet};

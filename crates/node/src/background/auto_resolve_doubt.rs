@@ -4,7 +4,6 @@
 
 use quorate_gateway::replica::{Replica, Unavailable};
 use quorate_ledger::{Command, Outcome, Resolve};
-use std::future::Future;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 

@@ -57,11 +57,8 @@ impl SetupHandle {
 impl Setup for SetupHandle {
     /// Reads the file each time, so that it can be replaced.
     fn bootstrap_secret(&self) -> Result<Option<Secret<String>>, SetupError> {
-        self.secret_file
-            .as_deref()
-            .map(bootstrap_secret::read_or_create)
-            .transpose()
-            .map_err(|error| SetupError::Failed(error.to_string()))
+        let secret = self.secret_file.as_deref().map(bootstrap_secret::read_or_create).transpose();
+        secret.map_err(|error| SetupError::Failed(error.to_string()))
     }
 
     fn init(&self) -> Eventually<'_, Result<Initialised, SetupError>> {

@@ -1,8 +1,9 @@
 //! Initialises a new cluster with its pepper, its first admin key and the objects of the configuration file.
 
+use crate::generate_secrets::random_bytes;
 use crate::startup_errors::InitialStateRejected;
 use crate::{InitialState, mint_key};
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 use quorate_catalog::{
     AccessChange, Actor, ApiKeyText, Apply, Change, Command, Founding, Keyring, Outcome, Pepper,
 };
@@ -131,12 +132,8 @@ impl ClusterInit {
             admin_digest: Pepper::new(pepper.clone()).digest(admin.expose()),
             pepper,
         };
-        match self
-            .replica
-            .propose_catalog(Command::Found(founding), TIMEOUT)
-            .await
-            .context("cannot found the cluster")?
-        {
+        let outcome = self.replica.propose_catalog(Command::Found(founding), TIMEOUT).await;
+        match outcome.context("cannot found the cluster")? {
             Outcome::Applied { .. } => Ok(()),
             Outcome::Rejected(rejection) => bail!("cannot found the cluster: {rejection}"),
         }
@@ -147,23 +144,12 @@ impl ClusterInit {
 fn save_admin_key(token: &Secret<String>, data_dir: &Path) -> anyhow::Result<()> {
     let path = data_dir.join(TOKEN_FILE);
     let mut options = std::fs::OpenOptions::new();
-    let mut file = options
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&path)
-        .with_context(|| format!("cannot write {}", path.display()))?;
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = options.open(&path).with_context(|| format!("cannot write {}", path.display()))?;
     file.write_all(token.expose().as_bytes())?;
     file.sync_all()?;
     tracing::info!(path = %path.display(), "the first admin key is in this file: set QUORATE_TOKEN_FILE");
     Ok(())
-}
-
-fn random_bytes<const N: usize>() -> anyhow::Result<[u8; N]> {
-    let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map_err(|error| anyhow!("cannot generate random numbers: {error}"))?;
-    Ok(bytes)
 }
 
 /// Creates the objects of the configuration file that the cluster lacks.

@@ -143,10 +143,7 @@ impl Bootstrap<'_> {
         Ok(Member::new(replica, runner, None))
     }
 
-    async fn init(
-        &self,
-        caller: oneshot::Sender<std::result::Result<Initialised, SetupError>>,
-    ) -> Result<Member> {
+    async fn init(&self, caller: oneshot::Sender<Result<Initialised, SetupError>>) -> Result<Member> {
         match self.start(Start::Found).await {
             Ok((replica, runner)) => Ok(Member::new(replica, runner, Some(Founder::Caller(caller)))),
             Err(error) => {
@@ -156,7 +153,7 @@ impl Bootstrap<'_> {
         }
     }
 
-    async fn start(&self, start: Start) -> std::result::Result<(Replica, Runner), StartError> {
+    async fn start(&self, start: Start) -> Result<(Replica, Runner), StartError> {
         self.start_replica(start, false).await
     }
 
@@ -164,7 +161,7 @@ impl Bootstrap<'_> {
         &self,
         start: Start,
         from_elsewhere: bool,
-    ) -> std::result::Result<(Replica, Runner), StartError> {
+    ) -> Result<(Replica, Runner), StartError> {
         if let Start::Join(token) = &start {
             tracing::info!(seeds = ?token.seeds, cluster = format!("{:016x}", token.cluster.get()), "asking to join a cluster");
         }

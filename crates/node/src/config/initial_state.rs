@@ -168,6 +168,7 @@ impl InitialState {
 }
 
 fn changes(config: Config) -> impl Iterator<Item = LocatedChange> {
+    use Change::{PutGuardrail, PutOrganisation};
     use Expected::Any;
     let mut routes: Vec<_> =
         with_paths("routes", config.routes, |spec| Change::PutRoute { expected: Any, spec }).collect();
@@ -176,13 +177,10 @@ fn changes(config: Config) -> impl Iterator<Item = LocatedChange> {
         matches!(change, Change::PutRoute { spec, .. } if spec.cache.as_ref().is_some_and(|it| it.semantic.is_some()))
     });
     with_paths("providers", config.providers, |spec| Change::PutProvider { expected: Any, spec })
-        .chain(with_paths("guardrails", config.guardrails, |spec| Change::PutGuardrail {
-            expected: Any,
-            spec,
-        }))
+        .chain(with_paths("guardrails", config.guardrails, |spec| PutGuardrail { expected: Any, spec }))
         .chain(with_paths("models", config.models, |spec| Change::PutModel { expected: Any, spec }))
         .chain(routes)
-        .chain(with_paths("organisations", config.organisations, |spec| Change::PutOrganisation {
+        .chain(with_paths("organisations", config.organisations, |spec| PutOrganisation {
             expected: Any,
             spec,
         }))
@@ -201,12 +199,8 @@ fn with_paths<S>(
 }
 
 fn create_key_change(key: &ResolvedKey) -> Option<Change> {
-    Some(Change::CreateKey(NewKey {
-        id: key.id,
-        role: Role::Client,
-        spec: key.spec.clone(),
-        digest: key.digest?,
-    }))
+    let digest = key.digest?;
+    Some(Change::CreateKey(NewKey { id: key.id, role: Role::Client, spec: key.spec.clone(), digest }))
 }
 
 fn new_key(catalog: &Catalog, text: &ApiKeyText, spec: &KeySpec) -> Option<Change> {

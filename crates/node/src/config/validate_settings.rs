@@ -161,11 +161,8 @@ impl Settings {
             problems.take("node.admin_address", dialled_address(own));
         }
         let machine = machine(&config, &mut problems);
-        let egress = config
-            .egress
-            .as_ref()
-            .and_then(|it| problems.take("egress.proxy", it.check()))
-            .unwrap_or_default();
+        let egress = config.egress.as_ref().and_then(|it| problems.take("egress.proxy", it.check()));
+        let egress = egress.unwrap_or_default();
         let settings = Self {
             name: config.node.name.clone(),
             levels: problems.take("QUORATE_LEVELS", levels()).unwrap_or(Levels::OURS),
@@ -373,23 +370,15 @@ fn cluster(declared: &file_format::Cluster, problems: &mut Problems) -> ClusterS
 }
 
 /// Checks a `host:port` that nodes dial.
-fn address(text: &str) -> Result<(), String> {
+fn dialled_address(text: &str) -> Result<(), String> {
     let (host, port) = text.rsplit_once(':').unwrap_or((text, ""));
     let is_bracketed = host.starts_with('[') && host.ends_with(']');
-    let host_is_good = !host.is_empty() && !host.contains(char::is_whitespace);
-    if port.parse::<u16>().is_ok_and(|port| port != 0)
-        && host_is_good
-        && (is_bracketed || !host.contains(':'))
-    {
-        Ok(())
-    } else {
-        Err(format!("{text:?} is not HOST:PORT"))
+    let is_word = !host.is_empty() && !host.contains(char::is_whitespace);
+    let has_port = port.parse::<u16>().is_ok_and(|port| port != 0);
+    if !(has_port && is_word && (is_bracketed || !host.contains(':'))) {
+        return Err(format!("{text:?} is not HOST:PORT"));
     }
-}
-
-fn dialled_address(text: &str) -> Result<(), String> {
-    address(text)?;
-    let host = text.rsplit_once(':').map_or(text, |(host, _)| host).trim_matches(['[', ']']);
+    let host = host.trim_matches(['[', ']']);
     if host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {
         return Err(format!("other nodes cannot reach this one at {host}"));
     }

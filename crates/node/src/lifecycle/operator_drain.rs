@@ -3,7 +3,7 @@
 //! The node learns of the drain from its replica's node table. The drain can be cancelled at any point, and
 //! the process keeps running. The shutdown after SIGTERM is in [`super::run_node`].
 
-use quorate_domain::{Clock, LogTime, NodeId};
+use quorate_domain::{Clock, LogTime};
 use quorate_gateway::replica::{NotHandedOver, Replica};
 use quorate_gateway::{Funds, Proxy};
 use quorate_membership::{Command, Progress, Report, Standing};
@@ -196,8 +196,7 @@ impl OperatorDrain {
     }
 
     fn is_leader(&self) -> bool {
-        let own: NodeId = self.replica.node();
-        self.replica.status().leader == Some(own)
+        self.replica.status().leader == Some(self.replica.node())
     }
 
     /// Transfers leadership if this node leads. Returns `true` if it no longer leads, or if no other node can

@@ -24,6 +24,7 @@ use quorate_cache::Cache;
 use quorate_consensus::{Journal, JournalMetrics, Replica, Runner};
 use quorate_domain::{Clock, ClusterId};
 use quorate_gateway::admin::{Admin, Security};
+use quorate_gateway::replica::Replica as GatewayReplica;
 use quorate_gateway::{CUT_LIMIT, Funds, Limits, Metrics, Operations, Proxy, server, time_zones};
 use quorate_identity::{ClientTokens, Issuer};
 use quorate_upstream::{Credentials, PoolSettings, Upstream};
@@ -204,7 +205,7 @@ impl Node {
         let _watchdog = self.start_watchdog(&member.replica, &journal)?;
         let (cluster, peers) = (member.replica.cluster(), member.replica.clone());
         logging::set_node_id(member.replica.node());
-        let replica: Arc<dyn quorate_gateway::replica::Replica> = Arc::new(ReplicaAdapter(member.replica));
+        let replica: Arc<dyn GatewayReplica> = Arc::new(ReplicaAdapter(member.replica));
         self.admin.attach(Arc::clone(&replica));
         self.operations.attach_replica(Arc::clone(&replica));
 
@@ -337,11 +338,7 @@ impl Node {
         }
     }
 
-    fn cluster_init(
-        &self,
-        replica: &Arc<dyn quorate_gateway::replica::Replica>,
-        cluster: ClusterId,
-    ) -> ClusterInit {
+    fn cluster_init(&self, replica: &Arc<dyn GatewayReplica>, cluster: ClusterId) -> ClusterInit {
         ClusterInit {
             replica: Arc::clone(replica),
             cluster,
@@ -352,7 +349,7 @@ impl Node {
         }
     }
 
-    fn follow_encryption(&self, replica: &Arc<dyn quorate_gateway::replica::Replica>, tasks: &mut Tasks) {
+    fn follow_encryption(&self, replica: &Arc<dyn GatewayReplica>, tasks: &mut Tasks) {
         let (encryption, replica, stop) = (Arc::clone(&self.encryption), Arc::clone(replica), tasks.stop());
         tasks.spawn("decryption", OnEnd::Ignore, async move {
             Ok(stop.run_until_cancelled(encryption.follow(&*replica)).await.unwrap_or(Ok(()))?)
@@ -373,7 +370,7 @@ impl Node {
     /// time.
     fn start_funds(
         &self,
-        replica: &Arc<dyn quorate_gateway::replica::Replica>,
+        replica: &Arc<dyn GatewayReplica>,
         journal: Journal,
         background: &mut Tasks,
     ) -> Funds {
@@ -404,7 +401,7 @@ impl Node {
         funds
     }
 
-    fn proxy(&self, replica: Arc<dyn quorate_gateway::replica::Replica>, funds: Funds) -> Arc<Proxy> {
+    fn proxy(&self, replica: Arc<dyn GatewayReplica>, funds: Funds) -> Arc<Proxy> {
         let keyring = self.settings.security.keyring.clone();
         let credentials = Credentials::new(|name| environment(name).ok()).with_decryption(move |text| {
             let (key, data) = text.split_once(':')?;
