@@ -2,59 +2,16 @@
 //!
 //! A command's result goes to standard output, and all other messages go to standard error.
 
-mod account;
-mod alerts;
-mod amount;
-mod apply;
+mod admin_client;
 mod arguments;
-mod audit;
-mod authority;
-mod autopilot;
-mod budget;
-mod cache;
-mod calendar;
-mod client;
-mod cluster;
-mod config;
-mod debug;
-mod dev;
-mod doctor;
+mod commands;
 mod error;
-mod guardrail;
-mod import;
-mod key;
-mod login;
-mod model;
-mod node;
-mod object;
-mod offboard;
 mod output;
-mod plan;
-mod prices;
-mod probe;
-mod prompt;
-mod provider;
-mod records;
-mod recover;
-mod resolve;
-mod rolling;
-mod route;
-mod secrets;
-mod serve;
-mod shell_files;
-mod snapshot;
-mod starter;
-mod status;
-mod tenant;
-mod text_file;
-mod token;
-mod toml_text;
-mod upgrade;
-mod watch;
+mod support;
 
+use admin_client::Client;
 use arguments::{Arguments, Command, Question};
 use clap::{CommandFactory, Parser};
-use client::Client;
 use error::CliError;
 use output::Output;
 use std::process::ExitCode;
@@ -100,7 +57,7 @@ async fn ask(question: Question, client: &Client, output: &Output) -> Result<(),
         Question::Authority(verb) => verb.run(client, output).await,
         Question::Upgrade(verb) => verb.run(client, output).await,
         Question::Provider(verb) => verb.run(client, output).await,
-        Question::Vendors => provider::vendors(client, output).await,
+        Question::Vendors => commands::provider::vendors(client, output).await,
         Question::Model(verb) => verb.run(client, output).await,
         Question::Prices(verb) => verb.run(client, output).await,
         Question::Route(verb) => verb.run(client, output).await,
@@ -122,7 +79,7 @@ async fn ask(question: Question, client: &Client, output: &Output) -> Result<(),
         Question::SoftBudget(verb) => verb.run(client, output).await,
         Question::Alerts(verb) => verb.run(client, output).await,
         Question::Audit(verb) => verb.run(client, output).await,
-        Question::Export => apply::export(client, output).await,
+        Question::Export => commands::apply_and_export::export(client, output).await,
         Question::Import(verb) => verb.run(client, output).await,
         Question::Apply(apply) => apply.run(client, output).await,
     }

@@ -1,0 +1,409 @@
+//! The client of the admin API.
+//!
+//! A write goes to the first node that can be reached, and to no other. A read is tried on one node after
+//! another until one gives a definite response.
+
+pub(crate) mod saved_login;
+mod server_failover;
+#[cfg(test)]
+mod tests;
+mod tls_options;
+
+pub(crate) use tls_options::TlsOptions;
+
+use crate::arguments::Connection;
+use crate::error::CliError;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use quorate_domain::Secret;
+use reqwest::{Method, RequestBuilder};
+use serde_json::{Value, json};
+use server_failover::Servers;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The timeout of a write. A commit takes up to five seconds, and a new leader may have to be elected first.
+const ANSWER_LIMIT: Duration = Duration::from_secs(30);
+const CONNECT_LIMIT: Duration = Duration::from_secs(3);
+/// The timeout of a probe, which is shorter than that of a write.
+const PROBE_LIMIT: Duration = Duration::from_secs(5);
+/// The timeout of a read. A node looks for a leader for five seconds before it reports that there is none.
+const KNOW_LIMIT: Duration = Duration::from_secs(15);
+/// The time without a response after which a read is also sent to the next node.
+const PATIENCE: Duration = Duration::from_millis(500);
+/// The same delay for a download. A snapshot takes longer, because the node first copies its whole state.
+const COPY_PATIENCE: Duration = Duration::from_secs(5);
+/// When all nodes are queried, how long to wait for the rest after the latest successful response.
+const GRACE: Duration = Duration::from_secs(1);
+/// The timeout of a join. A node tries its seeds for half a minute, and its last attempt may take some
+/// seconds more.
+const JOIN_LIMIT: Duration = Duration::from_secs(60);
+
+/// Fragments of the errors of failed TLS handshakes, each with its fix.
+const TLS_HINTS: [(&str, &str); 6] = [
+    (
+        "CaUsedAsEndEntity",
+        "the node's certificate is an authority's: issue it with basicConstraints=CA:FALSE",
+    ),
+    (
+        "UnsupportedCertVersion",
+        "the client or server certificate is X.509 v1: issue it with a subjectAltName",
+    ),
+    ("UnknownIssuer", "for a private authority, give --ca-file"),
+    ("received fatal alert", "the port may need a client certificate: give --client-cert-file"),
+    ("invalid HTTP version", "the port may use TLS: write https://"),
+    ("InvalidContentType", "the port may not use TLS: write http://"),
+];
+
+/// A client of a cluster's admin API.
+#[derive(Clone)]
+pub(crate) struct Client {
+    http: reqwest::Client,
+    servers: Servers,
+    token: Option<Secret<String>>,
+    reason: Option<String>,
+    role: Option<String>,
+    bootstrap_secret: Option<Secret<String>>,
+}
+
+impl Client {
+    pub(crate) fn new(connection: Connection) -> Result<Self, CliError> {
+        // Only the first call has an effect, and all calls install the same provider.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let built = connection
+            .tls
+            .apply(reqwest::Client::builder())?
+            .connect_timeout(CONNECT_LIMIT)
+            .redirect(reqwest::redirect::Policy::none())
+            .build();
+        let http = built.map_err(|error| CliError::Usage(innermost(&error)))?;
+        let token = token(&connection)?;
+        let servers = connection
+            .server
+            .iter()
+            .filter(|it| !it.trim().is_empty())
+            .map(|it| quorate_input::address::url(it));
+        let servers = Servers::new(
+            servers
+                .collect::<Result<Vec<_>, _>>()
+                .map_err(|cause| CliError::Usage(format!("--server: {cause}")))?,
+        );
+        let token = token.or_else(|| saved_login::token(servers.urls()));
+        Ok(Self {
+            http,
+            servers,
+            token,
+            reason: connection.reason,
+            role: connection.selected_role,
+            bootstrap_secret: None,
+        })
+    }
+
+    /// Returns a client of these servers that uses the token of `quorate login`, even if a key was given.
+    pub(crate) fn with_saved_login(&self, servers: &[String]) -> Self {
+        Self { servers: Servers::new(servers.to_vec()), token: saved_login::token(servers), ..self.clone() }
+    }
+
+    /// Returns a client of one server that responds.
+    pub(crate) async fn only_responding(&self) -> Result<Self, CliError> {
+        self.get("/me").await?;
+        Ok(self.only(self.servers.in_turn().next().unwrap_or_default()))
+    }
+
+    pub(crate) fn with_bootstrap_secret(&self, bootstrap_secret: Option<Secret<String>>) -> Self {
+        Self { bootstrap_secret, ..self.clone() }
+    }
+
+    /// Returns whether a key was given, which takes precedence over a login.
+    pub(crate) fn has_key(&self) -> bool {
+        self.token != saved_login::token(self.servers())
+    }
+
+    /// Creates a client of one node.
+    pub(crate) fn of(server: String, token: Option<String>) -> Result<Self, CliError> {
+        Self::new(Connection { server: vec![server], token, ..Connection::default() })
+    }
+
+    /// Returns a copy of this client that calls only `server`.
+    pub(crate) fn only(&self, server: &str) -> Self {
+        Self { servers: Servers::new([server.to_owned()]), ..self.clone() }
+    }
+
+    /// Returns a copy of this client that calls only the first server, for requests about that node itself.
+    pub(crate) fn only_first(&self) -> Self {
+        self.only(self.servers.first())
+    }
+
+    /// Returns the URL of the node with this admin address.
+    pub(crate) fn url_of(&self, admin_address: &str) -> String {
+        self.servers.url_of(admin_address)
+    }
+
+    /// Returns whether a reason was given for changes.
+    pub(crate) fn says_why(&self) -> bool {
+        self.reason.as_ref().is_some_and(|reason| !reason.trim().is_empty())
+    }
+
+    /// Returns whether the first node is ready for client requests.
+    pub(crate) async fn is_ready(&self) -> bool {
+        self.is_ready_within(ANSWER_LIMIT, self.servers.first()).await
+    }
+
+    /// Returns whether the node at this admin address is ready for client requests.
+    pub(crate) async fn is_ready_at(&self, address: &str) -> bool {
+        self.is_ready_within(CONNECT_LIMIT, &self.url_of(address)).await
+    }
+
+    async fn is_ready_within(&self, limit: Duration, server: &str) -> bool {
+        let asked = self.http.get(format!("{server}/readyz")).timeout(limit).send().await;
+        asked.is_ok_and(|response| response.status().is_success())
+    }
+
+    /// Gets `path` from all nodes concurrently, each at its own admin address. Leaves out the nodes that
+    /// fail.
+    pub(crate) async fn ask_each(
+        &self,
+        nodes: impl Iterator<Item = (u64, String)>,
+        path: &str,
+    ) -> BTreeMap<u64, Value> {
+        let answers = self.hear_each(nodes, path).await;
+        answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).collect()
+    }
+
+    /// Works like [`Client::ask_each`], but also returns the error of each node that fails.
+    pub(crate) async fn hear_each(
+        &self,
+        nodes: impl Iterator<Item = (u64, String)>,
+        path: &str,
+    ) -> BTreeMap<u64, Result<Value, String>> {
+        let (mut answers, mut asked) = (BTreeMap::new(), FuturesUnordered::new());
+        for (id, address) in nodes {
+            answers.insert(id, Err("no response".to_owned()));
+            let node = self.only(&self.url_of(&address));
+            asked.push(async move { (id, node.get(path).await) });
+        }
+        let mut wait = PROBE_LIMIT;
+        while let Ok(Some((id, answer))) = tokio::time::timeout(wait, asked.next()).await {
+            wait = if answer.is_ok() { GRACE } else { wait };
+            answers.insert(id, answer.map_err(|error| error.to_string()));
+        }
+        answers
+    }
+
+    /// Calls a probe on the first node, which needs no key, and returns its text.
+    pub(crate) async fn probe(&self, path: &str) -> Result<String, CliError> {
+        let server = self.servers.first().to_owned();
+        let asked = self.http.get(format!("{server}{path}")).timeout(PROBE_LIMIT).send().await;
+        let answer = asked.map_err(|error| match error.is_timeout() && !error.is_connect() {
+            true => CliError::TimedOut { server: server.clone() },
+            false => CliError::NoNode { servers: server.clone(), cause: innermost(&error) },
+        })?;
+        let status = answer.status();
+        let text = answer.text().await.map_err(|_| CliError::TimedOut { server: server.clone() })?;
+        match status.as_u16() {
+            200 => Ok(text),
+            503 => Err(CliError::NotReady { said: text.trim_end().to_owned() }),
+            status => Err(CliError::NotANode { server, status }),
+        }
+    }
+
+    /// Returns the URLs of the servers that were given.
+    pub(crate) fn servers(&self) -> &[String] {
+        self.servers.urls()
+    }
+
+    /// Returns the first node's response on a path that needs no key, regardless of the status.
+    pub(crate) async fn text(&self, path: &str) -> Result<String, CliError> {
+        let server = self.servers.first().to_owned();
+        let asked = self.http.get(format!("{server}{path}")).timeout(PROBE_LIMIT).send().await;
+        let failed =
+            |error: &reqwest::Error| CliError::NoNode { servers: server.clone(), cause: innermost(error) };
+        asked.map_err(|error| failed(&error))?.text().await.map_err(|error| failed(&error))
+    }
+
+    /// Returns the plain HTTP client, for servers other than nodes. It sends no key.
+    pub(crate) const fn http(&self) -> &reqwest::Client {
+        &self.http
+    }
+
+    pub(crate) async fn get(&self, path: &str) -> Result<Value, CliError> {
+        self.know(Method::GET, path, None).await
+    }
+
+    /// Returns the plan of a change, without making the change.
+    pub(crate) async fn preview(&self, path: &str, body: &Value) -> Result<Value, CliError> {
+        self.know(Method::POST, &format!("{path}?dry_run=true"), Some(body)).await
+    }
+
+    pub(crate) async fn post(&self, path: &str, body: &Value) -> Result<Value, CliError> {
+        self.change(ANSWER_LIMIT, Method::POST, path, Some(body)).await
+    }
+
+    /// Starts the download of a response that is too large to buffer. The download as a whole has no timeout.
+    pub(crate) async fn download(&self, path: &str) -> Result<Download, CliError> {
+        let begin = async |server: &str| {
+            let request = self.request(Method::GET, server, path, None);
+            let sent = tokio::time::timeout(ANSWER_LIMIT, request.send()).await;
+            let response = sent.map_err(|_| self.servers.no_node("no response"))?;
+            let response = response.map_err(|error| self.servers.no_node(innermost(&error)))?;
+            if !response.status().is_success() {
+                return Err(refusal(server, response).await);
+            }
+            Ok(Download { response, server: server.to_owned() })
+        };
+        self.servers.first_to_know(COPY_PATIENCE, begin).await
+    }
+
+    /// Makes a node join a cluster. The timeout is longer, because the node may have to try several seeds.
+    pub(crate) async fn join(&self, token: &str) -> Result<Value, CliError> {
+        let body = json!({ "token": token });
+        self.change(JOIN_LIMIT, Method::POST, "/cluster/join", Some(&body)).await
+    }
+
+    pub(crate) async fn put(&self, path: &str, body: &Value) -> Result<Value, CliError> {
+        self.change(ANSWER_LIMIT, Method::PUT, path, Some(body)).await
+    }
+
+    pub(crate) async fn delete(&self, path: &str) -> Result<Value, CliError> {
+        self.change(ANSWER_LIMIT, Method::DELETE, path, None).await
+    }
+
+    async fn know(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value, CliError> {
+        let ask = async |server: &str| {
+            let request = self.request(method.clone(), server, path, body).timeout(KNOW_LIMIT);
+            let sent = request.send().await.map_err(|error| self.servers.no_node(innermost(&error)))?;
+            answer(server, sent).await
+        };
+        self.servers.first_to_know(PATIENCE, ask).await
+    }
+
+    /// Sends a write. It moves on to the next node only if the previous one was not reached or belongs to no
+    /// cluster, so that no change is made twice.
+    async fn change(
+        &self,
+        limit: Duration,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Value, CliError> {
+        let (mut cause, mut outside) = ("no address was given".to_owned(), None);
+        for server in self.servers.in_turn() {
+            let unsure = CliError::TimedOut { server: server.to_owned() };
+            match self.request(method.clone(), server, path, body).timeout(limit).send().await {
+                Ok(response) => match answer(server, response).await {
+                    Err(CliError::CutOff { .. }) => return Err(unsure),
+                    Err(error) if matches!(&error, CliError::Refused { code, .. } if code == "not_initialised") =>
+                    {
+                        outside = Some(error);
+                    }
+                    said => return said,
+                },
+                Err(error) if error.is_connect() || error.is_builder() || is_tls_mismatch(&error) => {
+                    cause = innermost(&error);
+                }
+                Err(_) => return Err(unsure),
+            }
+        }
+        Err(outside.unwrap_or_else(|| self.servers.no_node(cause)))
+    }
+
+    fn request(&self, method: Method, server: &str, path: &str, body: Option<&Value>) -> RequestBuilder {
+        let mut request = self.http.request(method, format!("{server}/admin/v1{path}"));
+        if let Some(token) = &self.token {
+            request = request.bearer_auth(token.expose());
+        }
+        let secret = self.bootstrap_secret.as_ref().map(Secret::expose);
+        for (name, value) in
+            [("reason", self.reason.as_ref()), ("role", self.role.as_ref()), ("bootstrap-secret", secret)]
+        {
+            if let Some(value) = value {
+                request = request.header(format!("x-quorate-{name}"), value.as_bytes());
+            }
+        }
+        match body {
+            Some(body) => request.header("content-type", "application/json").body(body.to_string()),
+            None => request,
+        }
+    }
+}
+
+/// A response body that is read in chunks.
+pub(crate) struct Download {
+    response: reqwest::Response,
+    server: String,
+}
+
+impl Download {
+    /// Returns the size in bytes that the node announced, or 0.
+    pub(crate) fn size(&self) -> u64 {
+        self.response.content_length().unwrap_or_default()
+    }
+
+    /// Returns the next chunk, or `None` at the end.
+    pub(crate) async fn piece(&mut self) -> Result<Option<Vec<u8>>, CliError> {
+        let piece = tokio::time::timeout(ANSWER_LIMIT, self.response.chunk()).await;
+        match piece {
+            Ok(Ok(piece)) => Ok(piece.map(Into::into)),
+            Ok(Err(_)) | Err(_) => Err(CliError::CutOff { server: self.server.clone() }),
+        }
+    }
+}
+
+fn token(connection: &Connection) -> Result<Option<Secret<String>>, CliError> {
+    if let Some(token) = &connection.token {
+        return Ok(Some(Secret::new(token.trim().to_owned())));
+    }
+    let Some(path) = &connection.token_file else { return Ok(None) };
+    let what = || format!("read the token file {}", path.display());
+    let text = quorate_input::text::read(path).map_err(|cause| CliError::Io { what: what(), cause })?;
+    Ok(Some(Secret::new(text.trim().to_owned())))
+}
+
+/// Converts an unsuccessful response to an error.
+async fn refusal(server: &str, response: reqwest::Response) -> CliError {
+    let status = response.status().as_u16();
+    let foreign = || CliError::NotANode { server: server.to_owned(), status };
+    answer(server, response).await.err().unwrap_or_else(foreign)
+}
+
+async fn answer(server: &str, response: reqwest::Response) -> Result<Value, CliError> {
+    let status = response.status();
+    if let Some(warning) = response.headers().get("x-quorate-warning").and_then(|it| it.to_str().ok()) {
+        crate::output::tell(&format!("warning: {warning}"));
+    }
+    let bytes = response.bytes().await.map_err(|_| CliError::CutOff { server: server.to_owned() })?;
+    let foreign = || CliError::NotANode { server: server.to_owned(), status: status.as_u16() };
+    if status.is_success() {
+        let text = if bytes.is_empty() { b"null" } else { bytes.as_ref() };
+        return serde_json::from_slice(text).map_err(|_| foreign());
+    }
+    let body: Value = serde_json::from_slice(&bytes).map_err(|_| foreign())?;
+    let part = |name: &str| body["error"][name].as_str().map(str::to_owned).ok_or_else(foreign);
+    let (code, message, next) = (part("code")?, part("message")?, part("next")?);
+    Err(CliError::Refused { status: status.as_u16(), code, message, next })
+}
+
+/// Escapes a text for a query string.
+pub(crate) fn escaped(text: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:/@*".contains(&byte);
+    let escape =
+        |byte: u8| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
+    text.bytes().map(escape).collect()
+}
+
+fn is_tls_mismatch(error: &reqwest::Error) -> bool {
+    ["invalid HTTP version", "alert: Certificate", "alert: UnknownCA"]
+        .iter()
+        .any(|sign| innermost(error).contains(sign))
+}
+
+/// Returns the root cause of an error, with a hint for TLS failures. The outer causes only repeat the
+/// address.
+pub(crate) fn innermost(error: &reqwest::Error) -> String {
+    let mut cause: &dyn std::error::Error = error;
+    while let Some(inner) = cause.source() {
+        cause = inner;
+    }
+    let cause = cause.to_string();
+    let hint = TLS_HINTS.iter().find(|(sign, _)| cause.contains(sign));
+    hint.map_or(cause.clone(), |(_, hint)| format!("{cause} ({hint})"))
+}

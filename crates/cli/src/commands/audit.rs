@@ -1,0 +1,226 @@
+//! `quorate audit`: lists the audit log, and verifies it and its exports.
+
+use crate::admin_client::{Client, escaped};
+use crate::error::CliError;
+use crate::output::{Column, Output, tell};
+use clap::Subcommand;
+use quorate_audit::{Change, Entry};
+use quorate_domain::LogTime;
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+
+const PAGE_MAX: usize = 1_000;
+const COLUMNS: &[Column] = &[
+    ("NUMBER", "/number"),
+    ("AT", "/at"),
+    ("BY", "/actor"),
+    ("ACTION", "/action"),
+    ("OBJECT", "/object"),
+    ("REASON", "/reason"),
+    ("BEFORE", "/before"),
+    ("AFTER", "/after"),
+];
+
+#[derive(Subcommand)]
+pub(crate) enum AuditVerb {
+    /// List admin changes, newest first.
+    ///
+    /// To export the log, add --all and -o json.
+    List {
+        /// List only the changes to this object or kind of object.
+        ///
+        /// An example of an object is team:search, and one of a kind is budget.
+        #[arg(long)]
+        object: Option<String>,
+        /// List only the changes by this actor, given as a key's id or as user:NAME.
+        #[arg(long)]
+        actor: Option<String>,
+        /// The most entries to list.
+        #[arg(long, short = 'n', default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
+        limit: u32,
+        /// List every entry that the cluster keeps.
+        #[arg(long, conflicts_with = "limit")]
+        all: bool,
+    },
+    /// Check that the log is one unaltered hash chain.
+    ///
+    /// The command exits with 7 if a check fails.
+    Verify {
+        /// Also check an earlier export, and that the cluster's log continues it.
+        #[arg(long)]
+        file: Option<PathBuf>,
+    },
+}
+
+impl AuditVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::List { object, actor, limit, all } => {
+                let filters = [("object", object), ("actor", actor)].into_iter();
+                let query: String = filters
+                    .filter_map(|(name, value)| Some(format!("&{name}={}", escaped(&value?))))
+                    .collect();
+                let mut items = fetch(client, &query, if all { usize::MAX } else { limit as usize }).await?;
+                if output.is_table() {
+                    items.iter_mut().for_each(shorten);
+                    if items.is_empty() && !query.is_empty() {
+                        tell("no entry matches");
+                        return Ok(());
+                    }
+                }
+                output.list(&json!({ "items": items }), COLUMNS);
+            }
+            Self::Verify { file } => {
+                let log = chain("the cluster's log", &fetch(client, "", usize::MAX).await?)?;
+                let mut sentence = match log.first().zip(log.last()) {
+                    Some((first, last)) => format!(
+                        "entries {} to {} are intact; the last hash is {}",
+                        first.number, last.number, last.hash
+                    ),
+                    None => "the audit log is empty".to_owned(),
+                };
+                if let Some(file) = file {
+                    let export = chain("the export", &read(&file)?)?;
+                    check_continues(&export, &log).map_err(CliError::Unverified)?;
+                    let [first, last] =
+                        [export.first(), export.last()].map(|it| it.map_or(0, |it| it.number));
+                    sentence +=
+                        &format!("; the log continues the export, which has entries {first} to {last}");
+                }
+                let [first, last] = [log.first(), log.last()].map(|entry| entry.map(|entry| entry.number));
+                output.sentence(
+                    &sentence,
+                    &json!({ "first": first, "last": last, "hash": log.last().map(|it| &it.hash) }),
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reduces a created, deleted or written object to its `limit`, if any. A whole object would not fit on a
+/// line.
+fn shorten(item: &mut Value) {
+    if ["create", "delete", "write"].iter().any(|action| item["action"] == *action) {
+        for side in ["before", "after"] {
+            item[side] = item[side].get("limit").map(|limit| json!({ "limit": limit })).unwrap_or_default();
+        }
+    }
+}
+
+async fn fetch(client: &Client, query: &str, limit: usize) -> Result<Vec<Value>, CliError> {
+    let (mut items, mut cursor) = (Vec::new(), String::new());
+    loop {
+        let mut page =
+            client.get(&format!("/audit?limit={}{query}{cursor}", PAGE_MAX.min(limit - items.len()))).await?;
+        items.extend(page["items"].as_array_mut().map(std::mem::take).unwrap_or_default());
+        match page["next_cursor"].as_str() {
+            Some(next) if items.len() < limit => cursor = format!("&cursor={}", escaped(next)),
+            Some(_) | None => return Ok(items),
+        }
+    }
+}
+
+/// Reads the output of `audit list -o json`, a response of the API, or one entry per line.
+fn read(file: &Path) -> Result<Vec<Value>, CliError> {
+    let bytes = std::fs::read(file)
+        .map_err(|cause| CliError::Io { what: format!("read {}", file.display()), cause })?;
+    let invalid = |cause: String| {
+        CliError::Usage(format!("{} is not an export of the audit log: {cause}", file.display()))
+    };
+    // Windows PowerShell redirects output as UTF-16.
+    let utf16 = |unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
+    };
+    let text = match bytes.first_chunk() {
+        Some(b"\xFF\xFE") => utf16(u16::from_le_bytes),
+        Some(b"\xFE\xFF") => utf16(u16::from_be_bytes),
+        Some(_) | None => {
+            String::from_utf8(bytes).map_err(|_| invalid("it is neither UTF-8 nor UTF-16".to_owned()))?
+        }
+    };
+    let mut items = Vec::new();
+    for value in serde_json::Deserializer::from_str(text.trim_start_matches('\u{FEFF}')).into_iter::<Value>()
+    {
+        let value = value.map_err(|error| invalid(error.to_string()))?;
+        items.extend(
+            value.get("items").unwrap_or(&value).as_array().cloned().unwrap_or_else(|| vec![value.clone()]),
+        );
+    }
+    if items.is_empty() { Err(invalid("it has no entries".to_owned())) } else { Ok(items) }
+}
+
+/// Returns the entries oldest first, if they are one chain.
+fn chain(source: &str, items: &[Value]) -> Result<Vec<Entry>, CliError> {
+    let entries: Option<Vec<_>> = items.iter().map(entry).collect();
+    let mut entries = entries.ok_or_else(|| {
+        CliError::Unverified(format!("{source} has an entry with a missing or malformed field"))
+    })?;
+    entries.sort_by_key(|entry| entry.number);
+    entries.dedup();
+    if let Some(pair) = entries.windows(2).find(|pair| pair[1].number > pair[0].number + 1) {
+        return Err(CliError::Unverified(format!(
+            "{source} lacks entry {}: it was removed, or the export was filtered",
+            pair[0].number + 1
+        )));
+    }
+    quorate_audit::verify(&entries).map_err(|error| CliError::Unverified(format!("in {source}, {error}")))?;
+    let has_other_time =
+        |item: &&Value| item["at_ms"].as_u64().is_none_or(|at| !is_same_time(item["at"].as_str(), at));
+    match items.iter().find(has_other_time) {
+        Some(item) => Err(CliError::Unverified(format!(
+            "in {source}, entry {} was altered: at differs from at_ms",
+            item["number"]
+        ))),
+        None => Ok(entries),
+    }
+}
+
+/// Returns whether the text `at` matches `at_ms`. Only `at_ms` is hashed, but people read `at`.
+fn is_same_time(text: Option<&str>, millis: u64) -> bool {
+    text.and_then(|text| text.parse::<jiff::Timestamp>().ok())
+        .is_some_and(|at| u64::try_from(at.as_millisecond()) == Ok(millis))
+}
+
+fn entry(item: &Value) -> Option<Entry> {
+    let text = |name: &str| item[name].as_str().or(item[name].is_null().then_some("")).map(str::to_owned);
+    let fields = |name: &str| if item[name].is_null() { String::new() } else { item[name].to_string() };
+    Some(Entry {
+        number: item["number"].as_u64()?,
+        at: LogTime::from_millis(item["at_ms"].as_u64()?),
+        actor: text("actor")?,
+        reason: text("reason")?,
+        change: Change {
+            action: text("action")?,
+            object: text("object")?,
+            before: fields("before"),
+            after: fields("after"),
+        },
+        previous_hash: text("previous_hash")?,
+        hash: item["hash"].as_str()?.to_owned(),
+    })
+}
+
+/// Checks that the log has the export's last entry, or the one after it. That entry's hash covers all earlier
+/// ones.
+fn check_continues(export: &[Entry], log: &[Entry]) -> Result<(), String> {
+    let Some(last) = export.last() else { return Ok(()) };
+    let hash_in_log = log.iter().find_map(|entry| match entry.number.checked_sub(last.number) {
+        Some(0) => Some(&entry.hash),
+        Some(1) => Some(&entry.previous_hash),
+        Some(_) | None => None,
+    });
+    let number = last.number;
+    match hash_in_log {
+        Some(hash) if *hash == last.hash => Ok(()),
+        Some(_) => Err(format!(
+            "entry {number} differs between the export and the cluster: one of them was rewritten"
+        )),
+        None if log.last().is_some_and(|newest| newest.number > number) => Err(format!(
+            "the entries after {number} have left the cluster's log, so the export cannot be linked to it"
+        )),
+        None => Err(format!(
+            "the cluster's log ends before entry {number}: it was restored from a backup, or is another cluster's"
+        )),
+    }
+}

@@ -1,0 +1,138 @@
+//! `quorate cluster`.
+
+mod rolling_restart;
+pub(crate) mod status;
+
+use crate::admin_client::Client;
+use crate::error::CliError;
+use crate::output::{Column, Output, tell};
+use crate::support::confirm_plan::{Done, How};
+use crate::support::read_input_file;
+use clap::{Args, Subcommand};
+use quorate_domain::Secret;
+use rolling_restart::RollingRestart;
+use serde_json::json;
+use std::path::PathBuf;
+
+#[derive(Subcommand)]
+pub(crate) enum ClusterVerb {
+    /// Found a cluster on the node at --server, and print the first admin key once.
+    Init(BootstrapSecret),
+    /// Make the waiting node at --server join a cluster.
+    Join {
+        /// The file that holds a join token of the cluster.
+        #[arg(long, value_name = "FILE")]
+        join_token_file: PathBuf,
+        #[command(flatten)]
+        secret: BootstrapSecret,
+    },
+    /// Show the cluster's health.
+    ///
+    /// Exits with 0 if it is healthy, 10 if it is degraded, 11 if it has no quorum, and 12 if one more voter
+    /// failure would lose the quorum.
+    Status {
+        /// Refresh every two seconds.
+        #[arg(long, short)]
+        watch: bool,
+    },
+    /// List recent membership changes, newest first.
+    Events,
+    /// Hand leadership to another voter, and wait until it leads.
+    ///
+    /// The command prints its plan and asks before it acts.
+    TransferLeader {
+        /// The new leader's name or id.
+        ///
+        /// The default is the most suitable voter.
+        #[arg(long, value_name = "NODE")]
+        to: Option<String>,
+        #[command(flatten)]
+        how: How,
+    },
+    /// Drain and restart each node in turn.
+    ///
+    /// For each node, the command drains it, runs the hook, and waits until the node is back. The command
+    /// prints its plan and asks before it acts.
+    RollingRestart(RollingRestart),
+    /// Declare a lost node's session dead, so that its grants can be resolved.
+    ///
+    /// Give a reason with -m.
+    Expire {
+        /// The session, as `budget explain` shows it.
+        session: u64,
+    },
+}
+
+#[derive(Args)]
+pub(crate) struct BootstrapSecret {
+    /// A file with the node's bootstrap secret, if it has one.
+    #[arg(long, env = "QUORATE_BOOTSTRAP_SECRET_FILE", value_name = "FILE")]
+    bootstrap_secret_file: Option<PathBuf>,
+}
+
+impl BootstrapSecret {
+    fn added_to(&self, client: &Client) -> Result<Client, CliError> {
+        let text = self.bootstrap_secret_file.as_deref().map(read_input_file::read).transpose()?;
+        Ok(client.with_bootstrap_secret(text.map(|text| Secret::new(text.trim().to_owned()))))
+    }
+}
+
+const EVENTS: &[Column] =
+    &[("NO", "/number"), ("AT", "/at"), ("BY", "/by"), ("EVENT", "/what"), ("REASON", "/reason")];
+
+impl ClusterVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::Init(secret) => {
+                let mut founded = secret.added_to(client)?.post("/cluster/init", &json!({})).await?;
+                if output.is_table()
+                    && let Some(in_hex) =
+                        founded.as_object_mut().and_then(|fields| fields.remove("cluster_id"))
+                {
+                    founded["cluster"] = in_hex;
+                }
+                output.show(&founded);
+                tell("this is the only time the admin key is shown; store it, and set QUORATE_TOKEN");
+                tell("next: quorate token create to add nodes, or quorate provider create");
+            }
+            Self::Join { join_token_file, secret } => {
+                let what = || format!("read the join token file {}", join_token_file.display());
+                let text = quorate_input::text::read(&join_token_file)
+                    .map_err(|cause| CliError::Io { what: what(), cause })?;
+                output.show(&secret.added_to(client)?.join(text.trim()).await?);
+            }
+            Self::Status { watch } => status::show(client, output, watch).await?,
+            Self::Events => output.list(&client.get("/cluster/events").await?, EVENTS),
+            Self::TransferLeader { to, how } => transfer_leader(client, output, to, how).await?,
+            Self::RollingRestart(restart) => restart.run(client, output).await?,
+            Self::Expire { session } => {
+                client.post(&format!("/sessions/{session}/expire"), &json!({})).await?;
+                tell(&format!(
+                    "session {session} is dead; its grants are in doubt: see quorate budget explain"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Transfers leadership. The request names the plan's current and next leader, so only the transfer that was
+/// shown can happen.
+async fn transfer_leader(
+    client: &Client,
+    output: &Output,
+    to: Option<String>,
+    how: How,
+) -> Result<(), CliError> {
+    let path = "/cluster/transfer-leader";
+    let planned = client.preview(path, &json!({ "to": to })).await?;
+    // If the plan names no node, the transfer is unnecessary or impossible. The second plan then reports the
+    // same.
+    let id = |node: &str| planned["plan"]["hand_over"][node].as_u64().map(|id| id.to_string());
+    let body = json!({ "from": id("from"), "to": id("to").or(to) });
+    let done = how.change(client, output, ("transfer leadership", path), &body).await?;
+    if let (Done::Applied, Some(heir)) = (done, id("to")) {
+        tell(&format!("node {heir} is the leader"));
+    }
+    Ok(())
+}

@@ -1,0 +1,543 @@
+//! `quorate cluster status`: prints a verdict, a table of the nodes and the next step.
+//!
+//! All known nodes are queried concurrently, so the result is useful even without a leader.
+
+use crate::admin_client::Client;
+use crate::error::CliError;
+use crate::output::{Column, Output, tell};
+use quorate_membership::{Presence, Strength, Unfit};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const COLUMNS: &[Column] = &[
+    ("NODE", "/name"),
+    ("ID", "/id"),
+    ("ROLE", "/role"),
+    ("STATE", "/state"),
+    ("ZONE", "/zone"),
+    ("LAG", "/lag"),
+    ("SEEN", "/seen"),
+    ("APPLIED", "/applied"),
+    ("DISK", "/disk_used"),
+    ("BUDGETS", "/budgets_held"),
+    ("REQUESTS", "/requests"),
+    ("CERT", "/certificate_until"),
+    ("RELEASE", "/release"),
+];
+/// A node counts as up if the leader heard from it this recently, which is a few heartbeats. The leader
+/// itself takes longer to consider a node down.
+const JUST_NOW_MS: u64 = 1_500;
+/// The refresh interval of `--watch`.
+const EVERY: Duration = Duration::from_secs(2);
+
+/// The overall health of the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// All nodes are up, and none reports a problem.
+    Healthy,
+    /// A node is down or reports a problem, but the cluster is not [`Verdict::Unsafe`].
+    Degraded,
+    /// The cluster has three or more nodes, but one more voter failure would stop changes and grants.
+    Unsafe,
+    /// Nothing can be committed.
+    NoQuorum,
+}
+
+/// The cluster's state, combined from the responses of its nodes.
+pub(crate) struct Picture {
+    pub(crate) verdict: Verdict,
+    sentence: String,
+    notes: Vec<String>,
+    next: String,
+    nodes: Vec<Value>,
+    leader: Value,
+}
+
+/// A problem that a running node reports about itself.
+struct Ailment {
+    note: String,
+    next: &'static str,
+}
+
+impl Verdict {
+    const fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Healthy => ("HEALTHY", "healthy"),
+            Self::Degraded => ("DEGRADED", "degraded"),
+            Self::Unsafe => ("UNSAFE", "unsafe"),
+            Self::NoQuorum => ("NO QUORUM", "no_quorum"),
+        }
+    }
+
+    const fn exit(self) -> u8 {
+        match self {
+            Self::Healthy => 0,
+            Self::Degraded => 10,
+            Self::NoQuorum => 11,
+            Self::Unsafe => 12,
+        }
+    }
+}
+
+/// Prints the status once, or repeatedly with `--watch`.
+pub(crate) async fn show(client: &Client, output: &Output, again: bool) -> Result<(), CliError> {
+    loop {
+        let picture = match look(client).await {
+            Ok(picture) => picture,
+            // With `--watch`, keep trying, because the user is waiting for the nodes to return.
+            Err(error @ CliError::NoNode { .. }) if again => {
+                tell(&error.told());
+                tokio::time::sleep(EVERY).await;
+                continue;
+            }
+            Err(error) => return Err(error),
+        };
+        picture.show(output);
+        // Otherwise the error that carries the exit code prints the next step.
+        if (again || picture.verdict == Verdict::Healthy) && !picture.next.is_empty() {
+            tell(&format!("Next: {}", picture.next));
+        }
+        if !again {
+            let sentence = picture.sentence;
+            return match picture.verdict.exit() {
+                0 => Ok(()),
+                exit => Err(CliError::Unwell {
+                    word: picture.verdict.words().1,
+                    sentence,
+                    next: picture.next,
+                    exit,
+                }),
+            };
+        }
+        tokio::time::sleep(EVERY).await;
+        tell("");
+    }
+}
+
+/// Fetches the node table from one node, and then each node's own status.
+pub(crate) async fn look(client: &Client) -> Result<Picture, CliError> {
+    let (first, table) = (client.get("/cluster").await?, client.get("/nodes").await?);
+    let nodes = table["items"].as_array().cloned().unwrap_or_default();
+    let own = |node: &Value| Some((node["id"].as_u64()?, node["admin_address"].as_str()?.to_owned()));
+    let mut views: BTreeMap<u64, Value> = client.ask_each(nodes.iter().filter_map(own), "/cluster").await;
+    if let Some(id) = first["node"].as_u64() {
+        views.entry(id).or_insert(first);
+    }
+    Ok(Picture::of(nodes, &views))
+}
+
+impl Picture {
+    /// Combines the node table, as one node sees it, with each node's own status in `views`.
+    fn of(mut nodes: Vec<Value>, views: &BTreeMap<u64, Value>) -> Self {
+        let leader = views.values().find(|view| !view["leader"].is_null() && view["lease_left_ms"] != 0);
+        let leader = leader.map_or(Value::Null, |view| view["leader"].clone());
+        nodes.iter_mut().for_each(|node| complete(node, views, &leader));
+        let voters: Vec<(Presence, String)> = nodes
+            .iter()
+            .filter(|node| node["has_seat"] == true)
+            .map(|node| (presence(node), name(node)))
+            .collect();
+        let strength: Strength = voters.iter().map(|(presence, _)| *presence).collect();
+        let absent = nodes.iter().filter(|node| !is_there(node)).count();
+        let ailments = ailments(&nodes, views);
+        let verdict = if leader.is_null() || !strength.has_quorum() {
+            Verdict::NoQuorum
+        } else if strength.tolerance() < 1 && nodes.len() > 2 {
+            Verdict::Unsafe
+        } else if absent > 0 || !ailments.is_empty() {
+            Verdict::Degraded
+        } else {
+            Verdict::Healthy
+        };
+        let sentence = sentence(verdict, strength, &voters, leader_name(&nodes, &leader).as_deref());
+        let mut notes = notes(&nodes, strength);
+        notes.extend(ailments.iter().map(|ailment| ailment.note.clone()));
+        let waiting: Vec<_> = views.iter().filter(|(_, view)| view["takes_part"] == false).collect();
+        notes.extend(waiting.iter().map(|(id, _)| {
+            format!(
+                "node {id} cannot vote yet: its data directory was copied or moved, and no majority has confirmed it"
+            )
+        }));
+        notes.extend(
+            views.values().max_by_key(|view| view["applied"].as_u64()).into_iter().flat_map(removed_sessions),
+        );
+        if nodes.len() <= 2 && verdict == Verdict::Healthy {
+            notes.push("no failure tolerance: it takes three nodes to survive the loss of one".to_owned());
+        }
+        let next = match (verdict, ailments.first()) {
+            (Verdict::NoQuorum, _) if !waiting.is_empty() => FOR_MOVED.to_owned(),
+            (Verdict::Degraded | Verdict::Unsafe, Some(ailment)) if absent == 0 => ailment.next.to_owned(),
+            _ => next(verdict, &nodes, strength, &voters),
+        };
+        Self { verdict, sentence, notes, next, nodes, leader }
+    }
+
+    fn show(&self, output: &Output) {
+        let (word, code) = self.verdict.words();
+        let whole = json!({
+            "verdict": code, "sentence": self.sentence, "leader": self.leader, "nodes": self.nodes,
+            "notes": self.notes, "next": self.next,
+        });
+        output.sentence(&format!("{word}  {}", self.sentence), &whole);
+        output.rows(&whole["nodes"], COLUMNS);
+        self.notes.iter().for_each(|note| tell(&format!("NOTE {note}")));
+    }
+
+    /// Returns the reason that no node can safely be stopped now, if there is one.
+    pub(crate) fn doubt(&self) -> Option<String> {
+        let unfit = self.nodes.iter().find(|node| node["state"] != "serving");
+        match (self.verdict, unfit) {
+            (Verdict::Healthy, None) => None,
+            (Verdict::Healthy, Some(node)) => {
+                Some(format!("{} is {}", name(node), node["state"].as_str().unwrap_or("?")))
+            }
+            (verdict, _) => {
+                let notes: String = self.notes.iter().flat_map(|note| ["; ", note]).collect();
+                Some(format!("{}: {}{notes}", verdict.words().0, self.sentence))
+            }
+        }
+    }
+
+    /// Returns the nodes' names, in the order of their ids.
+    pub(crate) fn names(&self) -> Vec<String> {
+        self.nodes.iter().map(name).collect()
+    }
+}
+
+/// Adds a node's own status and the derived columns to its row.
+fn complete(node: &mut Value, views: &BTreeMap<u64, Value>, leader: &Value) {
+    let view = node["id"].as_u64().and_then(|id| views.get(&id));
+    node["answers"] = json!(view.is_some());
+    if leader.is_null() {
+        // These values come from a former leader, and are stale.
+        (node["silent_ms"], node["is_reachable"], node["lag"]) = (Value::Null, Value::Null, Value::Null);
+    }
+    node["applied"] = view.map_or(Value::Null, |view| view["applied"].clone());
+    node["requests"] = view.map_or(Value::Null, |view| view["requests_under_way"].clone());
+    node["disk"] = view.map_or(Value::Null, |view| view["disk"].clone());
+    node["disk_used"] = match node["disk"]["used_permille"].as_u64() {
+        Some(used) => json!(format!("{} %", used / 10)),
+        None => Value::Null,
+    };
+    node["seen"] = node["silent_ms"].as_u64().map_or(Value::Null, |silent| json!(ago(silent)));
+    node["state"] = match (is_there(node), node["standing"]["state"].as_str()) {
+        (false, _) => json!("down"),
+        (true, Some(state)) => json!(state),
+        (true, None) => Value::Null,
+    };
+    if node["role"] == "leader" && node["id"] != *leader {
+        node["role"] = json!("voter");
+    }
+}
+
+/// Describes the grants that removed nodes still hold, from a response of `/cluster` or `/machines`.
+pub(crate) fn removed_sessions(view: &Value) -> impl Iterator<Item = String> {
+    view["removed_sessions"].as_array().into_iter().flatten().map(|held| {
+        let (node, count, next) =
+            (&held["node"], &held["budgets"], held["next"].as_str().unwrap_or_default());
+        format!("removed node {node} still holds part of {count} budgets: run `{next}`")
+    })
+}
+
+/// Returns whether a node responds, or the leader has just heard from it. Without a leader, only a response
+/// counts.
+fn is_there(node: &Value) -> bool {
+    let is_heard = node["silent_ms"].as_u64().is_some_and(|silent| silent < JUST_NOW_MS);
+    node["is_reachable"] != false && (node["answers"] == true || is_heard)
+}
+
+fn name(node: &Value) -> String {
+    node["name"].as_str().unwrap_or("?").to_owned()
+}
+
+fn leader_name(nodes: &[Value], leader: &Value) -> Option<String> {
+    nodes.iter().find(|node| !leader.is_null() && node["id"] == *leader).map(name)
+}
+
+fn ago(millis: u64) -> String {
+    match millis {
+        0..1_000 => format!("{millis} ms"),
+        1_000..120_000 => format!("{} s", millis / 1_000),
+        _ => format!("{} min", millis / 60_000),
+    }
+}
+
+fn sentence(
+    verdict: Verdict,
+    strength: Strength,
+    voters: &[(Presence, String)],
+    leader: Option<&str>,
+) -> String {
+    let mut text = format!("{}/{} voters", strength.reachable, strength.voters);
+    match verdict {
+        Verdict::NoQuorum => text.push_str(&format!(" reachable (need {})", strength.quorum())),
+        Verdict::Healthy | Verdict::Degraded | Verdict::Unsafe => match strength.tolerance() {
+            ..1 => text.push_str(", no more may fail"),
+            spare => text.push_str(&format!(", {spare} more may fail")),
+        },
+    }
+    for (word, presence) in [("missing", Presence::Missing), ("leaving", Presence::Leaving)] {
+        let names = named(voters, presence);
+        if !names.is_empty() {
+            text.push_str(&format!(" · {word} {}", names.join(", ")));
+        }
+    }
+    match leader {
+        Some(leader) => text.push_str(&format!(" · leader {leader}")),
+        None => text.push_str(
+            " · no leader: by default, requests fail with 503 after 2 s; admin changes are rejected",
+        ),
+    }
+    text
+}
+
+fn named(voters: &[(Presence, String)], wanted: Presence) -> Vec<&str> {
+    voters.iter().filter(|(presence, _)| *presence == wanted).map(|(_, name)| name.as_str()).collect()
+}
+
+fn notes(nodes: &[Value], strength: Strength) -> Vec<String> {
+    let mut notes = Vec::new();
+    for node in nodes {
+        let (name, standing) = (name(node), &node["standing"]);
+        let reason = standing["reason"].as_str().map_or_else(String::new, |reason| format!(" \"{reason}\""));
+        let by = standing["by"].as_str().unwrap_or_default();
+        match standing["state"].as_str() {
+            Some("draining") => {
+                let sentence = standing["sentence"].as_str().unwrap_or_default();
+                notes.push(format!("{name} draining by {by}{reason}: {sentence}"));
+            }
+            Some("drained") => {
+                let is_needed = node["has_seat"] == true && strength.tolerance() < 0;
+                let what = if is_needed { "stopping it would lose the quorum" } else { "it can be stopped" };
+                notes.push(format!("{name} drained by {by}{reason}: {what}"));
+            }
+            Some(_) | None => {}
+        }
+        if node["is_to_be_replaced"] == true {
+            let newcomer = nodes.iter().find(|other| other["replaces"] == node["id"]);
+            notes.push(match newcomer {
+                Some(newcomer) => {
+                    format!("{} will replace {name} once it has caught up", self::name(newcomer))
+                }
+                None => format!("{name} is waiting for its replacement to join"),
+            });
+        }
+    }
+    notes
+}
+
+/// Returns the nodes' problems, the worst first: diverged replicas, then unfit machines.
+fn ailments(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<Ailment> {
+    let said = || nodes.iter().filter_map(|node| Some((name(node), views.get(&node["id"].as_u64()?)?)));
+    let differing = said().filter_map(|(own, view)| {
+        let ids = view["differs_from"].as_array().filter(|ids| !ids.is_empty())?;
+        let others: Vec<_> = nodes.iter().filter(|node| ids.contains(&node["id"])).map(name).collect();
+        Some(Ailment {
+            note: format!("REPLICAS_DIFFER the state of {own} has diverged from {}", others.join(", ")),
+            next: "stop the node that differs from most others, and keep its directory: docs/operations/corruption.md",
+        })
+    });
+    let unfit = said().filter_map(|(own, view)| {
+        let unfit: Unfit = serde_json::from_value(view["unfit"].clone()).ok()?;
+        Some(Ailment { note: format!("{own}: {unfit}"), next: "quorate doctor" })
+    });
+    differing.chain(unfit).collect()
+}
+
+/// The advice for moved nodes that wait for a majority's confirmation while too few other nodes run.
+const FOR_MOVED: &str = "start the missing nodes. If they cannot return, or all directories were moved: \
+                         stop each node that cannot vote, check that its directory is the latest copy and \
+                         that no other copy is in use, run quorate recover moved --data-dir DIR, and \
+                         start the node again";
+
+fn next(verdict: Verdict, nodes: &[Value], strength: Strength, voters: &[(Presence, String)]) -> String {
+    let in_state = |state: &str| nodes.iter().find(|node| node["state"] == state).map(name);
+    let leaving = || match (in_state("draining"), in_state("drained")) {
+        (Some(node), _) => Some(format!("quorate node watch {node}")),
+        (None, Some(node)) if strength.tolerance() < 0 => Some(format!("quorate node undrain {node}")),
+        (None, Some(node)) => {
+            Some(format!("stop {node}, quorate node remove {node}, or quorate node undrain {node}"))
+        }
+        (None, None) => None,
+    };
+    let missing = || named(voters, Presence::Missing).first().map(|node| (*node).to_owned());
+    match verdict {
+        Verdict::NoQuorum if strength.has_quorum() => {
+            "enough nodes are running to elect a leader within seconds. If none appears, run quorate doctor \
+             and check that the nodes can reach each other's peer addresses. If those have changed, add a \
+             current one to cluster.seeds"
+                .to_owned()
+        }
+        Verdict::NoQuorum => {
+            "start the missing nodes, or repair the network between them; do not wipe any data directory"
+                .to_owned()
+        }
+        Verdict::Unsafe | Verdict::Degraded => match missing().or_else(|| in_state("down")) {
+            Some(node) => format!("start {node}; if it is gone for good: quorate node replace {node}"),
+            None => leaving().unwrap_or_else(|| {
+                "wait until learners are caught up, or add nodes: quorate token create".to_owned()
+            }),
+        },
+        Verdict::Healthy => leaving().unwrap_or_default(),
+    }
+}
+
+/// Returns whether a voter counts towards the quorum. A node that was just assigned a vote counts only once
+/// Raft's membership has followed.
+fn presence(node: &Value) -> Presence {
+    match node["state"].as_str() {
+        _ if node["role"] == "learner" => Presence::Missing,
+        Some("down") => Presence::Missing,
+        Some("draining" | "drained") => Presence::Leaving,
+        Some(_) | None => Presence::Staying,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(id: u64, has_seat: bool, is_reachable: &Value) -> Value {
+        json!({
+            "id": id, "name": format!("gw-{id}"), "has_seat": has_seat, "role": if has_seat { "voter" } else { "learner" },
+            "is_reachable": is_reachable, "silent_ms": 3, "standing": { "state": "serving" },
+            "is_to_be_replaced": false, "replaces": null,
+        })
+    }
+
+    fn view(leader: &Value) -> Value {
+        json!({ "leader": leader, "lease_left_ms": 900, "applied": 12, "requests_under_way": 4, "verdict": "healthy" })
+    }
+
+    fn picture(nodes: Vec<Value>, leader: &Value) -> Picture {
+        let there = nodes.iter().filter(|node| node["is_reachable"] != false);
+        let views = there.map(|node| (node["id"].as_u64().unwrap(), view(leader))).collect();
+        Picture::of(nodes, &views)
+    }
+
+    fn of(voters: u64, down: u64) -> (u8, String) {
+        let nodes = (1..=voters).map(|id| node(id, true, &json!(id <= voters - down))).collect();
+        let picture = picture(nodes, &json!(1));
+        (picture.verdict.exit(), picture.sentence)
+    }
+
+    #[test]
+    fn a_seat_counts_once_its_node_votes() {
+        let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &json!(true))).collect();
+        nodes[2]["role"] = json!("learner");
+        let picture = picture(nodes, &json!(1));
+        let expected = "2/3 voters, no more may fail · missing gw-3 · leader gw-1".to_owned();
+        assert_eq!((picture.verdict.exit(), picture.sentence), (12, expected));
+    }
+
+    #[test]
+    fn the_verdict_says_how_many_more_may_fail() {
+        assert_eq!(of(5, 0), (0, "5/5 voters, 2 more may fail · leader gw-1".to_owned()));
+        assert_eq!(of(5, 1), (10, "4/5 voters, 1 more may fail · missing gw-5 · leader gw-1".to_owned()));
+        assert_eq!(
+            of(5, 2),
+            (12, "3/5 voters, no more may fail · missing gw-4, gw-5 · leader gw-1".to_owned())
+        );
+        assert_eq!(of(3, 1).0, 12);
+        assert_eq!(of(1, 0), (0, "1/1 voters, no more may fail · leader gw-1".to_owned()));
+        let two = picture(vec![node(1, true, &json!(true)), node(2, false, &json!(true))], &json!(1));
+        assert_eq!((two.verdict, two.notes.len()), (Verdict::Healthy, 1));
+        let lost = picture(vec![node(1, true, &json!(true)), node(2, false, &json!(false))], &json!(1));
+        assert_eq!(lost.verdict, Verdict::Degraded);
+    }
+
+    #[test]
+    fn without_a_leader_who_answers_is_there() {
+        let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &Value::Null)).collect();
+        nodes[0]["role"] = json!("leader");
+        let views = BTreeMap::from([(1, view(&Value::Null))]);
+        let picture = Picture::of(nodes, &views);
+        assert_eq!(picture.verdict.exit(), 11);
+        assert!(
+            picture.sentence.starts_with("1/3 voters reachable (need 2) · missing gw-2, gw-3"),
+            "{}",
+            picture.sentence
+        );
+        assert_eq!(picture.nodes[0]["role"], "voter", "nobody leads");
+        assert_eq!(picture.nodes[0]["applied"], 12);
+    }
+
+    #[test]
+    fn a_node_that_is_to_be_replaced_waits_until_the_other_is_there() {
+        let mut nodes: Vec<Value> = (1..=4).map(|id| node(id, id < 4, &json!(true))).collect();
+        nodes[2]["is_to_be_replaced"] = json!(true);
+        let noted = |nodes: &[Value]| picture(nodes.to_vec(), &json!(1)).notes;
+        assert_eq!(noted(&nodes), ["gw-3 is waiting for its replacement to join"]);
+        nodes[3]["replaces"] = json!(3);
+        assert_eq!(noted(&nodes), ["gw-4 will replace gw-3 once it has caught up"]);
+    }
+
+    #[test]
+    fn nodes_that_all_run_without_a_leader_do_not_hear_each_other() {
+        let nodes = (1..=3).map(|id| node(id, true, &Value::Null)).collect();
+        let picture = picture(nodes, &Value::Null);
+        assert_eq!(picture.verdict.exit(), 11);
+        assert!(picture.next.contains("cluster.seeds"), "{}", picture.next);
+    }
+
+    #[test]
+    fn nodes_that_were_all_moved_are_vouched_for() {
+        let mut waits = view(&Value::Null);
+        waits["takes_part"] = json!(false);
+        let nodes = (1..=3).map(|id| node(id, true, &Value::Null)).collect();
+        let picture = Picture::of(nodes, &(1..=3).map(|id| (id, waits.clone())).collect());
+        assert_eq!((picture.verdict.exit(), picture.notes.len()), (11, 3));
+        assert!(picture.next.contains("quorate recover moved --data-dir DIR"), "{}", picture.next);
+    }
+
+    #[test]
+    fn a_node_that_drains_is_noted_and_the_next_command_follows_it() {
+        let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &json!(true))).collect();
+        nodes[2]["standing"] =
+            json!({ "state": "draining", "by": "key 1", "reason": "kernel", "sentence": "4 requests left" });
+        let picture = picture(nodes, &json!(1));
+        assert_eq!(picture.notes, ["gw-3 draining by key 1 \"kernel\": 4 requests left"]);
+        assert_eq!((picture.verdict.exit(), picture.next.as_str()), (12, "quorate node watch gw-3"));
+        assert_eq!(picture.sentence, "3/3 voters, no more may fail · leaving gw-3 · leader gw-1");
+        assert!(picture.doubt().is_some());
+    }
+
+    #[test]
+    fn a_drained_node_is_not_to_be_stopped_once_another_one_is_gone() {
+        let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &json!(id < 3))).collect();
+        nodes[1]["standing"] = json!({ "state": "drained", "by": "key 1" });
+        let picture = picture(nodes, &json!(1));
+        assert_eq!(picture.notes, ["gw-2 drained by key 1: stopping it would lose the quorum"]);
+        assert_eq!(
+            picture.sentence,
+            "2/3 voters, no more may fail · missing gw-3 · leaving gw-2 · leader gw-1"
+        );
+        assert!(picture.next.starts_with("start gw-3"), "{}", picture.next);
+    }
+
+    #[test]
+    fn a_node_that_runs_and_is_not_well_is_named_with_what_to_do() {
+        let with = |field: &str, said: Value| {
+            let mut views: BTreeMap<_, _> = (1..=3).map(|id| (id, view(&json!(1)))).collect();
+            views.get_mut(&3).unwrap()[field] = said;
+            Picture::of((1..=3).map(|id| node(id, true, &json!(true))).collect(), &views)
+        };
+        let differs = with("differs_from", json!([1, 2]));
+        assert_eq!(differs.notes, ["REPLICAS_DIFFER the state of gw-3 has diverged from gw-1, gw-2"]);
+        assert_eq!((differs.verdict, differs.next.starts_with("stop the node")), (Verdict::Degraded, true));
+        let full = with("unfit", json!("disk"));
+        assert_eq!(full.notes, ["gw-3: its disk is almost full"]);
+        assert_eq!((full.verdict, full.next.as_str()), (Verdict::Degraded, "quorate doctor"));
+        assert!(full.doubt().unwrap().ends_with("; gw-3: its disk is almost full"));
+        assert_eq!(with("differs_from", json!([])).verdict, Verdict::Healthy);
+    }
+
+    #[test]
+    fn each_node_says_how_full_its_disk_is() {
+        let views =
+            BTreeMap::from([(1, json!({ "leader": 1, "disk": { "used_permille": 223, "fill": "ample" } }))]);
+        let picture = Picture::of(vec![node(1, true, &json!(true)), node(2, false, &json!(true))], &views);
+        assert_eq!([0, 1].map(|at| picture.nodes[at]["disk_used"].clone()), [json!("22 %"), Value::Null]);
+    }
+}

@@ -1,0 +1,45 @@
+//! `quorate doctor`: checks a machine and a cluster for problems, and suggests fixes.
+
+mod cluster_checks;
+mod findings;
+mod machine_checks;
+
+use crate::admin_client::Client;
+use crate::arguments::Connection;
+use crate::error::CliError;
+use crate::output::Output;
+use clap::Args;
+use findings::{Findings, State};
+use serde_json::Value;
+use std::path::PathBuf;
+
+#[derive(Args)]
+pub(crate) struct Doctor {
+    /// Check this configuration file and this machine.
+    ///
+    /// The cluster is checked if there is an admin key.
+    #[arg(long, short)]
+    config: Option<PathBuf>,
+}
+
+impl Doctor {
+    pub(crate) async fn run(self, connection: Connection, output: &Output) -> Result<(), CliError> {
+        let has_key = connection.token.is_some() || connection.token_file.is_some();
+        let mut findings = Findings::default();
+        if let Some(config) = &self.config {
+            machine_checks::examine(config, &mut findings);
+        }
+        if has_key || self.config.is_none() {
+            cluster_checks::examine(&Client::new(connection)?, &mut findings).await;
+        } else {
+            findings.ok("cluster", "skipped: no admin key was given");
+        }
+        output.sentence(&findings.lines(), &Value::Array(findings.json()));
+        match findings.worst() {
+            State::Ok => Ok(()),
+            State::Warn | State::Fail => {
+                Err(CliError::Found(findings.worst().exit_code(), findings.summary()))
+            }
+        }
+    }
+}

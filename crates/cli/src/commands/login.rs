@@ -1,0 +1,113 @@
+//! `quorate login`, `logout`, `whoami` and `console`.
+
+use crate::admin_client::{Client, saved_login};
+use crate::error::CliError;
+use crate::output::{Output, tell};
+use clap::Subcommand;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// The increase of the polling interval that RFC 8628 prescribes.
+const SLOW_DOWN_S: u64 = 5;
+/// Enough to outlast a restart, or a minute's rate limit.
+const FAILED_POLLS_MAX: u32 = 15;
+
+#[derive(Subcommand)]
+pub(crate) enum LoginCommand {
+    /// Log in by single sign-on.
+    ///
+    /// You confirm the login at your company's identity provider, with a browser on any device. See
+    /// `docs/sso.md#log-in`.
+    Login,
+    /// End your login on all nodes.
+    Logout,
+    /// Show your role, its scope and its permissions.
+    Whoami,
+    /// Print a link that logs a browser in to the console as you.
+    ///
+    /// The link works once. See `docs/console.md`.
+    Console,
+}
+
+impl LoginCommand {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::Login => {
+                if client.has_key() {
+                    tell("warning: QUORATE_TOKEN and QUORATE_TOKEN_FILE take precedence over a login");
+                }
+                let approved = device_login(client).await?;
+                saved_login::save(client.servers(), approved["token"].as_str())?;
+                whoami(&client.with_saved_login(client.servers()), output).await?;
+            }
+            Self::Logout => log_out(client).await?,
+            Self::Whoami => whoami(client, output).await?,
+            Self::Console => {
+                let client = client.only_responding().await?;
+                let link = client.post("/login/link", &json!({})).await?;
+                let url = format!(
+                    "{}/console/#/login?token={}",
+                    client.servers()[0],
+                    link["token"].as_str().unwrap_or_default()
+                );
+                output.sentence(&url, &json!({ "url": url, "expires_at": link["expires_at"] }));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Ends each saved login of these servers, at the servers that it was made for.
+async fn log_out(client: &Client) -> Result<(), CliError> {
+    let token_of = |server: &String| saved_login::token(std::slice::from_ref(server));
+    while let Some(token) = client.servers().iter().find_map(token_of) {
+        let is_for = |server: &&String| token_of(server).as_ref() == Some(&token);
+        let servers: Vec<_> = client.servers().iter().filter(is_for).cloned().collect();
+        match client.with_saved_login(&servers).delete("/login").await {
+            Ok(_) | Err(CliError::Refused { status: 401, .. }) => saved_login::save(&servers, None)?,
+            Err(error) => return Err(error),
+        }
+    }
+    tell("logged out");
+    Ok(())
+}
+
+async fn whoami(client: &Client, output: &Output) -> Result<(), CliError> {
+    let mut caller = client.get("/me").await?;
+    if let Some(fields) = caller.as_object_mut().filter(|_| output.is_table()) {
+        fields.retain(|name, _| !["csrf_token", "has_quorum", "node", "owner"].contains(&name.as_str()));
+    }
+    output.show(&caller);
+    Ok(())
+}
+
+/// Polls until the user decides, or the provider reports that the code has expired.
+async fn device_login(client: &Client) -> Result<Value, CliError> {
+    let begun = client.post("/login/device", &json!({})).await?;
+    let text = |name: &str| begun[name].as_str().map(|text| text.replace(char::is_control, ""));
+    let page = text("verification_uri_complete").or(text("verification_uri")).unwrap_or_default();
+    tell(&format!("open {page} and confirm the code {}", text("user_code").unwrap_or_default()));
+    let mut interval_s = begun["interval"].as_u64().unwrap_or(SLOW_DOWN_S).max(1);
+    let mut failures = 0;
+    loop {
+        tokio::time::sleep(Duration::from_secs(interval_s)).await;
+        let request = json!({ "device_code": begun["device_code"] });
+        let polled = match client.post("/login/device/token", &request).await {
+            Err(
+                error @ (CliError::NoNode { .. }
+                | CliError::TimedOut { .. }
+                | CliError::Refused { status: 429 | 502..=504, .. }),
+            ) if failures < FAILED_POLLS_MAX => {
+                tell(&format!("warning: {error}; trying again"));
+                failures += 1;
+                continue;
+            }
+            polled => polled?,
+        };
+        match polled["state"].as_str() {
+            Some("approved") => return Ok(polled),
+            Some("slow_down") => interval_s += SLOW_DOWN_S,
+            Some(_) | None => {}
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! `quorate org`, `quorate team`, `quorate user`.
+
+use crate::output::Column;
+use crate::support::crud_subcommands::{Fields, Parts, listed};
+use clap::Args;
+use serde_json::{Value, json};
+
+/// The fields that organisations, teams and users share.
+#[derive(Args)]
+struct SharedFields {
+    /// The name that people see.
+    ///
+    /// It may have any characters.
+    #[arg(long)]
+    display_name: Option<String>,
+    /// A free-text description.
+    #[arg(long)]
+    description: Option<String>,
+    /// Restrict all its keys to this route.
+    ///
+    /// This option can be repeated. The given routes replace the list, and `all` lifts the restriction.
+    #[arg(long)]
+    model: Vec<String>,
+    /// Reject all its keys, logins and JWTs, or accept them again.
+    #[arg(long)]
+    disabled: Option<bool>,
+}
+
+impl SharedFields {
+    fn given(&self) -> Parts {
+        let models = match self.model.as_slice() {
+            [] => None,
+            [all] if all == "all" || all == "-" => Some(Value::Null),
+            models => Some(json!(models)),
+        };
+        Parts::default()
+            .with("display_name", self.display_name.clone())
+            .with("description", self.description.clone())
+            .with("allowed_models", models)
+            .with("disabled", self.disabled)
+            // The server then records the caller's role, in place of a lower one.
+            .with("disabled_by", self.disabled.map(|_| Value::Null))
+    }
+}
+
+/// The fields of an organisation.
+#[derive(Args)]
+pub(crate) struct OrganisationFields {
+    #[command(flatten)]
+    shared: SharedFields,
+    /// A guardrail for the requests of all its keys.
+    ///
+    /// This option can be repeated. The given guardrails replace the list, and `-` clears it.
+    #[arg(long)]
+    guardrail: Vec<String>,
+}
+
+/// The fields of a team.
+#[derive(Args)]
+pub(crate) struct TeamFields {
+    /// The organisation that the team belongs to.
+    #[arg(long, aliases = ["org", "organization"])]
+    organisation: Option<String>,
+    #[command(flatten)]
+    shared: SharedFields,
+    /// A guardrail for the requests of all its keys.
+    ///
+    /// This option can be repeated. The given guardrails replace the list, and `-` clears it.
+    #[arg(long)]
+    guardrail: Vec<String>,
+}
+
+/// The fields of a user.
+#[derive(Args)]
+pub(crate) struct UserFields {
+    /// The organisation that the user belongs to.
+    #[arg(long, aliases = ["org", "organization"])]
+    organisation: Option<String>,
+    /// The team that the user belongs to.
+    #[arg(long)]
+    team: Option<String>,
+    #[command(flatten)]
+    shared: SharedFields,
+}
+
+impl Fields for OrganisationFields {
+    const PATH: &'static str = "/organisations";
+    const KIND: &'static str = "organisation";
+    const COLUMNS: &'static [Column] = &[
+        ("NAME", "/name"),
+        ("DESCRIPTION", "/description"),
+        ("REVISION", "/revision"),
+        ("DISPLAY NAME", "/display_name"),
+        ("MODELS", "/allowed_models"),
+        ("DISABLED", "/disabled"),
+    ];
+
+    fn given(&self) -> Parts {
+        self.shared.given().with("guardrails", listed(&self.guardrail))
+    }
+}
+
+impl Fields for TeamFields {
+    const PATH: &'static str = "/teams";
+    const KIND: &'static str = "team";
+    const COLUMNS: &'static [Column] = &[
+        ("NAME", "/name"),
+        ("ORGANISATION", "/organisation"),
+        ("DESCRIPTION", "/description"),
+        ("REVISION", "/revision"),
+        ("DISPLAY NAME", "/display_name"),
+        ("MODELS", "/allowed_models"),
+        ("DISABLED", "/disabled"),
+    ];
+
+    fn given(&self) -> Parts {
+        self.shared
+            .given()
+            .with("organisation", self.organisation.clone())
+            .with("guardrails", listed(&self.guardrail))
+    }
+}
+
+impl Fields for UserFields {
+    const PATH: &'static str = "/users";
+    const KIND: &'static str = "user";
+    const COLUMNS: &'static [Column] = &[
+        ("NAME", "/name"),
+        ("ORGANISATION", "/organisation"),
+        ("TEAM", "/team"),
+        ("DESCRIPTION", "/description"),
+        ("REVISION", "/revision"),
+        ("DISPLAY NAME", "/display_name"),
+        ("MODELS", "/allowed_models"),
+        ("DISABLED", "/disabled"),
+    ];
+
+    fn given(&self) -> Parts {
+        self.shared.given().with("organisation", self.organisation.clone()).with("team", self.team.clone())
+    }
+}

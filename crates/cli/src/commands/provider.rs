@@ -1,0 +1,220 @@
+//! `quorate provider` and `quorate vendors`.
+
+use crate::admin_client::Client;
+use crate::error::CliError;
+use crate::output::{Column, Output};
+use crate::support::crud_subcommands::{Fields, Parts};
+use clap::Args;
+use quorate_input::duration;
+use serde_json::{Map, Value, json};
+
+/// The fields of a provider.
+#[derive(Args)]
+pub(crate) struct ProviderFields {
+    /// The vendor, such as `groq`, which supplies defaults for the other options.
+    ///
+    /// `quorate vendors` lists them.
+    #[arg(long)]
+    vendor: Option<String>,
+    /// The API's base URL, such as `https://api.openai.com/v1`.
+    #[arg(long)]
+    base_url: Option<String>,
+    /// The provider's wire format: openai, anthropic, gemini, bedrock or cohere.
+    #[arg(long)]
+    dialect: Option<String>,
+    /// The provider's API key.
+    ///
+    /// Write `${env:NAME}` or `${file:/path}` to read it on each node. This option can be repeated. Requests
+    /// are spread over all credentials.
+    #[arg(long)]
+    credential: Vec<String>,
+    /// Cloud authentication: `google`, `entra` or `aws,region=eu-west-1`.
+    ///
+    /// See `docs/providers.md` for more settings.
+    #[arg(long, value_parser = auth)]
+    auth: Option<Value>,
+    /// An extra request header, NAME=VALUE.
+    ///
+    /// The value may use `${env:NAME}` or `${file:/path}`. This option can be repeated.
+    #[arg(long, value_parser = header)]
+    header: Vec<(String, String)>,
+    /// Timeout for connecting, such as 5s.
+    #[arg(long, value_parser = duration::millis)]
+    connect_timeout: Option<u64>,
+    /// Timeout for the response's first byte, or a stream's first content.
+    #[arg(long, value_parser = duration::millis)]
+    first_byte_timeout: Option<u64>,
+    /// Timeout between two chunks of a response.
+    #[arg(long, value_parser = duration::millis)]
+    idle_timeout: Option<u64>,
+    /// Timeout for one whole attempt.
+    #[arg(long, value_parser = duration::millis)]
+    total_timeout: Option<u64>,
+    /// The action when a streaming client disconnects.
+    ///
+    /// Write `cancel`, or a duration such as 10s for which to keep reading in order to get the usage.
+    #[arg(long, value_parser = leaving)]
+    when_client_leaves: Option<Value>,
+    /// A status after which another target is tried.
+    ///
+    /// This option can be repeated.
+    #[arg(long, value_name = "STATUS")]
+    retry_elsewhere: Vec<u16>,
+    /// A status after which other targets are tried, and then this one again.
+    ///
+    /// This option can be repeated.
+    #[arg(long, value_name = "STATUS")]
+    retry_again: Vec<u16>,
+    /// A status that goes to the client without a retry.
+    ///
+    /// This option can be repeated.
+    #[arg(long, value_name = "STATUS")]
+    retry_never: Vec<u16>,
+    /// The path of each node's health check.
+    ///
+    /// It is relative to the base URL (`models`), or to its host if it starts with a slash (`/health`). `-`
+    /// turns checks off.
+    #[arg(long, value_name = "PATH")]
+    health_check: Option<String>,
+    /// Time between health checks.
+    ///
+    /// The default is 10s.
+    #[arg(long, value_parser = duration::millis)]
+    health_check_interval: Option<u64>,
+    /// Timeout of a health check.
+    ///
+    /// The default is 5s.
+    #[arg(long, value_parser = duration::millis)]
+    health_check_timeout: Option<u64>,
+    /// Use HTTP/1.1 even if the provider offers HTTP/2: true or false.
+    #[arg(long)]
+    http1_only: Option<bool>,
+    /// A PEM file on each node with the provider's private certificate authority.
+    #[arg(long, value_name = "FILE")]
+    tls_ca_file: Option<String>,
+    /// A PEM file on each node with a client certificate for the provider.
+    #[arg(long, value_name = "FILE")]
+    tls_certificate_file: Option<String>,
+    /// A PEM file with the client certificate's key, unless the certificate's file has it.
+    #[arg(long, value_name = "FILE")]
+    tls_key_file: Option<String>,
+}
+
+fn leaving(text: &str) -> Result<Value, String> {
+    match text {
+        "cancel" => Ok(json!("cancel")),
+        span => duration::millis(span).map(|millis| json!({ "read_on_ms": millis })),
+    }
+}
+
+/// Converts a value such as `aws,region=eu-west-1,role=ARN` to the admin API's form.
+fn auth(text: &str) -> Result<Value, String> {
+    let (kind, parts) = text.split_once(',').map_or((text, None), |(kind, parts)| (kind, Some(parts)));
+    let mut said = Map::new();
+    for part in parts.into_iter().flat_map(|parts| parts.split(',')) {
+        let (name, value) = part.split_once('=').ok_or("write KIND,NAME=VALUE,…")?;
+        match name {
+            "role" => said.entry("role").or_insert_with(|| json!({}))["arn"] = json!(value),
+            "external_id" => said.entry("role").or_insert_with(|| json!({}))["external_id"] = json!(value),
+            _ => _ = said.insert(name.to_owned(), json!(value)),
+        }
+    }
+    match kind {
+        "-" | "google" if said.is_empty() => Ok(json!(kind)),
+        "aws" | "entra" => Ok(json!({ kind: said })),
+        _ => Err("write google, entra or aws,region=REGION; or - for none".to_owned()),
+    }
+}
+
+fn header(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    Ok((name.to_ascii_lowercase(), value.to_owned()))
+}
+
+impl Fields for ProviderFields {
+    const PATH: &'static str = "/providers";
+    const KIND: &'static str = "provider";
+    const COLUMNS: &'static [Column] = &[
+        ("NAME", "/name"),
+        ("VENDOR", "/vendor"),
+        ("DIALECT", "/dialect"),
+        ("BASE URL", "/base_url"),
+        ("CREDENTIAL", "/credential"),
+        ("REVISION", "/revision"),
+    ];
+
+    fn given(&self) -> Parts {
+        let headers: Map<String, Value> =
+            self.header.iter().map(|(name, value)| (name.clone(), Value::String(value.clone()))).collect();
+        let given = |statuses: &Vec<u16>| (!statuses.is_empty()).then(|| statuses.clone());
+        let retry = Parts::default()
+            .with("elsewhere", given(&self.retry_elsewhere))
+            .with("again", given(&self.retry_again))
+            .with("never", given(&self.retry_never));
+        let timeouts = Parts::default()
+            .with("connect_ms", self.connect_timeout)
+            .with("first_byte_ms", self.first_byte_timeout)
+            .with("idle_ms", self.idle_timeout)
+            .with("total_ms", self.total_timeout);
+        let health_check = Parts::default()
+            .with("path", self.health_check.clone())
+            .with("interval_ms", self.health_check_interval)
+            .with("timeout_ms", self.health_check_timeout);
+        let tls = Parts::default()
+            .with("ca_file", self.tls_ca_file.clone())
+            .with("certificate_file", self.tls_certificate_file.clone())
+            .with("key_file", self.tls_key_file.clone());
+        let credential = match self.credential.as_slice() {
+            [] => None,
+            [one] => Some(json!(one)),
+            all => Some(json!(all)),
+        };
+        // A new vendor resets the base URL and the dialect, so that those of the previous vendor are not
+        // kept.
+        let is_new = self.vendor.as_deref().is_some_and(|vendor| vendor != "-");
+        let or_its_own = |given: Option<Value>| given.or(is_new.then_some(Value::Null));
+        Parts::default()
+            .with("vendor", self.vendor.clone())
+            .with("base_url", or_its_own(self.base_url.clone().map(Value::String)))
+            .with("dialect", or_its_own(self.dialect.clone().map(Value::String)))
+            .with("credential", credential)
+            .with("auth", self.auth.clone())
+            .with("headers", (!headers.is_empty()).then_some(headers))
+            .within("timeouts", timeouts)
+            .with("http1_only", self.http1_only)
+            .with("when_client_leaves", self.when_client_leaves.clone())
+            .within("tls", tls)
+            .within("retry", retry)
+            .within("health_check", health_check)
+            .with("health_check", self.health_check.clone().filter(|path| path == "-"))
+    }
+}
+
+const VENDORS: &[Column] =
+    &[("NAME", "/name"), ("BASE URL", "/base_url"), ("DIALECT", "/dialect"), ("PAGE", "/page")];
+
+/// Lists the vendors that a provider can name.
+pub(crate) async fn vendors(client: &Client, output: &Output) -> Result<(), CliError> {
+    output.list(&client.get("/vendors").await?, VENDORS);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_vouches_for_us_is_written_in_one_word() {
+        assert_eq!(auth("google"), Ok(json!("google")));
+        assert_eq!(auth("-"), Ok(json!("-")), "as of every part: it is taken away");
+        assert_eq!(auth("entra,tenant=acme"), Ok(json!({ "entra": { "tenant": "acme" } })));
+        let role = json!({ "arn": "arn:aws:iam::1:role/x", "external_id": "7" });
+        assert_eq!(
+            auth("aws,region=eu-west-1,role=arn:aws:iam::1:role/x,external_id=7"),
+            Ok(json!({ "aws": { "region": "eu-west-1", "role": role } }))
+        );
+        for text in ["", "gcp", "aws,eu-west-1", "google,x=1"] {
+            assert!(auth(text).is_err(), "{text:?}");
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! Options, parsers and prompts that several subcommands share.
+
+pub(crate) mod budget_calendar_flags;
+pub(crate) mod budget_limit;
+pub(crate) mod confirm_plan;
+pub(crate) mod crud_subcommands;
+pub(crate) mod node_progress;
+pub(crate) mod read_input_file;
+pub(crate) mod record_filters;
+pub(crate) mod render_toml;

@@ -1,0 +1,178 @@
+//! Shows the plan of a change, asks for confirmation, and applies exactly the plan that was shown.
+
+use crate::admin_client::Client;
+use crate::error::CliError;
+use crate::output::{Output, tell};
+use clap::Args;
+use serde_json::Value;
+use std::io::{IsTerminal, Write};
+
+/// The options of a command that shows a plan.
+#[derive(Args, Clone, Copy, Default)]
+pub(crate) struct How {
+    /// Show the plan and change nothing.
+    ///
+    /// The command exits with 7 if a check forbids the plan.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation.
+    #[arg(long, short)]
+    yes: bool,
+}
+
+/// The outcome of a planned change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Done {
+    /// It was a dry run.
+    Planned,
+    /// The change was made.
+    Applied,
+    /// The cluster was already in the requested state.
+    Unchanged,
+}
+
+impl How {
+    /// Returns options that apply a change without asking.
+    pub(crate) const fn surely() -> Self {
+        Self { dry_run: false, yes: true }
+    }
+
+    pub(crate) const fn is_dry_run(self) -> bool {
+        self.dry_run
+    }
+
+    /// Returns whether to apply the change, asking the user if necessary. Fails if the user declines.
+    pub(crate) fn goes_on(self) -> Result<bool, CliError> {
+        match self {
+            Self { dry_run: true, .. } => Ok(false),
+            Self { yes: true, .. } => Ok(true),
+            Self { yes: false, .. } => ask().map(|()| true),
+        }
+    }
+
+    /// Plans a change, shows the plan, asks for confirmation and applies it. `what` names the change in the
+    /// plan's heading.
+    pub(crate) async fn change(
+        self,
+        client: &Client,
+        output: &Output,
+        (what, path): (&str, &str),
+        body: &Value,
+    ) -> Result<Done, CliError> {
+        let planned = client.preview(path, body).await?;
+        let plan = &planned["plan"];
+        if self.dry_run {
+            output.sentence(&told(what, plan), &planned);
+            return refusal(plan).map_or(Ok(Done::Planned), Err);
+        }
+        tell(&told(what, plan));
+        if let Some(refused) = refusal(plan) {
+            return Err(refused);
+        }
+        if plan["changes_anything"] == false {
+            tell("already in that state: nothing was changed");
+            return Ok(Done::Unchanged);
+        }
+        if !self.yes {
+            ask()?;
+        }
+        client.post(&format!("{path}?{}", expected(plan)), body).await?;
+        Ok(Done::Applied)
+    }
+}
+
+/// Returns the query that ties a change to the plan that was shown.
+///
+/// It has the node table's revision and the resulting voters. The revision alone is not enough, because the
+/// voters also depend on which nodes are reachable.
+fn expected(plan: &Value) -> String {
+    let voters = plan["voters_after"].as_array().into_iter().flatten().map(Value::to_string);
+    let voters = voters.collect::<Vec<_>>().join(",");
+    format!("expected_revision={}&expected_voters={voters}", plan["revision"])
+}
+
+/// Formats a plan for people.
+fn told(what: &str, plan: &Value) -> String {
+    let mut text =
+        format!("PLAN {what} @rev {}: {}", plan["revision"], plan["sentence"].as_str().unwrap_or_default());
+    for check in plan["checks"].as_array().into_iter().flatten() {
+        let sign = match check["verdict"].as_str() {
+            Some("fine") => "✓",
+            Some("warned") => "!",
+            Some(_) | None => "✗",
+        };
+        text.push_str(&format!("\n  {sign} {}", check["text"].as_str().unwrap_or_default()));
+    }
+    let in_flight = &plan["in_flight"];
+    if !in_flight.is_null() {
+        let requests =
+            in_flight["requests"].as_u64().map_or_else(|| "?".to_owned(), |count| count.to_string());
+        text.push_str(&format!(
+            "\n  · in flight: {requests} requests, grants of {} budgets",
+            in_flight["budgets"]
+        ));
+    }
+    text
+}
+
+fn refusal(plan: &Value) -> Option<CliError> {
+    if plan["is_refused"] != true {
+        return None;
+    }
+    let refused = |check: &&Value| check["verdict"] == "refused";
+    let texts = plan["checks"].as_array().into_iter().flatten().filter(refused);
+    let message = texts.filter_map(|check| check["text"].as_str()).collect::<Vec<_>>().join("; ");
+    let (code, next) =
+        ("unsafe_change".to_owned(), "nothing was changed; see quorate cluster status".to_owned());
+    Some(CliError::Refused { status: 409, code, message, next })
+}
+
+/// Asks the user for confirmation. Without a terminal it fails, and `--yes` is required.
+fn ask() -> Result<(), CliError> {
+    if !std::io::stdin().is_terminal() {
+        return Err(CliError::Usage("cannot ask for confirmation without a terminal: pass --yes".to_owned()));
+    }
+    let _ = write!(std::io::stderr().lock(), "Continue? (y/N) ");
+    let mut answer = String::new();
+    let read = std::io::stdin().read_line(&mut answer);
+    read.map_err(|cause| CliError::Io { what: "read the answer".to_owned(), cause })?;
+    match answer.trim() {
+        "y" | "Y" | "yes" => Ok(()),
+        _ => Err(CliError::Usage("nothing was changed".to_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_plan_is_told_with_its_checks_and_a_refusal_is_exit_7() {
+        let check = |verdict: &str, text: &str| json!({ "verdict": verdict, "text": text });
+        let plan = json!({
+            "revision": 12,
+            "sentence": "voters {1} → {1}",
+            "is_refused": true,
+            "checks": [check("fine", "a"), check("warned", "b"), check("refused", "c")],
+        });
+        assert_eq!(
+            told("remove gw-2", &plan),
+            "PLAN remove gw-2 @rev 12: voters {1} → {1}\n  ✓ a\n  ! b\n  ✗ c"
+        );
+        let work = json!({ "revision": 1, "sentence": "s", "in_flight": { "requests": 4, "budgets": 12 } });
+        assert_eq!(
+            told("drain", &work),
+            "PLAN drain @rev 1: s\n  · in flight: 4 requests, grants of 12 budgets"
+        );
+        let refused = refusal(&plan).unwrap();
+        assert_eq!((refused.to_string(), refused.exit_code()), ("c".to_owned(), 7));
+        assert!(refusal(&json!({ "is_refused": false })).is_none());
+    }
+
+    #[test]
+    fn what_was_shown_is_named_when_it_is_applied() {
+        let plan = json!({ "revision": 12, "voters_after": [1, 2, 4] });
+        assert_eq!(expected(&plan), "expected_revision=12&expected_voters=1,2,4");
+    }
+}

@@ -1,0 +1,133 @@
+//! Polls a node during its drain or removal, and prints the progress of a drain.
+
+use crate::admin_client::Client;
+use crate::error::CliError;
+use crate::output::tell;
+use quorate_domain::{Clock, MonoTime};
+use quorate_node::SystemClock;
+use serde_json::Value;
+use std::time::Duration;
+
+/// The polling interval.
+const EVERY: Duration = Duration::from_millis(250);
+/// How long a drain may continue after its deadline has cut requests off. It covers the return of grants, and
+/// a wait for load balancers that is longer than the deadline.
+const SLACK: Duration = Duration::from_secs(120);
+
+/// The state at which [`follow`] returns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Until {
+    /// The node has drained.
+    Drained,
+    /// The node serves or has drained.
+    Rest,
+}
+
+/// Prints each change of a node's state until the node reaches `until`.
+pub(crate) async fn follow(
+    client: &Client,
+    node: &str,
+    until: Until,
+    deadline: Option<Duration>,
+) -> Result<(), CliError> {
+    let begun = Stopwatch::start();
+    let mut last = String::new();
+    loop {
+        let standing = client.get(&format!("/nodes/{node}")).await?["standing"].take();
+        let step = step(&standing);
+        if step != last {
+            tell(&step);
+            last = step;
+        }
+        match (standing["state"].as_str(), until) {
+            (Some("drained"), _) => {
+                tell(&format!("DRAINED {node} in {}. Safe to stop", seconds(begun.elapsed())));
+                return Ok(());
+            }
+            (Some("serving"), Until::Rest) => return Ok(()),
+            (Some("serving"), Until::Drained) => return Err(CliError::TakenBack { node: node.to_owned() }),
+            (_, Until::Drained | Until::Rest) => {}
+        }
+        if deadline.is_some_and(|deadline| begun.elapsed() > deadline + SLACK) {
+            return Err(CliError::StillDraining { node: node.to_owned(), step: last });
+        }
+        tokio::time::sleep(EVERY).await;
+    }
+}
+
+/// Waits until a node is out of the table and of Raft's membership.
+pub(crate) async fn until_gone(client: &Client, id: u64, within: Duration) -> Result<(), CliError> {
+    let begun = Stopwatch::start();
+    loop {
+        let members = client.get("/cluster").await?["members"].take();
+        let is_there = members.as_array().into_iter().flatten().any(|member| member["node"] == id);
+        if !is_there {
+            return Ok(());
+        }
+        if begun.elapsed() > within {
+            return Err(CliError::NotYet { what: format!("node {id} is still being removed"), within });
+        }
+        tokio::time::sleep(EVERY).await;
+    }
+}
+
+/// A timer that measures the time since its start.
+pub(crate) struct Stopwatch {
+    clock: SystemClock,
+    begun: MonoTime,
+}
+
+impl Stopwatch {
+    pub(crate) fn start() -> Self {
+        let clock = SystemClock::start();
+        let begun = clock.mono();
+        Self { clock, begun }
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.clock.mono().since(self.begun)
+    }
+}
+
+fn step(standing: &Value) -> String {
+    let text = |name: &str| standing[name].as_str().unwrap_or_default();
+    match text("state") {
+        "draining" => {
+            let sign = if text("progress") == "asked" { "·" } else { "✓" };
+            format!("{sign} draining: {}", text("sentence"))
+        }
+        state => match standing["cut_off"].as_u64() {
+            None | Some(0) => format!("✓ {state}"),
+            Some(cut) => format!("! {state}, {cut} cut off at the deadline"),
+        },
+    }
+}
+
+fn seconds(span: Duration) -> String {
+    match span.as_secs() {
+        secs @ 0..60 => format!("{secs}s"),
+        secs => format!("{}m{:02}s", secs / 60, secs % 60),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn each_step_of_a_drain_has_its_line() {
+        let draining = |progress: &str, sentence: &str| {
+            step(&json!({ "state": "draining", "progress": progress, "sentence": sentence }))
+        };
+        assert_eq!(draining("asked", "asked"), "· draining: asked");
+        assert_eq!(draining("finishing", "4 requests left"), "✓ draining: 4 requests left");
+        assert_eq!(step(&json!({ "state": "serving" })), "✓ serving");
+        assert_eq!(step(&json!({ "state": "drained", "cut_off": 0 })), "✓ drained");
+        assert_eq!(
+            step(&json!({ "state": "drained", "cut_off": 2 })),
+            "! drained, 2 cut off at the deadline"
+        );
+        assert_eq!([7, 61, 470].map(|secs| seconds(Duration::from_secs(secs))), ["7s", "1m01s", "7m50s"]);
+    }
+}

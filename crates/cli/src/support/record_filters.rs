@@ -1,0 +1,138 @@
+//! The flags that select records. The node checks their values.
+
+use crate::admin_client::escaped;
+use crate::output::tell;
+use clap::Args;
+use serde_json::Value;
+
+/// A repeated flag matches any of its values.
+#[derive(Args)]
+#[command(next_help_heading = "Filters")]
+pub(crate) struct Filters {
+    /// The id of an API key.
+    #[arg(long)]
+    key: Vec<String>,
+    /// The key's user.
+    #[arg(long)]
+    user: Vec<String>,
+    /// The key's team.
+    #[arg(long)]
+    team: Vec<String>,
+    /// The key's organisation.
+    #[arg(long, alias = "organization", aliases = ["org", "organization"])]
+    organisation: Vec<String>,
+    /// A tag of the key or of the request.
+    #[arg(long)]
+    tag: Vec<String>,
+    /// The model name that clients request.
+    #[arg(long)]
+    route: Vec<String>,
+    /// The provider that was called.
+    #[arg(long)]
+    provider: Vec<String>,
+    /// The model that was called.
+    #[arg(long)]
+    model: Vec<String>,
+    /// The id of a budget that was charged.
+    #[arg(long)]
+    budget: Vec<String>,
+    /// The end user that the client named.
+    #[arg(long)]
+    end_user: Vec<String>,
+    /// The session that the client named.
+    #[arg(long)]
+    session: Vec<String>,
+    /// An HTTP status such as 429, or a class such as 5xx.
+    #[arg(long)]
+    status: Vec<String>,
+    /// Only requests that ended with an error.
+    #[arg(long)]
+    failed: bool,
+    /// A custom property, NAME=VALUE.
+    #[arg(long, value_parser = pair)]
+    property: Vec<(String, String)>,
+    /// Any other field of a record, as NAME=VALUE, such as error=timeout.
+    ///
+    /// See `docs/records.md#queries`.
+    #[arg(long = "where", value_parser = pair)]
+    others: Vec<(String, String)>,
+    #[command(flatten)]
+    source: Source,
+}
+
+/// The options that choose the store which a query reads.
+#[derive(Args)]
+pub(crate) struct Source {
+    /// Query the nodes' own stores, or the table of the ClickHouse exporter.
+    ///
+    /// The default is nodes.
+    #[arg(long, value_parser = ["nodes", "clickhouse"], help_heading = "Connection and output")]
+    source: Option<String>,
+    /// Work without a quorum, with the admin keys that the node last knew.
+    ///
+    /// This does not work for bodies.
+    #[arg(long, help_heading = "Connection and output")]
+    stale: bool,
+}
+
+/// The parameters of a query.
+#[derive(Clone, Default)]
+pub(crate) struct Query(Vec<String>);
+
+fn pair(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    Ok((name.trim().to_owned(), value.to_owned()))
+}
+
+impl Query {
+    pub(crate) fn with(mut self, name: &str, values: impl IntoIterator<Item = impl ToString>) -> Self {
+        let pair = |value: String| format!("{}={}", escaped(name), escaped(&value));
+        self.0.extend(values.into_iter().map(|value| pair(value.to_string())));
+        self
+    }
+
+    pub(crate) fn at(&self, path: &str) -> String {
+        format!("{path}?{}", self.0.join("&"))
+    }
+}
+
+impl Source {
+    pub(crate) fn query(&self) -> Query {
+        Query::default().with("source", &self.source).with("consistency", self.stale.then_some("local"))
+    }
+}
+
+impl Filters {
+    pub(crate) fn query(&self) -> Query {
+        let named = [
+            ("key", &self.key),
+            ("user", &self.user),
+            ("team", &self.team),
+            ("organisation", &self.organisation),
+            ("tag", &self.tag),
+            ("route", &self.route),
+            ("provider", &self.provider),
+            ("model", &self.model),
+            ("budget", &self.budget),
+            ("end_user", &self.end_user),
+            ("session", &self.session),
+            ("status", &self.status),
+        ];
+        let query =
+            named.into_iter().fold(self.source.query(), |query, (name, values)| query.with(name, values));
+        let properties =
+            self.property.iter().map(|(name, value)| (format!("property.{name}"), value.clone()));
+        let pairs = properties.chain(self.others.iter().cloned());
+        pairs
+            .fold(query, |query, (name, value)| query.with(&name, [value]))
+            .with("failed", self.failed.then_some(true))
+    }
+}
+
+/// Warns of each node whose records a response may lack.
+pub(crate) fn warn_of_missing(response: &Value) {
+    for missing in response["missing_nodes"].as_array().into_iter().flatten() {
+        let reason = missing["reason"].as_str().unwrap_or_default();
+        tell(&format!("warning: the result is partial: node {}: {reason}", missing["node"]));
+    }
+}
