@@ -275,11 +275,8 @@ impl PromptSpec {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_fixtures::name;
     use serde_json::json;
-
-    fn name(text: &str) -> Name {
-        Name::parse(text).unwrap()
-    }
 
     fn write(text: &str, labels: &[&str]) -> PromptEdit {
         let draft =

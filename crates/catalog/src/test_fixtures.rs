@@ -121,19 +121,7 @@ pub(crate) fn put_model(model: &str, provider: &str) -> Change {
 
 pub(crate) fn route(route: &str, models: &[&str]) -> RouteSpec {
     let targets = models.iter().map(|model| Target::new(name(model))).collect();
-    RouteSpec {
-        name: name(route),
-        strategy: crate::Strategy::Ordered,
-        targets,
-        fallbacks: crate::Fallbacks::default(),
-        prefix: false,
-        hedge: None,
-        shadow: None,
-        auto_cache_marks: false,
-        record_bodies: false,
-        cache: None,
-        guardrails: Default::default(),
-    }
+    RouteSpec { targets, ..RouteSpec::to(name(route), name("unused")) }
 }
 
 pub(crate) fn put_route(named: &str, models: &[&str]) -> Change {
@@ -148,6 +136,10 @@ pub(crate) fn put_organisation(organisation: &str) -> Change {
 pub(crate) fn put_team(team: &str, organisation: Option<&str>) -> Change {
     let spec = TeamSpec { organisation: organisation.map(name), ..TeamSpec::named(name(team)) };
     Change::PutTeam { expected: Expected::Any, spec }
+}
+
+pub(crate) fn delete_team(team: &str) -> Change {
+    Change::DeleteTeam { expected: Expected::Any, name: name(team) }
 }
 
 pub(crate) fn put_user(user: &str, organisation: Option<&str>, team: Option<&str>) -> Change {

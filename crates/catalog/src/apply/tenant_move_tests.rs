@@ -2,8 +2,7 @@
 
 use crate::test_fixtures::*;
 use crate::{
-    BudgetTransfer, Catalog, Change, Creator, CreatorId, Expected, KeySpec, OlderData, Outcome, Owner,
-    PastChange, Role,
+    BudgetTransfer, Catalog, Change, Creator, CreatorId, KeySpec, OlderData, Outcome, Owner, PastChange, Role,
 };
 use quorate_domain::{KeyId, Subject};
 
@@ -12,10 +11,6 @@ fn at_level_4() -> Catalog {
     apply(&mut catalog, [put_organisation("beta"), put_team("blue", Some("acme"))]).unwrap();
     catalog.begin_tenancy(at(1_000), [].into_iter(), [].into_iter());
     catalog
-}
-
-fn delete_team(team: &str) -> Change {
-    Change::DeleteTeam { expected: Expected::Any, name: name(team) }
 }
 
 fn subject(text: &str) -> Subject {

@@ -1,8 +1,9 @@
 //! Tests the rules for applying commands, and checks the invariants under random commands.
 
 use crate::test_fixtures::{
-    ADMIN, apply, at, command, create_key, founded, founding, furnished, key_text, name, owned_by, provider,
-    put_model, put_organisation, put_provider, put_route, put_team, put_user, revoke_key, rotate_key, route,
+    ADMIN, apply, at, command, create_key, delete_team, founded, founding, furnished, key_text, name,
+    owned_by, provider, put_model, put_organisation, put_provider, put_route, put_team, put_user, revoke_key,
+    rotate_key, route,
 };
 use crate::{
     AllowedModels, Catalog, Change, Claim, Command, EndUser, Expected, Founding, KeySpec, ObjectId,
@@ -20,10 +21,6 @@ fn refuses(catalog: &mut Catalog, changes: impl IntoIterator<Item = Change>, why
 
 fn delete_provider(named: &str) -> Change {
     Change::DeleteProvider { expected: Expected::Any, name: name(named) }
-}
-
-fn delete_team(named: &str) -> Change {
-    Change::DeleteTeam { expected: Expected::Any, name: name(named) }
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Checks the invariants that hold for every catalogue after every command.
 
+use super::generic_table_and_undo::Spec;
+use crate::versioned_object::Table;
 use crate::{Catalog, ObjectId};
-use quorate_domain::{Name, Revision};
+use quorate_domain::Revision;
 
 /// A violated invariant. It indicates a bug in this program, never a bad command.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,7 +31,7 @@ impl Catalog {
     /// Returns the first invariant that does not hold.
     pub fn validate(&self) -> Result<(), BrokenInvariant> {
         let broken = |id, what: String| Err(BrokenInvariant { id, what });
-        for object in self.ids() {
+        for (object, _) in self.revisions() {
             if let Err(rejection) = self.check_object(&object) {
                 return broken("C1", rejection.to_string());
             }
@@ -43,41 +45,27 @@ impl Catalog {
         if self.foundation.is_some() != self.has_lasting_admin() {
             return broken("C4", "the cluster has no admin key that does not expire".to_owned());
         }
-        match self.misfiled() {
-            Some(place) => broken("C6", format!("the object stored as {place} has another name")),
+        match self.find_misnamed() {
+            Some(entry) => broken("C6", format!("the object stored as {entry} has another name")),
             None => Ok(()),
         }
     }
 
+    /// Returns the id and revision of every object.
     fn revisions(&self) -> impl Iterator<Item = (ObjectId, Revision)> + '_ {
-        let named = |id: fn(Name) -> ObjectId| {
-            move |(name, revision): (&Name, Revision)| (id(name.clone()), revision)
-        };
-        let providers =
-            self.providers.iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Provider));
-        let models = self.models.iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Model));
-        let routes = self.routes.iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Route));
-        let teams = self.teams.iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Team));
-        let users = self.users.iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::User));
-        let organisations =
-            self.organisations.iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Organisation));
-        let keys = self.keys.iter().map(|(id, key)| (ObjectId::Key(*id), key.revision));
-        let guardrails =
-            self.guardrails().iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Guardrail));
-        let prompts = self.prompts().iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Prompt));
-        let content = guardrails.chain(prompts);
-        providers
-            .chain(models)
-            .chain(routes)
-            .chain(organisations)
-            .chain(teams)
-            .chain(users)
-            .chain(keys)
-            .chain(content)
+        revisions_in(&self.providers)
+            .chain(revisions_in(&self.models))
+            .chain(revisions_in(&self.routes))
+            .chain(revisions_in(&self.organisations))
+            .chain(revisions_in(&self.teams))
+            .chain(revisions_in(&self.users))
+            .chain(self.keys.iter().map(|(id, key)| (ObjectId::Key(*id), key.revision)))
+            .chain(revisions_in(self.guardrails()))
+            .chain(revisions_in(self.prompts()))
     }
 
     /// Returns the table key of an object that is not stored under its own name or id.
-    fn misfiled(&self) -> Option<String> {
+    fn find_misnamed(&self) -> Option<String> {
         let mut names = (self.providers.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.models.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.routes.iter().map(|(name, o)| (name, &o.spec.name)))
@@ -86,8 +74,12 @@ impl Catalog {
             .chain(self.users.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.guardrails().iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.prompts().iter().map(|(name, o)| (name, &o.spec.name)));
-        let named = names.find(|(place, own)| place != own).map(|(place, _)| place.to_string());
+        let named = names.find(|(entry, own)| entry != own).map(|(entry, _)| entry.to_string());
         let mut keys = self.keys.iter().map(|(id, key)| (*id, key.id));
-        named.or_else(|| keys.find(|(place, own)| place != own).map(|(place, _)| place.to_string()))
+        named.or_else(|| keys.find(|(entry, own)| entry != own).map(|(entry, _)| entry.to_string()))
     }
+}
+
+fn revisions_in<S: Spec>(table: &Table<S>) -> impl Iterator<Item = (ObjectId, Revision)> {
+    table.iter().map(|(name, object)| (S::id(name.clone()), object.revision))
 }

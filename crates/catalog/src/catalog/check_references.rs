@@ -84,27 +84,6 @@ impl Catalog {
         }
     }
 
-    /// Returns the ids of all objects, in no meaningful order.
-    pub(crate) fn ids(&self) -> impl Iterator<Item = ObjectId> + '_ {
-        let providers = self.providers.keys().cloned().map(ObjectId::Provider);
-        let models = self.models.keys().cloned().map(ObjectId::Model);
-        let routes = self.routes.keys().cloned().map(ObjectId::Route);
-        let organisations = self.organisations.keys().cloned().map(ObjectId::Organisation);
-        let teams = self.teams.keys().cloned().map(ObjectId::Team);
-        let users = self.users.keys().cloned().map(ObjectId::User);
-        let keys = self.keys.keys().copied().map(ObjectId::Key);
-        let guardrails = self.guardrails().keys().cloned().map(ObjectId::Guardrail);
-        let content = guardrails.chain(self.prompts().keys().cloned().map(ObjectId::Prompt));
-        providers
-            .chain(models)
-            .chain(routes)
-            .chain(organisations)
-            .chain(teams)
-            .chain(users)
-            .chain(keys)
-            .chain(content)
-    }
-
     pub(crate) fn exists(&self, id: &ObjectId) -> bool {
         match id {
             ObjectId::Provider(name) => self.providers.contains_key(name),
