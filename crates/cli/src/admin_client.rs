@@ -3,15 +3,15 @@
 //! A write goes to the first node that can be reached, and to no other. A read is tried on one node after
 //! another until one gives a definite response.
 
+mod connection_options;
 pub(crate) mod saved_login;
 mod server_failover;
 #[cfg(test)]
 mod tests;
 mod tls_options;
 
-pub(crate) use tls_options::TlsOptions;
+pub(crate) use connection_options::Connection;
 
-use crate::arguments::Connection;
 use crate::error::CliError;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use quorate_domain::Secret;
@@ -77,16 +77,9 @@ impl Client {
             .build();
         let http = built.map_err(|error| CliError::Usage(innermost(&error)))?;
         let token = token(&connection)?;
-        let servers = connection
-            .server
-            .iter()
-            .filter(|it| !it.trim().is_empty())
-            .map(|it| quorate_input::address::url(it));
-        let servers = Servers::new(
-            servers
-                .collect::<Result<Vec<_>, _>>()
-                .map_err(|cause| CliError::Usage(format!("--server: {cause}")))?,
-        );
+        let given = connection.server.iter().filter(|it| !it.trim().is_empty());
+        let urls: Result<Vec<_>, _> = given.map(|it| quorate_input::address::url(it)).collect();
+        let servers = Servers::new(urls.map_err(|cause| CliError::Usage(format!("--server: {cause}")))?);
         let token = token.or_else(|| saved_login::token(servers.urls()));
         Ok(Self {
             http,

@@ -2,7 +2,7 @@
 //!
 //! The doc comments of all clap types are the text of `--help` and of `docs/cli.md`, so write them for users.
 
-use crate::admin_client::TlsOptions;
+use crate::admin_client::Connection;
 use crate::commands::account::AccountVerb;
 use crate::commands::alerts::{AlertsVerb, SoftBudgetVerb};
 use crate::commands::apply_and_export::ApplyDocument;
@@ -41,9 +41,8 @@ use crate::commands::spend::Spend;
 use crate::commands::upgrade::UpgradeVerb;
 use crate::output::Format;
 use crate::support::crud_subcommands::Verb;
-use clap::{Args, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use quorate_node::ExitCode;
-use std::path::PathBuf;
 
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("QUORATE_COMMIT"), ")");
 const EXIT_CODES: &str = "Exit codes:
@@ -85,57 +84,6 @@ pub(crate) struct Arguments {
 
     #[command(subcommand)]
     pub(crate) command: Command,
-}
-
-/// The global options that select the cluster and the caller's credentials.
-#[derive(Args, Clone, Default)]
-pub(crate) struct Connection {
-    /// The admin address of any node.
-    ///
-    /// The addresses of a comma-separated list are tried in order.
-    #[arg(
-        long,
-        global = true,
-        env = "QUORATE_SERVER",
-        value_delimiter = ',',
-        default_value = "http://127.0.0.1:8081",
-        help_heading = "Connection and output"
-    )]
-    pub(crate) server: Vec<String>,
-
-    /// A key with a role, to use in place of a login.
-    ///
-    /// Prefer the variable or a file, because other users of this machine can see a command line. See
-    /// `docs/access.md`.
-    #[arg(
-        long,
-        global = true,
-        env = "QUORATE_TOKEN",
-        hide_env_values = true,
-        help_heading = "Connection and output"
-    )]
-    pub(crate) token: Option<String>,
-
-    /// A file that holds the key for --token.
-    #[arg(long, global = true, env = "QUORATE_TOKEN_FILE", help_heading = "Connection and output")]
-    pub(crate) token_file: Option<PathBuf>,
-
-    /// The reason for a change, which is written to the audit log.
-    #[arg(long, short = 'm', global = true, help_heading = "Connection and output")]
-    pub(crate) reason: Option<String>,
-    /// Which of your login's roles to use, such as team_admin:search.
-    ///
-    /// The default is the most powerful one.
-    #[arg(
-        long = "as",
-        global = true,
-        env = "QUORATE_AS",
-        value_name = "ROLE",
-        help_heading = "Connection and output"
-    )]
-    pub(crate) selected_role: Option<String>,
-    #[command(flatten)]
-    pub(crate) tls: TlsOptions,
 }
 
 #[derive(Subcommand)]

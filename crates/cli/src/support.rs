@@ -1,4 +1,4 @@
-//! Options, parsers and prompts that several subcommands share.
+//! Options, parsers and output that several subcommands share.
 
 pub(crate) mod budget_calendar_flags;
 pub(crate) mod budget_limit;
@@ -8,3 +8,4 @@ pub(crate) mod node_progress;
 pub(crate) mod read_input_file;
 pub(crate) mod record_filters;
 pub(crate) mod render_toml;
+pub(crate) mod revocation_output;

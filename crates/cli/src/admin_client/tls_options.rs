@@ -47,12 +47,8 @@ impl TlsOptions {
             let unusable = || CliError::Usage(format!("{} has no certificate in PEM format", path.display()));
             builder = builder.tls_certs_only(authorities.ok_or_else(unusable)?);
         }
-        let files: Vec<_> = self
-            .client_cert_file
-            .iter()
-            .chain(&self.client_key_file)
-            .map(|path| read(path))
-            .collect::<Result<_, _>>()?;
+        let paths = self.client_cert_file.iter().chain(&self.client_key_file);
+        let files = paths.map(|path| read(path)).collect::<Result<Vec<_>, _>>()?;
         if !files.is_empty() {
             let unusable = |_| {
                 CliError::Usage("--client-cert-file and --client-key-file need a certificate and an unencrypted key in PEM format".to_owned())

@@ -1,10 +1,9 @@
 //! `quorate account`.
 
 use crate::admin_client::{Client, escaped};
-use crate::commands::key::all_know;
-use crate::commands::offboard::show_with_created_keys;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
+use crate::support::revocation_output::{all_know, show_with_created_keys};
 use clap::Subcommand;
 use serde_json::json;
 

@@ -1,11 +1,10 @@
 //! `quorate apply` and `quorate export`.
 
 use crate::admin_client::Client;
-use crate::commands::key::all_know;
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
-use crate::support::read_input_file;
-use crate::support::render_toml;
+use crate::support::revocation_output::all_know;
+use crate::support::{read_input_file, render_toml};
 use clap::Args;
 use quorate_node::{ConfigFile, OBJECT_TABLES};
 use serde_json::Value;
@@ -65,11 +64,9 @@ pub(crate) async fn send(client: &Client, query: &str, document: &Value) -> Resu
             tell("a part may have been written, with no key lacking its limits: run the same command again to complete it");
         }
     })?;
-    done["warnings"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .for_each(|warning| tell(&format!("warning: {}", cell(warning))));
+    for warning in done["warnings"].as_array().into_iter().flatten() {
+        tell(&format!("warning: {}", cell(warning)));
+    }
     Ok(done)
 }
 

@@ -88,13 +88,8 @@ async fn warn_of_silent_nodes(client: &Client) {
     // The rotation proceeds even if the nodes cannot be listed.
     let Ok(nodes) = client.get("/nodes").await else { return };
     let is_silent = |node: &&Value| node["is_reachable"] == false;
-    for name in nodes["items"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(is_silent)
-        .filter_map(|node| node["name"].as_str())
-    {
+    let silent = nodes["items"].as_array().into_iter().flatten().filter(is_silent);
+    for name in silent.filter_map(|node| node["name"].as_str()) {
         tell(&format!(
             "warning: {name} is unreachable and blocks the rotation: start it, or `quorate node replace {name}` if it is gone for good"
         ));

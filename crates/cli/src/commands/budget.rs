@@ -276,13 +276,8 @@ async fn ids(client: &Client, which: &str, is_meant: impl Fn(&Value) -> bool) ->
     }
     let subject: Subject = which.parse().map_err(|error| CliError::Usage(format!("{error}")))?;
     let answer = client.get(&of("/budgets", Some(&subject))).await?;
-    let ids: Vec<u64> = answer["items"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|it| is_meant(it))
-        .filter_map(|budget| budget["id"].as_u64())
-        .collect();
+    let budgets = answer["items"].as_array().into_iter().flatten().filter(|it| is_meant(it));
+    let ids: Vec<u64> = budgets.filter_map(|budget| budget["id"].as_u64()).collect();
     if ids.is_empty() {
         tell(&format!("{subject} has no budget of its own"));
     }

@@ -2,15 +2,13 @@
 
 mod redact_config;
 
-use crate::admin_client::Client;
-use crate::arguments::Connection;
+use crate::admin_client::{Client, Connection};
 use crate::error::CliError;
-use crate::output::tell;
+use crate::output::{pretty, tell};
 use clap::{Args, Subcommand};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::future::join_all;
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
@@ -147,10 +145,6 @@ async fn ask(client: &Client, server: &str) -> Files {
         files.insert(format!("{folder}/{name}"), redact(&said));
     }
     files
-}
-
-fn pretty(value: &Value) -> String {
-    serde_json::to_string_pretty(value).unwrap_or_default()
 }
 
 fn read(path: &Path) -> Result<String, CliError> {

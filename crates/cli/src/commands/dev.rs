@@ -9,7 +9,7 @@ use crate::error::CliError;
 use crate::output::tell;
 use clap::Args;
 use cluster_directory::Layout;
-use node_process::Member;
+use node_process::{LOOK_AGAIN, Member, START_LIMIT};
 use quorate_fake_provider::{Behaviour, FakeProvider};
 use serde_json::{Value, json};
 use std::future::pending;
@@ -40,15 +40,12 @@ pub(crate) struct Dev {
     config: Option<PathBuf>,
 }
 
-/// A machine under load needs this long to start seven nodes.
-const START_LIMIT: Duration = Duration::from_secs(90);
 /// The tables of a configuration file that the admin API applies.
 const OBJECTS: [&str; 8] =
     ["providers", "models", "routes", "guardrails", "prompts", "organisations", "teams", "users"];
 /// The delay before a learner is promoted. The usual ten seconds would slow the start of a development
 /// cluster.
 const STABLE_MS: u64 = 1_000;
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 impl Dev {
     pub(crate) async fn run(self) -> Result<(), CliError> {

@@ -4,8 +4,7 @@ mod cluster_checks;
 mod findings;
 mod machine_checks;
 
-use crate::admin_client::Client;
-use crate::arguments::Connection;
+use crate::admin_client::{Client, Connection};
 use crate::error::CliError;
 use crate::output::Output;
 use clap::Args;

@@ -3,12 +3,12 @@
 mod cost_bound_flags;
 
 use crate::admin_client::{Client, escaped};
-use crate::commands::offboard::show_with_created_keys;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::budget_calendar_flags::CalendarFields;
 use crate::support::budget_limit;
 use crate::support::crud_subcommands::{Parts, listed, overlay};
+use crate::support::revocation_output::{all_know, show_with_created_keys};
 use clap::{Args, Subcommand, ValueEnum};
 use cost_bound_flags::{BoundFlags, restore_defaults};
 use quorate_input::Limit;
@@ -407,17 +407,6 @@ async fn set(client: &Client, id: u64, given: Map<String, Value>) -> Result<Valu
         fields.get_mut("bounds").into_iter().for_each(restore_defaults);
     }
     client.put(&format!("{path}?expected_revision={revision}"), &key).await
-}
-
-/// Fails if the response says that unreachable nodes may still accept a withdrawn key. `what` describes the
-/// change in the error.
-pub(crate) fn all_know(answer: &Value, what: String) -> Result<(), CliError> {
-    let withdrawn = &answer["withdrawn"];
-    if withdrawn["by"] != "may_go_on" {
-        return Ok(());
-    }
-    let silent = withdrawn["silent_nodes"].as_array().into_iter().flatten();
-    Err(CliError::MayGoOn { what, nodes: silent.map(Value::to_string).collect::<Vec<_>>().join(", ") })
 }
 
 fn mint(output: &Output) -> Result<(), CliError> {

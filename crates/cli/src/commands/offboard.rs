@@ -1,12 +1,12 @@
-//! `quorate offboard`. Also prints the keys that stop or keep working when a user's or a key's access ends.
+//! `quorate offboard`.
 
 use crate::admin_client::Client;
-use crate::commands::key::all_know;
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
 use crate::support::confirm_plan::How;
+use crate::support::revocation_output::{all_know, describe};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// Each list of a plan, with its heading.
 const STEPS: [(&str, &str); 7] = [
@@ -18,14 +18,6 @@ const STEPS: [(&str, &str); 7] = [
     ("deleted", "tenants to delete"),
     ("running_keys", "keys that they created for others, which keep working"),
 ];
-const CREATED_KEYS: [(&str, &str); 2] = [
-    ("dependent_keys", "these keys with a role stop too"),
-    (
-        "running_keys",
-        "these keys that it created keep working; rotate or revoke them if their secrets are known",
-    ),
-];
-
 #[derive(Args)]
 pub(crate) struct Offboard {
     /// The tenant to remove: user:NAME, team:NAME or org:NAME.
@@ -61,34 +53,4 @@ impl Offboard {
         output.sentence(&format!("{subject} is offboarded; its records and spend are kept"), &done);
         all_know(&done, format!("the keys of {subject} are revoked"))
     }
-}
-
-/// Prints a key or an account that has been stopped, and then the keys that it created.
-pub(crate) fn show_with_created_keys(stopped: &Value, output: &Output) {
-    let mut shown = stopped.clone();
-    if let Some(fields) = shown.as_object_mut().filter(|_| output.is_table()) {
-        fields.retain(|name, _| CREATED_KEYS.iter().all(|(list, _)| list != name));
-    }
-    output.show(&shown);
-    let text = describe(stopped, &CREATED_KEYS);
-    if !text.is_empty() {
-        tell(text.trim_start_matches('\n'));
-    }
-}
-
-/// Returns each list that is not empty under its heading.
-fn describe(response: &Value, lists: &[(&str, &str)]) -> String {
-    let line = |item: &Value| match item.get("id") {
-        Some(id) if item["subject"].is_string() => format!("\n    {id} of {}", cell(&item["subject"])),
-        Some(id) => {
-            let [id, role, label, owner] = [id, &item["role"], &item["label"], &item["owner"]].map(cell);
-            format!("\n    {id:<15}  {role:<10}  {label}  {owner}")
-        }
-        None => format!("\n    {}", cell(item)),
-    };
-    let list = |(name, heading): &(&str, &str)| {
-        let items = response[name].as_array().filter(|items| !items.is_empty())?;
-        Some(format!("\n  {heading}:{}", items.iter().map(line).collect::<String>()))
-    };
-    lists.iter().filter_map(list).collect()
 }

@@ -1,8 +1,7 @@
 //! `quorate snapshot`: saves the cluster's state to a file, inspects such a file, and restores a new cluster
 //! from it.
 
-use crate::admin_client::Client;
-use crate::arguments::Connection;
+use crate::admin_client::{Client, Connection};
 use crate::error::CliError;
 use crate::output::{Output, tell};
 use clap::{Args, Subcommand};

@@ -98,6 +98,12 @@ impl Parts {
     }
 }
 
+/// Parses an option of the form NAME=VALUE.
+pub(crate) fn name_and_value(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    Ok((name.trim().to_owned(), value.to_owned()))
+}
+
 /// Returns the values of a repeated flag, if it was given. `-` alone stands for an empty list.
 pub(crate) fn listed(given: &[String]) -> Option<Value> {
     match given {

@@ -2,6 +2,7 @@
 
 use crate::admin_client::escaped;
 use crate::output::tell;
+use crate::support::crud_subcommands::name_and_value;
 use clap::Args;
 use serde_json::Value;
 
@@ -49,12 +50,12 @@ pub(crate) struct Filters {
     #[arg(long)]
     failed: bool,
     /// A custom property, NAME=VALUE.
-    #[arg(long, value_parser = pair)]
+    #[arg(long, value_parser = name_and_value)]
     property: Vec<(String, String)>,
     /// Any other field of a record, as NAME=VALUE, such as error=timeout.
     ///
     /// See `docs/records.md#queries`.
-    #[arg(long = "where", value_parser = pair)]
+    #[arg(long = "where", value_parser = name_and_value)]
     others: Vec<(String, String)>,
     #[command(flatten)]
     source: Source,
@@ -78,11 +79,6 @@ pub(crate) struct Source {
 /// The parameters of a query.
 #[derive(Clone, Default)]
 pub(crate) struct Query(Vec<String>);
-
-fn pair(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
-    Ok((name.trim().to_owned(), value.to_owned()))
-}
 
 impl Query {
     pub(crate) fn with(mut self, name: &str, values: impl IntoIterator<Item = impl ToString>) -> Self {

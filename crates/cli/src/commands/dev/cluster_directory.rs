@@ -1,6 +1,7 @@
 //! The folder of a development cluster: one configuration file and one data directory for each node.
 
 use crate::error::CliError;
+use crate::support::render_toml::to_toml;
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Write};
@@ -137,11 +138,8 @@ impl Layout {
     fn taken_ports(&self) -> Result<BTreeSet<u16>, CliError> {
         let nodes = (1..).take_while(|id| self.config_file(*id).exists());
         let addresses = nodes.map(|id| self.addresses(id)).collect::<Result<Vec<_>, _>>()?;
-        Ok(addresses
-            .iter()
-            .flat_map(|node| [node.client, node.admin, node.peer])
-            .map(|at| at.port())
-            .collect())
+        let all = addresses.iter().flat_map(|node| [node.client, node.admin, node.peer]);
+        Ok(all.map(|at| at.port()).collect())
     }
 
     fn node_table(&self, id: u64, addresses: Addresses) -> Table {
@@ -177,11 +175,7 @@ pub(super) fn write_at_once(path: &Path, text: &str) -> Result<(), CliError> {
 pub(super) fn read_config(path: &Path) -> Result<Table, CliError> {
     let file = quorate_node::ConfigFile::read(path)?;
     file.settings()?;
-    Ok(file
-        .tables()
-        .iter()
-        .filter_map(|(name, it)| Some((name.clone(), crate::support::render_toml::to_toml(it)?)))
-        .collect())
+    Ok(file.tables().iter().filter_map(|(name, it)| Some((name.clone(), to_toml(it)?))).collect())
 }
 
 fn read_table(path: &Path) -> Result<Table, CliError> {

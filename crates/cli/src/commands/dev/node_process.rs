@@ -1,7 +1,6 @@
 //! One node of a development cluster, which runs as a child process.
 
 use super::cluster_directory::Layout;
-use super::{LOOK_AGAIN, START_LIMIT};
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::tell;
@@ -13,6 +12,9 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::{Child, Command};
 
+/// A machine under load needs this long to start seven nodes.
+pub(super) const START_LIMIT: Duration = Duration::from_secs(90);
+pub(super) const LOOK_AGAIN: Duration = Duration::from_millis(50);
 /// A node that takes longer than this to drain is considered hung.
 const END_LIMIT: Duration = Duration::from_secs(20);
 

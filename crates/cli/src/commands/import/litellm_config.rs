@@ -2,8 +2,7 @@
 
 use crate::error::CliError;
 use crate::output::{Output, printable, tell};
-use crate::support::read_input_file;
-use crate::support::render_toml;
+use crate::support::{read_input_file, render_toml};
 use quorate_input::{Document, Format};
 use quorate_litellm::Verdict;
 use quorate_node::{ConfigFile, environment};

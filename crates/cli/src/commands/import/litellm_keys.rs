@@ -3,9 +3,9 @@
 use super::{litellm_config, read_litellm_tables};
 use crate::admin_client::Client;
 use crate::commands::apply_and_export;
-use crate::commands::key::all_know;
 use crate::error::CliError;
 use crate::output::{Output, cell, printable, tell};
+use crate::support::revocation_output::all_know;
 use clap::Args;
 use quorate_domain::Clock;
 use quorate_litellm::Report;
@@ -106,12 +106,8 @@ fn count(documents: &[Value], table: &str) -> usize {
 }
 
 async fn names(client: &Client, path: &str) -> Result<BTreeSet<String>, CliError> {
-    Ok(client.get(path).await?["items"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(|it| cell(&it["name"]))
-        .collect())
+    let list = client.get(path).await?;
+    Ok(list["items"].as_array().into_iter().flatten().map(|it| cell(&it["name"])).collect())
 }
 
 /// Prints each note once, with the first objects that it is about.

@@ -1,7 +1,7 @@
 //! The content of a new version of a prompt, from flags and files.
 
 use crate::error::CliError;
-use crate::support::crud_subcommands::{Parts, overlay};
+use crate::support::crud_subcommands::{Parts, name_and_value, overlay};
 use crate::support::read_input_file;
 use clap::{ArgGroup, Args};
 use serde_json::{Map, Value, json};
@@ -45,11 +45,6 @@ pub(crate) struct Draft {
     /// A note for operators.
     #[arg(long)]
     description: Option<String>,
-}
-
-fn name_and_value(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
-    Ok((name.trim().to_owned(), value.to_owned()))
 }
 
 impl Draft {

@@ -1,0 +1,54 @@
+//! Reports the effects of withdrawing access: the keys that stop or keep working, and unconfirmed nodes.
+
+use crate::error::CliError;
+use crate::output::{Output, cell, tell};
+use serde_json::Value;
+
+const CREATED_KEYS: [(&str, &str); 2] = [
+    ("dependent_keys", "these keys with a role stop too"),
+    (
+        "running_keys",
+        "these keys that it created keep working; rotate or revoke them if their secrets are known",
+    ),
+];
+
+/// Fails if the response says that unreachable nodes may still accept a withdrawn key. `what` describes the
+/// change in the error.
+pub(crate) fn all_know(answer: &Value, what: String) -> Result<(), CliError> {
+    let withdrawn = &answer["withdrawn"];
+    if withdrawn["by"] != "may_go_on" {
+        return Ok(());
+    }
+    let silent = withdrawn["silent_nodes"].as_array().into_iter().flatten();
+    Err(CliError::MayGoOn { what, nodes: silent.map(Value::to_string).collect::<Vec<_>>().join(", ") })
+}
+
+/// Prints a key or an account that has been stopped, and then the keys that it created.
+pub(crate) fn show_with_created_keys(stopped: &Value, output: &Output) {
+    let mut shown = stopped.clone();
+    if let Some(fields) = shown.as_object_mut().filter(|_| output.is_table()) {
+        fields.retain(|name, _| CREATED_KEYS.iter().all(|(list, _)| list != name));
+    }
+    output.show(&shown);
+    let text = describe(stopped, &CREATED_KEYS);
+    if !text.is_empty() {
+        tell(text.trim_start_matches('\n'));
+    }
+}
+
+/// Returns each list that is not empty under its heading.
+pub(crate) fn describe(response: &Value, lists: &[(&str, &str)]) -> String {
+    let line = |item: &Value| match item.get("id") {
+        Some(id) if item["subject"].is_string() => format!("\n    {id} of {}", cell(&item["subject"])),
+        Some(id) => {
+            let [id, role, label, owner] = [id, &item["role"], &item["label"], &item["owner"]].map(cell);
+            format!("\n    {id:<15}  {role:<10}  {label}  {owner}")
+        }
+        None => format!("\n    {}", cell(item)),
+    };
+    let list = |(name, heading): &(&str, &str)| {
+        let items = response[name].as_array().filter(|items| !items.is_empty())?;
+        Some(format!("\n  {heading}:{}", items.iter().map(line).collect::<String>()))
+    };
+    lists.iter().filter_map(list).collect()
+}
