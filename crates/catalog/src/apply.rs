@@ -9,7 +9,7 @@ mod track_tenant_moves;
 
 pub use track_tenant_moves::{BudgetTransfer, BudgetTransfers};
 
-use crate::catalog::generic_table_and_undo::{Before, Spec};
+use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
 use crate::{
     AccessChange, ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec,
     KeyState, NewKey, Object, ObjectId, Outcome, Pepper, PromptEdit, PromptSpec, Rejection, Role,
@@ -36,21 +36,21 @@ impl Catalog {
     /// put into another organisation.
     pub fn apply_with_transfers(&mut self, at: LogTime, command: Command) -> (Outcome, BudgetTransfers) {
         let mut transfers = BudgetTransfers::default();
-        let done = match command {
-            Command::Found(founding) => self.found(at, founding),
+        let result = match command {
+            Command::Found(founding) => self.initialise(at, founding),
             Command::Apply(Apply { actor: _, reason: _, changes }) => {
                 self.apply_all(at, changes, &mut transfers)
             }
-            Command::GoOn { cluster, left_out } => self.go_on(cluster, left_out),
+            Command::GoOn { cluster, left_out } => self.resume_from_copy(cluster, left_out),
         };
-        (done.map_or_else(Outcome::Rejected, |revision| Outcome::Applied { revision }), transfers)
+        (result.map_or_else(Outcome::Rejected, |revision| Outcome::Applied { revision }), transfers)
     }
 
-    fn found(&mut self, at: LogTime, founding: Founding) -> Result<Revision, Rejection> {
+    fn initialise(&mut self, at: LogTime, founding: Founding) -> Result<Revision, Rejection> {
         let Founding { cluster, pepper, admin, admin_digest } = founding;
         if let Some(foundation) = &self.foundation {
-            let again = foundation.cluster == cluster && self.keys.contains_key(&admin);
-            return if again {
+            let is_repeat = foundation.cluster == cluster && self.keys.contains_key(&admin);
+            return if is_repeat {
                 Ok(self.revision)
             } else {
                 Err(Rejection::AlreadyFounded { cluster: foundation.cluster })
@@ -59,11 +59,11 @@ impl Catalog {
         self.revision = self.revision.next();
         self.foundation = Some(Foundation { cluster, at, pepper: Pepper::new(pepper) });
         let new = NewKey { id: admin, role: Role::Admin, spec: KeySpec::default(), digest: admin_digest };
-        self.keys.put(admin, Some(Arc::new(new.born(at, self.revision))));
+        self.keys.put(admin, Some(Arc::new(new.into_key(at, self.revision))));
         Ok(self.revision)
     }
 
-    fn go_on(&mut self, cluster: Option<ClusterId>, left_out: u64) -> Result<Revision, Rejection> {
+    fn resume_from_copy(&mut self, cluster: Option<ClusterId>, left_out: u64) -> Result<Revision, Rejection> {
         let foundation = self.foundation.as_mut().ok_or(Rejection::NotFounded)?;
         foundation.cluster = cluster.unwrap_or(foundation.cluster);
         self.revision = Revision::new(self.revision.get().saturating_add(left_out));
@@ -87,22 +87,22 @@ impl Catalog {
         }
         let revision = self.revision.next();
         let placements = Placements::new(self, at);
-        let mut attempt = Attempt {
+        let mut transaction = Transaction {
             catalog: self,
             at,
             revision,
-            touched: Vec::new(),
+            undo_log: Vec::new(),
             purged: Vec::new(),
             access: Vec::new(),
             placements,
         };
-        match attempt.run(changes) {
+        match transaction.run(changes) {
             Ok(()) => {
-                *transfers = attempt.keep_placements();
-                Ok(attempt.keep())
+                *transfers = transaction.commit_placements();
+                Ok(transaction.commit())
             }
             Err(rejection) => {
-                attempt.undo();
+                transaction.roll_back();
                 Err(rejection)
             }
         }
@@ -110,7 +110,7 @@ impl Catalog {
 }
 
 impl NewKey {
-    fn born(self, at: LogTime, revision: Revision) -> ApiKey {
+    fn into_key(self, at: LogTime, revision: Revision) -> ApiKey {
         let Self { id, role, spec, digest } = self;
         let loosest = spec.without_quorum;
         let state = KeyState::Active;
@@ -118,31 +118,31 @@ impl NewKey {
     }
 }
 
-/// A command that is being applied. It ends with [`Attempt::keep`] or [`Attempt::undo`].
-struct Attempt<'a> {
+/// A command that is being applied. It ends with [`Transaction::commit`] or [`Transaction::roll_back`].
+struct Transaction<'a> {
     catalog: &'a mut Catalog,
     at: LogTime,
     revision: Revision,
-    touched: Vec<Before>,
-    /// The cache purges. They take effect in [`Self::keep`], so they need no rollback.
+    undo_log: Vec<UndoRecord>,
+    /// The cache purges. They take effect in [`Self::commit`], so they need no rollback.
     purged: Vec<Option<ObjectId>>,
-    /// The changes to the access tables, which also take effect in [`Self::keep`].
+    /// The changes to the access tables, which also take effect in [`Self::commit`].
     access: Vec<AccessChange>,
     placements: Placements,
 }
 
-impl Attempt<'_> {
+impl Transaction<'_> {
     fn run(&mut self, changes: Vec<Change>) -> Result<(), Rejection> {
         changes.into_iter().try_for_each(|change| self.change(change))?;
         self.revoke_keys_from_former_admins()?;
         self.revoke_dependent_keys()?;
         self.detach_revoked_keys();
         self.check_encryption()?;
-        self.touched.iter().try_for_each(|before| self.catalog.check_touched(before))
+        self.undo_log.iter().try_for_each(|before| self.catalog.check_changed(before))
     }
 
-    fn keep(self) -> Revision {
-        if !self.touched.is_empty() || !self.purged.is_empty() || !self.access.is_empty() {
+    fn commit(self) -> Revision {
+        if !self.undo_log.is_empty() || !self.purged.is_empty() || !self.access.is_empty() {
             self.catalog.revision = self.revision;
         }
         self.access.into_iter().for_each(|change| self.catalog.write_access(change, self.at));
@@ -157,8 +157,8 @@ impl Attempt<'_> {
         self.catalog.revision
     }
 
-    fn undo(self) {
-        self.touched.into_iter().rev().for_each(|before| before.restore(self.catalog));
+    fn roll_back(self) {
+        self.undo_log.into_iter().rev().for_each(|before| before.restore(self.catalog));
     }
 
     fn change(&mut self, change: Change) -> Result<(), Rejection> {
@@ -197,7 +197,7 @@ impl Attempt<'_> {
         let before = S::table(self.catalog).get(&name).cloned();
         expected.check(S::id(name.clone()), before.as_ref().map(|object| object.revision))?;
         spec.check()?;
-        let spec = spec.keeping(before.as_ref().map(|object| &object.spec))?;
+        let spec = spec.merge_previous(before.as_ref().map(|object| &object.spec))?;
         if before.as_ref().is_some_and(|object| object.spec == spec) {
             return Ok(());
         }
@@ -205,14 +205,14 @@ impl Attempt<'_> {
         if let Some(tenant) = spec.as_tenant() {
             created_at = self.placements.created_at;
             if before.as_ref().and_then(|object| object.spec.as_tenant()).as_ref() != Some(&tenant) {
-                self.placements.note(self.catalog, tenant.0);
+                self.placements.record(self.catalog, tenant.0);
             }
         }
         let created_at = before.as_ref().map_or(created_at, |object| object.created_at);
         let object =
             Object { spec, revision: self.revision, created_at, updated_at: self.at.max(created_at) };
         S::table_mut(self.catalog).insert(name.clone(), Arc::new(object));
-        self.touched.push(S::before(name, before));
+        self.undo_log.push(S::undo_record(name, before));
         Ok(())
     }
 
@@ -222,10 +222,10 @@ impl Attempt<'_> {
         let Some(found) = before.as_ref() else { return Err(Rejection::Missing { object }) };
         expected.check(object, Some(found.revision))?;
         if let Some((tenant, _)) = found.spec.as_tenant() {
-            self.placements.note_deletion(self.catalog, tenant);
+            self.placements.record_deletion(self.catalog, tenant);
         }
         S::table_mut(self.catalog).remove(&name);
-        self.touched.push(S::before(name, before));
+        self.undo_log.push(S::undo_record(name, before));
         Ok(())
     }
 
@@ -252,24 +252,28 @@ impl Attempt<'_> {
         let key = new.id;
         if let Some(existing) = self.catalog.keys.get(&key) {
             // A retry after a lost response repeats the same key, and changes nothing.
-            let again =
+            let is_repeat =
                 existing.digest == new.digest && existing.role == new.role && existing.spec == new.spec;
-            return if again { Ok(()) } else { Err(Rejection::AlreadyExists { object: ObjectId::Key(key) }) };
+            return if is_repeat {
+                Ok(())
+            } else {
+                Err(Rejection::AlreadyExists { object: ObjectId::Key(key) })
+            };
         }
-        let born = new.born(self.at, self.revision);
-        if born.has_expired_at(self.at) {
+        let created = new.into_key(self.at, self.revision);
+        if created.has_expired_at(self.at) {
             return Err(Rejection::ExpiredAtBirth { key });
         }
-        self.check_key(key, born.role, &born.spec)?;
-        self.write_key(born);
+        self.check_key(key, created.role, &created.spec)?;
+        self.write_key(created);
         Ok(())
     }
 
     fn update_key(&mut self, id: KeyId, expected: Expected, spec: KeySpec) -> Result<(), Rejection> {
-        let before = self.living_key(id, expected)?;
+        let before = self.unrevoked_key(id, expected)?;
         let spec = spec.replacing(&before.spec);
         if before.spec.owner != spec.owner {
-            self.placements.note(self.catalog, Subject::Key(id));
+            self.placements.record(self.catalog, Subject::Key(id));
         }
         if before.spec != spec {
             self.check_key(id, before.role, &spec)?;
@@ -295,7 +299,7 @@ impl Attempt<'_> {
         if before.is_some_and(|key| key.digest == digest && !key.is_revoked()) {
             return Ok(());
         }
-        let before = self.living_key(id, expected)?;
+        let before = self.unrevoked_key(id, expected)?;
         if overlap > Catalog::OVERLAP_MAX {
             return Err(Rejection::OverlapTooLong { overlap, max: Catalog::OVERLAP_MAX });
         }
@@ -312,12 +316,12 @@ impl Attempt<'_> {
         if self.catalog.keys.get(&id).is_some_and(|key| key.is_revoked()) {
             return Ok(());
         }
-        let before = self.living_key(id, expected)?;
+        let before = self.unrevoked_key(id, expected)?;
         self.write_key(ApiKey { state: KeyState::Revoked { at: self.at }, ..self.next_version(&before) });
         Ok(())
     }
 
-    fn living_key(&self, id: KeyId, expected: Expected) -> Result<Arc<ApiKey>, Rejection> {
+    fn unrevoked_key(&self, id: KeyId, expected: Expected) -> Result<Arc<ApiKey>, Rejection> {
         let object = ObjectId::Key(id);
         let Some(key) = self.catalog.keys.get(&id) else { return Err(Rejection::Missing { object }) };
         if key.is_revoked() {
@@ -334,7 +338,7 @@ impl Attempt<'_> {
     fn write_key(&mut self, key: ApiKey) {
         let id = key.id;
         let before = self.catalog.keys.put(id, Some(Arc::new(key)));
-        self.touched.push(Before::Key(id, before));
+        self.undo_log.push(UndoRecord::Key(id, before));
     }
 }
 

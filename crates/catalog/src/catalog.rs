@@ -77,7 +77,7 @@ impl Catalog {
     /// cluster is founded.
     #[must_use]
     pub fn credential_key(&self) -> Option<Secret<[u8; 16]>> {
-        self.foundation.as_ref().map(|foundation| Secret::new(foundation.pepper.code(b"credential", &[])))
+        self.foundation.as_ref().map(|foundation| Secret::new(foundation.pepper.mac(b"credential", &[])))
     }
 
     /// Returns the provider with this name.
@@ -108,7 +108,7 @@ impl Catalog {
             routes.find(|route| route.spec.prefix)
         };
         let route = self.routes.get(name).or_else(of_prefix);
-        route.filter(|route| route.spec.rest_of(name).is_some()).cloned()
+        route.filter(|route| route.spec.without_prefix(name).is_some()).cloned()
     }
 
     /// Returns the organisation with this name.

@@ -140,8 +140,11 @@ impl Keyring {
     /// # Errors
     /// A key is missing, or a value is damaged.
     pub fn encrypt(&self, provider: &mut ProviderSpec, with: &Name) -> Result<(), KeyringError> {
-        let pool =
-            provider.credential.iter_mut().flat_map(|pool| pool.iter_mut()).filter(|it| it.masks().is_none());
+        let pool = provider
+            .credential
+            .iter_mut()
+            .flat_map(|pool| pool.iter_mut())
+            .filter(|it| it.mask_position().is_none());
         for credential in pool.chain(provider.headers.values_mut().filter(|it| !it.is_mask())) {
             *credential = match &*credential {
                 Credential::Stored(value) => self.key(with)?.encrypt(value),

@@ -12,6 +12,7 @@ mod catalog;
 mod command;
 mod command_outcome;
 mod credential_encryption;
+mod deprecated_rust_aliases;
 mod format_level;
 mod guardrail;
 mod key;
@@ -32,12 +33,12 @@ mod test_fixtures;
 
 pub use apply::{BudgetTransfer, BudgetTransfers};
 pub use catalog::authenticate::AuthenticationFailure;
-pub use catalog::budget_subjects::{Claim, EndUser};
+pub use catalog::budget_subjects::{Attribution, EndUser};
 pub use catalog::cache_purges::CacheOrigin;
 pub use catalog::check_invariants::BrokenInvariant;
 pub use catalog::litellm_key_lookup::imported_key_hash;
 pub use catalog::resolve_tenants::Tenants;
-pub use catalog::sealed_object_ids::{Deposit, DepositKind};
+pub use catalog::sealed_object_ids::{StoredObjectKind, StoredObjectRef};
 pub use catalog::tenant_identity_upgrade::{Departures, PastChange};
 pub use catalog::{Catalog, Foundation};
 pub use command::access_change::AccessChange;
@@ -57,7 +58,7 @@ pub use key::secret_text_format::{ApiKeyText, MalformedKey};
 pub use model::ability::Ability;
 pub use model::published_listing::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
 pub use model::{MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer};
-pub use model_requirements::{Lack, Needs};
+pub use model_requirements::{ModelRequirements, UnmetRequirement};
 pub use price::{
     BillableUsage, ContextTier, ContextTiers, ContextTiersError, MissingRate, MissingRates, Multiplier,
     MultiplierError, Priced, Prices, RegionPrices, ServiceTierPrice, ServiceTierPrices, TokenClass, ToolFees,
@@ -69,7 +70,7 @@ pub use prompt::{
     Weights,
 };
 pub use provider::base_url::{BaseUrl, BaseUrlError};
-pub use provider::cloud_auth::{Auth, AwsAuth, AwsRole, AwsWord, AwsWordError, EntraAuth};
+pub use provider::cloud_auth::{Auth, AwsAuth, AwsName, AwsNameError, AwsRole, EntraAuth};
 pub use provider::credential::{Credential, CredentialError, Reference};
 pub use provider::credential_pool::{CredentialPool, CredentialPoolError};
 pub use provider::health_check::{CheckPath, CheckPathError, HealthCheck};
@@ -78,7 +79,7 @@ pub use provider::{
 };
 pub use route::body_field_path::{FieldPath, FieldPathError};
 pub use route::cache_policy::{CachePolicy, CacheScope, SemanticPolicy};
-pub use route::target_conditions::{Conditions, ConditionsError, Described};
+pub use route::target_conditions::{Conditions, ConditionsError, RequestAttributes};
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
 pub use tables::accounts_and_logins::{AccessTables, Account, Group, Login, Principal};
 pub use tables::guardrails_prompts_purges::ContentTables;
@@ -88,3 +89,8 @@ pub use value::fraction::Fraction;
 pub use value::header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
 pub use value::short_text::{Text, TextError};
 pub use versioned_object::{Object, ObjectId};
+
+#[doc(hidden)]
+pub use deprecated_rust_aliases::{
+    AwsWord, AwsWordError, Claim, Deposit, DepositKind, Described, Lack, Needs,
+};

@@ -6,7 +6,7 @@ use std::fmt;
 
 /// The requirements that a request's content, its options and its key place on a model.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Needs<'a> {
+pub struct ModelRequirements<'a> {
     /// The required capabilities.
     pub abilities: [Option<Ability>; Ability::ALL.len()],
     /// The regions that the key and the request require, in that order.
@@ -17,7 +17,7 @@ pub struct Needs<'a> {
 
 /// A requirement that a model does not meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Lack<'a> {
+pub enum UnmetRequirement<'a> {
     /// The model lacks this capability.
     Ability(Ability),
     /// The model is in another region, or has no `region`.
@@ -26,7 +26,7 @@ pub enum Lack<'a> {
     ZeroRetention,
 }
 
-impl<'a> Needs<'a> {
+impl<'a> ModelRequirements<'a> {
     /// Returns the requirements that apply to every request with this key.
     #[must_use]
     pub fn of_key(key: &'a KeySpec) -> Self {
@@ -35,7 +35,7 @@ impl<'a> Needs<'a> {
 
     /// Returns whether there are no requirements.
     #[must_use]
-    pub fn are_none(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
@@ -43,24 +43,25 @@ impl<'a> Needs<'a> {
     ///
     /// A model without `takes` is assumed to have every capability. A region or zero retention must be
     /// declared explicitly.
-    pub fn lacking_in(&self, model: &ModelSpec) -> impl Iterator<Item = Lack<'a>> {
+    pub fn unmet_by(&self, model: &ModelSpec) -> impl Iterator<Item = UnmetRequirement<'a>> {
         let takes = move |ability: &Ability| model.takes.as_ref().is_none_or(|takes| takes.contains(ability));
         let abilities = self.abilities.into_iter().flatten().filter(move |ability| !takes(ability));
         let regions = self.regions.into_iter().flatten();
         let regions = regions.filter(move |region| model.region.as_ref() != Some(*region));
-        let retention = (self.zero_retention && !model.zero_retention).then_some(Lack::ZeroRetention);
-        abilities.map(Lack::Ability).chain(regions.map(Lack::Region)).chain(retention)
+        let retention =
+            (self.zero_retention && !model.zero_retention).then_some(UnmetRequirement::ZeroRetention);
+        abilities.map(UnmetRequirement::Ability).chain(regions.map(UnmetRequirement::Region)).chain(retention)
     }
 
     /// Returns whether the model meets all requirements.
     #[must_use]
     pub fn are_met_by(&self, model: &ModelSpec) -> bool {
-        self.lacking_in(model).next().is_none()
+        self.unmet_by(model).next().is_none()
     }
 }
 
 /// Formats the requirement with the words of a model's configuration.
-impl fmt::Display for Lack<'_> {
+impl fmt::Display for UnmetRequirement<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ability(Ability::Tools) => f.write_str("tools"),
@@ -79,40 +80,43 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn lacking(needs: &Needs<'_>, says: Value) -> Vec<String> {
+    fn unmet(requirements: &ModelRequirements<'_>, fields: Value) -> Vec<String> {
         let mut model = json!({
             "name": "m", "provider": "p", "upstream_model": "m", "context_tokens": 9,
             "price": {"input": "1", "output": "1"},
         });
-        let Value::Object(says) = says else { unreachable!("models are objects") };
-        says.into_iter().for_each(|(field, value)| model[field] = value);
+        let Value::Object(fields) = fields else { unreachable!("models are objects") };
+        fields.into_iter().for_each(|(field, value)| model[field] = value);
         let model = serde_json::from_value(model).unwrap();
-        needs.lacking_in(&model).map(|lack| lack.to_string()).collect()
+        requirements.unmet_by(&model).map(|requirement| requirement.to_string()).collect()
     }
 
     #[test]
-    fn a_model_takes_what_it_lists_and_everything_if_it_has_no_list() {
+    fn a_model_has_its_listed_capabilities_or_all_without_a_list() {
         let abilities = Ability::ALL.map(Some);
-        let needs = Needs { abilities, ..Needs::default() };
-        assert_eq!(lacking(&needs, json!({})), [""; 0]);
-        assert_eq!(lacking(&needs, json!({"takes": ["tools", "json_schema"]})), ["images", "audio", "files"]);
+        let requirements = ModelRequirements { abilities, ..ModelRequirements::default() };
+        assert_eq!(unmet(&requirements, json!({})), [""; 0]);
         assert_eq!(
-            lacking(&needs, json!({"takes": []})),
+            unmet(&requirements, json!({"takes": ["tools", "json_schema"]})),
+            ["images", "audio", "files"]
+        );
+        assert_eq!(
+            unmet(&requirements, json!({"takes": []})),
             ["tools", "images", "audio", "files", "json_schema"]
         );
-        assert_eq!(lacking(&Needs::default(), json!({"takes": []})), [""; 0]);
+        assert_eq!(unmet(&ModelRequirements::default(), json!({"takes": []})), [""; 0]);
     }
 
     #[test]
-    fn no_demand_is_met_by_silence() {
+    fn region_and_zero_retention_must_be_declared() {
         let (eu, us) = ("eu".parse().unwrap(), "us".parse().unwrap());
         let key = KeySpec { region: Some(eu), zero_retention: true, ..KeySpec::default() };
-        let needs = Needs::of_key(&key);
-        assert_eq!(lacking(&needs, json!({})), ["region eu", "zero_retention"]);
-        assert_eq!(lacking(&needs, json!({"region": "us", "zero_retention": false})).len(), 2);
-        assert_eq!(lacking(&needs, json!({"region": "eu", "zero_retention": true})), [""; 0]);
-        let both = Needs { regions: [key.region.as_ref(), Some(&us)], ..needs };
-        assert_eq!(lacking(&both, json!({"region": "eu", "zero_retention": true})), ["region us"]);
-        assert!(Needs::of_key(&KeySpec::default()).are_none() && !needs.are_none());
+        let requirements = ModelRequirements::of_key(&key);
+        assert_eq!(unmet(&requirements, json!({})), ["region eu", "zero_retention"]);
+        assert_eq!(unmet(&requirements, json!({"region": "us", "zero_retention": false})).len(), 2);
+        assert_eq!(unmet(&requirements, json!({"region": "eu", "zero_retention": true})), [""; 0]);
+        let both = ModelRequirements { regions: [key.region.as_ref(), Some(&us)], ..requirements };
+        assert_eq!(unmet(&both, json!({"region": "eu", "zero_retention": true})), ["region us"]);
+        assert!(ModelRequirements::of_key(&KeySpec::default()).is_empty() && !requirements.is_empty());
     }
 }

@@ -174,27 +174,27 @@ impl Prices {
 
     /// Returns the highest base rate of a text token in the prompt. [`Self::bound`] also covers tiers.
     #[must_use]
-    pub fn dearest_input(self) -> PicoUsdPerToken {
+    pub fn highest_input_rate(self) -> PicoUsdPerToken {
         self.input.max(self.of(TokenClass::CachedInput)).max(self.of(TokenClass::CacheWrite))
     }
 
     /// Returns the highest base rate of a prompt token that may be audio.
     #[must_use]
-    pub fn dearest_sound(self) -> PicoUsdPerToken {
-        let sound = self.of(TokenClass::AudioInput).max(self.of(TokenClass::CachedAudioInput));
-        self.dearest_input().max(sound)
+    pub fn highest_audio_input_rate(self) -> PicoUsdPerToken {
+        let audio = self.of(TokenClass::AudioInput).max(self.of(TokenClass::CachedAudioInput));
+        self.highest_input_rate().max(audio)
     }
 
     /// Returns the highest base rate of a text token in the output.
     #[must_use]
-    pub fn dearest_output(self) -> PicoUsdPerToken {
+    pub fn highest_output_rate(self) -> PicoUsdPerToken {
         self.output.max(self.of(TokenClass::Reasoning))
     }
 
     /// Returns the highest base rate of an output token that may be audio.
     #[must_use]
-    pub fn dearest_speech(self) -> PicoUsdPerToken {
-        self.dearest_output().max(self.of(TokenClass::AudioOutput))
+    pub fn highest_audio_output_rate(self) -> PicoUsdPerToken {
+        self.highest_output_rate().max(self.of(TokenClass::AudioOutput))
     }
 }
 
@@ -254,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_write_dollars_per_million_as_text() {
+    fn rates_are_written_as_dollars_per_million() {
         let written = r#"{"input":"0.15","cached_input":"0.075","cache_write":null,"output":"0.6","reasoning":null,"audio_input":"10","cached_audio_input":"0.3","audio_output":null}"#;
         let prices: Prices = serde_json::from_str(written).unwrap();
         assert_eq!(prices.of(TokenClass::Input).get(), 150_000);
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn a_price_that_is_no_exact_text_is_refused() {
+    fn an_inexact_or_incomplete_price_is_rejected() {
         for wrong in
             [r#"{"input":0.1,"output":"1"}"#, r#"{"input":"0.0000001","output":"1"}"#, r#"{"input":"1"}"#]
         {
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bound_is_made_of_the_dearest_class() {
+    fn the_highest_rate_covers_every_related_class() {
         let picos = PicoUsdPerToken::new;
         let prices = Prices {
             input: picos(10),
@@ -289,9 +289,12 @@ mod tests {
             audio_output: Some(picos(100)),
             ..Prices::default()
         };
-        assert_eq!((prices.dearest_input(), prices.dearest_output()), (picos(12), picos(50)));
-        assert_eq!((prices.dearest_sound(), prices.dearest_speech()), (picos(90), picos(100)));
-        let muffled = Prices { audio_input: Some(picos(9)), ..prices };
-        assert_eq!(muffled.dearest_sound(), picos(12), "it may be cheaper than text");
+        assert_eq!((prices.highest_input_rate(), prices.highest_output_rate()), (picos(12), picos(50)));
+        assert_eq!(
+            (prices.highest_audio_input_rate(), prices.highest_audio_output_rate()),
+            (picos(90), picos(100))
+        );
+        let cheap_audio = Prices { audio_input: Some(picos(9)), ..prices };
+        assert_eq!(cheap_audio.highest_audio_input_rate(), picos(12), "it may be cheaper than text");
     }
 }

@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trial_splits_draws_by_weight() {
+    fn a_weighted_label_splits_requests_by_weight() {
         let trial = PromptEdit::Label(name("trial"), [(1, 3), (2, 0), (3, 1)].into());
         let prompt = prompt([write("a", &[]), write("b", &[]), write("c", &[]), trial]).unwrap();
         let drawn = [0, 1, 2, 3].map(|quarter: u64| prompt.select(Some("trial"), quarter << 62).unwrap().0);

@@ -207,9 +207,9 @@ impl ProviderSpec {
             return Err(Rejection::TooManyHeaders { provider: self.name.clone(), max: HEADERS_MAX as u64 });
         }
         let nothing = Span::from_millis(0);
-        let of_checks = self.health_check.as_ref().map(|check| check.interval.min(check.timeout));
+        let shortest_check_time = self.health_check.as_ref().map(|check| check.interval.min(check.timeout));
         if self.timeouts.shortest() == nothing
-            || of_checks == Some(nothing)
+            || shortest_check_time == Some(nothing)
             || self.when_client_leaves == WhenClientLeaves::ReadOn(nothing)
         {
             return Err(Rejection::NoTime { provider: self.name.clone() });

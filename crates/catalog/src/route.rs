@@ -5,7 +5,8 @@ pub(crate) mod cache_policy;
 pub(crate) mod target_conditions;
 
 use crate::{
-    CachePolicy, Conditions, Described, FieldPath, Object, ObjectId, PublicHeader, Rejection, guardrail,
+    CachePolicy, Conditions, FieldPath, Object, ObjectId, PublicHeader, Rejection, RequestAttributes,
+    guardrail,
 };
 use quorate_domain::{Name, Span, Tags};
 use schemars::JsonSchema;
@@ -144,7 +145,7 @@ impl Target {
     }
 
     /// Returns whether the request meets all of the target's conditions.
-    pub fn is_for(&self, request: &impl Described) -> bool {
+    pub fn is_for(&self, request: &impl RequestAttributes) -> bool {
         let mut tags = self.tags.iter().peekable();
         (tags.peek().is_none() || tags.any(|tag| request.bears(tag)))
             && self.headers.are_met(|name| request.header(name))
@@ -207,11 +208,11 @@ impl RouteSpec {
     ///
     /// Returns `None` if the prefix does not match, or the remainder is not a valid model name.
     #[must_use]
-    pub fn rest_of<'a>(&self, asked: &'a str) -> Option<&'a str> {
+    pub fn without_prefix<'a>(&self, requested: &'a str) -> Option<&'a str> {
         if !self.prefix {
-            return Some(asked);
+            return Some(requested);
         }
-        let rest = asked.strip_prefix(self.name.as_str())?;
+        let rest = requested.strip_prefix(self.name.as_str())?;
         // Some providers take the name as part of a URL path.
         (Name::parse(rest).is_ok() && !rest.contains("..")).then_some(rest)
     }

@@ -134,7 +134,7 @@ impl UserSpec {
 
     /// Returns the team and the organisation that the user names.
     #[must_use]
-    pub fn place(&self) -> Owner {
+    pub fn parents(&self) -> Owner {
         Owner { organisation: self.organisation.clone(), team: self.team.clone(), user: None }
     }
 }

@@ -40,7 +40,7 @@ pub(crate) fn founded() -> Catalog {
 
 /// Returns a catalogue with the provider `p`, its model `m`, the route `r`, the organisation `acme`, its team
 /// `red` and the team's user `ann`.
-pub(crate) fn furnished() -> Catalog {
+pub(crate) fn populated() -> Catalog {
     let mut catalog = founded();
     let changes = [
         put_route("r", &["m"]),

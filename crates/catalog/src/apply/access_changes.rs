@@ -3,7 +3,7 @@
 //! A change first writes the keys and users that it affects, which can be rolled back. The access tables are
 //! written only once the whole command is accepted, so its checks see them as they were before the command.
 
-use super::Attempt;
+use super::Transaction;
 use crate::{
     AccessChange, AccessTables, Account, ApiKey, Catalog, Expected, Group, KeySpec, Link, Login, Object,
     ObjectId, Owner, Principal, Rejection, Role, UserSpec,
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// The most logins of one principal. A further login ends the one that expires first.
 const LOGINS_PER_PRINCIPAL_MAX: usize = 32;
 
-impl Attempt<'_> {
+impl Transaction<'_> {
     pub(super) fn change_access(&mut self, change: AccessChange) -> Result<(), Rejection> {
         let tables = &self.catalog.access;
         match &change {
@@ -54,7 +54,7 @@ impl Attempt<'_> {
                 return Err(Rejection::Missing { object: ObjectId::Login(*id) });
             }
             AccessChange::SetDisabled { id, expected, by } => {
-                let key = self.living_key(*id, *expected)?;
+                let key = self.unrevoked_key(*id, *expected)?;
                 self.check_active(key.spec.owner.user.as_ref().filter(|_| by.is_none()))?;
                 self.write_disabled(&key, *by);
                 return Ok(());
@@ -62,7 +62,7 @@ impl Attempt<'_> {
             AccessChange::Link { user, link: Some(link), replaces: false } => self.check_link(user, link)?,
             AccessChange::Move { user, home } => self.move_user(user, home)?,
             AccessChange::SetCreator(id, creator) => {
-                let key = self.living_key(*id, Expected::Any)?;
+                let key = self.unrevoked_key(*id, Expected::Any)?;
                 let spec = KeySpec { created_by: Some(Box::new(creator.clone())), ..key.spec.clone() };
                 self.write_key(ApiKey { spec, ..self.next_version(&key) });
                 return Ok(());
@@ -102,7 +102,8 @@ impl Attempt<'_> {
         let old = self.catalog.users.get(name).map(|user| &user.spec);
         // A move could put existing keys under other budgets, which only an admin may decide.
         let has_keys = || self.catalog.keys.of_user(name).next().is_some();
-        if old.is_some_and(|user| *home == Owner::default() || user.place() != Owner::default() || has_keys())
+        if old
+            .is_some_and(|user| *home == Owner::default() || user.parents() != Owner::default() || has_keys())
         {
             return Ok(());
         }

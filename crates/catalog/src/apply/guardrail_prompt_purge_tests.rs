@@ -1,6 +1,6 @@
 //! Tests the commands for guardrails, prompts and cache purges.
 
-use crate::test_fixtures::{apply, create_key, furnished, name, owned_by};
+use crate::test_fixtures::{apply, create_key, name, owned_by, populated};
 use crate::{Catalog, Change, Expected, KeySpec, ObjectId, PromptDraft, Rejection, Role};
 use quorate_domain::KeyId;
 use serde_json::json;
@@ -9,7 +9,7 @@ const PURGE_ALL: Change = Change::PurgeCache { target: None };
 
 #[test]
 fn a_purge_invalidates_only_earlier_responses_of_its_target() {
-    let mut catalog = furnished();
+    let mut catalog = populated();
     let keys = [
         create_key(7, Role::Client, owned_by(None, None, Some("ann"))),
         create_key(8, Role::Client, KeySpec::default()),
@@ -27,7 +27,7 @@ fn a_purge_invalidates_only_earlier_responses_of_its_target() {
 
 #[test]
 fn a_rejected_command_leaves_no_guardrail_prompt_or_purge() {
-    let (mut catalog, expected) = (furnished(), Expected::Any);
+    let (mut catalog, expected) = (populated(), Expected::Any);
     let spec = serde_json::from_value(json!({ "name": "pii", "kind": "pii", "action": "mask" })).unwrap();
     let draft = json!({ "name": "help", "messages": [{ "role": "system", "content": "Help." }] });
     let draft: PromptDraft = serde_json::from_value(draft).unwrap();
@@ -36,5 +36,5 @@ fn a_rejected_command_leaves_no_guardrail_prompt_or_purge() {
     let refused =
         apply(&mut catalog, [Change::PutGuardrail { expected, spec }, draft.into(), PURGE_ALL, key]);
     assert!(matches!(refused, Err(Rejection::Dangling { .. })), "{refused:?}");
-    assert_eq!(catalog, furnished());
+    assert_eq!(catalog, populated());
 }

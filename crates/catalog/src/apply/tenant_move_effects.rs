@@ -2,15 +2,15 @@
 //!
 //! These rules start at cluster level 4, because they would change the outcomes of older log entries.
 
-use super::Attempt;
+use super::Transaction;
 use super::track_tenant_moves::{BudgetTransfer, BudgetTransfers, Placement};
-use crate::catalog::generic_table_and_undo::Before;
+use crate::catalog::generic_table_and_undo::UndoRecord;
 use crate::{ApiKey, Catalog, CreatorId, Expected, KeySpec, Owner, Rejection, Role};
 use quorate_domain::{KeyId, Span, Subject};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-impl Attempt<'_> {
+impl Transaction<'_> {
     /// Revokes the keys that would follow a user out of the scope of the admin that created them. That admin
     /// knows their secrets.
     pub(super) fn revoke_keys_from_former_admins(&mut self) -> Result<(), Rejection> {
@@ -34,8 +34,8 @@ impl Attempt<'_> {
     /// Revokes the keys that depend on a key which the command has revoked.
     pub(super) fn revoke_dependent_keys(&mut self) -> Result<(), Rejection> {
         let keys = &self.catalog.keys;
-        let has_revoked_creator = |before: &Before| matches!(before, Before::Key(id, _) if keys.get(id).is_some_and(|it| it.is_revoked() && it.role.is_delegated()));
-        if self.catalog.tenancy.is_none() || !self.touched.iter().any(has_revoked_creator) {
+        let has_revoked_creator = |before: &UndoRecord| matches!(before, UndoRecord::Key(id, _) if keys.get(id).is_some_and(|it| it.is_revoked() && it.role.is_delegated()));
+        if self.catalog.tenancy.is_none() || !self.undo_log.iter().any(has_revoked_creator) {
             return Ok(());
         }
         let dependent = keys.values().filter(|key| {
@@ -60,7 +60,7 @@ impl Attempt<'_> {
     }
 
     /// Stores the placements after an accepted command, and returns the budget transfers.
-    pub(super) fn keep_placements(&mut self) -> BudgetTransfers {
+    pub(super) fn commit_placements(&mut self) -> BudgetTransfers {
         let (mut transfers, catalog) = (BTreeMap::new(), &mut *self.catalog);
         for (subject, before) in std::mem::take(&mut self.placements.before) {
             forget_detached_token_key(catalog, &subject, before.as_ref());

@@ -7,7 +7,7 @@ use crate::{
 use quorate_domain::{KeyId, Subject};
 
 fn at_level_4() -> Catalog {
-    let mut catalog = furnished();
+    let mut catalog = populated();
     apply(&mut catalog, [put_organisation("beta"), put_team("blue", Some("acme"))]).unwrap();
     catalog.begin_tenancy(at(1_000), [].into_iter(), [].into_iter());
     catalog
@@ -69,7 +69,7 @@ fn a_move_restarts_the_budgets_of_everything_that_moves_along() {
 #[test]
 fn a_revoked_key_blocks_no_deletion_from_level_4_and_stays_with_its_organisation() {
     let key = || [create_key(2, Role::Client, owned_by(None, Some("blue"), None)), revoke_key(2)];
-    let mut before = furnished();
+    let mut before = populated();
     apply(&mut before, [put_team("blue", Some("acme"))].into_iter().chain(key())).unwrap();
     apply(&mut before, [delete_team("blue")]).unwrap_err();
 
@@ -102,7 +102,7 @@ fn revoking_a_key_revokes_the_keys_with_a_role_that_depend_on_it_and_no_client_k
 
 #[test]
 fn the_upgrade_gives_older_totals_only_to_names_that_were_not_reused() {
-    let mut catalog = furnished();
+    let mut catalog = populated();
     apply(&mut catalog, [put_team("blue", Some("acme"))]).unwrap();
     let before = r#"{"name":"blue","organisation":"acme"}"#;
     let deletion =

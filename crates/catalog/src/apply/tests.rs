@@ -1,22 +1,22 @@
 //! Tests the rules for applying commands, and checks the invariants under random commands.
 
 use crate::test_fixtures::{
-    ADMIN, apply, at, command, create_key, delete_team, founded, founding, furnished, key_text, name,
-    owned_by, provider, put_model, put_organisation, put_provider, put_route, put_team, put_user, revoke_key,
-    rotate_key, route,
+    ADMIN, apply, at, command, create_key, delete_team, founded, founding, key_text, name, owned_by,
+    populated, provider, put_model, put_organisation, put_provider, put_route, put_team, put_user,
+    revoke_key, rotate_key, route,
 };
 use crate::{
-    AllowedModels, Catalog, Change, Claim, Command, EndUser, Expected, Founding, KeySpec, ObjectId,
+    AllowedModels, Attribution, Catalog, Change, Command, EndUser, Expected, Founding, KeySpec, ObjectId,
     OrganisationSpec, Outcome, ProviderSpec, Rejection, Role, RouteSpec, Strategy, WhenClientLeaves,
     WithoutQuorum,
 };
 use expect_test::{Expect, expect};
 use proptest::prelude::{Just, any, prop_assert, prop_assert_eq, prop_compose, prop_oneof, proptest};
-use proptest::strategy::Strategy as Draw;
+use proptest::strategy::Strategy as Generator;
 use quorate_domain::{ClusterId, EndUserId, KeyId, Revision, Span, Subject, Tags};
 
-fn refuses(catalog: &mut Catalog, changes: impl IntoIterator<Item = Change>, why: &Expect) {
-    why.assert_eq(&apply(catalog, changes).unwrap_err().to_string());
+fn rejects(catalog: &mut Catalog, changes: impl IntoIterator<Item = Change>, message: &Expect) {
+    message.assert_eq(&apply(catalog, changes).unwrap_err().to_string());
 }
 
 fn delete_provider(named: &str) -> Change {
@@ -29,29 +29,29 @@ fn a_cluster_is_founded_once() {
     let again = catalog.apply(at(5), Command::Found(founding()));
     assert_eq!(again, Outcome::Applied { revision: Revision::new(1) });
     let other = Founding { cluster: ClusterId::new(8), ..founding() };
-    let refused = Outcome::Rejected(Rejection::AlreadyFounded { cluster: ClusterId::new(9) });
-    assert_eq!(catalog.apply(at(5), Command::Found(other)), refused);
+    let rejected = Outcome::Rejected(Rejection::AlreadyFounded { cluster: ClusterId::new(9) });
+    assert_eq!(catalog.apply(at(5), Command::Found(other)), rejected);
     assert_eq!(catalog, founded());
 }
 
 #[test]
-fn a_copy_goes_on_with_revisions_that_the_original_never_gave() {
-    let mut catalog = furnished();
+fn a_resumed_copy_skips_the_revisions_of_the_original() {
+    let mut catalog = populated();
     let key = catalog.keys().keys().next().copied().unwrap();
     let (cluster, left_out) = (Some(ClusterId::new(77)), 1_000_000);
-    let gone_on = catalog.apply(at(5), Command::GoOn { cluster, left_out });
-    assert_eq!(gone_on, Outcome::Applied { revision: Revision::new(1_000_002) });
+    let resumed = catalog.apply(at(5), Command::GoOn { cluster, left_out });
+    assert_eq!(resumed, Outcome::Applied { revision: Revision::new(1_000_002) });
     assert_eq!(catalog.foundation().unwrap().cluster, ClusterId::new(77));
-    assert_eq!(catalog.key(key), furnished().key(key), "keys stay as they are");
+    assert_eq!(catalog.key(key), populated().key(key), "keys stay as they are");
     apply(&mut catalog, [put_organisation("new")]).unwrap();
     assert_eq!(catalog.revision(), Revision::new(1_000_003));
-    let refused = Outcome::Rejected(Rejection::NotFounded);
-    assert_eq!(Catalog::default().apply(at(5), Command::GoOn { cluster, left_out }), refused);
+    let rejected = Outcome::Rejected(Rejection::NotFounded);
+    assert_eq!(Catalog::default().apply(at(5), Command::GoOn { cluster, left_out }), rejected);
 }
 
 #[test]
 fn nothing_changes_before_the_cluster_is_founded() {
-    refuses(
+    rejects(
         &mut Catalog::default(),
         [put_organisation("acme")],
         &expect!["the cluster is not initialised yet"],
@@ -59,15 +59,15 @@ fn nothing_changes_before_the_cluster_is_founded() {
 }
 
 #[test]
-fn every_change_of_a_command_bears_one_revision() {
-    let catalog = furnished();
+fn all_changes_of_a_command_share_one_revision() {
+    let catalog = populated();
     let revisions = [catalog.provider("p").unwrap().revision, catalog.route("r").unwrap().revision];
     assert_eq!((revisions, catalog.revision()), ([Revision::new(2); 2], Revision::new(2)));
 }
 
 #[test]
-fn a_put_keeps_the_birthday_and_takes_the_revision() {
-    let mut catalog = furnished();
+fn a_put_keeps_the_creation_time_and_updates_the_revision() {
+    let mut catalog = populated();
     let outcome = catalog.apply(at(7_000), command([put_provider("p", Some("other"))]));
     assert_eq!(outcome, Outcome::Applied { revision: Revision::new(3) });
     let provider = catalog.provider("p").unwrap();
@@ -78,14 +78,14 @@ fn a_put_keeps_the_birthday_and_takes_the_revision() {
 }
 
 #[test]
-fn putting_what_is_there_already_changes_nothing() {
-    let mut catalog = furnished();
+fn putting_an_identical_object_changes_nothing() {
+    let mut catalog = populated();
     assert_eq!(apply(&mut catalog, [put_provider("p", Some("sk-stored")), put_route("r", &["m"])]), Ok(2));
 }
 
 #[test]
-fn a_change_meant_for_another_version_is_refused() {
-    let mut catalog = furnished();
+fn a_change_that_expects_another_revision_is_rejected() {
+    let mut catalog = populated();
     let put = |expected| Change::PutRoute {
         expected,
         spec: RouteSpec { strategy: Strategy::Weighted, ..route("r", &["m"]) },
@@ -99,32 +99,32 @@ fn a_change_meant_for_another_version_is_refused() {
 }
 
 #[test]
-fn a_document_is_applied_whole_or_not_at_all() {
-    let mut catalog = furnished();
-    refuses(
+fn a_command_is_applied_atomically() {
+    let mut catalog = populated();
+    rejects(
         &mut catalog,
         [put_provider("q", None), put_model("n", "q"), put_team("red", None), put_route("s", &["n", "gone"])],
         &expect!["route s refers to model gone, which does not exist"],
     );
-    assert_eq!(catalog, furnished());
+    assert_eq!(catalog, populated());
 }
 
 #[test]
-fn what_is_still_used_cannot_be_deleted() {
-    let mut catalog = furnished();
+fn a_referenced_object_cannot_be_deleted() {
+    let mut catalog = populated();
     let only_r = AllowedModels::Only([name("r")].into());
     let spec = KeySpec { allowed_models: only_r, ..owned_by(None, Some("red"), None) };
     apply(&mut catalog, [create_key(5, Role::Client, spec)]).unwrap();
-    refuses(&mut catalog, [delete_provider("p")], &expect!["provider p is still used by model m"]);
-    refuses(&mut catalog, [delete_team("red")], &expect!["team red is still used by user ann"]);
+    rejects(&mut catalog, [delete_provider("p")], &expect!["provider p is still used by model m"]);
+    rejects(&mut catalog, [delete_team("red")], &expect!["team red is still used by user ann"]);
     let delete_route = Change::DeleteRoute { expected: Expected::Any, name: name("r") };
-    refuses(&mut catalog, [delete_route], &expect!["route r is still used by key 5"]);
-    refuses(&mut catalog, [delete_provider("q")], &expect!["there is no provider q"]);
+    rejects(&mut catalog, [delete_route], &expect!["route r is still used by key 5"]);
+    rejects(&mut catalog, [delete_provider("q")], &expect!["there is no provider q"]);
 }
 
 #[test]
 fn a_whole_chain_can_be_deleted_in_any_order() {
-    let mut catalog = furnished();
+    let mut catalog = populated();
     let changes = [
         delete_provider("p"),
         Change::DeleteModel { expected: Expected::Any, name: name("m") },
@@ -135,14 +135,14 @@ fn a_whole_chain_can_be_deleted_in_any_order() {
 }
 
 #[test]
-fn what_names_a_missing_object_is_refused() {
-    let mut catalog = furnished();
-    refuses(
+fn a_dangling_reference_is_rejected() {
+    let mut catalog = populated();
+    rejects(
         &mut catalog,
         [put_model("n", "q")],
         &expect!["model n refers to provider q, which does not exist"],
     );
-    refuses(
+    rejects(
         &mut catalog,
         [create_key(5, Role::Client, owned_by(None, None, Some("bob")))],
         &expect!["key 5 refers to user bob, which does not exist"],
@@ -150,24 +150,24 @@ fn what_names_a_missing_object_is_refused() {
 }
 
 #[test]
-fn nobody_belongs_to_two_organisations() {
-    let mut catalog = furnished();
+fn no_key_belongs_to_two_organisations() {
+    let mut catalog = populated();
     apply(
         &mut catalog,
         [put_organisation("zeta"), create_key(5, Role::Client, owned_by(Some("acme"), None, Some("ann")))],
     )
     .unwrap();
-    refuses(
+    rejects(
         &mut catalog,
         [create_key(6, Role::Client, owned_by(Some("zeta"), None, Some("ann")))],
         &expect!["key 6 would belong to two organisations, zeta and acme"],
     );
-    refuses(
+    rejects(
         &mut catalog,
         [put_team("red", Some("zeta"))],
         &expect!["key 5 would belong to two organisations, acme and zeta"],
     );
-    refuses(
+    rejects(
         &mut catalog,
         [put_user("ann", Some("zeta"), None)],
         &expect!["key 5 would belong to two organisations, acme and zeta"],
@@ -176,19 +176,21 @@ fn nobody_belongs_to_two_organisations() {
 
 #[test]
 fn a_request_spends_the_budgets_of_the_key_and_of_all_above_it() {
-    let mut catalog = furnished();
+    let mut catalog = populated();
     apply(&mut catalog, [create_key(5, Role::Client, owned_by(None, None, Some("ann")))]).unwrap();
     let key = catalog.key(KeyId::new(5)).unwrap();
-    let claim = Claim { route: "r".parse().unwrap(), tags: Tags::default(), end_user: EndUser::Unsaid };
-    let subjects: Vec<String> = catalog.subjects_of(&key, &claim).iter().map(ToString::to_string).collect();
+    let attribution =
+        Attribution { route: "r".parse().unwrap(), tags: Tags::default(), end_user: EndUser::Unsaid };
+    let subjects: Vec<String> =
+        catalog.subjects_of(&key, &attribution).iter().map(ToString::to_string).collect();
     assert_eq!(subjects, ["key:5", "key:5/model:r", "user:ann", "team:red", "org:acme"]);
     let admin = catalog.key(ADMIN).unwrap();
-    assert_eq!(catalog.subjects_of(&admin, &claim).len(), 2);
+    assert_eq!(catalog.subjects_of(&admin, &attribution).len(), 2);
 }
 
 #[test]
 fn an_end_user_belongs_to_the_organisation_of_the_key() {
-    let mut catalog = furnished();
+    let mut catalog = populated();
     let organisation = Change::PutOrganisation {
         expected: Expected::Any,
         spec: OrganisationSpec::named("a/b".parse().unwrap()),
@@ -198,30 +200,31 @@ fn an_end_user_belongs_to_the_organisation_of_the_key() {
     let owned = create_key(5, Role::Client, owned_by(None, None, Some("ann")));
     apply(&mut catalog, [organisation, owned, free, slashed]).unwrap();
     let end_user = EndUser::Is(EndUserId::parse("u/1").unwrap());
-    let claim = Claim { route: "r".parse().unwrap(), tags: Tags::default(), end_user };
+    let attribution = Attribution { route: "r".parse().unwrap(), tags: Tags::default(), end_user };
     let last = |id| {
         let key = catalog.key(KeyId::new(id)).unwrap();
-        catalog.subjects_of(&key, &claim).last().unwrap().to_string()
+        catalog.subjects_of(&key, &attribution).last().unwrap().to_string()
     };
     assert_eq!(last(5), "end-user:acme/u/1/model:r");
-    assert_eq!(last(6), "key:6/model:r", "a key of no organisation serves nobody's end users");
+    assert_eq!(last(6), "key:6/model:r", "a key outside organisations has no end users");
     assert_eq!(last(7), "org:a/b");
 }
 
 #[test]
-fn a_request_bears_the_tags_of_its_key_and_adds_those_that_it_may() {
+fn a_request_has_the_tags_of_its_key_and_may_add_allowed_ones() {
     let tags = |text: &str| Tags::parse(text).unwrap();
     let spec = KeySpec { tags: tags("prod"), request_tags: tags("batch,eval"), ..KeySpec::default() };
-    let mut catalog = furnished();
+    let mut catalog = populated();
     apply(&mut catalog, [create_key(5, Role::Client, spec)]).unwrap();
     let key = catalog.key(KeyId::new(5)).unwrap();
     let with = |text| {
-        let claim = Claim { route: "r".parse().unwrap(), tags: tags(text), end_user: EndUser::Unsaid };
-        let forbidden = claim.forbidden_tag(&key.spec).map(ToString::to_string);
-        let subjects = catalog.subjects_of(&key, &claim).into_iter();
-        let borne: Vec<String> =
+        let attribution =
+            Attribution { route: "r".parse().unwrap(), tags: tags(text), end_user: EndUser::Unsaid };
+        let forbidden = attribution.forbidden_tag(&key.spec).map(ToString::to_string);
+        let subjects = catalog.subjects_of(&key, &attribution).into_iter();
+        let applied: Vec<String> =
             subjects.filter(|it| matches!(it, Subject::Tag(_))).map(|it| it.to_string()).collect();
-        (borne.join(" "), forbidden)
+        (applied.join(" "), forbidden)
     };
     assert_eq!(with(""), ("tag:prod".to_owned(), None));
     // The order must not depend on the source of a tag. Requests that reserve the same budgets in different
@@ -232,8 +235,8 @@ fn a_request_bears_the_tags_of_its_key_and_adds_those_that_it_may() {
 
 #[test]
 fn a_target_with_an_unknown_provider_names_the_provider() {
-    refuses(
-        &mut furnished(),
+    rejects(
+        &mut populated(),
         [put_route("s", &["opnai/gpt"])],
         &expect![
             "route s refers to model opnai/gpt, which does not exist; if this is PROVIDER/MODEL, check that provider opnai exists and has a `vendor`"
@@ -243,36 +246,36 @@ fn a_target_with_an_unknown_provider_names_the_provider() {
 
 #[test]
 fn routes_and_models_that_cannot_work_are_refused() {
-    let mut catalog = furnished();
+    let mut catalog = populated();
     let put = |spec| Change::PutRoute { expected: Expected::Any, spec };
-    refuses(&mut catalog, [put_route("s", &[])], &expect!["route s needs 1 to 16 targets"]);
-    refuses(&mut catalog, [put_route("s", &["m", "m"])], &expect!["route s has model m twice"]);
-    let mut weightless = RouteSpec { strategy: Strategy::Weighted, ..route("s", &["m"]) };
-    weightless.targets[0].weight = 0;
-    refuses(
+    rejects(&mut catalog, [put_route("s", &[])], &expect!["route s needs 1 to 16 targets"]);
+    rejects(&mut catalog, [put_route("s", &["m", "m"])], &expect!["route s has model m twice"]);
+    let mut zero_weight = RouteSpec { strategy: Strategy::Weighted, ..route("s", &["m"]) };
+    zero_weight.targets[0].weight = 0;
+    rejects(
         &mut catalog,
-        [put(weightless)],
+        [put(zero_weight)],
         &expect!["route s balances requests between targets, but every weight is zero"],
     );
-    let mut hasty = provider("p", None);
-    hasty.timeouts.idle = Span::from_millis(0);
-    let put_hasty = Change::PutProvider { expected: Expected::Any, spec: hasty };
-    refuses(&mut catalog, [put_hasty], &expect!["provider p has a timeout of zero"]);
-    let deaf = WhenClientLeaves::ReadOn(Span::from_millis(0));
-    let deaf = ProviderSpec { when_client_leaves: deaf, ..provider("p", None) };
-    let put_deaf = Change::PutProvider { expected: Expected::Any, spec: deaf };
-    refuses(&mut catalog, [put_deaf], &expect!["provider p has a timeout of zero"]);
+    let mut zero_idle = provider("p", None);
+    zero_idle.timeouts.idle = Span::from_millis(0);
+    let put_zero_idle = Change::PutProvider { expected: Expected::Any, spec: zero_idle };
+    rejects(&mut catalog, [put_zero_idle], &expect!["provider p has a timeout of zero"]);
+    let zero_read_on = WhenClientLeaves::ReadOn(Span::from_millis(0));
+    let zero_read_on = ProviderSpec { when_client_leaves: zero_read_on, ..provider("p", None) };
+    let put_zero_read_on = Change::PutProvider { expected: Expected::Any, spec: zero_read_on };
+    rejects(&mut catalog, [put_zero_read_on], &expect!["provider p has a timeout of zero"]);
 }
 
 #[test]
 fn a_masked_credential_keeps_the_stored_one() {
-    let mut catalog = furnished();
+    let mut catalog = populated();
     let mut spec = catalog.provider("p").unwrap().spec.masked();
     spec.timeouts.connect = Span::from_millis(7);
     apply(&mut catalog, [Change::PutProvider { expected: Expected::Any, spec }]).unwrap();
     let provider = catalog.provider("p").unwrap();
     assert_eq!(provider.spec.credential, Some(crate::Credential::parse("sk-stored").unwrap().into()));
-    refuses(
+    rejects(
         &mut catalog,
         [put_provider("q", Some("***"))],
         &expect!["provider q has no stored value for the mask *** to keep"],
@@ -280,14 +283,14 @@ fn a_masked_credential_keeps_the_stored_one() {
 }
 
 #[test]
-fn a_key_id_is_never_given_twice() {
+fn a_key_id_is_never_reused() {
     let mut catalog = founded();
     let create = || create_key(5, Role::Client, KeySpec::default());
     assert_eq!(apply(&mut catalog, [create()]), Ok(2));
     assert_eq!(apply(&mut catalog, [create()]), Ok(2));
-    refuses(&mut catalog, [create_key(5, Role::Admin, KeySpec::default())], &expect!["key 5 already exists"]);
+    rejects(&mut catalog, [create_key(5, Role::Admin, KeySpec::default())], &expect!["key 5 already exists"]);
     apply(&mut catalog, [revoke_key(5)]).unwrap();
-    refuses(&mut catalog, [create_key(5, Role::Admin, KeySpec::default())], &expect!["key 5 already exists"]);
+    rejects(&mut catalog, [create_key(5, Role::Admin, KeySpec::default())], &expect!["key 5 already exists"]);
 }
 
 #[test]
@@ -296,20 +299,20 @@ fn a_revoked_key_stays_revoked() {
     apply(&mut catalog, [create_key(5, Role::Client, KeySpec::default())]).unwrap();
     assert_eq!(apply(&mut catalog, [revoke_key(5)]), Ok(3));
     assert_eq!(apply(&mut catalog, [revoke_key(5)]), Ok(3));
-    refuses(&mut catalog, [rotate_key(5, 9, 0)], &expect!["key 5 is revoked"]);
+    rejects(&mut catalog, [rotate_key(5, 9, 0)], &expect!["key 5 is revoked"]);
     let update = Change::UpdateKey { id: KeyId::new(5), expected: Expected::Any, spec: KeySpec::default() };
-    refuses(&mut catalog, [update], &expect!["key 5 is revoked"]);
+    rejects(&mut catalog, [update], &expect!["key 5 is revoked"]);
 }
 
 #[test]
-fn a_rotation_asked_for_twice_happens_once() {
+fn a_repeated_rotation_happens_once() {
     let mut catalog = founded();
     apply(&mut catalog, [create_key(5, Role::Client, KeySpec::default())]).unwrap();
     assert_eq!(apply(&mut catalog, [rotate_key(5, 8, 100)]), Ok(3));
     assert_eq!(apply(&mut catalog, [rotate_key(5, 8, 100)]), Ok(3));
     let text = key_text(5, 7);
     assert!(catalog.authenticate(text.expose(), at(1_099)).is_ok());
-    refuses(
+    rejects(
         &mut catalog,
         [rotate_key(5, 9, Catalog::OVERLAP_MAX.millis() + 1)],
         &expect!["an overlap of 7776000001 ms is too long, at most 7776000000 ms are allowed"],
@@ -317,41 +320,41 @@ fn a_rotation_asked_for_twice_happens_once() {
 }
 
 #[test]
-fn a_key_that_was_ever_open_may_go_on_where_nobody_has_heard_that_it_is_closed() {
+fn a_partitioned_node_may_serve_a_key_that_was_ever_open() {
     let mut catalog = founded();
-    let says = |without_quorum| KeySpec { without_quorum, ..KeySpec::default() };
+    let spec_with = |without_quorum| KeySpec { without_quorum, ..KeySpec::default() };
     let put = |without_quorum| Change::UpdateKey {
         id: KeyId::new(5),
         expected: Expected::Any,
-        spec: says(without_quorum),
+        spec: spec_with(without_quorum),
     };
-    let may = |catalog: &Catalog, id| catalog.key(KeyId::new(id)).unwrap().may_go_on_without_quorum();
-    let create = |id, role, word| create_key(id, role, says(word));
+    let may_serve = |catalog: &Catalog, id| catalog.key(KeyId::new(id)).unwrap().may_serve_without_quorum();
+    let create = |id, role, policy| create_key(id, role, spec_with(policy));
     apply(&mut catalog, [create(5, Role::Client, WithoutQuorum::Closed)]).unwrap();
     apply(&mut catalog, [create(6, Role::Client, WithoutQuorum::GrantOnly)]).unwrap();
     apply(&mut catalog, [create(7, Role::Admin, WithoutQuorum::Open)]).unwrap();
-    assert_eq!([5, 6, 7].map(|id| may(&catalog, id)), [false, true, false]);
+    assert_eq!([5, 6, 7].map(|id| may_serve(&catalog, id)), [false, true, false]);
     apply(&mut catalog, [put(WithoutQuorum::Open)]).unwrap();
     apply(&mut catalog, [put(WithoutQuorum::Closed)]).unwrap();
     apply(&mut catalog, [rotate_key(5, 8, 0), revoke_key(5)]).unwrap();
-    assert!(may(&catalog, 5), "a node that is cut off may know the version between");
+    assert!(may_serve(&catalog, 5), "a partitioned node may still have the open version");
 }
 
 #[test]
 fn the_last_admin_key_can_be_replaced_but_not_lost() {
     let mut catalog = founded();
-    refuses(&mut catalog, [revoke_key(1)], &expect!["key 1 is the last admin key that does not expire"]);
-    let brief = KeySpec { expires_at: Some(at(9_000)), ..KeySpec::default() };
-    let update = Change::UpdateKey { id: ADMIN, expected: Expected::Any, spec: brief };
-    refuses(&mut catalog, [update], &expect!["key 1 is the last admin key that does not expire"]);
+    rejects(&mut catalog, [revoke_key(1)], &expect!["key 1 is the last admin key that does not expire"]);
+    let expiring = KeySpec { expires_at: Some(at(9_000)), ..KeySpec::default() };
+    let update = Change::UpdateKey { id: ADMIN, expected: Expected::Any, spec: expiring };
+    rejects(&mut catalog, [update], &expect!["key 1 is the last admin key that does not expire"]);
     let replace = [revoke_key(1), create_key(2, Role::Admin, KeySpec::default())];
     assert_eq!(apply(&mut catalog, replace), Ok(2));
 }
 
 #[test]
-fn a_key_is_not_born_expired() {
+fn an_expired_key_cannot_be_created() {
     let spec = KeySpec { expires_at: Some(at(1_000)), ..KeySpec::default() };
-    refuses(
+    rejects(
         &mut founded(),
         [create_key(5, Role::Client, spec)],
         &expect!["key 5 has an expiry time that has already passed"],
@@ -361,12 +364,12 @@ fn a_key_is_not_born_expired() {
 #[test]
 fn a_command_has_bounded_size() {
     let changes = std::iter::repeat_with(|| revoke_key(5)).take(Catalog::CHANGES_MAX + 1);
-    refuses(&mut founded(), changes, &expect!["1001 changes in one command, at most 1000 are allowed"]);
+    rejects(&mut founded(), changes, &expect!["1001 changes in one command, at most 1000 are allowed"]);
 }
 
 #[test]
-fn no_secret_shows_in_a_debug_print_or_to_people() {
-    let mut catalog = furnished();
+fn no_secret_appears_in_debug_or_masked_output() {
+    let mut catalog = populated();
     apply(&mut catalog, [create_key(5, Role::Client, KeySpec::default())]).unwrap();
     let shown = serde_json::to_string(&catalog.provider("p").unwrap().spec.masked()).unwrap();
     let printed = format!("{shown} {catalog:?} {:?} {:?}", founding(), put_provider("p", Some("sk-stored")));
@@ -383,12 +386,12 @@ fn an_unknown_field_is_refused_by_name() {
 
 #[test]
 fn a_catalogue_reads_back_as_it_was_stored() {
-    let catalog = furnished();
+    let catalog = populated();
     let stored = serde_json::to_vec(&catalog).unwrap();
     assert_eq!(serde_json::from_slice::<Catalog>(&stored).unwrap(), catalog);
 }
 
-fn one_of(names: &'static [&'static str]) -> impl Draw<Value = &'static str> + Clone {
+fn one_of(names: &'static [&'static str]) -> impl Generator<Value = &'static str> + Clone {
     proptest::sample::select(names)
 }
 
@@ -402,7 +405,7 @@ prop_compose! {
     }
 }
 
-fn some_expected() -> impl Draw<Value = Expected> {
+fn some_expected() -> impl Generator<Value = Expected> {
     prop_oneof![
         4 => Just(Expected::Any),
         1 => Just(Expected::Absent),
@@ -410,7 +413,7 @@ fn some_expected() -> impl Draw<Value = Expected> {
     ]
 }
 
-fn some_change() -> impl Draw<Value = Change> {
+fn some_change() -> impl Generator<Value = Change> {
     let team = one_of(&["red", "blue"]);
     let organisation = || proptest::option::of(one_of(&["acme", "zeta"]));
     prop_oneof![
@@ -451,7 +454,7 @@ proptest! {
     fn no_sequence_of_commands_breaks_an_invariant(
         commands in proptest::collection::vec(proptest::collection::vec(some_change(), 1..4), 1..40),
     ) {
-        let (mut catalog, mut replica) = (furnished(), furnished());
+        let (mut catalog, mut replica) = (populated(), populated());
         for changes in commands {
             let before = catalog.revision();
             let outcome = apply(&mut catalog, changes.clone());

@@ -83,7 +83,7 @@ impl Placements {
 
     /// Records the placement of a subject and of its users and keys. Call it before the subject is created or
     /// moved.
-    pub(super) fn note(&mut self, catalog: &Catalog, subject: Subject) {
+    pub(super) fn record(&mut self, catalog: &Catalog, subject: Subject) {
         if catalog.tenancy.is_some() {
             for subject in members(catalog, &subject).into_iter().chain([subject]) {
                 self.before.entry(subject).or_insert_with_key(|subject| Placement::of(catalog, subject));
@@ -93,11 +93,11 @@ impl Placements {
 
     /// Records the placements before a tenant is deleted, and advances `created_at`. A later tenant of the
     /// same name therefore has a later creation time.
-    pub(super) fn note_deletion(&mut self, catalog: &Catalog, tenant: Subject) {
+    pub(super) fn record_deletion(&mut self, catalog: &Catalog, tenant: Subject) {
         if catalog.tenancy.is_some() && !std::mem::replace(&mut self.has_deletion, true) {
             self.created_at = self.created_at.plus(Span::from_millis(1));
         }
-        self.note(catalog, tenant);
+        self.record(catalog, tenant);
     }
 }
 
@@ -118,8 +118,9 @@ fn members(catalog: &Catalog, tenant: &Subject) -> Vec<Subject> {
         }
     };
     let users = catalog.users.values().filter(|_| matches!(tenant, Subject::Team(_)));
-    let users =
-        users.filter(|user| is_inside(&user.spec.place())).map(|user| Subject::User(user.spec.name.clone()));
+    let users = users
+        .filter(|user| is_inside(&user.spec.parents()))
+        .map(|user| Subject::User(user.spec.name.clone()));
     let keys = catalog.keys.values().filter(|key| is_inside(&key.spec.owner));
     users.chain(keys.map(|key| Subject::Key(key.id))).collect()
 }

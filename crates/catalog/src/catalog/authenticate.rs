@@ -62,7 +62,7 @@ impl Catalog {
         now: LogTime,
     ) -> Result<Arc<ApiKey>, AuthenticationFailure> {
         let key = self.keys.get(&id).ok_or(AuthenticationFailure::Unknown)?;
-        if !key.is_opened_by(digest, now) {
+        if !key.matches_digest(digest, now) {
             return Err(AuthenticationFailure::WrongSecret);
         }
         self.check_usable(key, now).map(|()| Arc::clone(key))

@@ -7,7 +7,7 @@ use std::num::NonZeroU8;
 
 /// The route, tags and end user of a request. They can only add budgets to those of the request's key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct Attribution {
     /// The requested route.
     pub route: Name,
     /// The tags that the request adds.
@@ -27,7 +27,7 @@ pub enum EndUser {
     Is(EndUserId),
 }
 
-impl Claim {
+impl Attribution {
     /// Returns the first tag of the request that its key does not allow. Such a tag would spend another
     /// client's budget.
     #[must_use]
@@ -46,14 +46,14 @@ impl Catalog {
     /// Returns the tags of the key and of the request, sorted and without duplicates.
     ///
     /// The order is fixed, because requests that reserve the same budgets in different orders could deadlock.
-    fn tags_of(key: &KeySpec, claim: &Claim) -> impl Iterator<Item = Subject> {
-        let tags: BTreeSet<Name> = key.tags.iter().chain(claim.tags.iter()).cloned().collect();
+    fn tags_of(key: &KeySpec, attribution: &Attribution) -> impl Iterator<Item = Subject> {
+        let tags: BTreeSet<Name> = key.tags.iter().chain(attribution.tags.iter()).cloned().collect();
         tags.into_iter().map(Subject::Tag)
     }
 
     /// Returns the organisation that owns the end users of this key's requests.
     #[must_use]
-    pub fn serves_end_users_of<'a>(&'a self, key: &'a ApiKey) -> Option<&'a Name> {
+    pub fn end_user_organisation<'a>(&'a self, key: &'a ApiKey) -> Option<&'a Name> {
         let organisation = self.organisations_of(&key.spec.owner).next();
         organisation.filter(|name| has_end_users(name))
     }
@@ -63,21 +63,21 @@ impl Catalog {
     /// They are, in order: the key, the key on this route, its user, team and organisation, the tags, the end
     /// user, and the end user on this route.
     #[must_use]
-    pub fn subjects_of(&self, key: &ApiKey, claim: &Claim) -> Vec<Subject> {
+    pub fn subjects_of(&self, key: &ApiKey, attribution: &Attribution) -> Vec<Subject> {
         let tenants = self.tenants_of(&key.spec.owner);
         let organisation = tenants.organisation.map(|it| &it.spec.name);
         let mut subjects = Vec::with_capacity(8);
         subjects.push(Subject::Key(key.id));
-        subjects.push(Subject::KeyModel(key.id, claim.route.clone()));
+        subjects.push(Subject::KeyModel(key.id, attribution.route.clone()));
         subjects.extend(key.spec.owner.user.clone().map(Subject::User));
         subjects.extend(tenants.team.map(|it| Subject::Team(it.spec.name.clone())));
         subjects.extend(organisation.cloned().map(Subject::Organisation));
-        subjects.extend(Self::tags_of(&key.spec, claim));
-        if let EndUser::Is(id) = &claim.end_user
+        subjects.extend(Self::tags_of(&key.spec, attribution));
+        if let EndUser::Is(id) = &attribution.end_user
             && let Some(organisation) = organisation.filter(|name| has_end_users(name))
         {
             subjects.push(Subject::EndUser(organisation.clone(), id.clone()));
-            subjects.push(Subject::EndUserModel(organisation.clone(), id.clone(), claim.route.clone()));
+            subjects.push(Subject::EndUserModel(organisation.clone(), id.clone(), attribution.route.clone()));
         }
         subjects
     }
@@ -99,7 +99,7 @@ impl Catalog {
             // A tag needs no declaration.
             Subject::Tag(_) => true,
             Subject::Provider(name) => self.providers.contains_key(name),
-            Subject::Credential(provider, _) => self.subjects_at(provider).contains(subject),
+            Subject::Credential(provider, _) => self.subjects_of_provider(provider).contains(subject),
             Subject::Model(name) => self.models.contains_key(name),
             Subject::KeyModel(id, route) => self.keys.contains_key(id) && self.routes.contains_key(route),
         }
@@ -108,7 +108,7 @@ impl Catalog {
     /// Returns the subjects whose budgets limit calls to a provider: its models, its credentials and the
     /// provider itself.
     #[must_use]
-    pub fn subjects_at(&self, provider: &Name) -> Vec<Subject> {
+    pub fn subjects_of_provider(&self, provider: &Name) -> Vec<Subject> {
         let models = self.models.values().filter(|model| model.spec.provider == *provider);
         let models = models.map(|model| Subject::Model(model.spec.name.clone()));
         let pool = self.providers.get(provider).and_then(|provider| provider.spec.credential.as_ref());

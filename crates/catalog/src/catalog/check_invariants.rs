@@ -42,7 +42,7 @@ impl Catalog {
                 format!("{object} is at revision {revision}, but the catalogue is at {}", self.revision),
             );
         }
-        if self.foundation.is_some() != self.has_lasting_admin() {
+        if self.foundation.is_some() != self.has_permanent_admin() {
             return broken("C4", "the cluster has no admin key that does not expire".to_owned());
         }
         match self.find_misnamed() {

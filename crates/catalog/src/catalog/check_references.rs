@@ -1,7 +1,7 @@
 //! Checks that references between objects resolve, that each user and key is in at most one organisation, and
 //! that an admin key remains.
 
-use super::generic_table_and_undo::Before;
+use super::generic_table_and_undo::UndoRecord;
 use crate::{ApiKey, Catalog, KeySpec, ObjectId, Owner, Rejection};
 use quorate_domain::{KeyId, Name};
 
@@ -19,7 +19,7 @@ impl Catalog {
     }
 
     /// Checks an object that a command changed: its own references, and the objects that refer to it.
-    pub(crate) fn check_touched(&self, before: &Before) -> Result<(), Rejection> {
+    pub(crate) fn check_changed(&self, before: &UndoRecord) -> Result<(), Rejection> {
         let id = before.id();
         if self.exists(&id) {
             self.check_object(&id)?;
@@ -27,28 +27,30 @@ impl Catalog {
             self.check_unused(&id)?;
         }
         match before {
-            Before::Team(name, Some(team)) => {
+            UndoRecord::Team(name, Some(team)) => {
                 let moved =
                     self.teams.get(name).is_some_and(|now| now.spec.organisation != team.spec.organisation);
                 self.check_members(moved, &id)
             }
-            Before::User(name, Some(user)) => {
-                let moved = self.users.get(name).is_some_and(|now| now.spec.place() != user.spec.place());
+            UndoRecord::User(name, Some(user)) => {
+                let moved = self.users.get(name).is_some_and(|now| now.spec.parents() != user.spec.parents());
                 self.check_members(moved, &id)?;
                 self.check_admin_remains_without(name)
             }
-            Before::Key(key, Some(former)) if former.is_lasting_admin() && !self.has_lasting_admin() => {
+            UndoRecord::Key(key, Some(former))
+                if former.is_permanent_admin() && !self.has_permanent_admin() =>
+            {
                 Err(Rejection::LastAdminKey { key: *key })
             }
-            Before::Key(..)
-            | Before::Team(..)
-            | Before::User(..)
-            | Before::Provider(..)
-            | Before::Model(..)
-            | Before::Route(..)
-            | Before::Guardrail(..)
-            | Before::Prompt(..)
-            | Before::Organisation(..) => Ok(()),
+            UndoRecord::Key(..)
+            | UndoRecord::Team(..)
+            | UndoRecord::User(..)
+            | UndoRecord::Provider(..)
+            | UndoRecord::Model(..)
+            | UndoRecord::Route(..)
+            | UndoRecord::Guardrail(..)
+            | UndoRecord::Prompt(..)
+            | UndoRecord::Organisation(..) => Ok(()),
         }
     }
 
@@ -58,20 +60,20 @@ impl Catalog {
         if let Some(missing) = self.references_of(id).into_iter().find(|named| !self.exists(named)) {
             return Err(Rejection::Dangling { object: id.clone(), missing });
         }
-        self.check_place(id)
+        self.check_organisation(id)
     }
 
     /// Returns whether a usable admin key without an expiry time exists (invariant C4).
-    pub(crate) fn has_lasting_admin(&self) -> bool {
-        self.keys.values().any(|key| key.is_lasting_admin() && self.disabled_owner(key).is_none())
+    pub(crate) fn has_permanent_admin(&self) -> bool {
+        self.keys.values().any(|key| key.is_permanent_admin() && self.disabled_owner(key).is_none())
     }
 
     /// Checks that disabling a user did not stop the last admin key.
     fn check_admin_remains_without(&self, user: &Name) -> Result<(), Rejection> {
-        if self.users.get(user).is_none_or(|it| !it.spec.disabled) || self.has_lasting_admin() {
+        if self.users.get(user).is_none_or(|it| !it.spec.disabled) || self.has_permanent_admin() {
             return Ok(());
         }
-        let last = self.keys.values().find(|key| key.is_lasting_admin());
+        let last = self.keys.values().find(|key| key.is_permanent_admin());
         last.map_or(Ok(()), |key| Err(Rejection::LastAdminKey { key: key.id }))
     }
 
@@ -143,8 +145,8 @@ impl Catalog {
         }
         // A key can belong to a team through its user, so check two levels of referrers.
         for member in self.referrers_of(id) {
-            self.check_place(&member)?;
-            self.referrers_of(&member).try_for_each(|key| self.check_place(&key))?;
+            self.check_organisation(&member)?;
+            self.referrers_of(&member).try_for_each(|key| self.check_organisation(&key))?;
         }
         Ok(())
     }
@@ -161,15 +163,17 @@ impl Catalog {
     }
 
     fn search_referrers_of<'a>(&'a self, id: &'a ObjectId) -> impl Iterator<Item = ObjectId> + 'a {
-        let naming = move |mut named: Box<dyn Iterator<Item = ObjectId> + 'a>| named.any(|one| one == *id);
-        let models = self.models.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
-        let routes = self.routes.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
-        let teams = self.teams.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
-        let users = self.users.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
+        let refers_to_id =
+            move |mut named: Box<dyn Iterator<Item = ObjectId> + 'a>| named.any(|one| one == *id);
+        let models = self.models.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
+        let routes = self.routes.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
+        let teams = self.teams.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
+        let users = self.users.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
         let organisations =
-            self.organisations.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
-        let guardrails = self.guardrails().iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
-        let keys = self.keys.iter().filter(move |(_, key)| naming(self.key_references(key)));
+            self.organisations.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
+        let guardrails =
+            self.guardrails().iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
+        let keys = self.keys.iter().filter(move |(_, key)| refers_to_id(self.key_references(key)));
         models
             .map(|(name, _)| ObjectId::Model(name.clone()))
             .chain(routes.map(|(name, _)| ObjectId::Route(name.clone())))
@@ -181,9 +185,9 @@ impl Catalog {
     }
 
     /// Checks that all owners of a user or key lead to the same organisation (invariant C2).
-    fn check_place(&self, id: &ObjectId) -> Result<(), Rejection> {
-        let place = match id {
-            ObjectId::User(name) => self.users.get(name).map(|user| user.spec.place()),
+    fn check_organisation(&self, id: &ObjectId) -> Result<(), Rejection> {
+        let owner = match id {
+            ObjectId::User(name) => self.users.get(name).map(|user| user.spec.parents()),
             ObjectId::Key(id) => self.keys.get(id).map(|key| key.spec.owner.clone()),
             ObjectId::Provider(_)
             | ObjectId::Model(_)
@@ -195,7 +199,7 @@ impl Catalog {
             | ObjectId::Login(_)
             | ObjectId::Team(_) => None,
         };
-        place.map_or(Ok(()), |place| self.check_owner(id, &place))
+        owner.map_or(Ok(()), |owner| self.check_owner(id, &owner))
     }
 
     fn check_owner(&self, id: &ObjectId, owner: &Owner) -> Result<(), Rejection> {

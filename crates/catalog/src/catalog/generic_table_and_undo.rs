@@ -16,7 +16,7 @@ pub(crate) trait Spec: Clone + PartialEq {
     fn id(name: Name) -> ObjectId;
     fn table(catalog: &Catalog) -> &Table<Self>;
     fn table_mut(catalog: &mut Catalog) -> &mut Table<Self>;
-    fn before(name: Name, object: Option<Arc<Object<Self>>>) -> Before;
+    fn undo_record(name: Name, object: Option<Arc<Object<Self>>>) -> UndoRecord;
 
     /// Checks the rules that depend only on the object itself.
     fn check(&self) -> Result<(), Rejection> {
@@ -24,7 +24,7 @@ pub(crate) trait Spec: Clone + PartialEq {
     }
 
     /// Prepares the spec for storage, which may take values from the previous version.
-    fn keeping(self, _before: Option<&Self>) -> Result<Self, Rejection> {
+    fn merge_previous(self, _before: Option<&Self>) -> Result<Self, Rejection> {
         Ok(self)
     }
 
@@ -35,7 +35,7 @@ pub(crate) trait Spec: Clone + PartialEq {
 }
 
 /// The version of an object before a command changed it. A rollback restores it.
-pub(crate) enum Before {
+pub(crate) enum UndoRecord {
     Provider(Name, Option<Arc<Object<ProviderSpec>>>),
     Model(Name, Option<Arc<Object<ModelSpec>>>),
     Route(Name, Option<Arc<Object<RouteSpec>>>),
@@ -47,7 +47,7 @@ pub(crate) enum Before {
     Prompt(Name, Option<Arc<Object<PromptSpec>>>),
 }
 
-impl Before {
+impl UndoRecord {
     /// Returns the object's id.
     pub(crate) fn id(&self) -> ObjectId {
         match self {
@@ -66,20 +66,20 @@ impl Before {
     /// Restores the object, or removes it if it did not exist.
     pub(crate) fn restore(self, catalog: &mut Catalog) {
         match self {
-            Self::Provider(name, object) => put_back(&mut catalog.providers, name, object),
-            Self::Model(name, object) => put_back(&mut catalog.models, name, object),
-            Self::Route(name, object) => put_back(&mut catalog.routes, name, object),
-            Self::Organisation(name, object) => put_back(&mut catalog.organisations, name, object),
-            Self::Team(name, object) => put_back(&mut catalog.teams, name, object),
-            Self::User(name, object) => put_back(&mut catalog.users, name, object),
+            Self::Provider(name, object) => restore_entry(&mut catalog.providers, name, object),
+            Self::Model(name, object) => restore_entry(&mut catalog.models, name, object),
+            Self::Route(name, object) => restore_entry(&mut catalog.routes, name, object),
+            Self::Organisation(name, object) => restore_entry(&mut catalog.organisations, name, object),
+            Self::Team(name, object) => restore_entry(&mut catalog.teams, name, object),
+            Self::User(name, object) => restore_entry(&mut catalog.users, name, object),
             Self::Key(id, key) => drop(catalog.keys.put(id, key)),
-            Self::Guardrail(name, object) => put_back(&mut catalog.content.guardrails, name, object),
-            Self::Prompt(name, object) => put_back(&mut catalog.content.prompts, name, object),
+            Self::Guardrail(name, object) => restore_entry(&mut catalog.content.guardrails, name, object),
+            Self::Prompt(name, object) => restore_entry(&mut catalog.content.prompts, name, object),
         }
     }
 }
 
-fn put_back<K: Ord, V>(table: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+fn restore_entry<K: Ord, V>(table: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
     match value {
         Some(value) => table.insert(key, value),
         None => table.remove(&key),
@@ -106,8 +106,8 @@ macro_rules! spec {
                 &mut catalog.$($table).+
             }
 
-            fn before(name: Name, object: Option<Arc<Object<Self>>>) -> Before {
-                Before::$variant(name, object)
+            fn undo_record(name: Name, object: Option<Arc<Object<Self>>>) -> UndoRecord {
+                UndoRecord::$variant(name, object)
             }
 
             $($own)*
@@ -122,7 +122,7 @@ spec!(
     fn check(&self) -> Result<(), Rejection> {
         self.check()
     },
-    fn keeping(self, before: Option<&Self>) -> Result<Self, Rejection> {
+    fn merge_previous(self, before: Option<&Self>) -> Result<Self, Rejection> {
         self.unmasked(before)
     }
 );
@@ -145,16 +145,16 @@ spec!(
 
 /// Implements [`Spec`] for a tenant. The last argument is the function that returns its parent tenants.
 macro_rules! tenant {
-    ($spec:ty, $variant:ident, $table:ident, $place:expr) => {
+    ($spec:ty, $variant:ident, $table:ident, $parents:expr) => {
         spec!(
             $spec,
             $variant,
             $table,
-            fn keeping(self, _before: Option<&Self>) -> Result<Self, Rejection> {
+            fn merge_previous(self, _before: Option<&Self>) -> Result<Self, Rejection> {
                 Ok(Self { disabled_by: self.disabled_by.filter(|_| self.disabled), ..self })
             },
             fn as_tenant(&self) -> Option<(Subject, Owner)> {
-                Some((Subject::$variant(self.name.clone()), $place(self)))
+                Some((Subject::$variant(self.name.clone()), $parents(self)))
             }
         );
     };
@@ -165,7 +165,7 @@ tenant!(TeamSpec, Team, teams, |team: &TeamSpec| Owner {
     organisation: team.organisation.clone(),
     ..Owner::default()
 });
-tenant!(UserSpec, User, users, UserSpec::place);
+tenant!(UserSpec, User, users, UserSpec::parents);
 spec!(
     GuardrailSpec,
     Guardrail,

@@ -27,13 +27,13 @@ impl Catalog {
     pub fn identify_hash(&self, hex: &str) -> Option<(KeyId, Digest)> {
         let is_hash = hex.len() == 64 && hex.bytes().all(|byte| byte.is_ascii_hexdigit());
         let digest = self.digest(&format!("sha256:{}", hex.to_ascii_lowercase())).filter(|_| is_hash)?;
-        Some((ApiKeyText::draw_id(digest.first_word()), digest))
+        Some((ApiKeyText::id_from_random(digest.first_word()), digest))
     }
 
     /// Returns the id and digest of a native or an imported key, whether it exists or not.
     #[must_use]
     pub fn identify(&self, text: &str) -> Option<(KeyId, Digest)> {
-        match ApiKeyText::id_in(text) {
+        match ApiKeyText::parse_id(text) {
             Ok(id) => Some((id, self.digest(text)?)),
             Err(_) => self.identify_hash(&imported_key_hash(text)?),
         }

@@ -10,9 +10,9 @@ use quorate_domain::Name;
 
 /// A reference to an object that a provider stores for a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Deposit {
+pub struct StoredObjectRef {
     /// The kind of object.
-    pub kind: DepositKind,
+    pub kind: StoredObjectKind,
     /// The provider that stores it.
     pub provider: Name,
     /// The provider's id for it.
@@ -21,7 +21,7 @@ pub struct Deposit {
 
 /// The kind of object that a provider stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DepositKind {
+pub enum StoredObjectKind {
     /// A stored response.
     Response,
     /// A file.
@@ -33,14 +33,14 @@ pub enum DepositKind {
 }
 
 /// The number of base 62 digits in the 128-bit MAC.
-const CODE_DIGITS: usize = 22;
+const MAC_DIGITS: usize = 22;
 /// The separator between the parts of an id. An escaped part never contains it.
-const BETWEEN: &str = "__";
+const SEPARATOR: &str = "__";
 /// The domain separator of the MAC. No key's secret starts with it, so a MAC is never mistaken for a key's
 /// digest.
 const DOMAIN: &[u8] = b"deposit";
 
-impl DepositKind {
+impl StoredObjectKind {
     /// Returns the prefix of sealed ids. It imitates the provider's own, because some clients check it.
     const fn prefix(self) -> &'static str {
         match self {
@@ -55,15 +55,15 @@ impl DepositKind {
 impl Catalog {
     /// Returns the sealed id of an object for the key's owner, or `None` before the cluster is founded.
     #[must_use]
-    pub fn seal(&self, deposit: &Deposit, key: &ApiKey) -> Option<String> {
-        self.seal_for(deposit, &self.deposit_owners(key).next()?)
+    pub fn seal(&self, object: &StoredObjectRef, key: &ApiKey) -> Option<String> {
+        self.seal_for(object, &self.object_owners(key).next()?)
     }
 
-    fn seal_for(&self, deposit: &Deposit, owner: &str) -> Option<String> {
-        let mut sealed = deposit.kind.prefix().to_owned();
-        sealed.push_str(&self.code_of(deposit, owner)?);
-        for part in [deposit.provider.as_str(), &deposit.id] {
-            sealed.push_str(BETWEEN);
+    fn seal_for(&self, object: &StoredObjectRef, owner: &str) -> Option<String> {
+        let mut sealed = object.kind.prefix().to_owned();
+        sealed.push_str(&self.mac_of(object, owner)?);
+        for part in [object.provider.as_str(), &object.id] {
+            sealed.push_str(SEPARATOR);
             escape(part, &mut sealed);
         }
         Some(sealed)
@@ -71,17 +71,25 @@ impl Catalog {
 
     /// Verifies and decodes a sealed id. Returns `None` unless this cluster sealed it for the key's owner.
     #[must_use]
-    pub fn open(&self, sealed: &str, key: &ApiKey) -> Option<Deposit> {
-        let kinds = [DepositKind::Response, DepositKind::Requests, DepositKind::File, DepositKind::Batch];
+    pub fn unseal(&self, sealed: &str, key: &ApiKey) -> Option<StoredObjectRef> {
+        let kinds = [
+            StoredObjectKind::Response,
+            StoredObjectKind::Requests,
+            StoredObjectKind::File,
+            StoredObjectKind::Batch,
+        ];
         kinds.into_iter().find_map(|kind| {
-            let (_code, rest) = sealed.strip_prefix(kind.prefix())?.split_at_checked(CODE_DIGITS)?;
-            let (provider, id) = rest.strip_prefix(BETWEEN)?.split_once(BETWEEN)?;
-            let deposit =
-                Deposit { kind, provider: Name::parse(&unescape(provider)?).ok()?, id: unescape(id)? };
+            let (_mac, rest) = sealed.strip_prefix(kind.prefix())?.split_at_checked(MAC_DIGITS)?;
+            let (provider, id) = rest.strip_prefix(SEPARATOR)?.split_once(SEPARATOR)?;
+            let object = StoredObjectRef {
+                kind,
+                provider: Name::parse(&unescape(provider)?).ok()?,
+                id: unescape(id)?,
+            };
             // Compare the whole id and not only the MAC, because other spellings decode to the same object.
-            let is_own = (self.deposit_owners(key).filter_map(|owner| self.seal_for(&deposit, &owner)))
+            let is_own = (self.object_owners(key).filter_map(|owner| self.seal_for(&object, &owner)))
                 .any(|own| subtle::ConstantTimeEq::ct_eq(own.as_bytes(), sealed.as_bytes()).into());
-            is_own.then_some(deposit)
+            is_own.then_some(object)
         })
     }
 
@@ -90,20 +98,20 @@ impl Catalog {
     #[must_use]
     pub fn reasoning_key(&self, provider: &Name, upstream_model: &str) -> Option<[u8; 16]> {
         let parts = [provider.as_str().as_bytes(), upstream_model.as_bytes()];
-        Some(self.foundation.as_ref()?.pepper.code(b"reasoning", &parts))
+        Some(self.foundation.as_ref()?.pepper.mac(b"reasoning", &parts))
     }
 
     /// Returns the tag that identifies a key's owner in a provider account that all clients share. Only this
     /// cluster can compute it.
     #[must_use]
-    pub fn mark_of(&self, key: &ApiKey) -> Option<String> {
-        self.marks_of(key).next()
+    pub fn owner_tag(&self, key: &ApiKey) -> Option<String> {
+        self.owner_tags(key).next()
     }
 
     /// Returns the tag for a key's new objects, followed by the tags of earlier objects that its owner still
     /// owns.
-    pub fn marks_of<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = String> + 'a {
-        self.deposit_owners(key).filter_map(|owner| self.code(&[b"mark", owner.as_bytes()]))
+    pub fn owner_tags<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = String> + 'a {
+        self.object_owners(key).filter_map(|owner| self.mac(&[b"mark", owner.as_bytes()]))
     }
 
     /// Returns the owner of a key's new objects, followed by the same tenant as it was before it had a
@@ -111,7 +119,7 @@ impl Catalog {
     ///
     /// The owner is a lineage, so a tenant that is recreated or moved does not get these objects. Before
     /// level 4, the owner was the bare name. A tenant in `heirs` keeps that name as long as it does not move.
-    fn deposit_owners<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = String> + 'a {
+    fn object_owners<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = String> + 'a {
         let all = self.tenants_of(&key.spec.owner);
         let own = if key.spec.owner.team.is_some() { Tenants { user: None, ..all } } else { all };
         let (has_user, has_inner) = (own.user.is_some(), own.team.is_some() || own.user.is_some());
@@ -130,16 +138,16 @@ impl Catalog {
         })
     }
 
-    fn code_of(&self, deposit: &Deposit, owner: &str) -> Option<String> {
-        let Deposit { kind, provider, id } = deposit;
-        self.code(&[kind.prefix().as_bytes(), provider.as_str().as_bytes(), id.as_bytes(), owner.as_bytes()])
+    fn mac_of(&self, object: &StoredObjectRef, owner: &str) -> Option<String> {
+        let StoredObjectRef { kind, provider, id } = object;
+        self.mac(&[kind.prefix().as_bytes(), provider.as_str().as_bytes(), id.as_bytes(), owner.as_bytes()])
     }
 
-    fn code(&self, parts: &[&[u8]]) -> Option<String> {
-        let code = self.foundation.as_ref()?.pepper.code(DOMAIN, parts);
-        let mut digits = String::with_capacity(CODE_DIGITS);
-        for half in code.as_chunks::<8>().0 {
-            base62::push(&mut digits, u64::from_be_bytes(*half), CODE_DIGITS / 2);
+    fn mac(&self, parts: &[&[u8]]) -> Option<String> {
+        let mac = self.foundation.as_ref()?.pepper.mac(DOMAIN, parts);
+        let mut digits = String::with_capacity(MAC_DIGITS);
+        for half in mac.as_chunks::<8>().0 {
+            base62::push(&mut digits, u64::from_be_bytes(*half), MAC_DIGITS / 2);
         }
         Some(digits)
     }
@@ -192,11 +200,15 @@ mod tests {
     use proptest::prelude::*;
     use quorate_domain::KeyId;
 
-    const KINDS: [DepositKind; 4] =
-        [DepositKind::Response, DepositKind::File, DepositKind::Requests, DepositKind::Batch];
+    const KINDS: [StoredObjectKind; 4] = [
+        StoredObjectKind::Response,
+        StoredObjectKind::File,
+        StoredObjectKind::Requests,
+        StoredObjectKind::Batch,
+    ];
 
-    fn deposit(kind: DepositKind, id: &str) -> Deposit {
-        Deposit { kind, provider: "eu/openai".parse().unwrap(), id: id.to_owned() }
+    fn stored_object(kind: StoredObjectKind, id: &str) -> StoredObjectRef {
+        StoredObjectRef { kind, provider: "eu/openai".parse().unwrap(), id: id.to_owned() }
     }
 
     /// Returns a catalogue and one key for each spec. Only the returned keys have the specs' owners.
@@ -217,57 +229,57 @@ mod tests {
     #[test]
     fn the_shape_of_an_id_never_changes() {
         let (catalog, [key]) = with_keys([KeySpec::default()]);
-        let sealed = catalog.seal(&deposit(DepositKind::Response, "resp_0a-b"), &key).unwrap();
+        let sealed = catalog.seal(&stored_object(StoredObjectKind::Response, "resp_0a-b"), &key).unwrap();
         expect_test::expect!["resp_9jvyQ6wC6T1AxmlBc6Vc0l__eu_2Fopenai__resp_5F0a-b"].assert_eq(&sealed);
     }
 
     #[test]
-    fn what_belongs_to_a_team_is_opened_by_all_of_its_keys_and_by_no_other() {
+    fn only_the_keys_of_a_team_unseal_its_ids() {
         let red = || owned_by(None, Some("red"), Some("ann"));
-        let (catalog, [one, other, stranger, ann]) = with_keys([
+        let (catalog, [one, other, unrelated, ann]) = with_keys([
             red(),
             owned_by(None, Some("red"), None),
             KeySpec::default(),
             owned_by(None, None, Some("ann")),
         ]);
         for kind in KINDS {
-            let deposit = deposit(kind, "id_1");
-            let sealed = catalog.seal(&deposit, &one).unwrap();
-            assert_eq!(catalog.open(&sealed, &other), Some(deposit));
-            assert_eq!((catalog.open(&sealed, &stranger), catalog.open(&sealed, &ann)), (None, None));
+            let object = stored_object(kind, "id_1");
+            let sealed = catalog.seal(&object, &one).unwrap();
+            assert_eq!(catalog.unseal(&sealed, &other), Some(object));
+            assert_eq!((catalog.unseal(&sealed, &unrelated), catalog.unseal(&sealed, &ann)), (None, None));
         }
-        assert_eq!(catalog.mark_of(&one), catalog.mark_of(&other));
-        assert_ne!(catalog.mark_of(&one), catalog.mark_of(&ann));
+        assert_eq!(catalog.owner_tag(&one), catalog.owner_tag(&other));
+        assert_ne!(catalog.owner_tag(&one), catalog.owner_tag(&ann));
     }
 
     #[test]
-    fn a_providers_own_id_opens_nothing() {
+    fn a_providers_own_id_is_rejected() {
         let (catalog, [key]) = with_keys([KeySpec::default()]);
         for id in ["resp_1", "file-1", "", "file-é", "batch_0000000000000000000000__p__b"] {
-            assert_eq!(catalog.open(id, &key), None, "{id}");
+            assert_eq!(catalog.unseal(id, &key), None, "{id}");
         }
     }
 
     #[test]
-    fn an_id_is_spelled_in_one_way() {
+    fn only_the_canonical_spelling_of_an_id_is_accepted() {
         let (catalog, [key]) = with_keys([KeySpec::default()]);
-        let sealed = catalog.seal(&deposit(DepositKind::File, "a:b"), &key).unwrap();
+        let sealed = catalog.seal(&stored_object(StoredObjectKind::File, "a:b"), &key).unwrap();
         let other = sealed.replace("_3A", "_3a");
         assert_ne!(other, sealed);
-        assert_eq!(catalog.open(&other, &key), None);
+        assert_eq!(catalog.unseal(&other, &key), None);
     }
 
     proptest! {
         #[test]
-        fn any_id_can_be_sealed_for_an_address_and_no_character_of_it_changed(id: String, at: usize, wrong in "[0-9A-Za-z_.-]") {
+        fn any_sealed_id_is_url_safe_and_tamper_proof(id: String, at: usize, wrong in "[0-9A-Za-z_.-]") {
             let (catalog, [key]) = with_keys([KeySpec::default()]);
-            let deposit = deposit(DepositKind::File, &id);
-            let sealed = catalog.seal(&deposit, &key).unwrap();
+            let object = stored_object(StoredObjectKind::File, &id);
+            let sealed = catalog.seal(&object, &key).unwrap();
             prop_assert!(sealed.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)));
-            prop_assert_eq!(catalog.open(&sealed, &key), Some(deposit));
+            prop_assert_eq!(catalog.unseal(&sealed, &key), Some(object));
             let (mut other, at) = (sealed.clone(), at % sealed.len());
             other.replace_range(at..=at, &wrong);
-            prop_assert!(other == sealed || catalog.open(&other, &key).is_none());
+            prop_assert!(other == sealed || catalog.unseal(&other, &key).is_none());
         }
     }
 }

@@ -54,14 +54,14 @@ impl Catalog {
         for change in history {
             let Ok(subject) = change.object.replacen(' ', ":", 1).parse::<Subject>() else { continue };
             match (change.action, &subject) {
-                ("create", Subject::Key(id)) => self.note_creator(*id, change.actor),
+                ("create", Subject::Key(id)) => self.record_creator(*id, change.actor),
                 ("delete" | "update", _) => {
-                    self.note_departure(subject, change, &mut tables, &mut departures);
+                    self.record_departure(subject, change, &mut tables, &mut departures);
                 }
                 _ => {}
             }
         }
-        tables.heirs = Arc::new(self.heirs(&departures));
+        tables.heirs = Arc::new(self.legacy_owners(&departures));
         for (user, account) in &self.access.accounts {
             tables.set_external_id(user, None, account.spec.external_id());
         }
@@ -69,7 +69,7 @@ impl Catalog {
         departures
     }
 
-    fn note_creator(&mut self, id: KeyId, actor: &str) {
+    fn record_creator(&mut self, id: KeyId, actor: &str) {
         let Ok(Subject::Key(creator)) = actor.parse() else { return };
         let role = self.keys.get(&creator).map(|key| key.role).filter(|role| role.is_delegated());
         if let Some((role, key)) = role.zip(self.key(id)) {
@@ -79,7 +79,7 @@ impl Catalog {
         }
     }
 
-    fn note_departure(
+    fn record_departure(
         &self,
         subject: Subject,
         change: PastChange<'_>,
@@ -109,12 +109,12 @@ impl Catalog {
     /// Returns the lineage of the organisation that some fields stood for at a past time.
     fn organisation_at(&self, fields: &Value, at: LogTime) -> String {
         let name = |field: &str| Name::parse(fields[field].as_str()?).ok();
-        let place = Owner { organisation: name("organisation"), team: name("team"), user: name("user") };
-        let Tenants { organisation, team, user } = self.tenants_of(&place);
+        let owner = Owner { organisation: name("organisation"), team: name("team"), user: name("user") };
+        let Tenants { organisation, team, user } = self.tenants_of(&owner);
         let named = [
-            (&place.organisation, organisation.map(|it| it.created_at)),
-            (&place.team, team.map(|it| it.created_at)),
-            (&place.user, user.map(|it| it.created_at)),
+            (&owner.organisation, organisation.map(|it| it.created_at)),
+            (&owner.team, team.map(|it| it.created_at)),
+            (&owner.user, user.map(|it| it.created_at)),
         ];
         let is_same = |(name, created_at): &(&Option<Name>, Option<LogTime>)| {
             name.is_none() || created_at.is_some_and(|created_at| created_at <= at)
@@ -126,7 +126,7 @@ impl Catalog {
         }
     }
 
-    fn heirs(&self, departures: &Departures) -> BTreeSet<String> {
+    fn legacy_owners(&self, departures: &Departures) -> BTreeSet<String> {
         let subjects = (self.organisations.keys().cloned().map(Subject::Organisation))
             .chain(self.teams.keys().cloned().map(Subject::Team))
             .chain(self.users.keys().cloned().map(Subject::User));

@@ -170,7 +170,7 @@ pub enum KeyState {
 /// A new API key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewKey {
-    /// The random id that the proposer generated with [`crate::ApiKeyText::draw_id`].
+    /// The random id that the proposer generated with [`crate::ApiKeyText::id_from_random`].
     pub id: KeyId,
     /// The key's role.
     pub role: Role,
@@ -222,7 +222,7 @@ impl ApiKey {
 
     /// Returns whether the passing of time can invalidate the key or its previous secret.
     #[must_use]
-    pub const fn ends_by_itself(&self) -> bool {
+    pub const fn can_expire(&self) -> bool {
         self.spec.expires_at.is_some() || matches!(self.state, KeyState::Rotating { .. })
     }
 
@@ -231,12 +231,12 @@ impl ApiKey {
     /// Every version of the key counts, not only the current one. This is false for keys of the admin API,
     /// because such a node cannot commit changes.
     #[must_use]
-    pub fn may_go_on_without_quorum(&self) -> bool {
+    pub fn may_serve_without_quorum(&self) -> bool {
         self.role == Role::Client && self.loosest != WithoutQuorum::Closed
     }
 
     /// Returns whether this is a usable admin key without an expiry time.
-    pub(crate) fn is_lasting_admin(&self) -> bool {
+    pub(crate) fn is_permanent_admin(&self) -> bool {
         self.role == Role::Admin
             && !self.is_revoked()
             && self.spec.expires_at.is_none()
@@ -245,7 +245,7 @@ impl ApiKey {
 
     /// Returns whether the digest belongs to a secret that is valid at `now`. A mismatch takes as long as a
     /// match.
-    pub(crate) fn is_opened_by(&self, digest: Digest, now: LogTime) -> bool {
+    pub(crate) fn matches_digest(&self, digest: Digest, now: LogTime) -> bool {
         let current = self.digest == digest;
         let before = match self.state {
             KeyState::Rotating { old, until } => (old == digest) & (now < until),

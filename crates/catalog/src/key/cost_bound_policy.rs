@@ -78,7 +78,7 @@ mod dollars {
 
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "an amount of US dollars, such as \"0.50\"")]
-    enum Written {
+    enum NumberOrText {
         Text(String),
         Number(f64),
     }
@@ -88,10 +88,10 @@ mod dollars {
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<NanoUsd, D::Error> {
-        let text = match Written::deserialize(input)? {
-            Written::Text(text) => text,
+        let text = match NumberOrText::deserialize(input)? {
+            NumberOrText::Text(text) => text,
             // The shortest decimal that reads back as this number is the one that was typed.
-            Written::Number(number) => number.to_string(),
+            NumberOrText::Number(number) => number.to_string(),
         };
         text.trim().parse().map_err(D::Error::custom)
     }
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn an_allowance_is_read_as_people_write_dollars() {
+    fn an_allowance_accepts_the_usual_forms_of_dollars() {
         for usd in [r#""0.50""#, r#""$0.5""#, "0.5"] {
             let policy = read(&format!(r#"{{"allowance":{{"usd":{usd}}}}}"#)).unwrap();
             assert_eq!(policy.allowance.unwrap().usd, NanoUsd::new(500_000_000), "{usd}");

@@ -13,7 +13,7 @@ use subtle::ConstantTimeEq;
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(from = "Secret<[u8; 32]>", into = "Secret<[u8; 32]>")]
 pub struct Pepper {
-    drawn: Secret<[u8; 32]>,
+    secret: Secret<[u8; 32]>,
     keyed: Hmac<Sha256>,
 }
 
@@ -25,9 +25,9 @@ pub struct Digest([u8; 32]);
 impl Pepper {
     /// Creates a pepper from 256 random bits.
     #[must_use]
-    pub fn new(drawn: Secret<[u8; 32]>) -> Self {
-        let keyed = Hmac::new_from_slice(drawn.expose()).expect("HMAC takes a key of any length");
-        Self { drawn, keyed }
+    pub fn new(secret: Secret<[u8; 32]>) -> Self {
+        let keyed = Hmac::new_from_slice(secret.expose()).expect("HMAC takes a key of any length");
+        Self { secret, keyed }
     }
 
     /// Returns the digest of a key's text.
@@ -40,32 +40,32 @@ impl Pepper {
 
     /// Returns a 128-bit MAC of the parts, in their order. `domain` separates the uses of the MAC.
     #[must_use]
-    pub(crate) fn code(&self, domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {
+    pub(crate) fn mac(&self, domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {
         let mut mac = self.keyed.clone();
         for part in std::iter::once(&domain).chain(parts) {
             mac.update(&(part.len() as u64).to_be_bytes());
             mac.update(part);
         }
-        let whole: [u8; 32] = mac.finalize().into_bytes().into();
-        *whole.first_chunk().expect("32 bytes have 16 at their beginning")
+        let full: [u8; 32] = mac.finalize().into_bytes().into();
+        *full.first_chunk().expect("32 bytes have 16 at their beginning")
     }
 }
 
 impl From<Secret<[u8; 32]>> for Pepper {
-    fn from(drawn: Secret<[u8; 32]>) -> Self {
-        Self::new(drawn)
+    fn from(secret: Secret<[u8; 32]>) -> Self {
+        Self::new(secret)
     }
 }
 
 impl From<Pepper> for Secret<[u8; 32]> {
     fn from(pepper: Pepper) -> Self {
-        pepper.drawn
+        pepper.secret
     }
 }
 
 impl PartialEq for Pepper {
     fn eq(&self, other: &Self) -> bool {
-        self.drawn == other.drawn
+        self.secret == other.secret
     }
 }
 

@@ -31,12 +31,12 @@ pub struct MalformedKey;
 impl ApiKeyText {
     /// Creates a key from an id and 256 new random bits.
     #[must_use]
-    pub fn mint(id: KeyId, drawn: &[u8; 32]) -> Self {
+    pub fn mint(id: KeyId, random: &[u8; 32]) -> Self {
         let mut text = String::with_capacity(LENGTH);
         text.push_str(PREFIX);
         base62::push(&mut text, id.get(), ID_DIGITS);
         text.push('_');
-        base62::push_256(&mut text, drawn);
+        base62::push_256(&mut text, random);
         let checksum = checksum_of(text.as_bytes());
         base62::push(&mut text, checksum, CHECKSUM_DIGITS);
         Self { id, text: Secret::new(text) }
@@ -47,28 +47,28 @@ impl ApiKeyText {
     /// # Errors
     /// The text is not a key.
     pub fn parse(text: &str) -> Result<Self, MalformedKey> {
-        let id = Self::id_in(text)?;
+        let id = Self::parse_id(text)?;
         Ok(Self { id, text: Secret::new(text.to_owned()) })
     }
 
     /// Derives the id of a new key from random bits. The catalogue rejects an id that is in use, and the
     /// caller must then try another.
     #[must_use]
-    pub const fn draw_id(drawn: u64) -> KeyId {
-        KeyId::new(1 + drawn % (ID_END - 1))
+    pub const fn id_from_random(random: u64) -> KeyId {
+        KeyId::new(1 + random % (ID_END - 1))
     }
 
     /// Checks the format of a key and returns its id.
     ///
     /// # Errors
     /// The text is not a key.
-    pub fn id_in(text: &str) -> Result<KeyId, MalformedKey> {
+    pub fn parse_id(text: &str) -> Result<KeyId, MalformedKey> {
         let bytes = text.as_bytes();
-        let shaped = bytes.len() == LENGTH
+        let has_format = bytes.len() == LENGTH
             && bytes.starts_with(PREFIX.as_bytes())
             && bytes[SECRET_AT - 1] == b'_'
             && bytes[SECRET_AT..].iter().copied().all(base62::is_digit);
-        if !shaped || base62::parse(&bytes[CHECKSUM_AT..]) != Some(checksum_of(&bytes[..CHECKSUM_AT])) {
+        if !has_format || base62::parse(&bytes[CHECKSUM_AT..]) != Some(checksum_of(&bytes[..CHECKSUM_AT])) {
             return Err(MalformedKey);
         }
         base62::parse(&bytes[ID_AT..ID_AT + ID_DIGITS]).map(KeyId::new).ok_or(MalformedKey)
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_quite_a_key_is_refused() {
+    fn a_malformed_key_is_rejected() {
         let key = ApiKeyText::mint(KeyId::new(17), &[7; 32]);
         let text = key.expose();
         let swapped = text.replacen("0H_", "H0_", 1);
@@ -118,22 +118,22 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_minted_key_carries_its_id(drawn_id: u64, drawn: [u8; 32]) {
-            let id = ApiKeyText::draw_id(drawn_id);
-            prop_assert_eq!(ApiKeyText::id_in(ApiKeyText::mint(id, &drawn).expose()), Ok(id));
+        fn a_minted_key_carries_its_id(random_id: u64, random: [u8; 32]) {
+            let id = ApiKeyText::id_from_random(random_id);
+            prop_assert_eq!(ApiKeyText::parse_id(ApiKeyText::mint(id, &random).expose()), Ok(id));
         }
 
         #[test]
-        fn one_wrong_character_is_always_noticed(drawn: [u8; 32], at in 0..LENGTH, wrong in "[0-9A-Za-z_]") {
-            let text = ApiKeyText::mint(KeyId::new(1), &drawn).expose().to_owned();
+        fn one_wrong_character_is_always_noticed(random: [u8; 32], at in 0..LENGTH, wrong in "[0-9A-Za-z_]") {
+            let text = ApiKeyText::mint(KeyId::new(1), &random).expose().to_owned();
             let mut other = text.clone();
             other.replace_range(at..=at, &wrong);
-            prop_assert!(other == text || ApiKeyText::id_in(&other) == Err(MalformedKey));
+            prop_assert!(other == text || ApiKeyText::parse_id(&other) == Err(MalformedKey));
         }
 
         #[test]
         fn no_text_breaks_the_parser(text: String) {
-            prop_assert_eq!(ApiKeyText::id_in(&text), Err(MalformedKey));
+            prop_assert_eq!(ApiKeyText::parse_id(&text), Err(MalformedKey));
         }
     }
 }

@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_base_url_is_refused() {
+    fn an_invalid_base_url_is_rejected() {
         let wrong = [
             "",
             "api.openai.com",

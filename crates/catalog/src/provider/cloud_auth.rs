@@ -31,10 +31,10 @@ pub enum Auth {
 #[serde(deny_unknown_fields)]
 pub struct AwsAuth {
     /// The AWS region for which requests are signed.
-    pub region: AwsWord,
+    pub region: AwsName,
     /// The AWS service for which requests are signed.
-    #[serde(default = "AwsWord::bedrock")]
-    pub service: AwsWord,
+    #[serde(default = "AwsName::bedrock")]
+    pub service: AwsName,
     /// A role that nodes assume before they sign requests.
     #[serde(default)]
     pub role: Option<AwsRole>,
@@ -66,23 +66,24 @@ pub struct EntraAuth {
 /// The name of an AWS region or service: 1 to 64 lower-case letters, digits and hyphens.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
-pub struct AwsWord(Arc<str>);
+#[schemars(rename = "AwsWord")]
+pub struct AwsName(Arc<str>);
 
 /// The error for an invalid AWS region or service name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not an AWS region or service name, such as eu-west-1 or bedrock")]
-pub struct AwsWordError(String);
+pub struct AwsNameError(String);
 
-impl AwsWord {
+impl AwsName {
     /// Parses a region or service name.
     ///
     /// # Errors
     /// The text is empty, too long, or has other characters.
-    pub fn parse(text: &str) -> Result<Self, AwsWordError> {
+    pub fn parse(text: &str) -> Result<Self, AwsNameError> {
         const LENGTH_MAX: usize = 64;
         let is_known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
         if text.is_empty() || text.len() > LENGTH_MAX || !text.bytes().all(is_known) {
-            return Err(AwsWordError(text.chars().take(LENGTH_MAX).collect()));
+            return Err(AwsNameError(text.chars().take(LENGTH_MAX).collect()));
         }
         Ok(Self(text.into()))
     }
@@ -98,21 +99,21 @@ impl AwsWord {
     }
 }
 
-impl TryFrom<String> for AwsWord {
-    type Error = AwsWordError;
+impl TryFrom<String> for AwsName {
+    type Error = AwsNameError;
 
-    fn try_from(text: String) -> Result<Self, AwsWordError> {
+    fn try_from(text: String) -> Result<Self, AwsNameError> {
         Self::parse(&text)
     }
 }
 
-impl From<AwsWord> for String {
-    fn from(word: AwsWord) -> Self {
-        word.0.as_ref().to_owned()
+impl From<AwsName> for String {
+    fn from(name: AwsName) -> Self {
+        name.0.as_ref().to_owned()
     }
 }
 
-impl fmt::Debug for AwsWord {
+impl fmt::Debug for AwsName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(&self.0, f)
     }
@@ -123,10 +124,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_region_is_one_word_that_cannot_lead_elsewhere() {
-        assert_eq!(AwsWord::parse("eu-west-1").unwrap().as_str(), "eu-west-1");
+    fn a_region_name_cannot_change_the_host() {
+        assert_eq!(AwsName::parse("eu-west-1").unwrap().as_str(), "eu-west-1");
         for text in ["", "EU", "eu west", "evil.example/", "a.b"] {
-            assert!(AwsWord::parse(text).is_err(), "{text:?}");
+            assert!(AwsName::parse(text).is_err(), "{text:?}");
         }
     }
 }

@@ -100,7 +100,7 @@ impl Credential {
     }
 
     /// Returns the position in a pool, from 1, that this mask stands for. Returns `None` if it is not a mask.
-    pub(crate) fn masks(&self) -> Option<usize> {
+    pub(crate) fn mask_position(&self) -> Option<usize> {
         match self {
             Self::Reference(_) => None,
             Self::Stored(_) if self.is_mask() => Some(1),
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reference_is_told_from_a_value() {
+    fn references_are_distinguished_from_values() {
         let environment = Credential::Reference(Reference::Environment("OPENAI_API_KEY".into()));
         assert_eq!(Credential::parse("${env:OPENAI_API_KEY}"), Ok(environment));
         let file = Credential::Reference(Reference::File("/run/key".into()));
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_credential_is_refused() {
+    fn an_invalid_credential_is_rejected() {
         for text in
             ["", " x", "x ", "a\nb", "${env:}", "${env:1A}", "${file:relative}", "${vault:x}", "${env:A", "é"]
         {
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn people_see_references_but_not_values() {
+    fn masking_hides_values_but_not_references() {
         let shown = |text: &str| String::from(Credential::parse(text).unwrap().masked());
         assert_eq!(shown("sk-live-1234"), "***");
         assert_eq!(shown("${env:A}"), "${env:A}");

@@ -52,7 +52,7 @@ impl CredentialPool {
     /// Replaces each mask with the credential that it stands for in the previous pool. Returns `None` if one
     /// is missing there.
     pub(crate) fn unmasked(self, before: Option<&Self>) -> Option<Self> {
-        let unmasked = |credential: Credential| match credential.masks() {
+        let unmasked = |credential: Credential| match credential.mask_position() {
             Some(number) => before?.0.get(number.checked_sub(1)?).cloned(),
             None => Some(credential),
         };
@@ -79,7 +79,7 @@ impl Serialize for CredentialPool {
 impl<'de> Deserialize<'de> for CredentialPool {
     fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
         let credentials = if input.is_human_readable() {
-            input.deserialize_any(Written)?
+            input.deserialize_any(OneOrMany)?
         } else {
             Vec::deserialize(input)?
         };
@@ -88,9 +88,9 @@ impl<'de> Deserialize<'de> for CredentialPool {
 }
 
 /// A visitor that accepts a string or a list of strings.
-struct Written;
+struct OneOrMany;
 
-impl<'de> Visitor<'de> for Written {
+impl<'de> Visitor<'de> for OneOrMany {
     type Value = Vec<Credential>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -128,12 +128,16 @@ mod tests {
     }
 
     #[test]
-    fn what_people_see_of_several_can_be_taken_away_one_by_one() {
+    fn numbered_masks_keep_individual_credentials() {
         let before = pool(json!(["sk-a", "${env:B}", "sk-c"]));
         assert_eq!(json!(before.masked()), json!(["***1", "${env:B}", "***3"]));
         let written = |written| pool(written).unmasked(Some(&before));
         assert_eq!(written(json!(["***3", "sk-new"])), Some(pool(json!(["sk-c", "sk-new"]))));
-        assert_eq!(written(json!("***")), Some(pool(json!("sk-a"))), "the first one, as there was no other");
+        assert_eq!(
+            written(json!("***")),
+            Some(pool(json!("sk-a"))),
+            "a mask without a number keeps the first credential"
+        );
         assert_eq!([written(json!("***4")), written(json!("***0"))], [None, None]);
         assert_eq!(pool(json!("***")).unmasked(None), None);
         assert_eq!(pool(json!("sk-a")).unmasked(None), Some(pool(json!("sk-a"))));

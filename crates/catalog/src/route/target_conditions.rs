@@ -28,7 +28,7 @@ pub enum ConditionsError {
 }
 
 /// The attributes of a request that a target's conditions test.
-pub trait Described {
+pub trait RequestAttributes {
     /// Returns whether the request has the tag.
     fn bears(&self, tag: &Name) -> bool;
 
@@ -40,10 +40,10 @@ pub trait Described {
 }
 
 impl<K: Ord + Clone> Conditions<K> {
-    /// Returns whether a request meets all conditions. `said` returns the request's value for a header or
+    /// Returns whether a request meets all conditions. `value_of` returns the request's value for a header or
     /// field.
-    pub fn are_met<V: AsRef<str>>(&self, said: impl Fn(&K) -> Option<V>) -> bool {
-        self.0.iter().all(|(place, values)| said(place).is_some_and(|value| values.contains(value.as_ref())))
+    pub fn are_met<V: AsRef<str>>(&self, value_of: impl Fn(&K) -> Option<V>) -> bool {
+        self.0.iter().all(|(key, values)| value_of(key).is_some_and(|value| values.contains(value.as_ref())))
     }
 }
 
@@ -82,7 +82,7 @@ mod tests {
     /// A request with the tag `eu`, the header `x-plan: gold` and the body field `metadata.team`.
     struct Request;
 
-    impl Described for Request {
+    impl RequestAttributes for Request {
         fn bears(&self, tag: &Name) -> bool {
             tag.as_str() == "eu"
         }
@@ -119,11 +119,11 @@ mod tests {
     }
 
     #[test]
-    fn there_are_no_more_than_a_request_is_compared_with() {
-        let headers = |n_places: usize, n_values: usize| {
+    fn the_numbers_of_conditions_and_values_are_limited() {
+        let headers = |n_headers: usize, n_values: usize| {
             let values: Vec<_> = (0..n_values).map(|number| number.to_string()).collect();
-            let places = (0..n_places).map(|number| (format!("x-{number}"), json!(values)));
-            target(json!({"headers": places.collect::<serde_json::Map<_, _>>()})).map(drop)
+            let conditions = (0..n_headers).map(|number| (format!("x-{number}"), json!(values)));
+            target(json!({"headers": conditions.collect::<serde_json::Map<_, _>>()})).map(drop)
         };
         assert_eq!(headers(8, 32), Ok(()));
         assert_eq!(headers(9, 1).unwrap_err(), "9 conditions; at most 8 are allowed");

@@ -7,13 +7,13 @@ const ONE: u32 = 1_000_000;
 
 /// A number from 0 to 1, written as `0.01`, `"0.01"` or `"1%"`. It is stored in millionths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(try_from = "Written", into = "f64")]
+#[serde(try_from = "NumberOrText", into = "f64")]
 pub struct Fraction(u32);
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a number from 0 to 1, or a percentage such as \"1%\"")]
 #[schemars(inline)]
-enum Written {
+enum NumberOrText {
     Number(f64),
     Text(String),
 }
@@ -38,13 +38,13 @@ impl From<Fraction> for f64 {
     }
 }
 
-impl TryFrom<Written> for Fraction {
+impl TryFrom<NumberOrText> for Fraction {
     type Error = String;
 
-    fn try_from(written: Written) -> Result<Self, String> {
+    fn try_from(written: NumberOrText) -> Result<Self, String> {
         let (value, shown) = match written {
-            Written::Number(number) => (Some(number), number.to_string()),
-            Written::Text(text) => {
+            NumberOrText::Number(number) => (Some(number), number.to_string()),
+            NumberOrText::Text(text) => {
                 let (digits, divisor) = text.trim().strip_suffix('%').map_or((&*text, 1.0), |it| (it, 100.0));
                 (digits.trim().parse::<f64>().ok().map(|number| number / divisor), format!("{text:?}"))
             }

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn no_route_looks_at_a_secret() {
+    fn a_condition_cannot_test_a_secret_header() {
         assert_eq!(PublicHeader::parse("X-Plan").unwrap().as_str(), "x-plan");
         for text in [
             "Authorization",

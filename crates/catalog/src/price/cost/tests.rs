@@ -75,9 +75,9 @@ fn searches_are_billed_each_or_once_per_request() {
 #[test]
 fn a_model_that_is_billed_by_units_needs_no_token_rates() {
     let units = BilledUnits { characters: 1_000, ..BilledUnits::NONE };
-    let spoken = BillableUsage { units, ..Default::default() };
-    assert_eq!(shown(prices(json!({"per_character": "0.000015"})).cost(&spoken)), "0.015");
-    assert_eq!(shown(prices(json!({"per_image": "0.04"})).cost(&spoken)), "0.2 per_unit");
+    let speech = BillableUsage { units, ..Default::default() };
+    assert_eq!(shown(prices(json!({"per_character": "0.000015"})).cost(&speech)), "0.015");
+    assert_eq!(shown(prices(json!({"per_image": "0.04"})).cost(&speech)), "0.2 per_unit");
     assert!(serde_json::from_value::<Prices>(json!({"per_request": "1"})).is_err());
 }
 
