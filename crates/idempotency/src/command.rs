@@ -2,7 +2,7 @@
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
-use crate::{Answer, Digest, Name, Owner};
+use crate::{Digest, Owner, RecordId, StoredResponse};
 use quorate_domain::{KeyId, Span};
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ pub enum Command {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Begin {
     /// The name.
-    pub name: Name,
+    pub name: RecordId,
     /// Of method, path and body.
     pub fingerprint: Digest,
     /// Who executes it.
@@ -34,7 +34,7 @@ pub struct Begin {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
     /// The name.
-    pub name: Name,
+    pub name: RecordId,
     /// Who executed it. The end of somebody else's record changes nothing.
     pub owner: Owner,
     /// What came of it.
@@ -49,7 +49,7 @@ pub enum Ending {
     /// Nothing was executed: the name is as free as if it had never been begun.
     Released,
     /// It was executed, and this is what its caller was told.
-    Kept(Answer),
+    Kept(StoredResponse),
     /// It was executed, and its answer is too large to be kept.
     NotKept,
     /// It may have been executed, and nobody knows what the answer was.

@@ -2,9 +2,10 @@
 //! ended there before its client has the last byte. Pure: log time comes with the command, and who owns the ledger says
 //! which sessions live.
 //!
-//! Start with [`Command`], then [`Records::apply`] and [`Records::look`]. Why it is so is in docs/adr/0018-idempotency.md.
+//! Start with [`Command`], then [`Records::apply`] and [`Records::lookup`]. Why it is so is in docs/adr/0018-idempotency.md.
 
 mod command;
+mod deprecated_rust_aliases;
 mod record;
 mod record_table;
 mod request_digest;
@@ -12,8 +13,10 @@ mod stored_response;
 mod tenant_shares;
 
 pub use command::{Begin, Command, End, Ending, Outcome};
-pub use record::{Name, Owner};
-pub use record_table::{Broken, Found, Records};
+#[doc(hidden)]
+pub use deprecated_rust_aliases::{Answer, Broken, Found, Name};
+pub use record::{Owner, RecordId};
+pub use record_table::{IndexMismatch, Lookup, Records};
 pub use request_digest::Digest;
-pub use stored_response::Answer;
+pub use stored_response::StoredResponse;
 pub use tenant_shares::{KeyTenants, TenantsByKey};

@@ -1,13 +1,13 @@
 //! One record: what is known of the request that carries a certain key.
 
 use crate::tenant_shares::Share;
-use crate::{Answer, Digest};
+use crate::{Digest, StoredResponse};
 use quorate_domain::{BootId, KeyId, LogTime, SessionId, Span};
 use serde::{Deserialize, Serialize};
 
 /// What a record is known by: no API key ever sees a record of another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Name {
+pub struct RecordId {
     /// The API key.
     pub key: KeyId,
     /// Of the header's text.
@@ -40,7 +40,7 @@ pub(crate) enum State {
     Kept {
         /// Numbers kept answers, the oldest first.
         place: u64,
-        answer: Answer,
+        answer: StoredResponse,
     },
     NotKept,
     Unknown,
@@ -49,20 +49,18 @@ pub(crate) enum State {
 impl Record {
     /// Returns what it takes of the table.
     pub(crate) fn share(&self) -> Share {
-        Share::of_record(if let State::Kept { place, answer } = &self.state {
-            Some((*place, answer.size()))
-        } else {
-            None
-        })
+        let share = Share { records: 1, ..Share::default() };
+        let State::Kept { place, answer } = &self.state else { return share };
+        Share { bytes: answer.size(), answers: [*place].into(), ..share }
     }
 
     /// Whether it counts no more. One that is executed by a live session never expires: it would be executed twice.
-    pub(crate) fn is_over(&self, now: LogTime, is_live: &dyn Fn(SessionId) -> bool) -> bool {
-        self.expires <= now && !self.is_executed(is_live)
+    pub(crate) fn is_expired(&self, now: LogTime, is_live: &dyn Fn(SessionId) -> bool) -> bool {
+        self.expires <= now && !self.is_running(is_live)
     }
 
     /// Whether somebody is there who will end it.
-    pub(crate) fn is_executed(&self, is_live: &dyn Fn(SessionId) -> bool) -> bool {
+    pub(crate) fn is_running(&self, is_live: &dyn Fn(SessionId) -> bool) -> bool {
         self.state == State::InFlight && is_live(self.owner.session)
     }
 }

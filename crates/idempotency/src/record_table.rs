@@ -2,7 +2,7 @@
 
 use crate::record::{Record, State};
 use crate::tenant_shares::{KeyTenants, Share, TenantShares, TenantsByKey};
-use crate::{Answer, Begin, Command, Digest, End, Ending, Name, Outcome};
+use crate::{Begin, Command, Digest, End, Ending, Outcome, RecordId, StoredResponse};
 use quorate_domain::{KeyId, LogTime, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,11 +15,11 @@ const DROPPED_MAX: usize = 1_024;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Records {
     time: LogTime,
-    records: BTreeMap<Name, Record>,
+    records: BTreeMap<RecordId, Record>,
     /// When which record expires.
-    expiries: BTreeSet<(LogTime, Name)>,
+    expiries: BTreeSet<(LogTime, RecordId)>,
     /// Kept answers, the oldest first.
-    answers: BTreeMap<u64, Name>,
+    answers: BTreeMap<u64, RecordId>,
     last_place: u64,
     bytes: u64,
     /// The share of each API key.
@@ -31,7 +31,7 @@ pub struct Records {
 
 /// What is known of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found<'a> {
+pub enum Lookup<'a> {
     /// Nothing: it can be begun.
     Nothing,
     /// It names another request.
@@ -39,7 +39,7 @@ pub enum Found<'a> {
     /// It is being executed, and will be ended.
     InFlight,
     /// It was executed, and this is the answer.
-    Kept(&'a Answer),
+    Kept(&'a StoredResponse),
     /// It was executed, and the answer was not kept.
     NotKept,
     /// It may have been executed, and nobody will ever tell.
@@ -48,7 +48,7 @@ pub enum Found<'a> {
 
 /// An index that does not tell what the records do.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broken(pub &'static str);
+pub struct IndexMismatch(pub &'static str);
 
 impl Records {
     /// Applies one committed command. Total and deterministic. `at` never regresses; `is_live` says which sessions may spend, as the
@@ -95,7 +95,7 @@ impl Records {
                 return;
             };
             let name = *name;
-            if self.is_executed(&name, is_live) {
+            if self.records.get(&name).is_some_and(|record| record.is_running(is_live)) {
                 self.renew(&name);
             } else {
                 self.remove(&name);
@@ -105,17 +105,22 @@ impl Records {
 
     /// What is known of a name that stands for a request with this fingerprint.
     #[must_use]
-    pub fn look(&self, name: &Name, fingerprint: &Digest, is_live: &dyn Fn(SessionId) -> bool) -> Found<'_> {
-        let record = self.records.get(name).filter(|record| !record.is_over(self.time, is_live));
-        let Some(record) = record else { return Found::Nothing };
+    pub fn lookup(
+        &self,
+        name: &RecordId,
+        fingerprint: &Digest,
+        is_live: &dyn Fn(SessionId) -> bool,
+    ) -> Lookup<'_> {
+        let record = self.records.get(name).filter(|record| !record.is_expired(self.time, is_live));
+        let Some(record) = record else { return Lookup::Nothing };
         if record.fingerprint != *fingerprint {
-            return Found::OtherRequest;
+            return Lookup::OtherRequest;
         }
         match &record.state {
-            State::InFlight if is_live(record.owner.session) => Found::InFlight,
-            State::InFlight | State::Unknown => Found::Unknown,
-            State::Kept { answer, .. } => Found::Kept(answer),
-            State::NotKept => Found::NotKept,
+            State::InFlight if is_live(record.owner.session) => Lookup::InFlight,
+            State::InFlight | State::Unknown => Lookup::Unknown,
+            State::Kept { answer, .. } => Lookup::Kept(answer),
+            State::NotKept => Lookup::NotKept,
         }
     }
 
@@ -141,20 +146,21 @@ impl Records {
     ///
     /// # Errors
     /// The first index that tells something else.
-    pub fn validate(&self) -> Result<(), Broken> {
-        let mut told = Self { time: self.time, last_place: self.last_place, ..Self::default() };
+    pub fn validate(&self) -> Result<(), IndexMismatch> {
+        let mut rebuilt = Self { time: self.time, last_place: self.last_place, ..Self::default() };
         for (name, record) in &self.records {
-            told.insert(*name, record.clone());
+            rebuilt.insert(*name, record.clone());
         }
-        let told = told.with_tenants(self.tenants.by_key.clone());
-        let is_true = [
-            ("tenants", told.tenants == self.tenants),
-            ("expiries", told.expiries == self.expiries),
-            ("answers", told.answers == self.answers),
-            ("bytes", told.bytes == self.bytes),
-            ("shares", told.shares == self.shares),
+        let rebuilt = rebuilt.with_tenants(self.tenants.by_key.clone());
+        let matches = [
+            ("tenants", rebuilt.tenants == self.tenants),
+            ("expiries", rebuilt.expiries == self.expiries),
+            ("answers", rebuilt.answers == self.answers),
+            ("bytes", rebuilt.bytes == self.bytes),
+            ("shares", rebuilt.shares == self.shares),
         ];
-        is_true.into_iter().find(|(_, is_true)| !is_true).map_or(Ok(()), |(index, _)| Err(Broken(index)))
+        let mismatch = matches.into_iter().find(|(_, matches)| !matches);
+        mismatch.map_or(Ok(()), |(index, _)| Err(IndexMismatch(index)))
     }
 
     fn begin(&mut self, begin: &Begin, is_live: &dyn Fn(SessionId) -> bool, tenants: KeyTenants) -> Outcome {
@@ -164,7 +170,7 @@ impl Records {
         }
         match self.records.get(&name) {
             // Time has ended it, and not this command.
-            Some(record) if record.is_over(self.time, is_live) => self.remove(&name),
+            Some(record) if record.is_expired(self.time, is_live) => self.remove(&name),
             Some(record) if record.owner == owner && record.state == State::InFlight => {
                 return Outcome::Begun;
             }
@@ -196,58 +202,54 @@ impl Records {
                 self.forget_if_unused(name.key);
                 return Outcome::Ended;
             }
-            Ending::Kept(answer) => State::Kept { place: self.next_place(), answer },
+            Ending::Kept(answer) => State::Kept { place: self.next_sequence(), answer },
             Ending::NotKept => State::NotKept,
             Ending::Unknown => State::Unknown,
         };
         let expires = self.time.plus(record.keep);
         self.insert(name, Record { expires, state, ..record });
-        self.drop_answers(name.key, bytes_max);
+        self.evict_responses(name.key, bytes_max);
         Outcome::Ended
     }
 
-    fn next_place(&mut self) -> u64 {
+    fn next_sequence(&mut self) -> u64 {
         self.last_place += 1;
         self.last_place
     }
 
     /// Drops the oldest answers until what is left fits, never that they were given.
-    fn drop_answers(&mut self, key: KeyId, bytes_max: u64) {
+    fn evict_responses(&mut self, key: KeyId, bytes_max: u64) {
         while let Some(share) = self.shares.get(&key)
             && share.bytes > bytes_max.div_ceil(2)
             && let Some(oldest) = share.answers.first().copied()
         {
-            self.drop_answer(oldest);
+            self.evict_response(oldest);
         }
         while let Some(oldest) = self.tenants.oldest_excess(key, bytes_max) {
-            self.drop_answer(oldest);
+            self.evict_response(oldest);
         }
         while self.bytes > bytes_max
             && let Some((oldest, _)) = self.answers.first_key_value()
         {
-            self.drop_answer(*oldest);
+            self.evict_response(*oldest);
         }
     }
 
-    fn drop_answer(&mut self, place: u64) {
+    fn evict_response(&mut self, place: u64) {
         let Some(name) = self.answers.get(&place).copied() else { return };
         if let Some(record) = self.take(&name) {
             self.insert(name, Record { state: State::NotKept, ..record });
         }
     }
 
-    fn is_executed(&self, name: &Name, is_live: &dyn Fn(SessionId) -> bool) -> bool {
-        self.records.get(name).is_some_and(|record| record.is_executed(is_live))
-    }
-
-    fn renew(&mut self, name: &Name) {
+    fn renew(&mut self, name: &RecordId) {
         if let Some(record) = self.take(name) {
             let expires = self.time.plus(record.keep);
             self.insert(*name, Record { expires, ..record });
         }
     }
 
-    fn remove(&mut self, name: &Name) {
+    fn remove(&mut self, name: &RecordId) {
         drop(self.take(name));
         self.forget_if_unused(name.key);
     }
@@ -259,7 +261,7 @@ impl Records {
     }
 
     /// Enters a record, and all that the indices say of it.
-    fn insert(&mut self, name: Name, record: Record) {
+    fn insert(&mut self, name: RecordId, record: Record) {
         self.expiries.insert((record.expires, name));
         let part = record.share();
         self.shares.entry(name.key).or_default().add(&part);
@@ -270,7 +272,7 @@ impl Records {
     }
 
     /// Takes a record out, and all that the indices say of it.
-    fn take(&mut self, name: &Name) -> Option<Record> {
+    fn take(&mut self, name: &RecordId) -> Option<Record> {
         let record = self.records.remove(name)?;
         self.expiries.remove(&(record.expires, *name));
         let part = record.share();

@@ -6,7 +6,7 @@ use std::fmt;
 
 /// An answer as its first caller got it; of a stream, all of it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer {
+pub struct StoredResponse {
     /// The HTTP status.
     pub status: u16,
     /// What the body is.
@@ -17,7 +17,7 @@ pub struct Answer {
     pub body: Bytes,
 }
 
-impl Answer {
+impl StoredResponse {
     /// What it takes to keep it, in bytes.
     #[must_use]
     pub fn size(&self) -> u64 {
@@ -27,7 +27,7 @@ impl Answer {
 }
 
 /// Says how much there is, not what: it is between a client and its model.
-impl fmt::Debug for Answer {
+impl fmt::Debug for StoredResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Answer({}, {} bytes)", self.status, self.body.len())
     }

@@ -44,15 +44,6 @@ impl KeyTenants {
 }
 
 impl Share {
-    /// Returns the share of one record, with the place and size of its answer if that is kept.
-    pub(crate) fn of_record(answer: Option<(u64, u64)>) -> Self {
-        Self {
-            records: 1,
-            bytes: answer.map_or(0, |it| it.1),
-            answers: answer.map(|it| it.0).into_iter().collect(),
-        }
-    }
-
     pub(crate) fn add(&mut self, more: &Self) {
         (self.records, self.bytes) = (self.records + more.records, self.bytes + more.bytes);
         self.answers.extend(&more.answers);

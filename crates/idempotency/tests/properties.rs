@@ -7,7 +7,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_domain::{BootId, KeyId, LogTime, SessionId, Span};
 use quorate_idempotency::{
-    Answer, Begin, Command, Digest, End, Ending, Found, Name, Outcome, Owner, Records,
+    Begin, Command, Digest, End, Ending, Lookup, Outcome, Owner, RecordId, Records, StoredResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,14 +28,14 @@ enum Event {
         owner: u8,
         ending: u8,
     },
-    Passes {
+    TimePasses {
         millis: u8,
     },
-    Dies {
+    SessionDies {
         session: u8,
     },
     /// An earlier command comes once more, as late as it likes.
-    Again {
+    Duplicate {
         which: usize,
     },
 }
@@ -44,14 +44,14 @@ fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         4 => (0..4_u8, 0..6_u8, 0..2_u8).prop_map(|(name, owner, body)| Event::Begin { name, owner, body }),
         4 => (0..4_u8, 0..6_u8, 0..40_u8).prop_map(|(name, owner, ending)| Event::End { name, owner, ending }),
-        2 => (0..40_u8).prop_map(|millis| Event::Passes { millis }),
-        1 => (0..3_u8).prop_map(|session| Event::Dies { session }),
-        2 => any::<usize>().prop_map(|which| Event::Again { which }),
+        2 => (0..40_u8).prop_map(|millis| Event::TimePasses { millis }),
+        1 => (0..3_u8).prop_map(|session| Event::SessionDies { session }),
+        2 => any::<usize>().prop_map(|which| Event::Duplicate { which }),
     ]
 }
 
-fn name(number: u8) -> Name {
-    Name { key: KeyId::new(u64::from(number % 2)), text: Digest::of(&[&[number]]) }
+fn name(number: u8) -> RecordId {
+    RecordId { key: KeyId::new(u64::from(number % 2)), text: Digest::of(&[&[number]]) }
 }
 
 fn owner(number: u8) -> Owner {
@@ -70,50 +70,52 @@ fn end((of, by, ending): (u8, u8, u8)) -> Command {
         0 => Ending::Unknown,
         1 => Ending::NotKept,
         2..6 => Ending::Released,
-        status => Ending::Kept(Answer { status: u16::from(status), content_type: None, cut_to: None, body }),
+        status => {
+            Ending::Kept(StoredResponse { status: u16::from(status), content_type: None, cut_to: None, body })
+        }
     };
     Command::End(End { name: name(of), owner: owner(by), ending, bytes_max: BYTES_MAX })
 }
 
 /// What a name's clients were promised, as a client would remember it.
 #[derive(Debug, Default)]
-struct Promises {
+struct Expected {
     /// Who was told to execute, and was not released since.
-    executes: BTreeMap<Name, (Owner, u64)>,
+    executes: BTreeMap<RecordId, (Owner, u64)>,
     /// What was executed, and when; the status of what was kept.
-    done: BTreeMap<Name, (u64, Option<u16>)>,
+    done: BTreeMap<RecordId, (u64, Option<u16>)>,
 }
 
-struct World {
+struct Model {
     records: Records,
     now: u64,
     dead: BTreeSet<SessionId>,
     log: Vec<Command>,
-    promises: Promises,
+    expected: Expected,
 }
 
-impl World {
+impl Model {
     fn new() -> Self {
         let (records, dead, log) = (Records::default(), BTreeSet::new(), Vec::new());
-        Self { records, now: 0, dead, log, promises: Promises::default() }
+        Self { records, now: 0, dead, log, expected: Expected::default() }
     }
 
-    fn happens(&mut self, event: Event) {
+    fn apply_event(&mut self, event: Event) {
         match event {
             Event::Begin { name, owner, body } => self.commit(begin((name, owner, body))),
             Event::End { name, owner, ending } => self.commit(end((name, owner, ending))),
-            Event::Passes { millis } => self.now += u64::from(millis),
-            Event::Dies { session } => {
+            Event::TimePasses { millis } => self.now += u64::from(millis),
+            Event::SessionDies { session } => {
                 self.dead.insert(SessionId::new(u64::from(session)));
             }
-            Event::Again { which } if !self.log.is_empty() => {
+            Event::Duplicate { which } if !self.log.is_empty() => {
                 let command = self.log[which % self.log.len()].clone();
                 // The log remembers operations that are not idempotent (crate `consensus`).
                 if command.is_idempotent() {
                     self.commit(command);
                 }
             }
-            Event::Again { .. } => {}
+            Event::Duplicate { .. } => {}
         }
     }
 
@@ -126,14 +128,14 @@ impl World {
         let mut twin = self.records.clone();
         if command.is_idempotent() {
             twin.apply(LogTime::from_millis(self.now), command.clone(), &is_live);
-            assert_eq!(twin, self.records, "applied twice it is another state");
+            assert_eq!(twin, self.records, "a duplicate must change nothing");
         }
-        self.hold_to_promises(&command, outcome);
+        self.check_outcome(&command, outcome);
         self.log.push(command);
     }
 
-    fn hold_to_promises(&mut self, command: &Command, outcome: Outcome) {
-        let Promises { executes, done } = &mut self.promises;
+    fn check_outcome(&mut self, command: &Command, outcome: Outcome) {
+        let Expected { executes, done } = &mut self.expected;
         match (command, outcome) {
             (Command::Begin(begin), Outcome::Begun) => {
                 if let Some((at, _)) = done.remove(&begin.name) {
@@ -161,24 +163,24 @@ impl World {
             }
             (Command::Begin(_) | Command::End(_), _) => {}
         }
-        self.look_for_what_is_done();
+        self.check_finished_requests();
     }
 
     /// Until it expires, what was executed is never unknown as such, and its answer is the one that was given.
-    fn look_for_what_is_done(&self) {
-        for (name, (at, status)) in &self.promises.done {
+    fn check_finished_requests(&self) {
+        for (name, (at, status)) in &self.expected.done {
             if self.now >= at + KEEP_MS {
                 continue;
             }
             let found =
-                [0, 1].map(|body| self.records.look(name, &Digest::of(&[&[body]]), &|_| true)).into_iter();
-            let found: Vec<_> = found.filter(|found| *found != Found::OtherRequest).collect();
-            let is_so = match found.as_slice() {
-                [Found::Kept(answer)] => Some(answer.status) == *status,
-                [Found::NotKept | Found::Unknown] => true,
+                [0, 1].map(|body| self.records.lookup(name, &Digest::of(&[&[body]]), &|_| true)).into_iter();
+            let found: Vec<_> = found.filter(|found| *found != Lookup::OtherRequest).collect();
+            let matches = match found.as_slice() {
+                [Lookup::Kept(answer)] => Some(answer.status) == *status,
+                [Lookup::NotKept | Lookup::Unknown] => true,
                 _ => false,
             };
-            assert!(is_so, "I14: {name:?} was executed at {at} with {status:?}, and {found:?} is found");
+            assert!(matches, "I14: {name:?} was executed at {at} with {status:?}, and {found:?} is found");
         }
     }
 }
@@ -187,22 +189,22 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn a_name_is_executed_once_whatever_comes_twice_or_late_and_whoever_dies(events in vec(event(), 0..60)) {
-        let mut world = World::new();
+    fn a_request_is_executed_once_despite_duplicates_delays_and_crashes(events in vec(event(), 0..60)) {
+        let mut model = Model::new();
         for event in events {
-            world.happens(event);
+            model.apply_event(event);
         }
     }
 
     #[test]
     fn the_same_log_gives_the_same_records_and_outcomes(events in vec(event(), 0..60)) {
-        let worlds = [(), ()].map(|()| {
-            let mut world = World::new();
+        let models = [(), ()].map(|()| {
+            let mut model = Model::new();
             for event in events.clone() {
-                world.happens(event);
+                model.apply_event(event);
             }
-            world.records
+            model.records
         });
-        prop_assert_eq!(&worlds[0], &worlds[1]);
+        prop_assert_eq!(&models[0], &models[1]);
     }
 }

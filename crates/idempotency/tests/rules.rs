@@ -5,38 +5,40 @@
 use bytes::Bytes;
 use expect_test::{Expect, expect};
 use quorate_domain::{BootId, KeyId, LogTime, SessionId, Span};
-use quorate_idempotency::{Answer, Begin, Command, Digest, End, Ending, Name, Outcome, Owner, Records};
+use quorate_idempotency::{
+    Begin, Command, Digest, End, Ending, Outcome, Owner, RecordId, Records, StoredResponse,
+};
 use std::fmt::Write as _;
 
 const KEEP: Span = Span::from_millis(1_000);
 
 /// Records, the time, and which sessions live: all up to the last one that died.
-struct World {
+struct Model {
     records: Records,
     at: u64,
     dead: u64,
-    said: String,
+    transcript: String,
     records_max: u64,
     bytes_max: u64,
 }
 
-fn name(key: u64, text: &str) -> Name {
-    Name { key: KeyId::new(key), text: Digest::of(&[text.as_bytes()]) }
+fn name(key: u64, text: &str) -> RecordId {
+    RecordId { key: KeyId::new(key), text: Digest::of(&[text.as_bytes()]) }
 }
 
 fn owner(session: u64, number: u64) -> Owner {
     Owner { session: SessionId::new(session), boot: BootId::new(session), number }
 }
 
-fn answer(text: &str) -> Ending {
+fn kept(text: &str) -> Ending {
     let body = Bytes::copy_from_slice(text.as_bytes());
-    Ending::Kept(Answer { status: 200, content_type: None, cut_to: None, body })
+    Ending::Kept(StoredResponse { status: 200, content_type: None, cut_to: None, body })
 }
 
-impl World {
+impl Model {
     fn new() -> Self {
-        let (records, said) = (Records::default(), String::new());
-        Self { records, at: 0, dead: 0, said, records_max: 100, bytes_max: 100 }
+        let (records, transcript) = (Records::default(), String::new());
+        Self { records, at: 0, dead: 0, transcript, records_max: 100, bytes_max: 100 }
     }
 
     fn apply(&mut self, command: Command) -> Outcome {
@@ -47,25 +49,26 @@ impl World {
         outcome
     }
 
-    fn begin(mut self, of: Name, body: &str, owner: Owner) -> Self {
+    fn begin(mut self, of: RecordId, body: &str, owner: Owner) -> Self {
         let (fingerprint, records_max) = (Digest::of(&[body.as_bytes()]), self.records_max);
         let begin = Begin { name: of, fingerprint, owner, keep: KEEP, records_max };
         let outcome = self.apply(Command::Begin(begin));
-        writeln!(self.said, "{outcome:?}").unwrap();
+        writeln!(self.transcript, "{outcome:?}").unwrap();
         self
     }
 
-    fn end(mut self, of: Name, owner: Owner, ending: Ending) -> Self {
+    fn end(mut self, of: RecordId, owner: Owner, ending: Ending) -> Self {
         let bytes_max = self.bytes_max;
         let outcome = self.apply(Command::End(End { name: of, owner, ending, bytes_max }));
-        writeln!(self.said, "{outcome:?}").unwrap();
+        writeln!(self.transcript, "{outcome:?}").unwrap();
         self
     }
 
-    fn look(mut self, of: Name, body: &str) -> Self {
+    fn lookup(mut self, of: RecordId, body: &str) -> Self {
         let dead = self.dead;
-        let found = self.records.look(&of, &Digest::of(&[body.as_bytes()]), &|session| session.get() > dead);
-        writeln!(self.said, "{found:?}").unwrap();
+        let found =
+            self.records.lookup(&of, &Digest::of(&[body.as_bytes()]), &|session| session.get() > dead);
+        writeln!(self.transcript, "{found:?}").unwrap();
         self
     }
 
@@ -76,27 +79,27 @@ impl World {
         self
     }
 
-    fn dies(self, session: u64) -> Self {
+    fn kill_session(self, session: u64) -> Self {
         Self { dead: session, ..self }
     }
 
     fn check(&self, expected: &Expect) {
-        expected.assert_eq(&self.said);
+        expected.assert_eq(&self.transcript);
     }
 }
 
 #[test]
-fn a_repeat_of_what_is_done_finds_the_answer_and_another_request_of_that_name_is_told_apart() {
+fn a_retry_finds_the_response_and_a_different_request_is_detected() {
     let (a, me) = (name(1, "a"), owner(1, 1));
-    World::new()
+    Model::new()
         .begin(a, "body", me)
-        .look(a, "body")
+        .lookup(a, "body")
         .begin(a, "body", owner(2, 1))
-        .end(a, me, answer("hello"))
-        .look(a, "body")
-        .look(a, "another body")
+        .end(a, me, kept("hello"))
+        .lookup(a, "body")
+        .lookup(a, "another body")
         .begin(a, "body", owner(2, 2))
-        .look(name(2, "a"), "body")
+        .lookup(name(2, "a"), "body")
         .check(&expect![[r#"
             Begun
             InFlight
@@ -110,16 +113,16 @@ fn a_repeat_of_what_is_done_finds_the_answer_and_another_request_of_that_name_is
 }
 
 #[test]
-fn what_nobody_ends_any_more_is_unknown_until_its_owner_says_otherwise_and_is_never_begun_again() {
+fn a_dead_owners_record_is_unknown_until_it_ends_and_cannot_begin_again() {
     let (a, me) = (name(1, "a"), owner(1, 1));
-    World::new()
+    Model::new()
         .begin(a, "body", me)
-        .dies(1)
-        .look(a, "body")
+        .kill_session(1)
+        .lookup(a, "body")
         .begin(a, "body", owner(2, 1))
         .begin(name(1, "b"), "body", owner(1, 2))
-        .end(a, me, answer("late"))
-        .look(a, "body")
+        .end(a, me, kept("late"))
+        .lookup(a, "body")
         .check(&expect![[r#"
             Begun
             Unknown
@@ -131,17 +134,17 @@ fn what_nobody_ends_any_more_is_unknown_until_its_owner_says_otherwise_and_is_ne
 }
 
 #[test]
-fn a_name_that_was_released_is_begun_by_the_next_and_ended_by_it_alone() {
+fn a_released_name_can_be_claimed_again_and_only_the_new_owner_ends_it() {
     let (a, first, second) = (name(1, "a"), owner(1, 1), owner(2, 1));
-    World::new()
+    Model::new()
         .begin(a, "body", first)
         .end(a, first, Ending::Released)
         .begin(a, "another body", second)
-        .end(a, first, answer("not mine"))
-        .look(a, "another body")
+        .end(a, first, kept("not mine"))
+        .lookup(a, "another body")
         .end(a, second, Ending::Unknown)
         .end(a, second, Ending::Released)
-        .look(a, "another body")
+        .lookup(a, "another body")
         .check(&expect![[r#"
             Begun
             Ended
@@ -157,21 +160,21 @@ fn a_name_that_was_released_is_begun_by_the_next_and_ended_by_it_alone() {
 #[test]
 fn records_expire_by_log_time_but_not_while_their_owner_lives() {
     let (a, b, me) = (name(1, "a"), name(1, "b"), owner(1, 1));
-    World::new()
+    Model::new()
         .begin(a, "body", me)
         .begin(b, "body", owner(1, 2))
         .at(900)
-        .end(a, me, answer("x"))
+        .end(a, me, kept("x"))
         .at(1_899)
-        .look(a, "body")
-        .look(b, "body")
+        .lookup(a, "body")
+        .lookup(b, "body")
         .at(1_900)
-        .look(a, "body")
+        .lookup(a, "body")
         .begin(a, "new body", owner(1, 3))
-        .dies(1)
-        .look(b, "body")
+        .kill_session(1)
+        .lookup(b, "body")
         .at(3_000)
-        .look(b, "body")
+        .lookup(b, "body")
         .check(&expect![[r#"
             Begun
             Begun
@@ -186,22 +189,22 @@ fn records_expire_by_log_time_but_not_while_their_owner_lives() {
 }
 
 #[test]
-fn when_there_is_no_room_the_oldest_answers_go_and_that_they_were_given_stays() {
-    let mut world = World { bytes_max: 20, ..World::new() };
+fn the_oldest_responses_are_evicted_and_their_records_stay() {
+    let mut model = Model { bytes_max: 20, ..Model::new() };
     for (number, key) in [1, 1, 2, 2].into_iter().enumerate() {
         let (of, me) = (name(key, &number.to_string()), owner(1, number as u64));
-        world = world.begin(of, "body", me).end(of, me, answer("12345678"));
+        model = model.begin(of, "body", me).end(of, me, kept("12345678"));
     }
-    world.said.clear();
-    world
-        .look(name(1, "0"), "body")
-        .look(name(1, "1"), "body")
-        .look(name(2, "2"), "body")
-        .look(name(2, "3"), "body")
+    model.transcript.clear();
+    model
+        .lookup(name(1, "0"), "body")
+        .lookup(name(1, "1"), "body")
+        .lookup(name(2, "2"), "body")
+        .lookup(name(2, "3"), "body")
         .begin(name(1, "0"), "body", owner(1, 9))
         .begin(name(3, "4"), "body", owner(1, 10))
-        .end(name(3, "4"), owner(1, 10), answer("larger than half of it"))
-        .look(name(3, "4"), "body")
+        .end(name(3, "4"), owner(1, 10), kept("larger than half of it"))
+        .lookup(name(3, "4"), "body")
         .check(&expect![[r#"
             NotKept
             Kept(Answer(200, 8 bytes))
@@ -215,9 +218,9 @@ fn when_there_is_no_room_the_oldest_answers_go_and_that_they_were_given_stays() 
 }
 
 #[test]
-fn one_api_key_takes_half_of_all_records_and_none_is_given_up_before_its_time() {
-    let world = World { records_max: 4, ..World::new() };
-    world
+fn one_api_key_gets_half_of_the_records_and_none_is_evicted_early() {
+    let model = Model { records_max: 4, ..Model::new() };
+    model
         .begin(name(1, "a"), "body", owner(1, 1))
         .begin(name(1, "b"), "body", owner(1, 2))
         .begin(name(1, "c"), "body", owner(1, 3))

@@ -4,7 +4,8 @@
 
 use quorate_domain::{BootId, KeyId, LogTime, SessionId, Span};
 use quorate_idempotency::{
-    Answer, Begin, Command, Digest, End, Ending, Found, KeyTenants, Name, Outcome, Owner, Records,
+    Begin, Command, Digest, End, Ending, KeyTenants, Lookup, Outcome, Owner, RecordId, Records,
+    StoredResponse,
 };
 
 const RECORDS_MAX: u64 = 100;
@@ -19,9 +20,9 @@ struct Table {
 
 impl Table {
     /// Stores a response of this size. Returns its name, or `None` if the table refused it.
-    fn store(&mut self, organisation: &str, team: &str, size: usize) -> Option<Name> {
+    fn store(&mut self, organisation: &str, team: &str, size: usize) -> Option<RecordId> {
         self.requests += 1;
-        let name = Name { key: KeyId::new(self.requests), text: Digest::of(&[]) };
+        let name = RecordId { key: KeyId::new(self.requests), text: Digest::of(&[]) };
         let owner = Owner { session: SessionId::new(1), boot: BootId::new(1), number: self.requests };
         let (fingerprint, keep) = (Digest::of(&[]), Span::from_millis(1_000));
         let tenants = KeyTenants { organisation: Some(organisation.into()), team: Some(team.into()) };
@@ -33,7 +34,8 @@ impl Table {
         {
             return None;
         }
-        let answer = Answer { status: 200, content_type: None, cut_to: None, body: vec![0; size].into() };
+        let answer =
+            StoredResponse { status: 200, content_type: None, cut_to: None, body: vec![0; size].into() };
         apply(Command::End(End { name, owner, ending: Ending::Kept(answer), bytes_max: BYTES_MAX }));
         self.records.validate().unwrap();
         Some(name)
@@ -59,6 +61,6 @@ fn the_large_responses_of_one_team_do_not_push_out_another_teams() {
     let others = table.store("beta", "search", 100).unwrap();
     let own: Vec<_> = (0..20).map(|_| table.store("acme", "red", 100).unwrap()).collect();
     let is_kept =
-        |name: &Name| matches!(table.records.look(name, &Digest::of(&[]), &|_| true), Found::Kept(_));
+        |name: &RecordId| matches!(table.records.lookup(name, &Digest::of(&[]), &|_| true), Lookup::Kept(_));
     assert_eq!([&others, &own[0], &own[19]].map(is_kept), [true, false, true]);
 }

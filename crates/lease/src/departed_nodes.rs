@@ -24,7 +24,7 @@ impl Departures {
 
     /// Those whose leases may last still, if no lease lasts longer than this.
     pub fn maybe_fresh(&self, bound: RevocationBound, now: MonoTime) -> impl Iterator<Item = NodeId> {
-        self.gone.iter().filter(move |(_, since)| bound.waited_out(**since) > now).map(|(node, _)| *node)
+        self.gone.iter().filter(move |(_, since)| bound.wait_end(**since) > now).map(|(node, _)| *node)
     }
 }
 
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn who_left_may_be_fresh_for_a_whole_bound_after_it_was_missed_first() {
+    fn a_departed_node_may_hold_a_lease_for_one_bound_after_it_was_first_noted() {
         let mut departures = Departures::default();
         departures.note(&BTreeSet::from([TWO]), at(100));
         departures.note(&BTreeSet::from([TWO]), at(1_000));
@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_has_just_started_takes_nobody_for_long_gone() {
+    fn after_a_restart_every_departure_counts_as_recent() {
         let mut before = Departures::default();
         before.note(&BTreeSet::from([TWO]), at(0));
         assert_eq!(maybe_fresh(&before, 60_000), []);
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_back_and_leaves_again_left_the_second_time() {
+    fn a_second_departure_restarts_the_wait() {
         let mut departures = Departures::default();
         departures.note(&BTreeSet::from([TWO]), at(0));
         departures.note(&BTreeSet::new(), at(5_000));

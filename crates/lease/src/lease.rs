@@ -19,12 +19,12 @@ pub struct Lease {
 /// A lease as it was when somebody took hold of it. A later renewal does not lengthen it: what was read under it may be
 /// older than what the renewal stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Held(MonoTime);
+pub struct LeaseSnapshot(MonoTime);
 
-impl Held {
+impl LeaseSnapshot {
     /// Whether it has lasted until now, so that what was read since was fresh.
     #[must_use]
-    pub fn lasts(self, now: MonoTime) -> bool {
+    pub fn is_fresh(self, now: MonoTime) -> bool {
         now < self.0
     }
 }
@@ -38,14 +38,14 @@ impl Lease {
 
     /// Takes hold of it as it is now, to see later whether it has lasted all the while. One load.
     #[must_use]
-    pub fn hold(&self) -> Held {
-        Held(self.end())
+    pub fn snapshot(&self) -> LeaseSnapshot {
+        LeaseSnapshot(self.end())
     }
 
     /// Whether it lasts. One load.
     #[must_use]
     pub fn is_fresh(&self, now: MonoTime) -> bool {
-        self.hold().lasts(now)
+        self.snapshot().is_fresh(now)
     }
 
     /// How much of it is left; nothing once it has ended.
@@ -66,7 +66,7 @@ impl Lease {
     }
 
     /// Notes what log time is at a renewal, read before `now`. Nothing is learned from it once the lease has ended.
-    pub fn saw(&self, log: LogTime, now: MonoTime) {
+    pub fn record_log_time(&self, log: LogTime, now: MonoTime) {
         if self.is_fresh(now) {
             let ahead = log.millis().saturating_mul(MICROS_PER_MILLI).wrapping_sub(now.micros());
             self.ahead.store(ahead, Ordering::Release);
@@ -105,40 +105,36 @@ mod tests {
     fn renewed_at(millis: u64, log: LogTime) -> Lease {
         let lease = Lease::default();
         lease.extend(at(millis + 2_000));
-        lease.saw(log, at(millis));
+        lease.record_log_time(log, at(millis));
         lease
     }
 
     #[test]
-    fn on_a_node_that_is_cut_off_log_time_goes_on_by_its_own_clock() {
+    fn a_partitioned_node_extrapolates_log_time_by_its_own_clock() {
         let applied = LogTime::from_millis(1_000_000);
         let lease = renewed_at(50_000, applied);
-        let seen = |now| lease.log_time(applied, at(now)).millis();
-        assert_eq!([50_000, 51_999].map(seen), [1_000_000; 2], "while the lease lasts the log is followed");
-        assert_eq!([52_000, 60_000].map(seen), [1_002_000, 1_010_000]);
+        let log_ms = |now| lease.log_time(applied, at(now)).millis();
+        assert_eq!([50_000, 51_999].map(log_ms), [1_000_000; 2], "a fresh node follows the log");
+        assert_eq!([52_000, 60_000].map(log_ms), [1_002_000, 1_010_000]);
         let hours = 10 * 3_600_000;
-        assert_eq!(seen(50_000 + hours), 1_000_000 + hours);
+        assert_eq!(log_ms(50_000 + hours), 1_000_000 + hours);
         let moved = LogTime::from_millis(1_030_000);
-        assert_eq!(lease.log_time(moved, at(60_000)), moved, "what the log says is not doubted");
+        assert_eq!(lease.log_time(moved, at(60_000)), moved, "a later applied time wins");
     }
 
     #[test]
-    fn each_renewal_begins_anew_and_what_comes_after_the_end_counts_for_nothing() {
+    fn each_renewal_resets_the_offset_and_an_expired_lease_does_not() {
         let lease = renewed_at(0, LogTime::from_millis(9_000_000));
         let ahead = LogTime::from_millis(1_000_000);
         lease.extend(at(4_000));
-        lease.saw(ahead, at(2_000));
-        assert_eq!(
-            lease.log_time(ahead, at(5_000)).millis(),
-            1_003_000,
-            "a clock that was wrong is forgotten"
-        );
-        lease.saw(ahead, at(70_000));
-        assert_eq!(lease.log_time(ahead, at(72_000)).millis(), 1_070_000, "what stood still says nothing");
+        lease.record_log_time(ahead, at(2_000));
+        assert_eq!(lease.log_time(ahead, at(5_000)).millis(), 1_003_000, "the offset is reset");
+        lease.record_log_time(ahead, at(70_000));
+        assert_eq!(lease.log_time(ahead, at(72_000)).millis(), 1_070_000, "a stalled log is ignored");
     }
 
     #[test]
-    fn a_node_that_never_had_a_lease_knows_what_the_log_says_and_a_log_may_be_younger_than_its_process() {
+    fn log_time_is_the_applied_time_before_any_renewal_and_the_offset_may_be_negative() {
         let log = LogTime::from_millis(5);
         assert_eq!(Lease::default().log_time(log, at(1_000)), log);
         assert_eq!(Lease::unlimited().log_time(log, at(1_000)), log);

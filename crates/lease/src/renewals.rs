@@ -10,12 +10,12 @@ const AWAITED_MAX: usize = 64;
 
 /// A question to the leader that has been sent, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Asked(MonoTime);
+pub struct RenewalRequest(MonoTime);
 
 /// The leader's answer: a majority confirmed it as the leader after the question had come, and by then this was
 /// committed. No time of day and no point in time is in it: they would be another clock's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Confirmed {
+pub struct RenewalResponse {
     /// The last entry that was committed then.
     pub index: u64,
     /// The bound that the leader keeps to.
@@ -46,15 +46,15 @@ impl Renewals {
 
     /// Begins a renewal. Must be called before the question is sent: the lease counts from here.
     #[must_use]
-    pub const fn ask(&self, now: MonoTime) -> Asked {
-        Asked(now)
+    pub const fn begin(&self, now: MonoTime) -> RenewalRequest {
+        RenewalRequest(now)
     }
 
     /// Takes an answer, however late. A leader with another bound gives the shorter lease of the two.
-    pub fn answered(&mut self, asked: Asked, confirmed: Confirmed) {
-        let bound = RevocationBound::new(confirmed.bound.min(self.bound.span()));
+    pub fn on_response(&mut self, request: RenewalRequest, response: RenewalResponse) {
+        let bound = RevocationBound::new(response.bound.min(self.bound.span()));
         let Some(bound) = bound else { return };
-        let awaited = Awaited { index: confirmed.index, end: bound.lease_end(asked.0) };
+        let awaited = Awaited { index: response.index, end: bound.lease_end(request.0) };
         if awaited.index <= self.applied {
             self.lease.extend(awaited.end);
         } else if self.awaited.len() < AWAITED_MAX {
@@ -93,8 +93,8 @@ mod tests {
         MonoTime::from_micros(millis * MS)
     }
 
-    fn confirmed(index: u64) -> Confirmed {
-        Confirmed { index, bound: RevocationBound::DEFAULT.span() }
+    fn response(index: u64) -> RenewalResponse {
+        RenewalResponse { index, bound: RevocationBound::DEFAULT.span() }
     }
 
     fn renewals() -> (Renewals, Arc<Lease>) {
@@ -103,74 +103,74 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_counts_from_the_question_and_begins_when_the_entries_are_applied() {
+    fn a_lease_counts_from_the_request_and_begins_when_the_entries_are_applied() {
         let (mut renewals, lease) = renewals();
-        assert!(!lease.is_fresh(at(0)), "a node that asked nobody knows nothing");
-        let asked = renewals.ask(at(100));
-        renewals.answered(asked, confirmed(7));
+        assert!(!lease.is_fresh(at(0)), "a new node has no lease");
+        let request = renewals.begin(at(100));
+        renewals.on_response(request, response(7));
         renewals.applied(6);
         assert!(!lease.is_fresh(at(200)) && renewals.awaits_entries());
         renewals.applied(7);
         assert!(lease.is_fresh(at(200)) && !renewals.awaits_entries());
         assert!(lease.is_fresh(at(100 + 1_997)));
-        assert!(!lease.is_fresh(at(100 + 1_998)), "however late the answer came");
+        assert!(!lease.is_fresh(at(100 + 1_998)), "the lease counts from the request");
         assert_eq!(lease.left(at(2_097)), Duration::from_millis(1));
     }
 
     #[test]
     fn a_pause_of_the_node_ends_the_lease_by_itself() {
         let (mut renewals, lease) = renewals();
-        let asked = renewals.ask(at(0));
-        renewals.answered(asked, confirmed(0));
+        let request = renewals.begin(at(0));
+        renewals.on_response(request, response(0));
         assert!(lease.is_fresh(at(1_000)));
         assert!(!lease.is_fresh(at(31_000)), "no timer has to fire for it");
     }
 
     #[test]
-    fn what_was_seen_before_a_pause_is_not_fresh_by_a_renewal_after_it() {
+    fn a_later_renewal_does_not_extend_a_snapshot() {
         let (mut renewals, lease) = renewals();
-        renewals.answered(renewals.ask(at(0)), confirmed(0));
-        let held = lease.hold();
-        renewals.answered(renewals.ask(at(10_000)), confirmed(0));
+        renewals.on_response(renewals.begin(at(0)), response(0));
+        let snapshot = lease.snapshot();
+        renewals.on_response(renewals.begin(at(10_000)), response(0));
         assert!(lease.is_fresh(at(10_001)));
-        assert!(!held.lasts(at(10_001)));
+        assert!(!snapshot.is_fresh(at(10_001)));
     }
 
     #[test]
-    fn an_answer_that_comes_after_its_lease_would_have_ended_is_worth_nothing() {
+    fn a_response_that_arrives_after_its_lease_would_have_ended_gives_no_lease() {
         let (mut renewals, lease) = renewals();
-        let asked = renewals.ask(at(0));
-        renewals.answered(asked, confirmed(0));
+        let request = renewals.begin(at(0));
+        renewals.on_response(request, response(0));
         assert!(!lease.is_fresh(at(5_000)));
     }
 
     #[test]
     fn lost_renewals_end_a_lease_and_late_ones_do_not_shorten_it() {
         let (mut renewals, lease) = renewals();
-        let (first, second) = (renewals.ask(at(0)), renewals.ask(at(500)));
-        renewals.answered(second, confirmed(0));
-        renewals.answered(first, confirmed(0));
+        let (first, second) = (renewals.begin(at(0)), renewals.begin(at(500)));
+        renewals.on_response(second, response(0));
+        renewals.on_response(first, response(0));
         assert_eq!(lease.end(), at(500 + 1_998));
     }
 
     #[test]
-    fn of_two_bounds_the_shorter_counts_and_one_that_is_none_counts_for_nothing() {
+    fn the_shorter_bound_applies_and_an_invalid_one_is_ignored() {
         let (mut renewals, lease) = renewals();
-        let asked = renewals.ask(at(0));
-        renewals.answered(asked, Confirmed { index: 0, bound: Span::from_millis(0) });
+        let request = renewals.begin(at(0));
+        renewals.on_response(request, RenewalResponse { index: 0, bound: Span::from_millis(0) });
         assert_eq!(lease.end(), at(0));
-        renewals.answered(asked, Confirmed { index: 0, bound: Span::from_millis(1_000) });
+        renewals.on_response(request, RenewalResponse { index: 0, bound: Span::from_millis(1_000) });
         assert_eq!(lease.end(), at(999));
-        renewals.answered(asked, Confirmed { index: 0, bound: Span::FOREVER });
+        renewals.on_response(request, RenewalResponse { index: 0, bound: Span::FOREVER });
         assert_eq!(lease.end(), at(1_998));
     }
 
     #[test]
-    fn a_node_that_lags_for_ever_becomes_fresh_by_its_earliest_answers() {
+    fn a_lagging_node_keeps_its_earliest_responses() {
         let (mut renewals, lease) = renewals();
-        for beat in 0..200 {
-            let asked = renewals.ask(at(beat));
-            renewals.answered(asked, confirmed(beat + 1));
+        for round in 0..200 {
+            let request = renewals.begin(at(round));
+            renewals.on_response(request, response(round + 1));
         }
         renewals.applied(5);
         assert_eq!(lease.end(), at(4 + 1_998));

@@ -7,11 +7,11 @@ use quorate_domain::{MonoTime, Span};
 pub struct RevocationBound(Span);
 
 /// A renewal is tried so often in the life of a lease: one that is lost, and one that is late, do not end it.
-const BEATS: u64 = 4;
+const RENEWALS_PER_LEASE: u64 = 4;
 /// The leader's rounds are no further apart than this: short against a beat, so that an answer comes well before the next
 /// question, and never so short that rounds are all that a leader does.
-const PACES_PER_BEAT: u64 = 4;
-const PACE_MAX_MS: u64 = 100;
+const ROUNDS_PER_RENEWAL: u64 = 4;
+const ROUND_INTERVAL_MAX_MS: u64 = 100;
 /// Clocks may run fast or slow by one part in so many. A lease ends this much early and a wait takes twice this much
 /// longer, so that no pair of such clocks can disagree.
 const DRIFT: u64 = 1_000;
@@ -38,15 +38,15 @@ impl RevocationBound {
 
     /// Between two renewals.
     #[must_use]
-    pub const fn beat(self) -> Span {
-        Span::from_millis(self.0.millis() / BEATS)
+    pub const fn renewal_interval(self) -> Span {
+        Span::from_millis(self.0.millis() / RENEWALS_PER_LEASE)
     }
 
     /// From one round of the leader to the next. A question waits for as long.
     #[must_use]
-    pub const fn pace(self) -> Span {
-        let millis = self.beat().millis() / PACES_PER_BEAT;
-        Span::from_millis(if millis < PACE_MAX_MS { millis } else { PACE_MAX_MS })
+    pub const fn round_interval(self) -> Span {
+        let millis = self.renewal_interval().millis() / ROUNDS_PER_RENEWAL;
+        Span::from_millis(if millis < ROUND_INTERVAL_MAX_MS { millis } else { ROUND_INTERVAL_MAX_MS })
     }
 
     /// The end of a lease that was asked for at `sent`: T(1−ρ) later.
@@ -57,7 +57,7 @@ impl RevocationBound {
 
     /// When every lease has ended that was asked for before `since`, on whatever node: T(1+2ρ) later.
     #[must_use]
-    pub const fn waited_out(self, since: MonoTime) -> MonoTime {
+    pub const fn wait_end(self, since: MonoTime) -> MonoTime {
         MonoTime::from_micros(since.micros().saturating_add(self.micros() + 2 * self.drift()))
     }
 
@@ -79,18 +79,19 @@ mod tests {
         let sent = MonoTime::from_micros(5);
         let bound = RevocationBound::DEFAULT;
         assert_eq!(bound.lease_end(sent), MonoTime::from_micros(5 + 1_998_000));
-        assert_eq!(bound.waited_out(sent), MonoTime::from_micros(5 + 2_004_000));
-        assert_eq!(bound.beat(), Span::from_millis(500));
+        assert_eq!(bound.wait_end(sent), MonoTime::from_micros(5 + 2_004_000));
+        assert_eq!(bound.renewal_interval(), Span::from_millis(500));
     }
 
     #[test]
-    fn rounds_keep_pace_with_the_shortest_leases_and_are_ten_a_second_at_most_for_the_others() {
-        let pace = |millis| RevocationBound::new(Span::from_millis(millis)).unwrap().pace().millis();
-        assert_eq!([500, 1_000, 1_600, 2_000, 20_000].map(pace), [31, 62, 100, 100, 100]);
+    fn the_round_interval_scales_with_the_bound_up_to_100_ms() {
+        let interval =
+            |millis| RevocationBound::new(Span::from_millis(millis)).unwrap().round_interval().millis();
+        assert_eq!([500, 1_000, 1_600, 2_000, 20_000].map(interval), [31, 62, 100, 100, 100]);
     }
 
     #[test]
-    fn a_bound_that_is_no_bound_is_refused() {
+    fn a_bound_out_of_range_is_rejected() {
         let new = |millis| RevocationBound::new(Span::from_millis(millis)).map(RevocationBound::span);
         assert_eq!(new(499), None);
         assert_eq!(new(500), Some(Span::from_millis(500)));

@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 
 /// The wait of whoever withdrew something, from its commit on.
 #[derive(Clone, Debug)]
-pub struct Withdrawal {
-    silent: BTreeSet<NodeId>,
-    due: MonoTime,
+pub struct RevocationWait {
+    pending: BTreeSet<NodeId>,
+    deadline: MonoTime,
 }
 
 /// Whether a node may still go by what was withdrawn.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum RevocationStatus {
     /// Some node may, until then at the latest.
     Open(MonoTime),
     /// No node does: each has said that it has applied the withdrawal.
@@ -22,28 +22,28 @@ pub enum Standing {
     WaitedOut(BTreeSet<NodeId>),
 }
 
-impl Withdrawal {
+impl RevocationWait {
     /// A withdrawal that was committed at `since` or before, and the members that have not said yet that they applied
     /// it. `bound` is the longest that any of them may keep to.
     #[must_use]
     pub const fn new(members: BTreeSet<NodeId>, bound: RevocationBound, since: MonoTime) -> Self {
-        Self { silent: members, due: bound.waited_out(since) }
+        Self { pending: members, deadline: bound.wait_end(since) }
     }
 
     /// A node has applied it.
     pub fn acknowledged(&mut self, node: NodeId) {
-        self.silent.remove(&node);
+        self.pending.remove(&node);
     }
 
     /// How it stands.
     #[must_use]
-    pub fn standing(&self, now: MonoTime) -> Standing {
-        if self.silent.is_empty() {
-            Standing::Acknowledged
-        } else if now >= self.due {
-            Standing::WaitedOut(self.silent.clone())
+    pub fn status(&self, now: MonoTime) -> RevocationStatus {
+        if self.pending.is_empty() {
+            RevocationStatus::Acknowledged
+        } else if now >= self.deadline {
+            RevocationStatus::WaitedOut(self.pending.clone())
         } else {
-            Standing::Open(self.due)
+            RevocationStatus::Open(self.deadline)
         }
     }
 }
@@ -57,13 +57,13 @@ mod tests {
     }
 
     #[test]
-    fn it_holds_when_all_have_said_so_or_when_the_silent_can_have_no_lease_any_more() {
+    fn the_wait_ends_when_all_have_acknowledged_or_their_leases_have_expired() {
         let [two, three] = [2, 3].map(NodeId::new);
-        let mut withdrawal = Withdrawal::new([two, three].into(), RevocationBound::DEFAULT, at(10));
-        withdrawal.acknowledged(two);
-        assert_eq!(withdrawal.standing(at(2_013)), Standing::Open(at(2_014)));
-        assert_eq!(withdrawal.standing(at(2_014)), Standing::WaitedOut([three].into()));
-        withdrawal.acknowledged(three);
-        assert_eq!(withdrawal.standing(at(11)), Standing::Acknowledged);
+        let mut wait = RevocationWait::new([two, three].into(), RevocationBound::DEFAULT, at(10));
+        wait.acknowledged(two);
+        assert_eq!(wait.status(at(2_013)), RevocationStatus::Open(at(2_014)));
+        assert_eq!(wait.status(at(2_014)), RevocationStatus::WaitedOut([three].into()));
+        wait.acknowledged(three);
+        assert_eq!(wait.status(at(11)), RevocationStatus::Acknowledged);
     }
 }

@@ -95,24 +95,24 @@ const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
 impl Cause {
     /// Whether the provider has refused us, rather than a request.
     #[must_use]
-    pub const fn refuses_us(self) -> bool {
+    pub const fn is_auth_rejection(self) -> bool {
         matches!(self, Self::CredentialsRefused | Self::NotPermitted)
     }
 
     /// Whether the provider limits how often it is asked.
-    pub(crate) const fn is_too_often(self) -> bool {
+    pub(crate) const fn is_rate_limit(self) -> bool {
         matches!(self, Self::Status(429) | Self::ErrorInside(Some(429)))
     }
 
     /// Whether it may go better with another credential.
     #[must_use]
-    pub const fn is_of_credential(self) -> bool {
-        self.refuses_us() || self.is_too_often() || matches!(self, Self::Unproven)
+    pub const fn is_credential_specific(self) -> bool {
+        self.is_auth_rejection() || self.is_rate_limit() || matches!(self, Self::Unproven)
     }
 
     /// Whether it is the provider's own word, which it would give to other nodes as well. A connection may fail from here alone; a
     /// credential that is wrong on this machine alone has a name that others do not know.
-    pub(crate) const fn holds_everywhere(self) -> bool {
+    pub(crate) const fn applies_to_all_nodes(self) -> bool {
         match self {
             Self::Status(_) | Self::Ruled(_) | Self::ErrorInside(_) | Self::CredentialsRefused => true,
             Self::Unusable

@@ -18,7 +18,7 @@ const REFUSED_MS_MIN: u64 = 10_000;
 /// Nobody is kept away for longer, whatever a provider asks for.
 const COOL_DOWN_MS_MAX: u64 = 60_000;
 /// Requests that fail together each make a pause a little longer.
-const WORTH_TELLING: Span = Span::from_millis(250);
+const NOTICE_MIN_EXTENSION: Span = Span::from_millis(250);
 const TRIAL_STEP: Duration = Duration::from_secs(1);
 /// A provider that nobody has asked for so long is as one that never failed. Perhaps it is gone.
 const OUTDATED_AFTER: Duration = Duration::from_secs(600);
@@ -48,11 +48,11 @@ pub(crate) struct Breaker {
     failing_since: MonoTime,
     last_cause: Cause,
     /// Whether one of the failures in a row was after content.
-    has_cut: bool,
+    has_cut_stream: bool,
     /// Only ever moves later.
     cool_until: MonoTime,
     /// Until when other nodes leave it in peace, as far as this one has told them, or was told.
-    told_until: MonoTime,
+    shared_until: MonoTime,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -75,25 +75,25 @@ impl Breaker {
             n_in_a_row: 0,
             failing_since: now,
             last_cause: failure.cause,
-            has_cut: false,
+            has_cut_stream: false,
             cool_until: now,
-            told_until: now,
+            shared_until: now,
         }
     }
 
     /// Another node was asked for a pause. Whether it works afterwards each finds out by itself.
-    pub(crate) fn heard(&mut self, pause: Span, now: MonoTime) {
+    pub(crate) fn apply_notice(&mut self, pause: Span, now: MonoTime) {
         self.cool_down(pause.millis(), now);
-        self.told_until = self.told_until.max(self.cool_until);
+        self.shared_until = self.shared_until.max(self.cool_until);
     }
 
     /// For how long others should leave it in peace, too, if they do not know yet.
-    pub(crate) fn news(&mut self, now: MonoTime) -> Option<Span> {
-        let is_new = self.cool_until > self.told_until.plus(WORTH_TELLING) && self.cool_until > now;
-        if !is_new || !self.last_cause.holds_everywhere() {
+    pub(crate) fn take_notice(&mut self, now: MonoTime) -> Option<Span> {
+        let is_new = self.cool_until > self.shared_until.plus(NOTICE_MIN_EXTENSION) && self.cool_until > now;
+        if !is_new || !self.last_cause.applies_to_all_nodes() {
             return None;
         }
-        self.told_until = self.cool_until;
+        self.shared_until = self.cool_until;
         Some(Span::of(self.cool_until.since(now)))
     }
 
@@ -131,12 +131,13 @@ impl Breaker {
     /// Learns of a failure of a request that was sent at `sent`. Says whether it has opened for that.
     pub(crate) fn failed(&mut self, failure: AttemptFailure, sent: MonoTime, now: MonoTime) -> bool {
         self.last_cause = failure.cause;
-        self.has_cut |= failure.cause == Cause::AfterContent;
-        let asked = failure.retry_after.map(|pause| Span::of(pause).millis());
+        self.has_cut_stream |= failure.cause == Cause::AfterContent;
+        let pause_ms = failure.retry_after.map(|pause| Span::of(pause).millis());
         // Nobody has to wait for it while there is another credential.
-        let unasked = if failure.has_spare && failure.cause.is_too_often() { COOL_DOWN_MS_MIN } else { 0 };
-        let asked = asked.unwrap_or(unasked);
-        self.cool_down(asked, now);
+        let default_ms =
+            if failure.has_spare && failure.cause.is_rate_limit() { COOL_DOWN_MS_MIN } else { 0 };
+        let pause_ms = pause_ms.unwrap_or(default_ms);
+        self.cool_down(pause_ms, now);
         if self.n_in_a_row == 0 {
             self.failing_since = now;
         }
@@ -145,11 +146,11 @@ impl Breaker {
             // It says nothing new: it was under way when the others failed.
             Circuit::Open { since, .. } if sent < since => return false,
             Circuit::Open { times, .. } => times.saturating_add(1),
-            Circuit::Closed if self.is_failing(now) || is_done_without(failure) => 1,
+            Circuit::Closed if self.is_failing(now) || opens_at_once(failure) => 1,
             Circuit::Closed => return false,
         };
         self.circuit = Circuit::Open { since: now, times, trial: Trial::NotBegun };
-        let first = if is_done_without(failure) { REFUSED_MS_MIN } else { COOL_DOWN_MS_MIN };
+        let first = if opens_at_once(failure) { REFUSED_MS_MIN } else { COOL_DOWN_MS_MIN };
         self.cool_down(first << (times - 1).min(16), now);
         true
     }
@@ -174,7 +175,7 @@ impl Breaker {
             Circuit::Open { since, .. } if sent < since => {}
             Circuit::Open { .. } | Circuit::Closed => {
                 self.circuit = Circuit::Closed;
-                (self.n_in_a_row, self.has_cut) = (0, false);
+                (self.n_in_a_row, self.has_cut_stream) = (0, false);
             }
         }
     }
@@ -182,20 +183,20 @@ impl Breaker {
     /// Learns that a stream has come so far. It makes up for failures at the same part of an answer: one that begins says nothing
     /// of a provider that cuts streams, and one that ends nothing of whether another can begin.
     pub(crate) fn streamed(&mut self, part: StreamPart, sent: MonoTime) {
-        if self.has_cut == (part == StreamPart::End) {
+        if self.has_cut_stream == (part == StreamPart::End) {
             self.succeeded(sent);
         }
     }
 
     /// Whether nothing of it matters any more.
-    pub(crate) fn is_over(&self, now: MonoTime) -> bool {
-        let is_well = matches!(self.circuit, Circuit::Closed) && self.n_in_a_row == 0;
-        is_well && now >= self.cool_until || now.since(self.cool_until) > OUTDATED_AFTER
+    pub(crate) fn is_obsolete(&self, now: MonoTime) -> bool {
+        let is_healthy = matches!(self.circuit, Circuit::Closed) && self.n_in_a_row == 0;
+        is_healthy && now >= self.cool_until || now.since(self.cool_until) > OUTDATED_AFTER
     }
 }
 
 /// Whether one failure is enough to go on without it: it is no accident, and there is another credential.
-const fn is_done_without(failure: AttemptFailure) -> bool {
+const fn opens_at_once(failure: AttemptFailure) -> bool {
     failure.has_spare && matches!(failure.cause, Cause::CredentialsRefused | Cause::Unproven)
 }
 

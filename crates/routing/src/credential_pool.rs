@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 /// By what a request chooses among the credentials of a provider.
 #[derive(Clone, Copy, Debug)]
-pub struct Turn<'a> {
+pub struct CredentialChoice<'a> {
     /// With which requests it belongs together. They have the same credential, whose account knows their prompts from its cache.
     pub affinity: Affinity,
     /// Those that it was sent with already. Others come before them.
@@ -16,9 +16,9 @@ pub struct Turn<'a> {
 
 /// What failed with which credentials: whatever was asked, or one model alone.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Refusals(BTreeMap<(CredentialId, Option<Name>), Breaker>);
+pub(crate) struct CredentialBreakers(BTreeMap<(CredentialId, Option<Name>), Breaker>);
 
-impl Refusals {
+impl CredentialBreakers {
     /// The place of the credential that is next for a model. Without any there is nothing to choose.
     ///
     /// # Errors
@@ -27,18 +27,18 @@ impl Refusals {
         &self,
         credentials: &[CredentialId],
         model: &Name,
-        turn: Turn<'_>,
+        choice: CredentialChoice<'_>,
         now: MonoTime,
     ) -> Result<usize, CoolDown> {
-        let order = |id: CredentialId| (turn.tried.contains(&id), turn.affinity.distance_to(id));
+        let order = |id: CredentialId| (choice.tried.contains(&id), choice.affinity.distance_to(id));
         let ready = |(_, id): &(usize, CredentialId)| self.check(*id, model, now).is_ok();
         let ids = credentials.iter().copied();
-        if let Some((place, _)) = ids.clone().enumerate().filter(ready).min_by_key(|(_, id)| order(*id)) {
-            return Ok(place);
+        if let Some((index, _)) = ids.clone().enumerate().filter(ready).min_by_key(|(_, id)| order(*id)) {
+            return Ok(index);
         }
         let cool_downs = ids.filter_map(|id| self.check(id, model, now).err());
         // One that is refused does not come back by itself.
-        let first = cool_downs.min_by_key(|cool_down| (cool_down.cause.refuses_us(), cool_down.left));
+        let first = cool_downs.min_by_key(|cool_down| (cool_down.cause.is_auth_rejection(), cool_down.left));
         first.map_or(Ok(0), Err)
     }
 
@@ -55,7 +55,7 @@ impl Refusals {
     }
 
     /// Whether nothing is sent with a credential for now, be it to one model alone; or it has done nothing but fail since it last was so.
-    pub(crate) fn is_aside(&self, credential: CredentialId, now: MonoTime) -> bool {
+    pub(crate) fn is_suspended(&self, credential: CredentialId, now: MonoTime) -> bool {
         let of_it = self.0.range((credential, None)..).take_while(|((id, _), _)| *id == credential);
         of_it.map(|(_, breaker)| breaker).any(|breaker| breaker.is_open() || breaker.check(now).is_err())
     }
@@ -85,7 +85,7 @@ impl Refusals {
     }
 
     pub(crate) fn forget_old(&mut self, now: MonoTime) {
-        self.0.retain(|_, breaker| !breaker.is_over(now));
+        self.0.retain(|_, breaker| !breaker.is_obsolete(now));
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -41,7 +41,7 @@ mod tests {
     use proptest::prelude::{any, prop_assert, proptest};
 
     #[test]
-    fn what_is_short_or_made_of_long_words_is_easy() {
+    fn short_prompts_and_long_words_score_as_easy() {
         let riddle = "If you have just overtaken the second person in a race, where are you now? ";
         let knowledge = "Which international organisations supervise agricultural negotiations? ";
         for (prompt, expected) in [
@@ -66,7 +66,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_between_0_and_100_and_nothing_is_easier_for_being_said_again(prompt in any::<String>()) {
+        fn the_score_is_at_most_100_and_repeating_a_prompt_never_lowers_it(prompt in any::<String>()) {
             let (once, twice) = (difficulty(&prompt), difficulty(&format!("{prompt}\n{prompt}")));
             prop_assert!(once <= twice && twice <= 100);
         }

@@ -2,8 +2,8 @@
 
 use crate::attempt_failure::{Reason, Remedy};
 use crate::circuit_breaker::CoolDown;
-use crate::target_order::Order;
-use crate::{AttemptFailure, Breadth, Cause, Choice, Lots, Outlook, Repeats};
+use crate::target_order::TargetOrder;
+use crate::{AttemptFailure, Breadth, Cause, RetryBudget, SeededRng, TargetChoice, TargetStats};
 use quorate_catalog::RouteSpec;
 use quorate_domain::Name;
 use std::time::Duration;
@@ -59,38 +59,38 @@ pub enum GiveUp {
 #[derive(Clone, Debug)]
 pub struct Plan {
     policy: Policy,
-    lots: Lots,
-    order: Order,
+    rng: SeededRng,
+    order: TargetOrder,
     /// Where a hedge may go. Who is faster for being weaker would always win.
-    hedged: Order,
+    hedged: TargetOrder,
     /// What takes the place of `order` when a model refuses for one of these reasons.
-    too_long: Order,
-    forbidden: Order,
-    cheaper: Order,
+    too_long: TargetOrder,
+    forbidden: TargetOrder,
+    cheaper: TargetOrder,
     n_tried: usize,
     /// The places that had the request, as bits.
-    had: u64,
+    sent_mask: u64,
     n_attempts: u8,
     current: usize,
     last: Option<AttemptFailure>,
     /// What it comes to if nothing more can be done.
     end: GiveUp,
     /// Whether the target that failed last is asked at once by another credential.
-    stays: bool,
+    retry_same_target: bool,
     /// The target that may be tried once more when all have failed.
-    again: Option<Again>,
+    retry: Option<Retry>,
     /// The target that was passed over because the request's hedge was asking it.
-    put_off: Option<usize>,
+    deferred: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Again {
+struct Retry {
     target: usize,
-    after: After,
+    delay: Delay,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum After {
+enum Delay {
     /// It had the request already: a repeat.
     Repeat(Duration),
     /// It was not asked yet.
@@ -98,7 +98,7 @@ enum After {
     Now,
 }
 
-impl After {
+impl Delay {
     const fn pause(self) -> Duration {
         match self {
             Self::Repeat(pause) | Self::CoolDown(pause) => pause,
@@ -112,48 +112,51 @@ impl Plan {
     pub fn new(
         route: &RouteSpec,
         policy: Policy,
-        choice: Choice,
-        outlook: impl Fn(&Name) -> Option<Outlook>,
+        choice: TargetChoice,
+        stats: impl Fn(&Name) -> Option<TargetStats>,
     ) -> Self {
-        let order = choice.order(&route.targets, &outlook);
+        let order = choice.order(&route.targets, &stats);
         let fallbacks = |models: &[Name]| match choice.breadth {
             Breadth::All => {
-                let fits = |model: &&Name| outlook(model).is_some_and(|outlook| !outlook.is_too_small);
-                Order::of_fallbacks(route, models.iter().filter(fits))
+                let fits = |model: &&Name| stats(model).is_some_and(|stats| !stats.is_too_small);
+                TargetOrder::of_fallbacks(route, models.iter().filter(fits))
             }
-            Breadth::One => Order::default(),
+            Breadth::One => TargetOrder::default(),
         };
         let too_long = fallbacks(&route.fallbacks.context_window);
         // Nobody has to be asked who would refuse. If nobody else is there, the client hears it from the provider.
         let order = if order.is_too_small && !too_long.is_empty() { too_long } else { order };
         let order = if choice.breadth == Breadth::One { order.first() } else { order };
         let is_too_weak =
-            |place: u8| route.targets.get(usize::from(place)).is_some_and(|target| choice.excess(target) > 0);
-        let hedged =
-            if route.hedge.is_some() { order.but_first().without(is_too_weak) } else { Order::default() };
+            |index: u8| route.targets.get(usize::from(index)).is_some_and(|target| choice.excess(target) > 0);
+        let hedged = if route.hedge.is_some() {
+            order.but_first().without(is_too_weak)
+        } else {
+            TargetOrder::default()
+        };
         Self {
             policy,
-            lots: choice.lots,
+            rng: choice.lots,
             order,
             hedged,
             too_long,
             forbidden: fallbacks(&route.fallbacks.content_policy),
             cheaper: fallbacks(&route.fallbacks.budget),
             n_tried: 0,
-            had: 0,
+            sent_mask: 0,
             n_attempts: 0,
             current: 0,
             last: None,
             end: GiveUp::NoTarget,
-            stays: false,
-            again: None,
-            put_off: None,
+            retry_same_target: false,
+            retry: None,
+            deferred: None,
         }
     }
 
     /// The plan of a hedge: one attempt, at another target than the first; `None` if no other is up to the prompt, or the route has no hedge.
     #[must_use]
-    pub fn of_second(&self) -> Option<Self> {
+    pub fn for_hedge(&self) -> Option<Self> {
         (!self.hedged.is_empty()).then(|| Self { order: self.hedged, ..self.clone() }.once())
     }
 
@@ -164,28 +167,28 @@ impl Plan {
         self
     }
 
-    /// What to do now. `repeats` are what the node has saved up.
-    pub fn next_step(&mut self, repeats: &Repeats) -> Step {
+    /// What to do now. `budget` are what the node has saved up.
+    pub fn next_step(&mut self, budget: &RetryBudget) -> Step {
         if let Some(failure) = self.last.filter(|failure| failure.is_final()) {
             return Step::GiveUp(GiveUp::Useless(failure));
         }
         if self.n_attempts >= self.policy.attempts_max {
             return Step::GiveUp(self.end);
         }
-        if std::mem::take(&mut self.stays) {
+        if std::mem::take(&mut self.retry_same_target) {
             return self.send(self.current);
         }
-        if let Some(next) = self.order.places().get(self.n_tried) {
+        if let Some(next) = self.order.indices().get(self.n_tried) {
             let target = usize::from(*next);
             self.n_tried += 1;
             return self.send(target);
         }
-        match self.again.take() {
-            Some(Again { target, after: After::Now }) => self.send(target),
-            Some(Again { after: After::Repeat(_), .. }) if !repeats.take() => Step::GiveUp(self.end),
-            Some(Again { target, after: After::Repeat(pause) | After::CoolDown(pause) }) => {
+        match self.retry.take() {
+            Some(Retry { target, delay: Delay::Now }) => self.send(target),
+            Some(Retry { delay: Delay::Repeat(_), .. }) if !budget.take() => Step::GiveUp(self.end),
+            Some(Retry { target, delay: Delay::Repeat(pause) | Delay::CoolDown(pause) }) => {
                 self.policy.patience = self.policy.patience.saturating_sub(pause);
-                self.again = Some(Again { target, after: After::Now });
+                self.retry = Some(Retry { target, delay: Delay::Now });
                 Step::Wait(pause)
             }
             None => Step::GiveUp(self.end),
@@ -204,17 +207,17 @@ impl Plan {
             // Nothing was sent, and the next target may be the first that can take it.
             self.n_attempts -= 1;
         }
-        self.end = self.end.or_rather(if failure.cause.refuses_us() {
+        self.end = self.end.most_informative(if failure.cause.is_auth_rejection() {
             GiveUp::CredentialsRefused
         } else {
             GiveUp::Exhausted(failure)
         });
         match failure.remedy() {
-            Remedy::OtherCredential => self.stays = true,
-            Remedy::AnyTarget { pause } => self.come_back(pause, After::Repeat),
-            Remedy::Fallback(Reason::ContextWindow) => self.turn_to(self.too_long),
-            Remedy::Fallback(Reason::ContentPolicy) => self.turn_to(self.forbidden),
-            Remedy::Fallback(Reason::Budget) => self.turn_to_cheaper(),
+            Remedy::OtherCredential => self.retry_same_target = true,
+            Remedy::AnyTarget { pause } => self.schedule_retry(pause, Delay::Repeat),
+            Remedy::Fallback(Reason::ContextWindow) => self.switch_to(self.too_long),
+            Remedy::Fallback(Reason::ContentPolicy) => self.switch_to(self.forbidden),
+            Remedy::Fallback(Reason::Budget) => self.switch_to_cheaper(),
             Remedy::OtherTarget | Remedy::None => {}
         }
     }
@@ -232,57 +235,57 @@ impl Plan {
     /// Tells that the target that [`Plan::next_step`] asked for is left in peace for now: nothing was sent.
     pub fn held_back(&mut self, cool_down: CoolDown) {
         self.n_attempts -= 1;
-        if cool_down.cause.refuses_us() {
-            self.end = self.end.or_rather(GiveUp::CredentialsRefused);
+        if cool_down.cause.is_auth_rejection() {
+            self.end = self.end.most_informative(GiveUp::CredentialsRefused);
             return;
         }
-        self.end = self.end.or_rather(GiveUp::CoolingDown(cool_down.left));
-        self.come_back(cool_down.left.max(PAUSE_MIN), After::CoolDown);
+        self.end = self.end.most_informative(GiveUp::CoolingDown(cool_down.left));
+        self.schedule_retry(cool_down.left.max(PAUSE_MIN), Delay::CoolDown);
     }
 
     /// Tells that the target that [`Plan::next_step`] asked for is being asked the same already: nothing was sent.
-    pub const fn put_off(&mut self) {
+    pub const fn defer(&mut self) {
         self.n_attempts -= 1;
-        self.had &= !(1 << self.current);
-        self.put_off = Some(self.current);
+        self.sent_mask &= !(1 << self.current);
+        self.deferred = Some(self.current);
     }
 
     /// After [`Step::GiveUp`]: makes the target that was put off the next one, and says whether there is such a one.
-    pub fn take_up(&mut self) -> bool {
-        self.again = self.put_off.take().map(|target| Again { target, after: After::Now });
-        self.again.is_some()
+    pub fn resume_deferred(&mut self) -> bool {
+        self.retry = self.deferred.take().map(|target| Retry { target, delay: Delay::Now });
+        self.retry.is_some()
     }
 
     /// Keeps the target for later, if no other can be tried again sooner.
-    fn come_back(&mut self, pause: Duration, after: impl Fn(Duration) -> After) {
-        if pause > self.policy.patience || self.again.is_some_and(|other| other.after.pause() <= pause) {
+    fn schedule_retry(&mut self, pause: Duration, delay: impl Fn(Duration) -> Delay) {
+        if pause > self.policy.patience || self.retry.is_some_and(|other| other.delay.pause() <= pause) {
             return;
         }
         let jitter_max = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX) / JITTER;
-        let pause = pause + Duration::from_millis(self.lots.below(jitter_max + 1));
-        self.again = Some(Again { target: self.current, after: after(pause.min(self.policy.patience)) });
+        let pause = pause + Duration::from_millis(self.rng.below(jitter_max + 1));
+        self.retry = Some(Retry { target: self.current, delay: delay(pause.min(self.policy.patience)) });
     }
 
     /// Goes on with these models alone: what is left would refuse as well.
-    fn turn_to(&mut self, fallbacks: Order) {
-        self.order = fallbacks.without(|place| self.had >> place & 1 == 1);
-        (self.n_tried, self.again, self.put_off) = (0, None, None);
+    fn switch_to(&mut self, fallbacks: TargetOrder) {
+        self.order = fallbacks.without(|index| self.sent_mask >> index & 1 == 1);
+        (self.n_tried, self.retry, self.deferred) = (0, None, None);
     }
 
     /// Tries cheaper models first. If none of them answers, this one is to give what the budget covers.
-    fn turn_to_cheaper(&mut self) {
+    fn switch_to_cheaper(&mut self) {
         self.n_attempts -= 1;
-        self.had &= !(1 << self.current);
-        let is_left = |(n, place): &(usize, &u8)| *n >= self.n_tried || usize::from(**place) == self.current;
-        let left = self.order.places().iter().enumerate().filter(is_left).map(|(_, place)| *place);
-        self.order = self.cheaper.without(|place| self.had >> place & 1 == 1).then(left);
+        self.sent_mask &= !(1 << self.current);
+        let is_left = |(n, index): &(usize, &u8)| *n >= self.n_tried || usize::from(**index) == self.current;
+        let left = self.order.indices().iter().enumerate().filter(is_left).map(|(_, index)| *index);
+        self.order = self.cheaper.without(|index| self.sent_mask >> index & 1 == 1).then(left);
         self.n_tried = 0;
     }
 
     /// How long the attempt that was just asked for may stand in line at its target: not at all while another one may have room.
     #[must_use]
-    pub fn leisure(&self) -> Duration {
-        if self.n_tried < self.order.places().len() { Duration::ZERO } else { self.policy.patience }
+    pub fn queue_timeout(&self) -> Duration {
+        if self.n_tried < self.order.indices().len() { Duration::ZERO } else { self.policy.patience }
     }
 
     /// How many attempts were begun.
@@ -293,7 +296,7 @@ impl Plan {
 
     fn send(&mut self, target: usize) -> Step {
         self.current = target;
-        self.had |= 1 << target;
+        self.sent_mask |= 1 << target;
         self.n_attempts += 1;
         Step::Send(target)
     }
@@ -301,7 +304,7 @@ impl Plan {
 
 impl GiveUp {
     /// What says more to the client: a failure more than a pause, and that more than what only operators can mend.
-    fn or_rather(self, other: Self) -> Self {
+    fn most_informative(self, other: Self) -> Self {
         match (self, other) {
             (Self::CoolingDown(one), Self::CoolingDown(other)) => Self::CoolingDown(one.min(other)),
             _ if self.weight() > other.weight() => self,

@@ -4,32 +4,32 @@ use quorate_domain::MonoTime;
 use std::time::Duration;
 
 /// What was seen longer ago than this counts for little.
-const MEMORY: Duration = Duration::from_secs(10);
+const DECAY_TIME: Duration = Duration::from_secs(10);
 
 /// A moving average that follows a slower answer at once and a faster one little by little, so that a target that begins to
 /// struggle is left before it has kept many waiting. Source: Finagle, "Peak EWMA".
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Latency {
-    seen: Option<(Duration, MonoTime)>,
+    latest: Option<(Duration, MonoTime)>,
 }
 
 impl Latency {
     /// Learns from an answer that began after `took`.
     pub fn observe(&mut self, took: Duration, now: MonoTime) {
-        let average = match self.seen {
+        let average = match self.latest {
             Some((average, at)) if took < average => {
-                let kept = (-now.since(at).as_secs_f64() / MEMORY.as_secs_f64()).exp();
+                let kept = (-now.since(at).as_secs_f64() / DECAY_TIME.as_secs_f64()).exp();
                 took + (average - took).mul_f64(kept)
             }
             Some(_) | None => took,
         };
-        self.seen = Some((average, now));
+        self.latest = Some((average, now));
     }
 
     /// The average; `None` while no answer was seen.
     #[must_use]
     pub fn average(&self) -> Option<Duration> {
-        self.seen.map(|(average, _)| average)
+        self.latest.map(|(average, _)| average)
     }
 }
 
@@ -37,24 +37,24 @@ impl Latency {
 mod tests {
     use super::*;
 
-    fn seen(answers: &[(u64, u64)]) -> u128 {
+    fn average_of(samples: &[(u64, u64)]) -> u128 {
         let mut latency = Latency::default();
-        for (at_ms, took_ms) in answers {
+        for (at_ms, took_ms) in samples {
             latency.observe(Duration::from_millis(*took_ms), MonoTime::from_micros(at_ms * 1_000));
         }
         latency.average().map_or(0, |average| average.as_millis())
     }
 
     #[test]
-    fn a_slow_answer_counts_at_once_and_is_forgotten_little_by_little() {
-        assert_eq!(seen(&[(0, 100), (10, 900)]), 900);
-        assert_eq!(seen(&[(0, 900), (1_000, 100)]), 823);
-        assert_eq!(seen(&[(0, 900), (60_000, 100)]), 101);
+    fn a_slow_response_counts_at_once_and_decays_gradually() {
+        assert_eq!(average_of(&[(0, 100), (10, 900)]), 900);
+        assert_eq!(average_of(&[(0, 900), (1_000, 100)]), 823);
+        assert_eq!(average_of(&[(0, 900), (60_000, 100)]), 101);
     }
 
     #[test]
-    fn a_burst_of_fast_answers_says_no_more_than_one() {
+    fn a_burst_of_fast_responses_barely_lowers_the_average() {
         let burst: Vec<_> = (0..100).map(|n| (n, 100)).collect();
-        assert!(seen(&[&[(0, 900)], &burst[..]].concat()) > 890);
+        assert!(average_of(&[&[(0, 900)], &burst[..]].concat()) > 890);
     }
 }

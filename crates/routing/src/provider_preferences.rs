@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer};
 /// What a request wants of its providers. It can only choose among the targets of its route.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Wishes {
+pub struct ProviderPreferences {
     /// These first, in this order.
     #[serde(deserialize_with = "or_default")]
     order: Vec<Name>,
@@ -86,7 +86,7 @@ pub enum Breadth {
     One,
 }
 
-impl Wishes {
+impl ProviderPreferences {
     /// The strategy that is wanted, if one is.
     #[must_use]
     pub const fn strategy(&self) -> Option<Strategy> {
@@ -115,7 +115,7 @@ impl Wishes {
     }
 
     /// From now on it wants this provider and no other, which keeps what the request names; nobody, if that one was not wanted.
-    pub fn keep_to(&mut self, provider: Name) {
+    pub fn pin_to(&mut self, provider: Name) {
         let is_wanted = self.only.as_ref().is_none_or(|only| only.contains(&provider));
         self.only = Some(is_wanted.then_some(provider).into_iter().collect());
         self.names_kept = true;
@@ -128,7 +128,7 @@ impl Wishes {
 
     /// Whether it names something that its provider keeps.
     #[must_use]
-    pub const fn names_kept(&self) -> bool {
+    pub const fn is_pinned(&self) -> bool {
         self.names_kept
     }
 
@@ -142,12 +142,12 @@ impl Wishes {
     #[must_use]
     pub fn rank(&self, model: &ModelSpec) -> Option<usize> {
         let is_in = |list: &[Name]| list.contains(&model.provider);
-        let is_dearer = |price: PicoUsdPerToken, most: Option<_>| most.is_some_and(|most| price > most);
+        let exceeds = |price: PicoUsdPerToken, most: Option<_>| most.is_some_and(|most| price > most);
         let MaxPrice { prompt, completion } = self.max_price;
         let is_out = is_in(&self.ignore)
             || self.only.as_deref().is_some_and(|only| !is_in(only))
-            || is_dearer(model.price.input, prompt)
-            || is_dearer(model.price.output, completion);
+            || exceeds(model.price.input, prompt)
+            || exceeds(model.price.output, completion);
         let listed = self.order.iter().position(|provider| *provider == model.provider);
         let may_be_unlisted = self.order.is_empty() || !self.is_closed();
         let rank = listed.or_else(|| may_be_unlisted.then_some(self.order.len()));
@@ -189,31 +189,31 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn wishes(written: Value) -> Wishes {
-        serde_json::from_value(written).unwrap()
+    fn preferences(input: Value) -> ProviderPreferences {
+        serde_json::from_value(input).unwrap()
     }
 
     /// How the providers a, b and c rank, whose models cost one, two and three dollars.
-    fn ranks(written: Value) -> [Option<usize>; 3] {
-        let wishes = wishes(written);
+    fn ranks(input: Value) -> [Option<usize>; 3] {
+        let preferences = preferences(input);
         [("a", "1"), ("b", "2"), ("c", "3")].map(|(provider, price)| {
             let model = json!({
                 "name": "m", "provider": provider, "upstream_model": "m", "context_tokens": 9,
                 "price": {"input": price, "output": price},
             });
-            wishes.rank(&serde_json::from_value(model).unwrap())
+            preferences.rank(&serde_json::from_value(model).unwrap())
         })
     }
 
     #[test]
-    fn who_is_listed_comes_first_and_others_after_them_if_they_may() {
+    fn listed_providers_come_first_and_others_only_with_fallbacks() {
         assert_eq!(ranks(json!({})), [Some(0); 3]);
         assert_eq!(ranks(json!({"order": ["c", "a"]})), [Some(1), Some(2), Some(0)]);
         assert_eq!(ranks(json!({"order": ["c", "a"], "allow_fallbacks": false})), [Some(1), None, Some(0)]);
     }
 
     #[test]
-    fn who_is_not_wanted_is_out_however_early_he_is_listed() {
+    fn an_excluded_provider_has_no_rank_even_if_it_is_listed() {
         assert_eq!(ranks(json!({"ignore": ["a"], "order": ["a"]})), [None, Some(1), Some(1)]);
         assert_eq!(ranks(json!({"only": ["b"]})), [None, Some(0), None]);
         assert_eq!(ranks(json!({"only": []})), [None; 3]);
@@ -222,11 +222,11 @@ mod tests {
     }
 
     #[test]
-    fn who_keeps_what_is_named_is_the_only_one_if_he_is_wanted() {
-        let only = |written| {
-            let mut wishes = wishes(written);
-            wishes.keep_to("b".parse().unwrap());
-            wishes.only
+    fn pinning_leaves_only_that_provider_if_it_is_allowed() {
+        let only = |input| {
+            let mut preferences = preferences(input);
+            preferences.pin_to("b".parse().unwrap());
+            preferences.only
         };
         assert_eq!(only(json!({})), Some(vec!["b".parse().unwrap()]));
         assert_eq!(only(json!({"only": ["a", "b"]})), Some(vec!["b".parse().unwrap()]));
@@ -235,25 +235,27 @@ mod tests {
 
     #[test]
     fn without_fallbacks_and_without_a_list_the_first_is_the_only_one() {
-        assert_eq!(wishes(json!({"allow_fallbacks": false})).breadth(), Breadth::One);
-        assert_eq!(wishes(json!({"allow_fallbacks": false, "order": ["a", "b"]})).breadth(), Breadth::All);
-        assert_eq!(wishes(json!({"order": null, "ignore": null, "sort": null})).breadth(), Breadth::All);
+        assert_eq!(preferences(json!({"allow_fallbacks": false})).breadth(), Breadth::One);
+        assert_eq!(
+            preferences(json!({"allow_fallbacks": false, "order": ["a", "b"]})).breadth(),
+            Breadth::All
+        );
+        assert_eq!(preferences(json!({"order": null, "ignore": null, "sort": null})).breadth(), Breadth::All);
     }
 
     #[test]
-    fn who_wants_nothing_collected_wants_nothing_kept() {
-        let is_wanted = |written| wishes(written).zero_retention();
+    fn denying_data_collection_requires_zero_retention() {
+        let is_wanted = |input| preferences(input).zero_retention();
         assert!(is_wanted(json!({"zdr": true})) && is_wanted(json!({"data_collection": "deny"})));
         assert!(is_wanted(json!({"zdr": true, "data_collection": "allow"})));
         assert!(!is_wanted(json!({"zdr": false, "data_collection": "allow", "region": "eu"})));
     }
 
     #[test]
-    fn a_wish_that_nobody_here_could_keep_is_refused() {
-        for written in
-            [json!({"quantizations": ["fp8"]}), json!({"sort": "throughput"}), json!({"only": "a"})]
+    fn an_unsupported_preference_is_rejected() {
+        for input in [json!({"quantizations": ["fp8"]}), json!({"sort": "throughput"}), json!({"only": "a"})]
         {
-            assert!(serde_json::from_value::<Wishes>(written.clone()).is_err(), "{written}");
+            assert!(serde_json::from_value::<ProviderPreferences>(input.clone()).is_err(), "{input}");
         }
     }
 }

@@ -2,15 +2,15 @@
 
 use crate::attempt_failure::Blame;
 use crate::circuit_breaker::{Breaker, CoolDown, StreamPart};
-use crate::credential_pool::Refusals;
-use crate::{Affinity, AttemptFailure, Cause, Turn};
+use crate::credential_pool::CredentialBreakers;
+use crate::{Affinity, AttemptFailure, Cause, CredentialChoice};
 use quorate_domain::{CredentialId, MonoTime, Name, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// How a target stands. The healthy come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Standing {
+pub enum TargetHealth {
     /// Nothing speaks against it.
     Healthy,
     /// Its provider fails its health checks. It is asked when the healthy have not answered.
@@ -21,7 +21,7 @@ pub enum Standing {
 
 /// A model at its provider.
 #[derive(Clone, Copy, Debug)]
-pub struct Whom<'a> {
+pub struct TargetKey<'a> {
     /// Who serves it.
     pub provider: &'a Name,
     /// The model.
@@ -36,25 +36,25 @@ pub struct Whom<'a> {
 pub struct Health {
     providers: BTreeMap<Name, Breaker>,
     models: BTreeMap<Name, Breaker>,
-    credentials: Refusals,
+    credentials: CredentialBreakers,
     /// How many health checks in a row each provider has failed.
     failed_checks: BTreeMap<Name, u8>,
 }
 
 /// What a failure taught.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Learned {
+pub struct FailureEffects {
     /// Whether the target is left in peace from now on because it does nothing but fail.
     pub opens: bool,
     /// What other nodes should know as well.
-    pub notice: Option<Notice>,
+    pub notice: Option<CooldownNotice>,
 }
 
 /// What one node tells the others: a provider wants a pause, from whoever asks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Notice {
+pub struct CooldownNotice {
     /// Who is to be left in peace.
-    pub about: About,
+    pub about: NoticeSubject,
     /// For how long, from when it is heard.
     pub pause: Span,
 }
@@ -62,7 +62,7 @@ pub struct Notice {
 /// Whom a notice is about.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum About {
+pub enum NoticeSubject {
     /// A provider with all its models.
     Provider(Name),
     /// One model alone.
@@ -72,7 +72,7 @@ pub enum About {
 }
 
 /// A node whose address a provider does not take believes that a credential is dead. Others do without it for no longer.
-const REFUSED_ELSEWHERE_MAX: Span = Span::from_millis(10_000);
+const SHARED_REJECTION_MAX: Span = Span::from_millis(10_000);
 
 /// One check that fails is an accident.
 const FAILED_CHECKS_MIN: u8 = 2;
@@ -80,12 +80,12 @@ const FAILED_CHECKS_MIN: u8 = 2;
 impl Health {
     /// How a target stands at `now`.
     #[must_use]
-    pub fn standing(&self, whom: Whom<'_>, now: MonoTime) -> Standing {
-        let turn = Turn { affinity: Affinity::by_lot(0), tried: &[] };
-        match self.choose(whom, turn, now) {
-            Ok(_) if self.is_down(whom.provider) => Standing::Down,
-            Ok(_) => Standing::Healthy,
-            Err(_) => Standing::CoolingDown,
+    pub fn status(&self, key: TargetKey<'_>, now: MonoTime) -> TargetHealth {
+        let choice = CredentialChoice { affinity: Affinity::from_random(0), tried: &[] };
+        match self.choose(key, choice, now) {
+            Ok(_) if self.is_down(key.provider) => TargetHealth::Down,
+            Ok(_) => TargetHealth::Healthy,
+            Err(_) => TargetHealth::CoolingDown,
         }
     }
 
@@ -93,42 +93,52 @@ impl Health {
     ///
     /// # Errors
     /// It is cooling down, be it with all of its credentials, or others are trying whether it works again.
-    pub fn enter(&mut self, whom: Whom<'_>, turn: Turn<'_>, now: MonoTime) -> Result<usize, CoolDown> {
-        let place = self.choose(whom, turn, now)?;
-        self.breakers(whom).for_each(|breaker| breaker.enter(now));
-        if let Some(credential) = whom.credentials.get(place) {
-            self.credentials.each(*credential, whom.model, |breaker| breaker.enter(now));
+    pub fn enter(
+        &mut self,
+        key: TargetKey<'_>,
+        choice: CredentialChoice<'_>,
+        now: MonoTime,
+    ) -> Result<usize, CoolDown> {
+        let index = self.choose(key, choice, now)?;
+        self.breakers(key).for_each(|breaker| breaker.enter(now));
+        if let Some(id) = key.credentials.get(index) {
+            self.credentials.each(*id, key.model, |breaker| breaker.enter(now));
         }
-        Ok(place)
+        Ok(index)
     }
 
-    fn choose(&self, whom: Whom<'_>, turn: Turn<'_>, now: MonoTime) -> Result<usize, CoolDown> {
-        self.check(whom, now)?;
-        self.credentials.choose(whom.credentials, whom.model, turn, now)
+    fn choose(
+        &self,
+        key: TargetKey<'_>,
+        choice: CredentialChoice<'_>,
+        now: MonoTime,
+    ) -> Result<usize, CoolDown> {
+        self.check(key, now)?;
+        self.credentials.choose(key.credentials, key.model, choice, now)
     }
 
     /// Whether a request that failed for this reason may go better at once with a credential that it has not tried.
     #[must_use]
-    pub fn has_spare(&self, whom: Whom<'_>, cause: Cause, tried: &[CredentialId], now: MonoTime) -> bool {
-        cause.is_of_credential()
-            && self.check(whom, now).is_ok()
-            && self.credentials.has_other(whom.credentials, whom.model, tried, now)
+    pub fn has_spare(&self, key: TargetKey<'_>, cause: Cause, tried: &[CredentialId], now: MonoTime) -> bool {
+        cause.is_credential_specific()
+            && self.check(key, now).is_ok()
+            && self.credentials.has_other(key.credentials, key.model, tried, now)
     }
 
     /// Whether a credential is put aside, or was when it was last tried.
     #[must_use]
-    pub fn is_aside(&self, credential: CredentialId, now: MonoTime) -> bool {
-        self.credentials.is_aside(credential, now)
+    pub fn is_suspended(&self, id: CredentialId, now: MonoTime) -> bool {
+        self.credentials.is_suspended(id, now)
     }
 
-    fn check(&self, whom: Whom<'_>, now: MonoTime) -> Result<(), CoolDown> {
-        let breakers = [self.providers.get(whom.provider), self.models.get(whom.model)];
+    fn check(&self, key: TargetKey<'_>, now: MonoTime) -> Result<(), CoolDown> {
+        let breakers = [self.providers.get(key.provider), self.models.get(key.model)];
         let cool_downs = breakers.into_iter().flatten().filter_map(|breaker| breaker.check(now).err());
         cool_downs.max_by_key(|cool_down| cool_down.left).map_or(Ok(()), Err)
     }
 
-    fn breakers(&mut self, whom: Whom<'_>) -> impl Iterator<Item = &mut Breaker> {
-        self.providers.get_mut(whom.provider).into_iter().chain(self.models.get_mut(whom.model))
+    fn breakers(&mut self, key: TargetKey<'_>) -> impl Iterator<Item = &mut Breaker> {
+        self.providers.get_mut(key.provider).into_iter().chain(self.models.get_mut(key.model))
     }
 
     /// Whether nothing is remembered, so that asking and telling of success can be spared.
@@ -161,39 +171,41 @@ impl Health {
     /// Learns of the failure of a request that was sent at `sent`, by this credential.
     pub fn failed(
         &mut self,
-        (whom, by): (Whom<'_>, CredentialId),
+        (key, id): (TargetKey<'_>, CredentialId),
         failure: AttemptFailure,
         sent: MonoTime,
         now: MonoTime,
-    ) -> Learned {
+    ) -> FailureEffects {
         let about = match failure.blame() {
-            Blame::Provider => About::Provider(whom.provider.clone()),
-            Blame::Model => About::Model(whom.model.clone()),
-            Blame::Credential => About::Credential(by, None),
-            Blame::CredentialAtModel => About::Credential(by, Some(whom.model.clone())),
-            Blame::Nobody => return Learned::default(),
+            Blame::Provider => NoticeSubject::Provider(key.provider.clone()),
+            Blame::Model => NoticeSubject::Model(key.model.clone()),
+            Blame::Credential => NoticeSubject::Credential(id, None),
+            Blame::CredentialAtModel => NoticeSubject::Credential(id, Some(key.model.clone())),
+            Blame::Nobody => return FailureEffects::default(),
         };
         let breaker = self.breaker(&about, failure, now);
         let opens = breaker.failed(failure, sent, now);
-        let longest = if failure.cause.refuses_us() { REFUSED_ELSEWHERE_MAX } else { Span::FOREVER };
-        let news = breaker.news(now).map(|pause| pause.min(longest));
-        Learned { opens, notice: news.map(|pause| Notice { about, pause }) }
+        let longest = if failure.cause.is_auth_rejection() { SHARED_REJECTION_MAX } else { Span::FOREVER };
+        let pause = breaker.take_notice(now).map(|pause| pause.min(longest));
+        FailureEffects { opens, notice: pause.map(|pause| CooldownNotice { about, pause }) }
     }
 
     /// Goes by what another node was told.
-    pub fn heard(&mut self, notice: &Notice, now: MonoTime) {
+    pub fn apply_notice(&mut self, notice: &CooldownNotice, now: MonoTime) {
         let cause = match notice.about {
-            About::Credential(_, None) => Cause::CredentialsRefused,
-            About::Credential(_, Some(_)) | About::Provider(_) | About::Model(_) => Cause::Status(429),
+            NoticeSubject::Credential(_, None) => Cause::CredentialsRefused,
+            NoticeSubject::Credential(_, Some(_)) | NoticeSubject::Provider(_) | NoticeSubject::Model(_) => {
+                Cause::Status(429)
+            }
         };
-        self.breaker(&notice.about, cause.into(), now).heard(notice.pause, now);
+        self.breaker(&notice.about, cause.into(), now).apply_notice(notice.pause, now);
     }
 
-    fn breaker(&mut self, about: &About, failure: AttemptFailure, now: MonoTime) -> &mut Breaker {
+    fn breaker(&mut self, about: &NoticeSubject, failure: AttemptFailure, now: MonoTime) -> &mut Breaker {
         let (breakers, name) = match about {
-            About::Provider(name) => (&mut self.providers, name),
-            About::Model(name) => (&mut self.models, name),
-            About::Credential(id, model) => {
+            NoticeSubject::Provider(name) => (&mut self.providers, name),
+            NoticeSubject::Model(name) => (&mut self.models, name),
+            NoticeSubject::Credential(id, model) => {
                 return self.credentials.entry((*id, model.clone()), || Breaker::new(failure, now));
             }
         };
@@ -201,27 +213,32 @@ impl Health {
     }
 
     /// Learns of an answer to a request that was sent at `sent`, by this credential.
-    pub fn succeeded(&mut self, whom: Whom<'_>, by: CredentialId, sent: MonoTime, now: MonoTime) {
-        self.mend((whom, by), now, |breaker| breaker.succeeded(sent));
+    pub fn succeeded(&mut self, key: TargetKey<'_>, id: CredentialId, sent: MonoTime, now: MonoTime) {
+        self.record_success((key, id), now, |breaker| breaker.succeeded(sent));
     }
 
     /// Learns that a stream has come so far, which was asked for at `sent` by this credential.
     pub fn streamed(
         &mut self,
-        asked: (Whom<'_>, CredentialId),
+        attempt: (TargetKey<'_>, CredentialId),
         part: StreamPart,
         sent: MonoTime,
         now: MonoTime,
     ) {
-        self.mend(asked, now, |breaker| breaker.streamed(part, sent));
+        self.record_success(attempt, now, |breaker| breaker.streamed(part, sent));
     }
 
-    fn mend(&mut self, (whom, by): (Whom<'_>, CredentialId), now: MonoTime, mend: impl Fn(&mut Breaker)) {
-        self.breakers(whom).for_each(&mend);
-        self.credentials.each(by, whom.model, &mend);
+    fn record_success(
+        &mut self,
+        (key, id): (TargetKey<'_>, CredentialId),
+        now: MonoTime,
+        update: impl Fn(&mut Breaker),
+    ) {
+        self.breakers(key).for_each(&update);
+        self.credentials.each(id, key.model, &update);
         self.credentials.forget_old(now);
-        self.providers.retain(|_, breaker| !breaker.is_over(now));
-        self.models.retain(|_, breaker| !breaker.is_over(now));
+        self.providers.retain(|_, breaker| !breaker.is_obsolete(now));
+        self.models.retain(|_, breaker| !breaker.is_obsolete(now));
     }
 }
 

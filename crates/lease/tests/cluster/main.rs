@@ -6,14 +6,14 @@
 
 mod simulated_cluster;
 
-use simulated_cluster::{Findings, Mistake, World};
+use simulated_cluster::{Cluster, Findings, Mistake};
 
 const SEEDS: u64 = 300;
 
 fn run(mistake: Mistake) -> Findings {
     let mut all = Findings::default();
     for seed in 0..SEEDS {
-        all.add(World::run(seed, mistake));
+        all.add(Cluster::run(seed, mistake));
     }
     all
 }
@@ -31,7 +31,7 @@ fn no_node_admits_a_revoked_key_after_the_bound_nor_after_the_revocation_has_ret
         "G3: admitted after the revocation returned, first by seed {:?}",
         found.seed
     );
-    assert!(found.after_commit > 1_000, "a bound that nobody comes near holds nothing: {found:?}");
+    assert!(found.after_commit > 1_000, "too few admissions test the bound: {found:?}");
     assert!(found.acknowledged > 50 && found.waited_out > 50, "{found:?}");
     assert!(found.latest_us > 1_990_000, "the bound is nearly reached: {found:?}");
 }

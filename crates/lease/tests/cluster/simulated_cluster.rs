@@ -1,7 +1,9 @@
 //! The miniature: five nodes, one log, one key. Time is real time in microseconds, of which no node knows.
 
 use quorate_domain::{MonoTime, NodeId, Span};
-use quorate_lease::{Asked, Confirmed, Lease, Renewals, RevocationBound, Standing, Withdrawal};
+use quorate_lease::{
+    Lease, RenewalRequest, RenewalResponse, Renewals, RevocationBound, RevocationStatus, RevocationWait,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -68,26 +70,26 @@ struct Node {
     paused_until: u64,
     /// Until when neither messages nor entries reach it.
     cut_off_until: u64,
-    next_beat: u64,
+    next_renewal: u64,
     applied: u64,
     /// Since when it believes to lead; a deposed leader goes on believing for a while.
-    believes_until: u64,
+    leads_until: u64,
 }
 
 #[derive(Clone, Copy)]
 enum Message {
-    Ask { from: usize, asked: Asked },
-    Answer { to: usize, asked: Asked, confirmed: Confirmed },
+    Request { from: usize, request: RenewalRequest },
+    Response { to: usize, request: RenewalRequest, response: RenewalResponse },
     Applied { from: usize },
 }
 
-struct Posted {
+struct InTransit {
     at: u64,
     to: usize,
     message: Message,
 }
 
-pub(crate) struct World {
+pub(crate) struct Cluster {
     random: u64,
     mistake: Mistake,
     now: u64,
@@ -96,35 +98,35 @@ pub(crate) struct World {
     committed: u64,
     committed_at: Option<u64>,
     revoker: usize,
-    withdrawal: Option<Withdrawal>,
+    wait: Option<RevocationWait>,
     returned_at: Option<u64>,
-    post: Vec<Posted>,
+    network: Vec<InTransit>,
     findings: Findings,
 }
 
-impl World {
+impl Cluster {
     pub(crate) fn run(seed: u64, mistake: Mistake) -> Findings {
-        let mut world = Self::new(seed, mistake);
-        let revoked_at = 3_000_000 + world.below(2_000_000);
-        while world.now < END_US {
-            world.now += STEP_US;
-            world.disturb();
-            if world.committed_at.is_none() && world.now >= revoked_at {
-                world.revoke();
+        let mut cluster = Self::new(seed, mistake);
+        let revoked_at = 3_000_000 + cluster.below(2_000_000);
+        while cluster.now < END_US {
+            cluster.now += STEP_US;
+            cluster.inject_faults();
+            if cluster.committed_at.is_none() && cluster.now >= revoked_at {
+                cluster.revoke();
             }
-            world.deliver();
-            for place in 0..NODES {
-                world.live(place);
+            cluster.deliver();
+            for index in 0..NODES {
+                cluster.step(index);
             }
         }
-        if world.findings.after_bound + world.findings.after_return > 0 {
-            world.findings.seed = Some(seed);
+        if cluster.findings.after_bound + cluster.findings.after_return > 0 {
+            cluster.findings.seed = Some(seed);
         }
-        world.findings
+        cluster.findings
     }
 
     fn new(seed: u64, mistake: Mistake) -> Self {
-        let mut world = Self {
+        let mut cluster = Self {
             random: seed,
             mistake,
             now: 0,
@@ -133,9 +135,9 @@ impl World {
             committed: REVOCATION - 1,
             committed_at: None,
             revoker: 0,
-            withdrawal: None,
+            wait: None,
             returned_at: None,
-            post: Vec::new(),
+            network: Vec::new(),
             findings: Findings::default(),
         };
         for _ in 0..NODES {
@@ -143,18 +145,18 @@ impl World {
             let node = Node {
                 renewals: Renewals::new(BOUND, Arc::clone(&lease)),
                 lease,
-                drift_ppm: [-1_000, 0, 1_000][world.choice(3)],
-                offset_us: world.below(1 << 40),
+                drift_ppm: [-1_000, 0, 1_000][cluster.choice(3)],
+                offset_us: cluster.below(1 << 40),
                 paused_until: 0,
                 cut_off_until: 0,
-                next_beat: 0,
+                next_renewal: 0,
                 applied: 0,
-                believes_until: 0,
+                leads_until: 0,
             };
-            world.nodes.push(node);
+            cluster.nodes.push(node);
         }
-        world.nodes[0].believes_until = END_US;
-        world
+        cluster.nodes[0].leads_until = END_US;
+        cluster
     }
 
     /// SplitMix64.
@@ -171,45 +173,45 @@ impl World {
     }
 
     /// What the node's own clock shows: up to a thousandth fast or slow.
-    fn clock(&self, place: usize) -> MonoTime {
-        let node = &self.nodes[place];
+    fn clock(&self, index: usize) -> MonoTime {
+        let node = &self.nodes[index];
         let drifted = i64::try_from(self.now).unwrap_or(i64::MAX) * node.drift_ppm / 1_000_000;
         MonoTime::from_micros((self.now + node.offset_us).saturating_add_signed(drifted))
     }
 
-    fn is_awake(&self, place: usize) -> bool {
-        self.nodes[place].paused_until <= self.now
+    fn is_awake(&self, index: usize) -> bool {
+        self.nodes[index].paused_until <= self.now
     }
 
-    fn is_reached(&self, place: usize) -> bool {
-        self.is_awake(place) && self.nodes[place].cut_off_until <= self.now
+    fn is_reached(&self, index: usize) -> bool {
+        self.is_awake(index) && self.nodes[index].cut_off_until <= self.now
     }
 
     /// Pauses, cuts and elections, each about once in two seconds.
-    fn disturb(&mut self) {
+    fn inject_faults(&mut self) {
         if self.below(1_000) == 0 {
-            let (place, length) = (self.choice(NODES), self.below(4_000_000));
-            self.nodes[place].paused_until = self.now + length;
+            let (index, length) = (self.choice(NODES), self.below(4_000_000));
+            self.nodes[index].paused_until = self.now + length;
         }
         if self.below(1_000) == 0 {
-            let (place, length) = (self.choice(NODES), self.below(4_000_000));
-            self.nodes[place].cut_off_until = self.now + length;
+            let (index, length) = (self.choice(NODES), self.below(4_000_000));
+            self.nodes[index].cut_off_until = self.now + length;
         }
         if self.below(1_500) == 0 {
-            let (old, patience) = (self.leader, self.below(5_000_000));
-            self.nodes[old].believes_until = self.now + patience;
+            let (old, linger) = (self.leader, self.below(5_000_000));
+            self.nodes[old].leads_until = self.now + linger;
             self.leader = self.choice(NODES);
-            self.nodes[self.leader].believes_until = END_US;
+            self.nodes[self.leader].leads_until = END_US;
         }
     }
 
     fn revoke(&mut self) {
-        let place = self.choice(NODES);
-        if !self.is_reached(place) {
+        let index = self.choice(NODES);
+        if !self.is_reached(index) {
             return;
         }
         self.renew_at_the_last_moment();
-        (self.committed, self.committed_at, self.revoker) = (REVOCATION, Some(self.now), place);
+        (self.committed, self.committed_at, self.revoker) = (REVOCATION, Some(self.now), index);
         let (bound, members) = match self.mistake {
             Mistake::WaitsForSome => (BOUND, 0..NODES / 2),
             Mistake::WaitsTooShort => {
@@ -220,19 +222,19 @@ impl World {
             }
         };
         let members: BTreeSet<NodeId> = members.map(id).collect();
-        self.withdrawal = Some(Withdrawal::new(members, bound, self.clock(place)));
+        self.wait = Some(RevocationWait::new(members, bound, self.clock(index)));
     }
 
     /// Often somebody's lease was renewed just before the commit, and then it hears nothing any more.
     fn renew_at_the_last_moment(&mut self) {
-        let place = self.choice(NODES);
-        if self.below(2) == 0 || !self.is_reached(place) || !self.is_reached(self.leader) {
+        let index = self.choice(NODES);
+        if self.below(2) == 0 || !self.is_reached(index) || !self.is_reached(self.leader) {
             return;
         }
-        let confirmed = Confirmed { index: self.committed, bound: BOUND.span() };
-        let asked = self.nodes[place].renewals.ask(self.clock(place));
-        self.nodes[place].renewals.answered(asked, confirmed);
-        self.nodes[place].cut_off_until = self.now + 3_000_000;
+        let response = RenewalResponse { index: self.committed, bound: BOUND.span() };
+        let request = self.nodes[index].renewals.begin(self.clock(index));
+        self.nodes[index].renewals.on_response(request, response);
+        self.nodes[index].cut_off_until = self.now + 3_000_000;
     }
 
     /// Most messages take a moment, some take seconds, some are lost.
@@ -243,79 +245,79 @@ impl World {
             _ => self.below(40_000),
         };
         if self.nodes[from].cut_off_until <= self.now {
-            self.post.push(Posted { at: self.now + delay, to, message });
+            self.network.push(InTransit { at: self.now + delay, to, message });
         }
     }
 
     fn deliver(&mut self) {
         let (due, later): (Vec<_>, Vec<_>) =
-            std::mem::take(&mut self.post).into_iter().partition(|posted| posted.at <= self.now);
-        self.post = later;
-        for posted in due {
-            if self.nodes[posted.to].cut_off_until > self.now {
+            std::mem::take(&mut self.network).into_iter().partition(|sent| sent.at <= self.now);
+        self.network = later;
+        for sent in due {
+            if self.nodes[sent.to].cut_off_until > self.now {
                 continue;
             }
-            if !self.is_awake(posted.to) {
+            if !self.is_awake(sent.to) {
                 // It waits in a socket until the process runs again.
-                self.post.push(posted);
+                self.network.push(sent);
                 continue;
             }
-            self.take(posted.to, posted.message);
+            self.receive(sent.to, sent.message);
         }
     }
 
-    fn take(&mut self, place: usize, message: Message) {
+    fn receive(&mut self, index: usize, message: Message) {
         match message {
-            Message::Ask { from, asked } => self.asked(place, from, asked),
-            Message::Answer { to, asked, confirmed } => {
+            Message::Request { from, request } => self.serve_renewal(index, from, request),
+            Message::Response { to, request, response } => {
                 let restarts = self.mistake == Mistake::CountsFromAnswer;
-                let asked = if restarts { self.nodes[to].renewals.ask(self.clock(to)) } else { asked };
-                self.nodes[to].renewals.answered(asked, confirmed);
+                let request = if restarts { self.nodes[to].renewals.begin(self.clock(to)) } else { request };
+                self.nodes[to].renewals.on_response(request, response);
                 if self.mistake == Mistake::DoesNotApply {
                     self.nodes[to].renewals.applied(u64::MAX);
                 }
             }
             Message::Applied { from } => {
-                if let Some(withdrawal) = &mut self.withdrawal {
-                    withdrawal.acknowledged(id(from));
+                if let Some(wait) = &mut self.wait {
+                    wait.acknowledged(id(from));
                 }
             }
         }
     }
 
     /// Who believes to lead answers, once a majority has confirmed it: which it does for nobody but the leader.
-    fn asked(&mut self, place: usize, from: usize, asked: Asked) {
-        let believes = self.nodes[place].believes_until > self.now;
-        let is_leader = self.leader == place;
-        if !believes || !(is_leader || self.mistake == Mistake::NoRound) {
+    fn serve_renewal(&mut self, index: usize, from: usize, request: RenewalRequest) {
+        let acts_as_leader = self.nodes[index].leads_until > self.now;
+        let is_leader = self.leader == index;
+        if !acts_as_leader || !(is_leader || self.mistake == Mistake::NoRound) {
             return;
         }
         // A deposed leader knows of nothing that was committed without it.
-        let index = if is_leader { self.committed } else { self.committed.min(REVOCATION - 1) };
-        let confirmed = Confirmed { index, bound: BOUND.span() };
-        self.send(place, from, Message::Answer { to: from, asked, confirmed });
+        let committed = if is_leader { self.committed } else { self.committed.min(REVOCATION - 1) };
+        let response = RenewalResponse { index: committed, bound: BOUND.span() };
+        self.send(index, from, Message::Response { to: from, request, response });
     }
 
-    fn live(&mut self, place: usize) {
-        if !self.is_awake(place) {
+    fn step(&mut self, index: usize) {
+        if !self.is_awake(index) {
             return;
         }
-        self.admit(place);
-        self.apply(place);
-        if self.now >= self.nodes[place].next_beat {
-            self.nodes[place].next_beat = self.now + BOUND.beat().millis() * 1_000;
-            let asked = self.nodes[place].renewals.ask(self.clock(place));
+        self.admit(index);
+        self.apply(index);
+        if self.now >= self.nodes[index].next_renewal {
+            self.nodes[index].next_renewal = self.now + BOUND.renewal_interval().millis() * 1_000;
+            let request = self.nodes[index].renewals.begin(self.clock(index));
             let leader = if self.below(3) == 0 { self.choice(NODES) } else { self.leader };
-            self.send(place, leader, Message::Ask { from: place, asked });
+            self.send(index, leader, Message::Request { from: index, request });
         }
-        self.wait_for_everybody(place);
+        self.step_revocation(index);
     }
 
     /// The key is admitted by whoever is fresh and has not applied its revocation. The judge is here.
-    fn admit(&mut self, place: usize) {
-        let node = &self.nodes[place];
+    fn admit(&mut self, index: usize) {
+        let node = &self.nodes[index];
         let (true, Some(committed_at)) = (node.applied < REVOCATION, self.committed_at) else { return };
-        if !node.lease.is_fresh(self.clock(place)) {
+        if !node.lease.is_fresh(self.clock(index)) {
             return;
         }
         let after = self.now - committed_at;
@@ -325,38 +327,38 @@ impl World {
         self.findings.after_return += u64::from(self.returned_at.is_some_and(|at| self.now > at));
     }
 
-    fn apply(&mut self, place: usize) {
+    fn apply(&mut self, index: usize) {
         let lags = self.below(20) != 0;
-        if lags || !self.is_reached(place) || self.nodes[place].applied == self.committed {
+        if lags || !self.is_reached(index) || self.nodes[index].applied == self.committed {
             return;
         }
         let committed = self.committed;
-        let node = &mut self.nodes[place];
+        let node = &mut self.nodes[index];
         node.applied = committed;
         node.renewals.applied(committed);
     }
 
     /// Each node that has applied the revocation says so, again and again; the revoker counts.
-    fn wait_for_everybody(&mut self, place: usize) {
+    fn step_revocation(&mut self, index: usize) {
         if self.committed_at.is_none() || self.returned_at.is_some() {
             return;
         }
-        if self.nodes[place].applied >= REVOCATION && self.below(10) == 0 {
-            self.send(place, self.revoker, Message::Applied { from: place });
+        if self.nodes[index].applied >= REVOCATION && self.below(10) == 0 {
+            self.send(index, self.revoker, Message::Applied { from: index });
         }
-        if place != self.revoker {
+        if index != self.revoker {
             return;
         }
-        let now = self.clock(place);
-        match self.withdrawal.as_ref().map(|withdrawal| withdrawal.standing(now)) {
-            None | Some(Standing::Open(_)) => return,
-            Some(Standing::Acknowledged) => self.findings.acknowledged += 1,
-            Some(Standing::WaitedOut(_)) => self.findings.waited_out += 1,
+        let now = self.clock(index);
+        match self.wait.as_ref().map(|wait| wait.status(now)) {
+            None | Some(RevocationStatus::Open(_)) => return,
+            Some(RevocationStatus::Acknowledged) => self.findings.acknowledged += 1,
+            Some(RevocationStatus::WaitedOut(_)) => self.findings.waited_out += 1,
         }
         self.returned_at = Some(self.now);
     }
 }
 
-fn id(place: usize) -> NodeId {
-    NodeId::new(place as u64 + 1)
+fn id(index: usize) -> NodeId {
+    NodeId::new(index as u64 + 1)
 }

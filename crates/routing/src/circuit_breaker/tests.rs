@@ -33,17 +33,17 @@ fn left(breaker: &Breaker, millis: u64) -> u128 {
 
 #[test]
 fn nothing_but_failures_for_a_second_opens_it() {
-    assert_eq!(left(&failed_at(&[0, 10, 20, 999]), 999), 0, "a moment is no state");
-    assert_eq!(left(&failed_at(&[0, 1_000]), 1_000), 0, "two are an accident");
+    assert_eq!(left(&failed_at(&[0, 10, 20, 999]), 999), 0, "under a second of failures");
+    assert_eq!(left(&failed_at(&[0, 1_000]), 1_000), 0, "two failures are too few");
     assert_eq!(left(&failed_at(&[0, 500, 1_000]), 1_000), 1_000);
     let mut breaker = failed_at(&[0, 500]);
     breaker.succeeded(at(0));
     breaker.failed(BROKEN, at(1_000), at(1_000));
-    assert_eq!(left(&breaker, 1_000), 0, "one that answers now and then is not left");
+    assert_eq!(left(&breaker, 1_000), 0, "a success resets the count");
 }
 
 #[test]
-fn a_stream_makes_up_for_failures_where_it_has_come_as_far() {
+fn a_stream_clears_only_failures_of_the_same_part() {
     let opens = |failure: AttemptFailure, part| {
         let mut breaker = Breaker::new(failure, at(0));
         for millis in [0, 500, 1_000] {
@@ -84,11 +84,11 @@ fn a_trial_that_fails_doubles_the_cool_down_and_one_that_succeeds_ends_it() {
     breaker.enter(at(4_100));
     breaker.succeeded(at(4_100));
     assert_eq!(left(&breaker, 4_200), 0);
-    assert!(breaker.is_over(at(4_200)));
+    assert!(breaker.is_obsolete(at(4_200)));
 }
 
 #[test]
-fn those_that_were_under_way_when_it_opened_say_nothing_new() {
+fn requests_sent_before_it_opened_are_ignored() {
     let mut breaker = failed_at(&[0, 500, 1_000]);
     assert!((0..100).all(|_| !breaker.failed(BROKEN, at(900), at(1_100))));
     assert_eq!(left(&breaker, 1_100), 900);
@@ -97,20 +97,20 @@ fn those_that_were_under_way_when_it_opened_say_nothing_new() {
 }
 
 #[test]
-fn a_pause_that_is_asked_for_is_kept_at_once_and_up_to_a_minute() {
+fn retry_after_applies_at_once_and_up_to_a_minute() {
     let mut breaker = Breaker::new(busy(5_000), at(0));
     breaker.failed(busy(5_000), at(0), at(0));
     assert_eq!((left(&breaker, 4_999), left(&breaker, 5_000)), (1, 0));
     breaker.succeeded(at(0));
-    assert_eq!(left(&breaker, 4_999), 1, "another one that was answered does not end it");
+    assert_eq!(left(&breaker, 4_999), 1, "a success does not end the pause");
     breaker.failed(busy(3_600_000), at(5_000), at(5_000));
     assert_eq!(left(&breaker, 5_000), 60_000);
 }
 
 #[test]
-fn what_failed_long_ago_is_forgotten() {
+fn an_old_breaker_becomes_obsolete() {
     let breaker = failed_at(&[0, 500, 1_000]);
-    assert!(!breaker.is_over(at(602_000)) && breaker.is_over(at(602_001)));
+    assert!(!breaker.is_obsolete(at(602_000)) && breaker.is_obsolete(at(602_001)));
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -131,7 +131,7 @@ fn event() -> impl Strategy<Value = Event> {
 
 proptest! {
     #[test]
-    fn nobody_is_let_through_before_a_deadline_that_was_told(
+    fn no_request_passes_before_a_retry_after_deadline(
         events in prop::collection::vec((0_u64..2_000, event()), 1..60),
     ) {
         let (mut now, mut promised) = (10_000, 0);

@@ -1,7 +1,7 @@
 //! Which target comes when, and when to stop.
 
 use super::*;
-use crate::{Breadth, Cause, CoolDown, Lots, Repeats, Standing};
+use crate::{Breadth, Cause, CoolDown, RetryBudget, SeededRng, TargetHealth};
 use expect_test::{Expect, expect};
 use proptest::prelude::{Just, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::strategy::Strategy as _;
@@ -11,9 +11,9 @@ use quorate_domain::Name;
 const POLICY: Policy = Policy { attempts_max: 4, patience: Duration::from_secs(2) };
 
 fn route(strategy: Strategy, weights: &[u32]) -> RouteSpec {
-    let target = |(place, weight): (usize, &u32)| Target {
+    let target = |(index, weight): (usize, &u32)| Target {
         weight: *weight,
-        ..Target::new(Name::parse(&format!("m{place}")).expect("a letter and a digit make a name"))
+        ..Target::new(Name::parse(&format!("m{index}")).expect("a letter and a digit make a name"))
     };
     RouteSpec {
         name: Name::parse("gpt").expect("letters make a name"),
@@ -30,16 +30,16 @@ fn route(strategy: Strategy, weights: &[u32]) -> RouteSpec {
     }
 }
 
-fn healthy(_: &Name) -> Option<Outlook> {
-    Some(Outlook { is_too_small: false, standing: Standing::Healthy, rank: 0, measure: None })
+fn healthy(_: &Name) -> Option<TargetStats> {
+    Some(TargetStats { is_too_small: false, standing: TargetHealth::Healthy, rank: 0, measure: None })
 }
 
-fn choice(strategy: Strategy, breadth: Breadth) -> Choice {
-    Choice { strategy, lots: Lots::of_request(0), affinity: None, breadth, difficulty: 0 }
+fn choice(strategy: Strategy, breadth: Breadth) -> TargetChoice {
+    TargetChoice { strategy, lots: SeededRng::of_request(0), affinity: None, breadth, difficulty: 0 }
 }
 
-fn plan(route: &RouteSpec, policy: Policy, outlook: impl Fn(&Name) -> Option<Outlook>) -> Plan {
-    Plan::new(route, policy, choice(route.strategy, Breadth::All), outlook)
+fn plan(route: &RouteSpec, policy: Policy, stats: impl Fn(&Name) -> Option<TargetStats>) -> Plan {
+    Plan::new(route, policy, choice(route.strategy, Breadth::All), stats)
 }
 
 /// Plays a plan against attempts that fail as listed, and compares the steps.
@@ -53,7 +53,7 @@ fn play<T>(plan: &mut Plan, results: &[T], report: impl Fn(&mut Plan, &T), expec
     let mut results = results.iter();
     let mut steps = String::new();
     loop {
-        let step = plan.next_step(&Repeats::default());
+        let step = plan.next_step(&RetryBudget::default());
         steps += &format!("{step:?}\n");
         match step {
             Step::Wait(_) => {}
@@ -85,22 +85,22 @@ fn a_failing_target_gives_way_to_the_next() {
 }
 
 #[test]
-fn what_is_too_dear_gives_way_to_cheaper_models_and_has_the_last_word() {
+fn a_model_over_budget_is_tried_again_after_the_cheaper_ones() {
     let cheaper = ["m1", "cheap"].map(|name| Name::parse(name).unwrap()).to_vec();
     let fallbacks = Fallbacks { budget: cheaper, ..Fallbacks::default() };
     let route = RouteSpec { fallbacks, ..route(Strategy::Ordered, &[1, 1]) };
     let mut plan = plan(&route, POLICY, healthy);
-    let mut places = Vec::new();
+    let mut indices = Vec::new();
     for failure in [Cause::OverBudget.into(), status(500), status(500), status(400)] {
-        let Step::Send(place) = plan.next_step(&Repeats::default()) else { break };
-        places.push(place);
+        let Step::Send(index) = plan.next_step(&RetryBudget::default()) else { break };
+        indices.push(index);
         plan.failed(failure);
     }
-    assert_eq!(places, [0, 1, 3, 0]);
+    assert_eq!(indices, [0, 1, 3, 0]);
 }
 
 #[test]
-fn what_is_the_callers_fault_is_not_tried_elsewhere() {
+fn a_client_error_is_not_retried() {
     check(
         3,
         &[status(400)],
@@ -193,14 +193,14 @@ fn a_route_without_targets_gives_up_at_once() {
 #[test]
 fn a_cooling_target_comes_last_but_is_not_left_out() {
     let cooling = |model: &Name| match model.as_str() {
-        "m0" => healthy(model).map(|outlook| Outlook { standing: Standing::CoolingDown, ..outlook }),
+        "m0" => healthy(model).map(|stats| TargetStats { standing: TargetHealth::CoolingDown, ..stats }),
         _ => healthy(model),
     };
     for strategy in [Strategy::Ordered, Strategy::Weighted] {
         let mut plan = plan(&route(strategy, &[100, 1]), POLICY, cooling);
-        assert_eq!(plan.next_step(&Repeats::default()), Step::Send(1));
+        assert_eq!(plan.next_step(&RetryBudget::default()), Step::Send(1));
         plan.failed(status(500));
-        assert_eq!(plan.next_step(&Repeats::default()), Step::Send(0));
+        assert_eq!(plan.next_step(&RetryBudget::default()), Step::Send(0));
     }
 }
 
@@ -211,7 +211,7 @@ fn check_held_back(cool_downs: &[(Cause, u64)], expected: &Expect) {
         plan.held_back(CoolDown { cause, left: Duration::from_millis(millis) });
     };
     play(&mut plan, cool_downs, hold_back, expected);
-    assert!(plan.n_attempts() <= 1, "who is left in peace was not asked");
+    assert!(plan.n_attempts() <= 1, "a held-back attempt does not count");
 }
 
 #[test]
@@ -246,7 +246,7 @@ fn when_all_are_cooling_down_the_first_is_waited_for_if_that_is_soon() {
 }
 
 #[test]
-fn when_nobody_accepts_our_credentials_nobody_is_waited_for() {
+fn a_target_that_rejects_our_credentials_is_not_waited_for() {
     let refused = Cause::CredentialsRefused;
     check_held_back(
         &[(refused, 400), (refused, 400)],
@@ -285,13 +285,13 @@ fn when_nobody_accepts_our_credentials_nobody_is_waited_for() {
 }
 
 #[test]
-fn in_an_outage_nothing_is_repeated_once_the_share_of_repeats_is_spent() {
-    let repeats = Repeats::default();
+fn an_outage_causes_no_retries_beyond_the_retry_budget() {
+    let budget = RetryBudget::default();
     let attempts = |_| {
-        repeats.earn();
+        budget.earn();
         let mut plan = plan(&route(Strategy::Ordered, &[1]), POLICY, healthy);
         loop {
-            match plan.next_step(&repeats) {
+            match plan.next_step(&budget) {
                 Step::Send(_) => plan.failed(Cause::Connect.into()),
                 Step::Wait(_) => {}
                 Step::GiveUp(_) => break u32::from(plan.n_attempts()),
@@ -305,16 +305,16 @@ fn in_an_outage_nothing_is_repeated_once_the_share_of_repeats_is_spent() {
 fn refused(route: &RouteSpec, causes: &[Cause], breadth: Breadth) -> Vec<usize> {
     let is_wanted = |model: &Name| healthy(model).filter(|_| model.as_str() != "unwanted");
     let mut plan = Plan::new(route, POLICY, choice(route.strategy, breadth), is_wanted);
-    let (mut places, mut causes) = (Vec::new(), causes.iter());
-    while let Step::Send(place) = plan.next_step(&Repeats::default()) {
-        places.push(place);
+    let (mut indices, mut causes) = (Vec::new(), causes.iter());
+    while let Step::Send(index) = plan.next_step(&RetryBudget::default()) {
+        indices.push(index);
         plan.failed((*causes.next().unwrap()).into());
     }
-    places
+    indices
 }
 
 #[test]
-fn what_one_model_refuses_goes_to_those_that_the_route_names_for_the_reason() {
+fn a_rejected_request_goes_to_the_fallbacks_for_that_reason() {
     let names = |names: &[&str]| names.iter().map(|name| Name::parse(name).unwrap()).collect();
     let route = RouteSpec {
         fallbacks: Fallbacks {
@@ -348,7 +348,7 @@ proptest! {
         let mut plan = plan(&route(strategy, &weights), Policy { attempts_max: 30, ..POLICY }, healthy);
         let (mut sent, mut causes, mut waited) = (Vec::new(), causes.iter(), Duration::ZERO);
         for _ in 0..100 {
-            match plan.next_step(&Repeats::default()) {
+            match plan.next_step(&RetryBudget::default()) {
                 Step::Send(target) => {
                     sent.push(target);
                     plan.failed(causes.next().copied().unwrap_or(Cause::OutOfTime).into());
@@ -357,7 +357,7 @@ proptest! {
                 Step::GiveUp(_) => break,
             }
         }
-        prop_assert!(matches!(plan.next_step(&Repeats::default()), Step::GiveUp(_)));
+        prop_assert!(matches!(plan.next_step(&RetryBudget::default()), Step::GiveUp(_)));
         prop_assert!(waited <= POLICY.patience);
         let n_targets = weights.len().min(RouteSpec::TARGETS_MAX);
         let mut first_round: Vec<_> = sent.iter().take(n_targets).copied().collect();
@@ -368,7 +368,7 @@ proptest! {
 }
 
 #[test]
-fn while_there_is_another_credential_the_target_is_asked_again_at_once() {
+fn a_target_is_retried_at_once_while_it_has_another_credential() {
     let of_credential = |cause: Cause| AttemptFailure { has_spare: true, ..cause.into() };
     let refused = of_credential(Cause::CredentialsRefused);
     check(
@@ -397,41 +397,37 @@ fn while_there_is_another_credential_the_target_is_asked_again_at_once() {
 
 #[test]
 fn a_prompt_that_is_too_long_for_a_target_goes_to_another_or_to_its_fallback_or_is_refused_there() {
-    let outlook = |model: &Name| {
+    let stats = |model: &Name| {
         let is_too_small = model.as_str() != "m2";
-        Some(Outlook { is_too_small, standing: Standing::Healthy, rank: 0, measure: None })
+        Some(TargetStats { is_too_small, standing: TargetHealth::Healthy, rank: 0, measure: None })
     };
     let steps = |route: &RouteSpec| {
-        let mut plan = plan(route, POLICY, outlook);
-        let first = plan.next_step(&Repeats::default());
+        let mut plan = plan(route, POLICY, stats);
+        let first = plan.next_step(&RetryBudget::default());
         plan.failed(status(500));
-        [first, plan.next_step(&Repeats::default())]
+        [first, plan.next_step(&RetryBudget::default())]
     };
     let gave_up = Step::GiveUp(GiveUp::Exhausted(status(500)));
     assert_eq!(steps(&route(Strategy::Weighted, &[100, 100, 1])), [Step::Send(2), gave_up]);
     let mut too_small = route(Strategy::Ordered, &[1, 1]);
-    assert_eq!(
-        steps(&too_small),
-        [Step::Send(0), Step::Send(1)],
-        "the provider says best what it has against it"
-    );
+    assert_eq!(steps(&too_small), [Step::Send(0), Step::Send(1)], "the provider decides");
     too_small.fallbacks.context_window = vec![Name::parse("m2").unwrap()];
     assert_eq!(steps(&too_small), [Step::Send(2), gave_up]);
 }
 
 #[test]
-fn a_target_that_was_put_off_is_still_a_fallback_and_is_taken_up_once() {
+fn a_deferred_target_is_still_a_fallback_and_is_resumed_once() {
     let mut route = route(Strategy::Ordered, &[1, 1]);
     route.fallbacks.context_window = vec![Name::parse("m0").unwrap()];
-    let (mut plan, repeats) = (plan(&route, POLICY, healthy), Repeats::default());
-    assert_eq!(plan.next_step(&repeats), Step::Send(0));
-    plan.put_off();
-    assert_eq!(plan.next_step(&repeats), Step::Send(1));
+    let (mut plan, budget) = (plan(&route, POLICY, healthy), RetryBudget::default());
+    assert_eq!(plan.next_step(&budget), Step::Send(0));
+    plan.defer();
+    assert_eq!(plan.next_step(&budget), Step::Send(1));
     plan.failed(Cause::TooLong.into());
-    assert_eq!(plan.next_step(&repeats), Step::Send(0));
-    plan.put_off();
-    assert!(matches!(plan.next_step(&repeats), Step::GiveUp(_)));
-    assert!(plan.take_up());
-    assert_eq!((plan.next_step(&repeats), plan.n_attempts()), (Step::Send(0), 2));
-    assert!(!plan.take_up());
+    assert_eq!(plan.next_step(&budget), Step::Send(0));
+    plan.defer();
+    assert!(matches!(plan.next_step(&budget), Step::GiveUp(_)));
+    assert!(plan.resume_deferred());
+    assert_eq!((plan.next_step(&budget), plan.n_attempts()), (Step::Send(0), 2));
+    assert!(!plan.resume_deferred());
 }
