@@ -8,15 +8,18 @@ mod network;
 mod os_disk;
 mod read_only_database;
 mod rocksdb_tables;
+mod tables;
 mod tcp;
+pub(crate) mod write_batching;
 pub(crate) mod write_timer;
 
 pub use crate::randomness::{Lots, seed_this_thread};
-pub use disk::{Content, Disk, Durability, Hands, Job, Room, Table, Tables, Visit, Write};
+pub use disk::{Content, Disk, Hands, Job, Room};
 pub use network::{BoxedFuture, Network, Socket, Stream};
+pub use tables::{Durability, Table, Tables, Visit, Write};
 
 pub(crate) use crate::randomness::{fill, random};
-pub(crate) use disk::run_blocking;
+pub(crate) use disk::{replace_file, run_blocking};
 pub(crate) use read_only_database::look;
 
 use os_disk::MachineDisk;

@@ -25,14 +25,16 @@ mod watermark_journal;
 pub use codec::CodecError;
 
 pub use command::{Batch, Command, OpId, Outcome, Proposal};
+pub use host::write_batching::WriterWork;
 pub use host::write_timer::Underway;
 pub use metrics::{JournalMetrics, Metrics};
 pub use replica::{
-    CERTIFICATE_LIFETIME, ChangeError, MachineLimits, PeerStatus, ProposeError, ReadError, Replica, Role,
-    RunError, Runner, Settings, SnapshotPolicy, Start, StartError, Status, Timings,
+    ChangeError, MachineLimits, PeerStatus, ProposeError, ReadError, Replica, Role, RunError, Runner,
+    Settings, SnapshotPolicy, Start, StartError, Status, Timings,
 };
 pub use state_machine::{Fingerprint, State};
-pub use store::{Identity, WriterWork};
+pub use store::Identity;
 pub use store_error::StoreError;
 pub use transport::Refusal;
+pub use trust::CERTIFICATE_LIFETIME;
 pub use watermark_journal::Journal;

@@ -2,6 +2,7 @@
 //!
 //! [`Replica`] is the handle; [`Runner`] is the work, to be spawned by the owner. Start with [`Replica::start`].
 
+mod components;
 mod copy_quarantine;
 mod error;
 mod gossip;
@@ -9,7 +10,8 @@ mod handle;
 mod health;
 mod leadership;
 mod lease;
-mod live_backup;
+
+mod local_node;
 mod members;
 mod peer_calls;
 mod peer_handler;
@@ -17,16 +19,14 @@ mod propose;
 mod raft_watcher;
 mod runner;
 mod settings;
-mod shared;
 mod startup;
+mod storage_handles;
 
 pub use error::{ChangeError, ProposeError, ReadError, RunError, StartError};
 pub use handle::Replica;
 pub use health::cluster_status::{PeerStatus, Role, Status};
-pub(crate) use health::node_health::Pulse;
-pub(crate) use peer_handler::Service;
 pub use runner::Runner;
-pub use settings::{CERTIFICATE_LIFETIME, MachineLimits, Settings, SnapshotPolicy, Start, Timings};
+pub use settings::{MachineLimits, Settings, SnapshotPolicy, Start, Timings};
 
 #[cfg(test)]
 mod tests;

@@ -19,8 +19,8 @@ pub(crate) use offline_log::StoredLog;
 pub(crate) use raft_log::LogStore;
 pub(crate) use snapshot_files::{Incoming, SnapshotFile, Snapshots};
 pub(crate) use state_store::{StateStore, takes_a_snapshot};
-pub use writer::WriterWork;
-pub(crate) use writer::{Change, Done, Writer};
+
+pub(crate) use writer::Writer;
 
 #[cfg(test)]
 mod tests;

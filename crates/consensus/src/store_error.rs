@@ -73,27 +73,13 @@ impl StoreError {
             return Self::Locked { dir };
         }
         // A file that another one names: the directory itself was made before.
-        if cause.contains("No such file or directory") {
+        if cause.contains("No such file or directory") || error.kind() == rocksdb::ErrorKind::Corruption {
             return Self::Corrupt { dir, cause };
         }
-        match error.kind() {
-            rocksdb::ErrorKind::Corruption => Self::Corrupt { dir, cause },
-            rocksdb::ErrorKind::InvalidArgument => Self::Foreign { dir, found: cause },
-            rocksdb::ErrorKind::NotFound
-            | rocksdb::ErrorKind::NotSupported
-            | rocksdb::ErrorKind::IOError
-            | rocksdb::ErrorKind::MergeInProgress
-            | rocksdb::ErrorKind::Incomplete
-            | rocksdb::ErrorKind::ShutdownInProgress
-            | rocksdb::ErrorKind::TimedOut
-            | rocksdb::ErrorKind::Aborted
-            | rocksdb::ErrorKind::Busy
-            | rocksdb::ErrorKind::Expired
-            | rocksdb::ErrorKind::TryAgain
-            | rocksdb::ErrorKind::CompactionTooLarge
-            | rocksdb::ErrorKind::ColumnFamilyDropped
-            | rocksdb::ErrorKind::Unknown => Self::Io { dir, cause },
+        if error.kind() == rocksdb::ErrorKind::InvalidArgument {
+            return Self::Foreign { dir, found: cause };
         }
+        Self::Io { dir, cause }
     }
 
     /// Tells the operating system's errors apart.
@@ -107,15 +93,10 @@ impl StoreError {
 
     /// The same of a file that nobody else puts there: strange bytes in it are damage.
     pub(crate) fn from_own(path: &Path, error: &CodecError) -> Self {
-        match error {
-            CodecError::Foreign(_) => Self::Corrupt { dir: path.to_owned(), cause: error.to_string() },
-            CodecError::Newer { .. }
-            | CodecError::WrongKind { .. }
-            | CodecError::Length { .. }
-            | CodecError::TooLarge(_)
-            | CodecError::Damaged
-            | CodecError::Unreadable { .. } => Self::from_codec(path, error),
+        if let CodecError::Foreign(_) = error {
+            return Self::Corrupt { dir: path.to_owned(), cause: error.to_string() };
         }
+        Self::from_codec(path, error)
     }
 
     /// Tells unreadable records apart.

@@ -5,6 +5,7 @@
 mod client;
 mod connection_limit;
 mod frame;
+mod handler;
 mod handshake;
 mod inbound_streams;
 mod message;
@@ -13,9 +14,10 @@ mod rejections;
 mod server;
 
 pub(crate) use client::{AskError, Caller, Lane, Link, LinkError, LinkTask, Links, ask_once};
+pub(crate) use handler::RequestHandler;
 pub use handshake::Refusal;
 pub(crate) use handshake::{HandshakeError, Local};
-pub(crate) use message::{Certified, Joined, LeaderHint, Piece, Request, Response};
+pub(crate) use message::{AppendV1, Certified, Joined, LeaderHint, Piece, Pulse, Request, Response};
 pub(crate) use raft_network::Network;
 pub(crate) use rejections::Told;
 pub(crate) use server::Listener;

@@ -10,6 +10,7 @@ mod peer_registry;
 mod verify_chain;
 
 pub(crate) use import_root::accept;
+pub use issue_certificates::CERTIFICATE_LIFETIME;
 pub(crate) use issue_certificates::{KeySeed, Lifetime, PublicKey, draw, public, root, sign};
 pub(crate) use keyring::{Held, Keyring, Stranger};
 pub(crate) use peer_registry::{Myself, OnDisks, Register, Shown, Whereabouts};

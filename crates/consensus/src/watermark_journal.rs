@@ -69,7 +69,7 @@ impl Journal {
         let database = Arc::new(Database::open(disk, dir, PURPOSE, &TABLES)?);
         let opened = stored_generation(&database)?;
         let generation = Arc::new(Generation { given: opened.into(), durable: opened.into() });
-        let writer = Arc::new(Writer::start(disk, "journal", database.clone(), metrics.sync.clone())?);
+        let writer = Arc::new(Writer::start(disk, "journal", &database, metrics.sync.clone())?);
         Ok(Self { database, writer, generation })
     }
 
@@ -310,24 +310,12 @@ fn stored(value: &[u8]) -> Result<MarkV2, CodecError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_domain::{Clock, MonoTime};
+    use crate::trust::tests::Hand;
     use tempfile::TempDir;
-
-    struct Stopped;
-
-    impl Clock for Stopped {
-        fn mono(&self) -> MonoTime {
-            MonoTime::default()
-        }
-
-        fn wall(&self) -> LogTime {
-            LogTime::default()
-        }
-    }
 
     fn open(dir: &TempDir) -> Journal {
         let mut registry = prometheus_client::registry::Registry::default();
-        Journal::open(dir.path(), JournalMetrics::register(&mut registry, Arc::new(Stopped))).unwrap()
+        Journal::open(dir.path(), JournalMetrics::register(&mut registry, Hand::at(0))).unwrap()
     }
 
     fn mark(session: u64, budget: u64, spent: u64) -> Mark {

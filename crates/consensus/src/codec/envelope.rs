@@ -1,6 +1,12 @@
 //! What stands before every record: `magic u8 | version u8 | kind u8 | flags u8 | len u32 | crc32 u32`.
 
-use super::{CodecError, RECORD_MAX, STATE_MAX};
+use super::CodecError;
+
+/// A length that a record claims to have may not make the reader allocate more than this.
+pub(super) const RECORD_MAX: usize = 64 << 20;
+
+/// The state of a whole cluster is one record in a snapshot file.
+pub(super) const STATE_MAX: usize = 3 << 30;
 
 /// Bytes before the payload.
 pub(crate) const HEADER_LEN: usize = 12;
@@ -52,24 +58,7 @@ impl Kind {
     }
 
     pub(super) const fn bytes_max(self) -> usize {
-        match self {
-            Self::State | Self::StateV2 | Self::StateV3 => STATE_MAX,
-            Self::Format
-            | Self::Vote
-            | Self::LogId
-            | Self::Entry
-            | Self::SnapshotMeta
-            | Self::Identity
-            | Self::Mark
-            | Self::Generation
-            | Self::MarkV2
-            | Self::Overspent
-            | Self::Begun
-            | Self::Certificate
-            | Self::Backup
-            | Self::Handshake
-            | Self::Frame => RECORD_MAX,
-        }
+        if matches!(self, Self::State | Self::StateV2 | Self::StateV3) { STATE_MAX } else { RECORD_MAX }
     }
 }
 

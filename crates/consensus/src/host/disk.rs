@@ -1,56 +1,12 @@
 //! What a disk must do: tables of records, files, and somebody who does what blocks.
 
 use super::BoxedFuture;
-use crate::store::WriterWork;
+use super::tables::{Table, Tables};
+use super::write_batching::WriterWork;
 use crate::store_error::StoreError;
-use std::fmt;
-use std::io;
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
+use std::{fmt, io};
 use tokio::sync::oneshot;
-
-/// A table of a database; records are sorted by key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Table(pub &'static str);
-
-/// One effect on a database.
-#[derive(Clone, Debug)]
-pub enum Write {
-    /// A record is stored, in place of another of the same key.
-    Put {
-        /// The table.
-        table: Table,
-        /// The key.
-        key: Vec<u8>,
-        /// The record.
-        value: Vec<u8>,
-    },
-    /// A record is removed, if it is there.
-    Delete {
-        /// The table.
-        table: Table,
-        /// The key.
-        key: Vec<u8>,
-    },
-    /// All records from a key up to, but not including, another are removed.
-    DeleteRange {
-        /// The table.
-        table: Table,
-        /// The first key.
-        from: Vec<u8>,
-        /// The key behind the last.
-        to: Vec<u8>,
-    },
-}
-
-/// When a write has to be safe.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// When the call returns, with everything written before.
-    Synced,
-    /// Some time; a crash may lose it, and then everything written after.
-    Unsynced,
-}
 
 /// How much room there is, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,45 +19,6 @@ pub struct Room {
 
 /// What blocks, to be done aside.
 pub type Job = Box<dyn FnOnce() + Send>;
-
-/// What is called for each record of a scan.
-pub type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError>;
-
-/// An open database. All calls may block.
-pub trait Tables: fmt::Debug + Send + Sync {
-    /// One record.
-    ///
-    /// # Errors
-    /// When it cannot be read.
-    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError>;
-
-    /// Visits records in order from a key on, until the visitor has seen enough.
-    ///
-    /// # Errors
-    /// When a record cannot be read, or the visitor's.
-    fn scan(&self, table: Table, from: &[u8], visit: Visit<'_>) -> Result<(), StoreError>;
-
-    /// Writes all or nothing.
-    ///
-    /// # Errors
-    /// When it cannot: what the disk holds then is not known.
-    fn write(&self, writes: Vec<Write>, durability: Durability) -> Result<(), StoreError>;
-
-    /// Frees the space of removed records from `first` to `last`, as far as that is cheap.
-    ///
-    /// Unlike in [`Write::DeleteRange`], **both ends are included**. Any record in the range may be destroyed, even
-    /// one that was never removed, and a crash does not bring it back.
-    ///
-    /// # Errors
-    /// When the disk fails.
-    fn reclaim(&self, table: Table, first: &[u8], last: &[u8]) -> Result<(), StoreError>;
-
-    /// Frees all that removed records take. Needs some room and a while.
-    ///
-    /// # Errors
-    /// When the disk fails.
-    fn compact(&self, table: Table) -> Result<(), StoreError>;
-}
 
 /// An open file.
 pub trait Content: fmt::Debug + Send + Sync {
@@ -213,4 +130,17 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
     let (sender, result) = oneshot::channel();
     disk.run(Box::new(move || drop(sender.send(work())))).await;
     result.await.map_err(|_| io::Error::other("a blocking disk task panicked"))
+}
+
+/// Atomically replaces the file `name` in `dir`, and waits until the new content is durable.
+pub(crate) fn replace_file(disk: &dyn Disk, dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
+    let draft = dir.join(format!("{name}.tmp"));
+    let write = || -> io::Result<()> {
+        let mut file = disk.create(&draft)?;
+        file.append(bytes)?;
+        file.sync()?;
+        disk.rename(&draft, &dir.join(name))?;
+        disk.sync_dir(dir)
+    };
+    write().map_err(|error| StoreError::from_io(&draft, &error))
 }

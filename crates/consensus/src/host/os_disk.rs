@@ -1,8 +1,8 @@
 //! The machine's disk: RocksDB, ordinary files, and threads for what blocks.
 
 use super::rocksdb_tables::Rocks;
+use super::write_batching::WriterWork;
 use super::{BoxedFuture, Content, Disk, Hands, Job, Room, Table, Tables};
-use crate::store::WriterWork;
 use crate::store_error::StoreError;
 use parking_lot::Mutex;
 use std::fs::File;

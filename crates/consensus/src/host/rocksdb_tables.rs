@@ -1,6 +1,6 @@
 //! A database of the machine's: RocksDB, and how it is opened.
 
-use super::disk::Visit;
+use super::Visit;
 use super::{Durability, Table, Tables, Write};
 use crate::store_error::StoreError;
 use rocksdb::{

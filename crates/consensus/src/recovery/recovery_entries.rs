@@ -44,10 +44,10 @@ pub(super) fn refounding(state: &State, heir: &Heir, founding: Founding) -> Stor
 }
 
 /// The id that the node of a new cluster has.
-pub(super) fn fresh_id(state: &State, founding: Founding) -> Option<NodeId> {
+pub(super) fn fresh_id(state: &State, founding: Founding) -> NodeId {
     let mut trial = state.membership.read().clone();
     trial.apply(state.time(), OfMembers::Refound(founding));
-    trial.iter().map(|(id, _)| id).next()
+    trial.iter().map(|(id, _)| id).next().expect("a founded cluster has a node")
 }
 
 fn entries(

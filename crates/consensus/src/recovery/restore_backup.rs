@@ -7,11 +7,9 @@ use super::plan_text;
 use super::read_data_dir::{RAFT, SNAPSHOTS};
 use super::recovery_entries::{self, Heir};
 use crate::host::{self, Host};
-use crate::replica::CERTIFICATE_LIFETIME;
-use crate::state_machine::State;
 use crate::store::{Database, Identity, LOG, META, Place, Snapshots, StoredLog, UNFINISHED};
 use crate::store_error::StoreError;
-use crate::trust::{self, Held, Keyring, Lifetime};
+use crate::trust::{self, CERTIFICATE_LIFETIME, Held, Keyring, Lifetime};
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, Name, NodeId};
 use quorate_membership::{FIRST_LINEAGE, Founding, Levels, Profile, StorageId};
 use std::fs::{File, Permissions, TryLockError};
@@ -146,15 +144,12 @@ impl Heirloom {
         };
         let storage = StorageId::new(random()?);
         let founding = Founding { cluster, storage, profile, root, starts: 0, boot: BootId::default() };
-        let (node, last) = (fresh_node(&backup.state, &founding), backup.last);
+        let node = recovery_entries::fresh_id(&backup.state, founding.clone());
+        let last = backup.last;
         let heir = Heir { node, address: wanted.peer_address, last, term: 0 };
         let log = recovery_entries::refounding(&backup.state, &heir, founding.clone());
-        Ok(Self {
-            node,
-            held: held(&founding, node, now)?,
-            log: StoredLog { purged: Some(last), ..log },
-            founding,
-        })
+        let held = held(&founding, node, now)?;
+        Ok(Self { node, held, log: StoredLog { purged: Some(last), ..log }, founding })
     }
 
     fn write(&self, dir: &Path, backup: &Backup, clock: &Arc<dyn Clock>) -> Result<(), RecoveryError> {
@@ -175,26 +170,10 @@ impl Heirloom {
     }
 }
 
-fn fresh_node(state: &State, founding: &Founding) -> NodeId {
-    recovery_entries::fresh_id(state, founding.clone()).expect("a founded cluster has a node")
-}
-
 /// What proves that the node is that node.
 fn held(founding: &Founding, node: NodeId, now: LogTime) -> Result<Held, RecoveryError> {
-    let (key, root) = (draw()?, &founding.root);
-    let public = trust::public(&key).map_err(|error| certificate(&error))?;
     let life = Lifetime { since: now, until: now.plus(CERTIFICATE_LIFETIME) };
-    let signed =
-        trust::sign(root, (founding.cluster, node), public, life).map_err(|error| certificate(&error))?;
-    Ok(Held {
-        key,
-        certificate: signed,
-        issuer: root.certificate.clone(),
-        since: life.since,
-        until: life.until,
-        roots: vec![root.certificate.clone()],
-        founding: None,
-    })
+    Held::issue(&founding.root, (founding.cluster, node), draw()?, life).map_err(|error| certificate(&error))
 }
 
 fn draw() -> Result<trust::KeySeed, RecoveryError> {

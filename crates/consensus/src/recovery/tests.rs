@@ -11,19 +11,20 @@ use crate::raft::{self, Peer};
 use crate::state_machine::State;
 use crate::store::{Database, Identity, LOG, META, Place, StoredLog};
 use crate::store_error::StoreError;
+use crate::trust::tests::{Hand, NOW, profile_at};
 use crate::watermark_journal::Journalled;
 use openraft::EntryPayload;
 use quorate_catalog::{ApiKeyText, Founding as CatalogFounding};
 use quorate_domain::{
-    Amount, BootId, BudgetId, Clock, ClusterId, KeyId, LogTime, MonoTime, NodeId, PlaceId, Secret, SessionId,
-    Subject, Unit, WindowId,
+    Amount, BootId, BudgetId, Clock, ClusterId, KeyId, LogTime, NodeId, PlaceId, Secret, SessionId, Subject,
+    Unit, WindowId,
 };
 use quorate_ledger::{
     Ask, AutoResolve, BudgetSpec, Command as OfLedger, Evidence, Expected, Kind, Mark, OpenSession,
     PutBudget, Reserve, SessionState, SpendingReport, Sync, Urgency,
 };
 use quorate_membership::{
-    Admission, Command as OfMembers, Founding, Levels, NewToken, Profile, Root, StorageId, TokenId,
+    Admission, Command as OfMembers, Founding, NewToken, Profile, Root, StorageId, TokenId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -38,26 +39,10 @@ fn plan(dirs: &[PathBuf]) -> Result<Plan, RecoveryError> {
     super::plan(dirs, |_| false)
 }
 
-struct Noon;
-
-impl Clock for Noon {
-    fn mono(&self) -> MonoTime {
-        MonoTime::default()
-    }
-
-    fn wall(&self) -> LogTime {
-        LogTime::from_millis(1_800_000_000_000)
-    }
-}
-
 fn profile(node: u64) -> Profile {
     Profile {
         name: Some(format!("gw-{node}").parse().unwrap()),
-        zone: None,
-        peer_address: format!("10.0.0.{node}:7000"),
-        admin_address: String::new(),
-        release: String::new(),
-        levels: Levels::OURS,
+        ..profile_at(&format!("10.0.0.{node}:7000"))
     }
 }
 
@@ -206,6 +191,22 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
+fn mark(session: u64, spent_bound: u64, settled: u64, overrun: u64) -> Mark {
+    let [spent_bound, settled, overrun] = [spent_bound, settled, overrun].map(Amount::new);
+    let (session, window) = (SessionId::new(session), WindowId::LIFETIME);
+    Mark { session, budget: BUDGET, window, spent_bound, settled, overrun }
+}
+
+fn journal(marks: &[Mark]) -> Journalled {
+    Journalled { marks: marks.to_vec(), ..Journalled::default() }
+}
+
+fn apply_all(state: &State, commands: Vec<OfLedger>) {
+    for command in commands {
+        state.ledger.write().apply(state.time(), command);
+    }
+}
+
 fn sessions(state: &State) -> Vec<(u64, SessionState)> {
     state.ledger.read().sessions().map(|(id, life)| (id.get(), life.state)).collect()
 }
@@ -308,16 +309,9 @@ fn what_the_node_spent_of_grants_that_its_copy_lacks_is_counted() {
         let holding = ledger.budget(BUDGET).unwrap().current().holding(SessionId::new(session)).unwrap();
         holding.granted.get()
     };
-    let (own, window) = (NodeId::new(1), WindowId::LIFETIME);
-    let mark = |session, spent| Mark {
-        session: SessionId::new(session),
-        budget: BUDGET,
-        window,
-        spent_bound: Amount::new(spent),
-        settled: Amount::ZERO,
-        overrun: Amount::ZERO,
-    };
-    let journal = |marks: &[Mark]| Journalled { marks: marks.to_vec(), ..Journalled::default() };
+    let own = NodeId::new(1);
+    let mark = |session, spent| mark(session, spent, 0, 0);
+
     let beyond = |marks: &[Mark]| Beyond::of(&state, own, &journal(marks));
     assert_eq!(beyond(&[mark(1, held(1))]).spent, BTreeMap::new(), "all of it is in the copy");
     let more = beyond(&[mark(1, held(1) + 5)]);
@@ -330,38 +324,25 @@ fn what_the_node_spent_of_grants_that_its_copy_lacks_is_counted() {
 
     let before = state.ledger.read().report(BUDGET).unwrap();
     let told = more.told(&state, own);
-    for command in told.iter().chain(&told) {
-        state.ledger.write().apply(state.time(), command.clone());
-    }
+    apply_all(&state, [told.clone(), told].concat());
     let after = state.ledger.read().report(BUDGET).unwrap();
     assert_eq!((after.overspend, before.free.get() - after.free.get()), (Amount::new(5), 5));
 
     // It goes on counting what it overspent besides, in the same account.
     let overspent = BTreeMap::from([(BUDGET, Amount::new(40))]);
     let besides = Journalled { overspent, ..journal(&[mark(1, held(1) + 5)]) };
-    for command in Beyond::of(&state, own, &besides).told(&state, own) {
-        state.ledger.write().apply(state.time(), command);
-    }
+    apply_all(&state, Beyond::of(&state, own, &besides).told(&state, own));
     assert_eq!(state.ledger.read().report(BUDGET).unwrap().overspend, Amount::new(45));
 }
 
 /// G1: of what the copy holds the next start tells the overrun; of the rest nobody else would.
 #[test]
 fn what_was_billed_beyond_grants_that_the_copy_lacks_is_counted() {
-    let (state, own, window) = (furnished(), NodeId::new(1), WindowId::LIFETIME);
-    let mark = |session, overrun| Mark {
-        session: SessionId::new(session),
-        budget: BUDGET,
-        window,
-        spent_bound: Amount::new(1),
-        settled: Amount::new(1),
-        overrun: Amount::new(overrun),
-    };
-    let journal = |marks: &[Mark]| Journalled { marks: marks.to_vec(), ..Journalled::default() };
+    let (state, own) = (furnished(), NodeId::new(1));
+    let mark = |session, overrun| mark(session, 1, 1, overrun);
+
     let told = |marks: &[Mark]| {
-        for command in Beyond::of(&state, own, &journal(marks)).told(&state, own) {
-            state.ledger.write().apply(state.time(), command);
-        }
+        apply_all(&state, Beyond::of(&state, own, &journal(marks)).told(&state, own));
         state.ledger.read().report(BUDGET).unwrap().overspend.get()
     };
     assert_eq!(told(&[mark(1, 5_000)]), 0, "the copy holds it: its overrun is told when the node starts");
@@ -372,9 +353,7 @@ fn what_was_billed_beyond_grants_that_the_copy_lacks_is_counted() {
     let over = OfLedger::ExpireSession { session: SessionId::new(1) };
     state.ledger.write().apply(state.time(), over);
     let beyond = Beyond::of(&state, own, &journal(&[mark(1, 5_000), mark(4, 7_000)]));
-    for command in beyond.told(&state, own) {
-        state.ledger.write().apply(state.time(), command);
-    }
+    apply_all(&state, beyond.told(&state, own));
     let report = state.ledger.read().report(BUDGET).unwrap();
     assert_eq!((report.overspend.get(), report.overrun.get()), (7_001, 5_000));
 }
@@ -391,14 +370,7 @@ fn what_was_returned_may_have_been_granted_again() {
     let told =
         Sync { session, sequence: 9, generation: 0, reports: vec![report], asks: vec![], overspent: vec![] };
     state.ledger.write().apply(state.time(), OfLedger::Sync(told));
-    let mark = Mark {
-        session,
-        budget: BUDGET,
-        window,
-        spent_bound: granted,
-        settled: granted,
-        overrun: Amount::ZERO,
-    };
+    let mark = mark(1, granted.get(), granted.get(), 0);
     let beyond = Beyond::of(&state, own, &Journalled { marks: vec![mark], ..Journalled::default() });
     assert_eq!(beyond.spent.values().copied().collect::<Vec<_>>(), [granted.saturating_sub(used)]);
 }
@@ -459,23 +431,18 @@ fn a_file_holds_all_of_the_state_and_damage_anywhere_is_told() {
     assert_eq!(Backup::read(&path).unwrap().state.hash(), state.hash());
     let contents = inspect(&path).unwrap();
     assert_eq!((contents.index, contents.budgets, contents.nodes, contents.sessions), (4, 1, 3, 3));
+    let is_damage = |error: &_| matches!(error, StoreError::Corrupt { .. } | StoreError::Foreign { .. });
     for place in (0..bytes.len()).step_by(7) {
         let mut damaged = bytes.clone();
         damaged[place] ^= 0x10;
         std::fs::write(&path, &damaged).unwrap();
         let told = inspect(&path).unwrap_err();
-        assert!(
-            matches!(told, StoreError::Corrupt { .. } | StoreError::Foreign { .. }),
-            "byte {place}: {told}"
-        );
+        assert!(is_damage(&told), "byte {place}: {told}");
     }
     for length in (0..bytes.len()).step_by(7) {
         std::fs::write(&path, &bytes[..length]).unwrap();
         let told = inspect(&path).unwrap_err();
-        assert!(
-            matches!(told, StoreError::Corrupt { .. } | StoreError::Foreign { .. }),
-            "{length} bytes: {told}"
-        );
+        assert!(is_damage(&told), "{length} bytes: {told}");
     }
 }
 
@@ -484,7 +451,7 @@ fn a_new_cluster_begins_with_a_file_and_has_nothing_of_the_old_one_but_its_state
     let root = TempDir::new().unwrap();
     let (file, dir) = (root.path().join("a.snapshot"), root.path().join("data"));
     written(&furnished(), &file);
-    let clock: Arc<dyn Clock> = Arc::new(Noon);
+    let clock: Arc<dyn Clock> = Hand::at(NOW);
     let wanted = || Wanted { name: "new".parse().unwrap(), peer_address: "10.9.9.9:7000".to_owned() };
     std::fs::create_dir_all(dir.join("lost+found")).unwrap();
     let restored = restore(&file, &dir, wanted(), &clock).unwrap();
@@ -516,7 +483,7 @@ fn of_several_that_restore_to_one_place_at_once_one_does_and_the_others_are_told
     // What an attempt leaves that was cut short.
     std::fs::create_dir_all(dir.join("raft")).unwrap();
     std::fs::write(dir.join("restoring"), "").unwrap();
-    let clock: Arc<dyn Clock> = Arc::new(Noon);
+    let clock: Arc<dyn Clock> = Hand::at(NOW);
     let attempt = || {
         let wanted = Wanted { name: "new".parse().unwrap(), peer_address: "10.9.9.9:7000".to_owned() };
         restore(&file, &dir, wanted, &clock)

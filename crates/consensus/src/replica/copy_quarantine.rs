@@ -3,97 +3,144 @@
 //! It takes part once a majority without it has written down its start; the other one finds none from then on. A node that has lost its disk's last
 //! entries is let in the same way by Viewstamped Replication (Liskov and Cowling, *Viewstamped Replication Revisited*, 2012, §4.3).
 
-use super::shared::Core;
-use crate::transport::{HandshakeError, Lane, Request};
-use crate::trust::Shown;
+use super::local_node::LocalNode;
+use crate::transport::{Lane, Refusal, Request, Told};
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_domain::NodeId;
 use quorate_membership::Introduction;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
+
+/// Whoever leads lets a node in within a few rounds, or refuses it itself. Longer than two questions to a peer that is silent.
+const LET_IN_PATIENCE: Duration = Duration::from_secs(6);
 
 /// Others that run write it down within a second.
 const LONG: Duration = Duration::from_secs(10);
 /// A node that runs answers within a few heartbeats.
 const SOON: Duration = Duration::from_secs(1);
 
-/// From now on this node votes and keeps entries for others.
-pub(super) fn take_part(core: &Core) {
-    if !core.takes_part.send_replace(true) {
-        core.raft.runtime_config().elect(true);
-        tracing::info!("this node now votes and stores entries: no other copy can act in its place");
+/// The two flags that keep a copied data directory from voting (M2). Only this type writes them.
+pub(super) struct Quarantine {
+    local: Arc<LocalNode>,
+    /// Whether this node may vote and store entries.
+    takes_part: watch::Sender<bool>,
+    /// Whether the cluster has recorded this start of the node.
+    let_in: watch::Sender<bool>,
+}
+
+impl Quarantine {
+    /// Takes ownership of `takes_part`, whose receiver the Raft network reads.
+    pub(super) fn new(local: Arc<LocalNode>, takes_part: watch::Sender<bool>) -> Self {
+        Self { local, takes_part, let_in: watch::Sender::new(false) }
     }
-}
 
-/// Until the others have let this node in it neither votes nor keeps entries for them. If it leads, a majority has done so.
-pub(super) fn stand_back(core: &Core) {
-    if !core.leads() && core.takes_part.send_replace(false) {
-        core.raft.runtime_config().elect(false);
-        tracing::warn!(
-            "this node has stopped voting and storing entries: a leader reports that its disk lost entries"
-        );
+    /// Returns whether this node may vote and store entries.
+    pub(super) fn takes_part(&self) -> bool {
+        *self.takes_part.borrow()
     }
-}
 
-/// Whether this node is a majority by itself, by its own log, which may be old.
-pub(super) fn votes_alone(core: &Core) -> bool {
-    let metrics = core.raft.metrics();
-    let metrics = metrics.borrow_watched();
-    metrics.membership_config.voter_ids().eq([core.node.get()])
-}
+    /// Waits until this node may vote and store entries.
+    pub(super) async fn until_taking_part(&self) {
+        // The wait cannot fail, because `self` owns the sender.
+        let _ = self.takes_part.subscribe().wait_for(|takes_part| *takes_part).await;
+    }
 
-/// Whether there is nobody whom it would have to ask: by its own log, which may be old, and by the seeds.
-pub(super) async fn is_alone(core: &Core) -> bool {
-    // A file that was written for all nodes names this one, too.
-    let others = core.seeds.iter().filter(|seed| **seed != core.profile.peer_address);
-    let calls = others.map(|seed| core.links.meet(seed, None));
-    let is_nobody = |met: &Result<Option<Shown>, HandshakeError>| match met {
-        Ok(shown) => shown.is_some_and(|shown| shown.boot == core.boot),
-        // Also whoever does not take this node's certificate, which may be as old as its log.
-        Err(error) => !error.is_from_somebody(),
-    };
-    votes_alone(core) && join_all(calls).await.iter().all(is_nobody)
+    /// Returns whether the cluster has recorded this start of the node.
+    pub(super) fn is_start_recorded(&self) -> bool {
+        *self.let_in.borrow()
+    }
+
+    /// Notes that the cluster has recorded this start of the node.
+    pub(super) fn mark_start_recorded(&self) {
+        self.let_in.send_replace(true);
+    }
+
+    /// Says what can be done about it, should it take long.
+    pub(super) async fn warn_if_prolonged(self: Arc<Self>) {
+        if tokio::time::timeout(LONG, self.until_taking_part()).await.is_err() {
+            tracing::warn!(
+                "this node's data directory was copied or moved; it will not vote or store entries until a \
+                 majority of the other nodes has recorded its start. If they cannot return, this is the latest \
+                 copy and no other copy is running, run `quorate recover moved --data-dir DIR` and restart this \
+                 node"
+            );
+        }
+    }
+
+    /// From now on this node votes and keeps entries for others.
+    pub(super) fn take_part(&self) {
+        if !self.takes_part.send_replace(true) {
+            self.local.raft.runtime_config().elect(true);
+            tracing::info!("this node now votes and stores entries: no other copy can act in its place");
+        }
+    }
+
+    /// Until the others have let this node in it neither votes nor keeps entries for them. If it leads, a majority has done so.
+    fn stand_back(&self) {
+        if !self.local.leads() && self.takes_part.send_replace(false) {
+            self.local.raft.runtime_config().elect(false);
+            tracing::warn!(
+                "this node has stopped voting and storing entries: a leader reports that its disk lost entries"
+            );
+        }
+    }
+
+    /// Whether this node is a majority by itself, by its own log, which may be old.
+    pub(super) fn votes_alone(&self) -> bool {
+        let metrics = self.local.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.membership_config.voter_ids().eq([self.local.id.get()])
+    }
+
+    /// Resolves once a leader says that this node's disk lacks what was on it, unless the others have let this start of the node in: a leader that was out of
+    /// reach then does not know that, nor that it leads no more. Until they have, the node takes no part: with it, a majority could decide otherwise what was decided.
+    pub(super) async fn old_disk(&self, told: &Told) -> Refusal {
+        let mut let_in = self.let_in.subscribe();
+        loop {
+            let refusal = told.has_old_disk().await;
+            if self.votes_alone() {
+                // Nobody let it in but itself, and there is a leader.
+                return refusal;
+            }
+            if !*let_in.borrow() {
+                self.stand_back();
+                let soon = tokio::time::timeout(LET_IN_PATIENCE, let_in.wait_for(|let_in| *let_in)).await;
+                if !matches!(soon, Ok(Ok(_))) {
+                    return refusal;
+                }
+                self.take_part();
+            }
+            told.has_good_disk();
+        }
+    }
 }
 
 /// Whether the start that the cluster knows of a node still answers at its address, and is another than this one. A copy asks that itself, but it may not
 /// reach its original, or have asked while that stood still.
-pub(super) async fn original_answers(core: &Core, told: &Introduction) -> bool {
+pub(super) async fn original_answers(local: &LocalNode, told: &Introduction) -> bool {
     let known = {
-        let members = core.state.membership.read();
+        let members = local.state.membership.read();
         let other = members.get(told.node).filter(|known| known.boot != told.boot);
         other.map(|known| (known.boot, known.address().to_owned()))
     };
     let Some((boot, address)) = known else { return false };
-    let met = tokio::time::timeout(SOON, core.links.meet(&address, Some(told.node))).await;
+    let met = tokio::time::timeout(SOON, local.links.meet(&address, Some(told.node))).await;
     matches!(met, Ok(Ok(Some(shown))) if shown.boot == boot)
 }
 
 /// Whether a majority answers without a node. Once it is written that it was started elsewhere nobody heeds the start before that, which may run and be needed.
-pub(super) async fn can_do_without(core: &Core, node: NodeId) -> bool {
+pub(super) async fn can_do_without(local: &LocalNode, node: NodeId) -> bool {
     let voters: Vec<NodeId> = {
-        let metrics = core.raft.metrics();
+        let metrics = local.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.voter_ids().map(NodeId::new).collect()
     };
     let answers = async |voter: NodeId| {
-        let Some(link) = core.link(voter) else { return false };
-        voter == core.node || link.ask(Lane::Control, &Request::Applied { index: 0 }, SOON).await.is_ok()
+        let Some(link) = local.link(voter) else { return false };
+        voter == local.id || link.ask(Lane::Control, &Request::Applied { index: 0 }, SOON).await.is_ok()
     };
     let others = voters.iter().filter(|voter| **voter != node).map(|voter| answers(*voter));
     2 * join_all(others).await.into_iter().filter(|answers| *answers).count() > voters.len()
-}
-
-/// Says what can be done about it, should it take long.
-pub(super) async fn run(core: Arc<Core>) {
-    let mut takes_part = core.takes_part.subscribe();
-    let soon = tokio::time::timeout(LONG, takes_part.wait_for(|takes_part| *takes_part)).await;
-    if soon.is_err() {
-        tracing::warn!(
-            "this node's data directory was copied or moved; it will not vote or store entries until a \
-             majority of the other nodes has recorded its start. If they cannot return, this is the latest \
-             copy and no other copy is running, run `quorate recover moved --data-dir DIR` and restart this \
-             node"
-        );
-    }
 }

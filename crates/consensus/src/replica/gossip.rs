@@ -1,6 +1,6 @@
 //! What members tell each other beside the log: worth nothing in a minute, and nothing that has to be agreed on. Who does not hear it is not told again.
 
-use super::shared::Core;
+use super::local_node::LocalNode;
 use crate::transport::{Lane, Link, Request};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -30,8 +30,8 @@ impl Default for News {
 }
 
 /// Tells all members what this node has to tell. Runs until the replica stops.
-pub(super) async fn run(core: Arc<Core>) {
-    let mut news = core.news.told.subscribe();
+pub(super) async fn run(local: Arc<LocalNode>, gossip: Arc<News>) {
+    let mut news = gossip.told.subscribe();
     // A member that does not answer keeps nobody else waiting.
     let mut under_way = FuturesUnordered::new();
     loop {
@@ -39,9 +39,9 @@ pub(super) async fn run(core: Arc<Core>) {
             Some(()) = under_way.next() => {}
             news = news.recv(), if under_way.len() < NEWS_MAX => match news {
                 Ok(news) => {
-                    let (members, _) = core.here_and_gone();
-                    let others = members.into_iter().filter(|member| *member != core.node);
-                    let links = others.filter_map(|member| core.link(member));
+                    let (members, _) = local.here_and_gone();
+                    let others = members.into_iter().filter(|member| *member != local.id);
+                    let links = others.filter_map(|member| local.link(member));
                     under_way.extend(links.map(|link| tell(link, news.clone())));
                 }
                 Err(RecvError::Lagged(_)) => {}

@@ -1,14 +1,14 @@
 //! The handle: what the rest of the node does with the cluster.
 
+use super::components::Components;
 use super::error::{ChangeError, ProposeError, ReadError};
-use super::health::cluster_status::{self, Status};
-use super::leadership::leader_view;
+use super::health::cluster_status::Status;
+use super::health::disk_space;
 use super::lease::revocation_barrier;
-use super::propose::proposer;
-use super::runner;
-use super::shared::Core;
+use super::peer_calls;
 use crate::command::{Command, Outcome};
 use crate::host::write_timer::Underway;
+use crate::recovery::BackupFile;
 use crate::state_machine::State;
 use crate::transport::{Lane, Request, Response};
 use crate::{host, trust};
@@ -31,7 +31,7 @@ const PAUSE: Duration = Duration::from_millis(25);
 
 /// A cheap handle on this node's part in the cluster. Every call works on every node.
 #[derive(Clone, Debug)]
-pub struct Replica(pub(super) Arc<Core>);
+pub struct Replica(pub(super) Arc<Components>);
 
 impl Replica {
     /// Proposes a command and waits for its outcome, for five seconds at most.
@@ -47,7 +47,7 @@ impl Replica {
     /// # Errors
     /// See [`ProposeError`]: each tells whether the command may have been applied.
     pub async fn propose_within(&self, command: Command, within: Duration) -> Result<Outcome, ProposeError> {
-        proposer::propose(&self.0, command, within).await
+        self.0.proposer.propose(command, within).await
     }
 
     /// Waits until this node has applied everything that was acknowledged anywhere before the call. What is read
@@ -62,79 +62,78 @@ impl Replica {
     /// Until when this node may go by what it has applied, and for how long a lease lasts at most.
     #[must_use]
     pub fn lease(&self) -> (&Arc<Lease>, Span) {
-        (&self.0.freshness.lease, self.0.freshness.bound.span())
+        (&self.0.leases.lease, self.0.leases.bound.span())
     }
 
     /// Waits until no node goes by what was withdrawn any more, as by the revocation of a key: every member has applied it,
     /// or its lease has ended. It was committed at `since` or before, on this node's clock, and this node has applied it.
     pub async fn everywhere(&self, since: MonoTime) -> Standing {
-        revocation_barrier::everywhere(&self.0, since).await
+        revocation_barrier::everywhere(&self.0.local, &self.0.leases, since).await
     }
 
     /// The replicated state as far as this node has applied it.
     #[must_use]
     pub fn state(&self) -> &Arc<State> {
-        &self.0.state
+        &self.0.local.state
     }
 
     /// The index of the last applied entry. Changes after the state did.
     #[must_use]
     pub fn applied(&self) -> watch::Receiver<u64> {
-        self.0.applied.clone()
+        self.0.local.applied.clone()
     }
 
     /// Resolves once this node votes and keeps entries for others: at once, unless its directory comes [from elsewhere](crate::Settings::from_elsewhere).
     pub async fn takes_part(&self) {
-        // The sender lives as long as this handle.
-        let _ = self.0.takes_part.subscribe().wait_for(|takes_part| *takes_part).await;
+        self.0.quarantine.until_taking_part().await;
     }
 
     /// The leader, as this node knows it.
     #[must_use]
     pub fn leader(&self) -> watch::Receiver<Option<NodeId>> {
-        self.0.leader.subscribe()
+        self.0.local.leader.subscribe()
     }
 
     /// This node.
     #[must_use]
     pub fn node(&self) -> NodeId {
-        self.0.node
+        self.0.local.id
     }
 
     /// The cluster.
     #[must_use]
     pub fn cluster(&self) -> ClusterId {
-        self.0.cluster
+        self.0.local.cluster
     }
 
     /// This start of the process.
     #[must_use]
     pub fn boot(&self) -> BootId {
-        self.0.boot
+        self.0.local.boot
     }
 
     /// Where peers dial this node.
     #[must_use]
     pub fn address(&self) -> &str {
-        &self.0.profile.peer_address
+        &self.0.registration.profile.peer_address
     }
 
     /// Since when a write to the log has been under way.
     #[must_use]
     pub fn underway(&self) -> Underway {
-        self.0.log.underway().clone()
+        self.0.storage.log.underway().clone()
     }
 
     /// Has peers told how many requests are under way on this node, whenever they ask.
     pub fn tell_requests(&self, count: impl Fn() -> usize + Send + Sync + 'static) {
-        self.0.vitals.lock().count = Some(Box::new(count));
+        self.0.health.vitals.lock().count = Some(Box::new(count));
     }
 
     /// Tells all other members something that is soon out of date. Who does not hear it is not told again; where there is too much to tell, some is
     /// not.
     pub fn tell(&self, news: Vec<u8>) {
         // Nobody is told while the replica does not run.
-        let _n_listeners = self.0.news.told.send(news);
+        let _n_listeners = self.0.gossip.told.send(news);
     }
 
     /// Sets the handler of peers' calls. Only the first one counts. It returns `None` once it can serve no more.
@@ -153,30 +152,40 @@ impl Replica {
     /// # Errors
     /// Why there is no reply, for operators.
     pub async fn call(&self, node: NodeId, message: Vec<u8>, timeout: Duration) -> Result<Vec<u8>, String> {
-        super::peer_calls::call(&self.0, node, message, timeout).await
+        peer_calls::call(&self.0.local, node, message, timeout).await
+    }
+
+    /// All of the state as this node has it now, as the bytes of a file. Applying waits while it is copied, requests do not.
+    ///
+    /// # Errors
+    /// When the node stops meanwhile.
+    pub async fn backup(&self) -> Result<BackupFile, ReadError> {
+        let state = Arc::clone(self.state());
+        let made = host::run_blocking(&*self.0.storage.disk, move || BackupFile::of(&state));
+        made.await.map_err(|_| ReadError::Stopped)
     }
 
     /// Takes a snapshot, and deletes the older one and the log from the disk. Returns whether that succeeded.
     pub async fn truncate_log(&self) -> bool {
-        super::health::disk_space::make_room(&self.0).await
+        disk_space::make_room(&self.0.local, &self.0.storage).await
     }
 
     /// What other members tell from now on.
     #[must_use]
     pub fn news(&self) -> broadcast::Receiver<Vec<u8>> {
-        self.0.news.heard.subscribe()
+        self.0.gossip.heard.subscribe()
     }
 
     /// Notes that a write to one of this node's databases took seconds: it should not lead for a while.
     pub fn note_stall(&self) {
-        self.0.metrics.machine.stalls.inc();
-        self.0.vitals.lock().stalled(self.0.clock.mono());
+        self.0.local.metrics.machine.stalls.inc();
+        self.0.health.vitals.lock().stalled(self.0.local.clock.mono());
     }
 
     /// This node's view of the cluster.
     #[must_use]
     pub fn status(&self) -> Status {
-        cluster_status::status(&self.0)
+        self.0.health.status(self.0.quarantine.takes_part())
     }
 
     /// Makes a join token that is good for so long and so many nodes. Its secret is nowhere else.
@@ -184,10 +193,10 @@ impl Replica {
     /// # Errors
     /// When it cannot be written, or there are too many.
     pub async fn create_token(&self, ttl: Span, uses: u32, actor: String) -> Result<JoinToken, ChangeError> {
-        let core = &self.0;
+        let local = &self.0.local;
         self.until_founded().await?;
         let (roots, oldest, seeds) = {
-            let members = core.state.membership.read();
+            let members = local.state.membership.read();
             let authority = members.authority().ok_or(Rejection::NotFounded)?;
             let seeds =
                 members.iter().map(|(_, record)| record.address().to_owned()).take(SEEDS_MAX).collect();
@@ -203,8 +212,8 @@ impl Replica {
         drawn(&mut id)?;
         drawn(&mut secret)?;
         let id = TokenId::new(u64::from_le_bytes(id));
-        let token = JoinToken { cluster: core.cluster, roots, id, secret: Secret::new(secret), seeds };
-        let until = core.state.time().plus(ttl);
+        let token = JoinToken { cluster: local.cluster, roots, id, secret: Secret::new(secret), seeds };
+        let until = local.state.time().plus(ttl);
         let new = NewToken { token: id, digest: token.digest(), until, uses, actor, root: oldest };
         self.change(membership::Command::CreateToken(new)).await?;
         Ok(token)
@@ -220,7 +229,7 @@ impl Replica {
             return Err(ChangeError::AuthorityEnded);
         }
         let root = match brought {
-            Some(brought) => trust::accept(&brought, self.0.cluster, self.0.clock.wall())?,
+            Some(brought) => trust::accept(&brought, self.0.local.cluster, self.0.local.clock.wall())?,
             None => self.make_root()?,
         };
         self.change(membership::Command::Rotate { root }).await
@@ -228,14 +237,15 @@ impl Replica {
 
     /// Whether nodes talk only because they have not hung up: a change to another root would have them call each other anew, and refuse.
     fn has_authority_ended(&self) -> bool {
-        let members = self.0.state.membership.read();
-        let has_ended = members.authority().is_some_and(|known| known.signer().until <= self.0.clock.wall());
+        let members = self.0.local.state.membership.read();
+        let has_ended =
+            members.authority().is_some_and(|known| known.signer().until <= self.0.local.clock.wall());
         has_ended && members.iter().count() > 1
     }
 
     fn make_root(&self) -> Result<Root, ChangeError> {
         let key = trust::draw().map_err(|error| ChangeError::Random(error.to_string()))?;
-        let root = trust::root(self.0.cluster, &key, self.0.clock.wall());
+        let root = trust::root(self.0.local.cluster, &key, self.0.local.clock.wall());
         root.map_err(|error| ChangeError::Certificate(error.to_string()))
     }
 
@@ -263,8 +273,8 @@ impl Replica {
     /// A founder enters its cluster some moments after it leads.
     pub(super) async fn until_founded(&self) -> Result<(), ChangeError> {
         self.read_barrier(PROPOSE_PATIENCE).await.map_err(|_| ChangeError::TimedOut)?;
-        let mut applied = self.0.applied.clone();
-        let founded = applied.wait_for(|_| self.0.state.membership.read().cluster().is_some());
+        let mut applied = self.0.local.applied.clone();
+        let founded = applied.wait_for(|_| self.0.local.state.membership.read().cluster().is_some());
         tokio::time::timeout(PROPOSE_PATIENCE, founded).await.map(drop).map_err(|_| ChangeError::TimedOut)
     }
 
@@ -277,7 +287,7 @@ impl Replica {
             loop {
                 match self.ask_sight().await {
                     Some(sight) => return Ok(sight),
-                    None if self.0.pending.is_closed() => return Err(ReadError::Stopped),
+                    None if self.0.proposer.is_stopped() => return Err(ReadError::Stopped),
                     None => tokio::time::sleep(PAUSE).await,
                 }
             }
@@ -286,13 +296,13 @@ impl Replica {
     }
 
     async fn ask_sight(&self) -> Option<Sight> {
-        let core = &self.0;
-        let leader = core.leader()?;
-        if leader == core.node {
-            return leader_view::sight(core);
+        let local = &self.0.local;
+        let leader = local.leader()?;
+        if leader == local.id {
+            return self.0.leadership.sight();
         }
         let answer =
-            core.link(leader)?.ask(Lane::Control, &Request::Sight, core.timings.election_max * 2).await;
+            local.link(leader)?.ask(Lane::Control, &Request::Sight, local.timings.election_max * 2).await;
         if let Ok(Response::Sight(sight)) = answer { Some(sight) } else { None }
     }
 
@@ -302,17 +312,17 @@ impl Replica {
     /// # Errors
     /// When nobody leads, when the other one should not, when yet another one was elected, or when it takes too long.
     pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
-        let core = &self.0;
-        let leader = core.leader().ok_or(ChangeError::NotLeader(None))?;
-        if leader == core.node {
-            return runner::hand_over_as_told(core, to).await;
+        let local = &self.0.local;
+        let leader = local.leader().ok_or(ChangeError::NotLeader(None))?;
+        if leader == local.id {
+            return self.0.leadership.hand_over_as_told(to).await;
         }
         if Some(leader) == to {
             return Ok(leader);
         }
-        let link = core.link(leader).ok_or(ChangeError::NotLeader(None))?;
+        let link = local.link(leader).ok_or(ChangeError::NotLeader(None))?;
         // The leader waits for as long, and then says so.
-        let within = runner::patience(core) + core.timings.election_max;
+        let within = self.0.leadership.patience() + local.timings.election_max;
         match link.ask(Lane::Control, &Request::HandOver { to }, within).await {
             Ok(Response::HandedOver(leader)) => Ok(leader),
             Ok(Response::NotLeader(hint)) => Err(ChangeError::NotLeader(hint.map(|hint| hint.node))),
@@ -322,31 +332,31 @@ impl Replica {
     }
 
     async fn barrier(&self) -> Result<(), ReadError> {
-        let mut leader = self.0.leader.subscribe();
+        let mut leader = self.0.local.leader.subscribe();
         let index = loop {
             leader.mark_unchanged();
             if let Some(index) = self.read_index().await {
                 break index;
             }
-            if self.0.pending.is_closed() {
+            if self.0.proposer.is_stopped() {
                 return Err(ReadError::Stopped);
             }
             let _ = tokio::time::timeout(PAUSE, leader.changed()).await;
         };
-        let mut applied = self.0.applied.clone();
+        let mut applied = self.0.local.applied.clone();
         applied.wait_for(|applied| *applied >= index).await.map(drop).map_err(|_| ReadError::Stopped)
     }
 
     async fn read_index(&self) -> Option<u64> {
-        let core = &self.0;
-        let leader = core.leader()?;
-        if leader == core.node {
-            let linearizer = core.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
+        let local = &self.0.local;
+        let leader = local.leader()?;
+        if leader == local.id {
+            let linearizer = local.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
             return Some(linearizer.read_log_id().index());
         }
         // One round of heartbeats by the leader; a little more than its lease lasts, and it is asked again.
-        let within = core.timings.election_max * 2;
-        let answer = core.link(leader)?.ask(Lane::Control, &Request::ReadIndex, within).await.ok()?;
+        let within = local.timings.election_max * 2;
+        let answer = local.link(leader)?.ask(Lane::Control, &Request::ReadIndex, within).await.ok()?;
         if let Response::ReadIndex(index) = answer { Some(index) } else { None }
     }
 }

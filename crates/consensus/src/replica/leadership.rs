@@ -2,3 +2,4 @@
 
 pub(super) mod health_poll;
 pub(super) mod leader_view;
+mod transfer;

@@ -1,6 +1,6 @@
 //! Calls between the owners of two replicas, over the peers' authenticated connection. Raft's traffic goes first.
 
-use super::shared::Core;
+use super::local_node::LocalNode;
 use crate::transport::{Lane, Piece, Request, Response};
 use futures_util::future::BoxFuture;
 use quorate_catalog::stored::LEVEL_JSON;
@@ -11,22 +11,22 @@ use std::time::Duration;
 pub(super) type Handler = Box<dyn Fn(NodeId, Vec<u8>) -> Option<BoxFuture<'static, Vec<u8>>> + Send + Sync>;
 
 pub(super) async fn call(
-    core: &Core,
+    local: &LocalNode,
     node: NodeId,
     message: Vec<u8>,
     timeout: Duration,
 ) -> Result<Vec<u8>, String> {
     // An older release would close the connection, which Raft uses too.
     let is_older =
-        core.state.membership.read().get(node).is_some_and(|it| it.profile.levels.max < LEVEL_JSON);
+        local.state.membership.read().get(node).is_some_and(|it| it.profile.levels.max < LEVEL_JSON);
     if is_older {
         return Err("it runs an older release".to_owned());
     }
-    let link = core.link(node).ok_or("it has not finished joining")?;
-    let response = link.ask(Lane::Snapshot, &Request::Call(Piece(message)), timeout).await;
+    let link = local.link(node).ok_or("it has not finished joining")?;
+    let response = link.ask(Lane::Snapshot, &Request::Call(Piece(message.into())), timeout).await;
     let response = response.map_err(|error| error.to_string())?;
     if let Response::Called(reply) = response {
-        return Ok(reply.0);
+        return Ok(reply.0.into());
     }
     Err(if let Response::Failed(reason) = response {
         reason
@@ -35,9 +35,9 @@ pub(super) async fn call(
     })
 }
 
-pub(super) async fn serve(core: &Core, peer: NodeId, message: Vec<u8>) -> Response {
-    match core.call_handler.get().and_then(|handler| handler(peer, message)) {
-        Some(reply) => Response::Called(Piece(reply.await)),
+pub(super) async fn serve(handler: Option<&Handler>, peer: NodeId, message: Vec<u8>) -> Response {
+    match handler.and_then(|handler| handler(peer, message)) {
+        Some(reply) => Response::Called(Piece(reply.await.into())),
         None => Response::Failed("it is starting, stopping, or has records turned off".to_owned()),
     }
 }

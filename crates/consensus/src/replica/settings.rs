@@ -7,9 +7,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The usual lifetime of a certificate; it is renewed when a third of it is left.
-pub const CERTIFICATE_LIFETIME: Span = Span::from_millis(90 * 24 * 60 * 60 * 1_000);
-
 /// A replica's settings.
 #[derive(Clone, Debug)]
 pub struct Settings {

@@ -1,12 +1,13 @@
 //! What becomes of a replica whose disk fails, and what somebody gets of it who is nobody.
 
+use super::peer_handler::Service;
 use super::*;
 use crate::codec::{self, HEADER_LEN, Kind};
 use crate::host::Host;
 use crate::raft::{LeaderId, LogId};
-use crate::transport::{Caller, Local, Refusal, Request, Response, Told, ask_once};
+use crate::transport::{Caller, Local, Refusal, Request, RequestHandler as _, Response, Told, ask_once};
 use crate::trust::tests::{DAY, Hand, NOW};
-use crate::trust::{Myself, Stranger};
+use crate::trust::{CERTIFICATE_LIFETIME, Myself, Stranger};
 use crate::{Command, Metrics, Outcome};
 use prometheus_client::registry::Registry;
 use quorate_domain::{BootId, Clock, GroupId, NodeId, Span};
@@ -60,7 +61,7 @@ async fn a_failed_write_stops_the_node_and_names_the_cause() {
     let (replica, mut running) = alone(&dir).await;
     replica.propose(command()).await.unwrap();
 
-    replica.0.log.fail("no space left on device");
+    replica.0.storage.log.fail("no space left on device");
     let refused = replica.propose_within(command(), Duration::from_secs(1)).await;
     assert!(refused.is_err(), "{refused:?}");
     let ended = running.join_next().await.unwrap().unwrap();
@@ -73,10 +74,11 @@ async fn a_failed_write_stops_the_node_and_names_the_cause() {
 async fn the_leader_refuses_a_copy_whose_original_answers() {
     let dir = TempDir::new().unwrap();
     let (replica, _running) = alone(&dir).await;
-    let Myself { node, storage, starts, boot, .. } = replica.0.register.myself;
+    let Myself { node, storage, starts, boot, .. } = replica.0.local.register.myself;
     let service = Service(replica.0.clone());
     let is_refused = async |starts, boot| {
-        let told = Introduction { node, storage, starts, boot, profile: replica.0.profile.clone() };
+        let told =
+            Introduction { node, storage, starts, boot, profile: replica.0.registration.profile.clone() };
         let cloned = Outcome::Membership(quorate_membership::Outcome::Rejected(Rejection::Cloned));
         matches!(service.recognise(told).await, Response::Proposed(outcomes) if outcomes == [cloned])
     };
@@ -97,7 +99,7 @@ async fn a_node_ends_when_its_leader_has_another_history_and_not_when_a_deposed_
     for (case, sender, (term, index), ends) in cases {
         let dir = TempDir::new().unwrap();
         let (replica, mut running) = alone(&dir).await;
-        let metrics = replica.0.raft.wait(None).applied_index_at_least(Some(2), case).await.unwrap();
+        let metrics = replica.0.local.raft.wait(None).applied_index_at_least(Some(2), case).await.unwrap();
         let ours = metrics.local_committed.unwrap();
         let leader = |later| LeaderId { term: ours.leader_id.term.strict_add_signed(later), node_id: 2 };
         let theirs = LogId::new(leader(term), ours.index.strict_add_signed(index));
@@ -112,8 +114,8 @@ async fn a_node_ends_when_its_leader_has_another_history_and_not_when_a_deposed_
 
 /// Somebody who knows the root, and has no certificate.
 fn stranger(replica: &Replica) -> Stranger {
-    let root = replica.0.state.membership.read().authority().unwrap().signer().id();
-    Stranger::new(&[root], &replica.0.clock).unwrap()
+    let root = replica.0.local.state.membership.read().authority().unwrap().signer().id();
+    Stranger::new(&[root], &replica.0.local.clock).unwrap()
 }
 
 /// Has a node join that never runs.
@@ -121,7 +123,10 @@ async fn admit(replica: &Replica) {
     let token = replica.create_token(Span::from_millis(60_000), 1, "ann".to_owned()).await.unwrap();
     let local = Local::Stranger(stranger(replica), replica.cluster());
     let caller = Caller { local, told: Told::default(), network: Host::machine().network };
-    let profile = quorate_membership::Profile { peer_address: "a:1".to_owned(), ..replica.0.profile.clone() };
+    let profile = quorate_membership::Profile {
+        peer_address: "a:1".to_owned(),
+        ..replica.0.registration.profile.clone()
+    };
     let (storage, key) = (StorageId::new(7), [9; 32]);
     let join = Request::Join { token: token.id, secret: token.secret, storage, profile, key };
     let answer = ask_once(&caller, replica.address(), &join, Duration::from_secs(20)).await.unwrap();
@@ -153,8 +158,10 @@ async fn a_token_that_was_used_up_gives_nobody_the_certificate_of_a_member() {
     let local = Local::Stranger(stranger(&replica), replica.cluster());
     let caller = Caller { local, told: Told::default(), network: Host::machine().network };
     let ask = async |storage, host: &str| {
-        let profile =
-            quorate_membership::Profile { peer_address: host.to_owned(), ..replica.0.profile.clone() };
+        let profile = quorate_membership::Profile {
+            peer_address: host.to_owned(),
+            ..replica.0.registration.profile.clone()
+        };
         let (token, secret) = (token.id, token.secret.clone());
         let join = Request::Join { token, secret, storage, profile, key: [9; 32] };
         ask_once(&caller, replica.address(), &join, Duration::from_secs(20)).await.unwrap()
@@ -162,7 +169,7 @@ async fn a_token_that_was_used_up_gives_nobody_the_certificate_of_a_member() {
     let joined = ask(StorageId::new(7), "a:1").await;
     assert!(matches!(joined, Response::Joined(_)), "{joined:?}");
     // It cannot know this number. If it did, it would help as little.
-    let storage = replica.0.register.myself.storage;
+    let storage = replica.0.local.register.myself.storage;
     let refused = ask(storage, "a:2").await;
     let expected = Rejection::OtherKey(replica.node());
     assert!(matches!(&refused, Response::NotAdmitted(told) if *told == expected), "{refused:?}");

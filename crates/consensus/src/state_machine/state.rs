@@ -404,6 +404,12 @@ mod tests {
         Batch { at: LogTime::from_millis(at), proposals: proposals.into() }
     }
 
+    fn through_snapshot(state: &State) -> State {
+        let ((meta, frozen), restored) = (state.freeze(), State::default());
+        restored.restore(&meta, Frozen::decode(&frozen.encode()).unwrap());
+        restored
+    }
+
     fn token() -> Proposal {
         let (token, until, root) = (TokenId::new(1), LogTime::from_millis(1_000), RootId::of(&[1]));
         let new = NewToken { token, digest: [0; 32], until, uses: 1, actor: String::new(), root };
@@ -426,9 +432,7 @@ mod tests {
         let again = Outcome::Membership(membership::Outcome::Rejected(Rejection::TokenUnknown));
         assert_eq!(state.apply(log_id(4), &batch(7, vec![withdraw(2)])), vec![again]);
 
-        let (meta, frozen) = state.freeze();
-        let restored = State::default();
-        restored.restore(&meta, Frozen::decode(&frozen.encode()).unwrap());
+        let restored = through_snapshot(&state);
         assert_eq!(restored.hash(), state.hash());
         assert_eq!(restored.apply(log_id(5), &batch(8, vec![withdraw(1)])), done);
         assert_eq!(restored.progress().0, Some(log_id(5)));
@@ -436,9 +440,7 @@ mod tests {
 
     #[test]
     fn a_snapshot_of_nothing_has_no_history() {
-        let (meta, frozen) = State::default().freeze();
-        let restored = State::default();
-        restored.restore(&meta, Frozen::decode(&frozen.encode()).unwrap());
+        let restored = through_snapshot(&State::default());
         assert_eq!((restored.history(), restored.history_at(HISTORY_VERSION, 0)), (None, None));
     }
 
@@ -454,9 +456,7 @@ mod tests {
         };
         let told = Command::Ledger(quorate_ledger::Command::PutTimeZone(zone.clone()));
         state.apply(log_id(1), &batch(5, vec![Proposal { origin: None, command: told }]));
-        let (meta, frozen) = state.freeze();
-        let restored = State::default();
-        restored.restore(&meta, Frozen::decode(&frozen.encode()).unwrap());
+        let restored = through_snapshot(&state);
         assert_eq!(restored.ledger.read().time_zone(&zone.name), Some(&zone));
         assert_eq!(restored.hash(), state.hash());
     }
@@ -496,9 +496,7 @@ mod tests {
         assert_eq!(told(&state, 3, 1, begin(1, 2)), Outcome::Idempotency(Told::Begun));
         assert_eq!(found(&state), "InFlight");
         told(&state, 4, 2, open(2, 1));
-        let (meta, frozen) = state.freeze();
-        let restored = State::default();
-        restored.restore(&meta, Frozen::decode(&frozen.encode()).unwrap());
+        let restored = through_snapshot(&state);
         for state in [state, restored] {
             assert_eq!(found(&state), "Unknown");
             assert_eq!(told(&state, 5, 3, begin(2, 3)), Outcome::Idempotency(Told::Found));

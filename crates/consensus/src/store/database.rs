@@ -6,6 +6,7 @@ use crate::store_error::StoreError;
 use quorate_domain::GroupId;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Entries of the log by index.
@@ -51,7 +52,7 @@ struct Format {
 /// An open database that knows where it lives.
 #[derive(Debug)]
 pub(crate) struct Database {
-    pub(crate) raw: Box<dyn Tables>,
+    pub(crate) raw: Arc<dyn Tables>,
     pub(crate) dir: PathBuf,
     /// Whether there was none before.
     pub(crate) is_new: bool,
@@ -67,7 +68,7 @@ impl Database {
         purpose: &str,
         tables: &[Table],
     ) -> Result<Self, StoreError> {
-        let raw = disk.open_database(dir, tables)?;
+        let raw = disk.open_database(dir, tables)?.into();
         let mut database = Self { raw, dir: dir.to_owned(), is_new: false, format: FIRST_FORMAT.into() };
         database.is_new = check_format(&database, purpose)?;
         Ok(database)
@@ -75,12 +76,8 @@ impl Database {
 
     /// Looks at a database of the machine's that is not in use. It cannot be written.
     pub(crate) fn look(dir: &Path, purpose: &str, tables: &[Table]) -> Result<Self, StoreError> {
-        let database = Self {
-            raw: host::look(dir, tables)?,
-            dir: dir.to_owned(),
-            is_new: false,
-            format: FIRST_FORMAT.into(),
-        };
+        let raw = host::look(dir, tables)?.into();
+        let database = Self { raw, dir: dir.to_owned(), is_new: false, format: FIRST_FORMAT.into() };
         let found = stored_format(&database)?;
         let nothing =
             || StoreError::Foreign { dir: dir.to_owned(), found: "it has no format marker".to_owned() };

@@ -1,16 +1,16 @@
 //! Who this data directory is. Written once, durably, before anybody else can know it.
 
 use crate::codec::{self, Kind};
-use crate::host::{Disk, Host};
+use crate::host::{Disk, Host, replace_file};
 use crate::store_error::StoreError;
 use quorate_domain::{ClusterId, NodeId};
 use quorate_membership::StorageId;
 use serde::{Deserialize, Serialize};
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::path::Path;
 
 const FILE: &str = "identity";
-const DRAFT: &str = "identity.tmp";
+
 /// A file that is there while a directory is restored: until there is an identity, all beside it is a part of that.
 pub(crate) const UNFINISHED: &str = "restoring";
 
@@ -72,14 +72,6 @@ impl Identity {
 
     /// Writes the identity and waits until it is on the disk.
     pub(crate) fn store(&self, disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
-        let draft = dir.join(DRAFT);
-        let write = || -> io::Result<()> {
-            let mut file = disk.create(&draft)?;
-            file.append(&codec::encode(Kind::Identity, self))?;
-            file.sync()?;
-            disk.rename(&draft, &dir.join(FILE))?;
-            disk.sync_dir(dir)
-        };
-        write().map_err(|error| StoreError::from_io(&draft, &error))
+        replace_file(disk, dir, FILE, &codec::encode(Kind::Identity, self))
     }
 }

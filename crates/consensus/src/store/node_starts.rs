@@ -66,18 +66,11 @@ pub(crate) mod tests {
     use super::*;
     use crate::command::{Batch, Proposal};
     use quorate_domain::LogTime;
-    use quorate_membership::{Introduction, Levels, MOVED, Profile};
+    use quorate_membership::{Introduction, MOVED};
 
     /// An entry that tells of a start of node 3.
     pub(crate) fn started(index: u64, (starts, boot): (u64, u64)) -> raft::Entry {
-        let profile = Profile {
-            name: None,
-            zone: None,
-            peer_address: "a:1".to_owned(),
-            admin_address: "a:2".to_owned(),
-            release: String::new(),
-            levels: Levels::OURS,
-        };
+        let profile = crate::trust::tests::profile_at("a:1");
         let (node, storage, boot) = (NodeId::new(3), StorageId::new(3), BootId::new(boot));
         let told = Introduction { node, storage, starts, boot, profile };
         let command = Command::Membership(membership::Command::Introduce(told));

@@ -1,12 +1,11 @@
 //! A log as it stands on the disk, for whoever works on it while no node runs.
 
-use super::raft_log::{COMMITTED, PURGED, VOTE, decode_entry, read_mark};
+use super::raft_log::{COMMITTED, PURGED, VOTE, read_mark, scan_entries};
 use super::{Database, Keyspace, LOG, META};
 use crate::codec::{self, EntryV1, Kind, LogIdV1, VoteV1};
 use crate::host::Write;
 use crate::raft;
 use crate::store_error::StoreError;
-use std::ops::ControlFlow;
 
 /// All of a log.
 #[derive(Clone, Debug, Default)]
@@ -26,18 +25,8 @@ impl StoredLog {
         let keys = Keyspace::default();
         let committed: Option<LogIdV1> = read_mark(database, keys, COMMITTED, Kind::LogId)?;
         let purged: Option<LogIdV1> = read_mark(database, keys, PURGED, Kind::LogId)?;
-        let mut next = purged.map(|purged| purged.index + 1);
         let mut entries = Vec::new();
-        database.raw.scan(LOG, &keys.at(next.unwrap_or(0)), &mut |key, bytes| {
-            let Some(index) = keys.index_of(key) else { return Ok(ControlFlow::Break(())) };
-            if next.is_some_and(|next| index != next) {
-                let cause = format!("found entry {index} where entry {} was expected", next.unwrap_or(0));
-                return Err(StoreError::Corrupt { dir: database.dir.clone(), cause });
-            }
-            entries.push(decode_entry(database, index, bytes)?);
-            next = Some(index + 1);
-            Ok(ControlFlow::Continue(()))
-        })?;
+        scan_entries(database, purged.map(Into::into), |entry, _| entries.push(entry))?;
         Ok(Self {
             vote: read_mark(database, keys, VOTE, Kind::Vote)?,
             committed: committed.map(Into::into),

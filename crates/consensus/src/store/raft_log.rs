@@ -3,8 +3,9 @@
 use super::database::raise_format;
 use super::log_cache::Tail;
 use super::node_starts::{Starts, WrittenStart};
-use super::{Change, Database, Done, Keyspace, LOG, META, Writer};
+use super::{Database, Keyspace, LOG, META, Writer};
 use crate::codec::{self, EntryV1, Kind, LogIdV1, VoteV1};
+use crate::host::write_batching::{Change, Done};
 use crate::host::write_timer::Underway;
 use crate::host::{Disk, Write};
 use crate::metrics::SyncMetrics;
@@ -71,7 +72,7 @@ impl LogStore {
         let keys = Keyspace::default();
         let view = View::load(&database, keys)?;
         let durable = Arc::new(AtomicU64::new(view.tail.last().map_or(0, |last| last.index)));
-        let writer = Writer::start(disk, "raft-log", database.clone(), metrics)?;
+        let writer = Writer::start(disk, "raft-log", &database, metrics)?;
         let (database, view) = (RwLock::new(Some(database)), RwLock::new(view));
         Ok(Self(Arc::new(Shared { database, keys, writer, durable, view })))
     }
@@ -214,30 +215,36 @@ impl View {
             tail: Tail::default(),
             starts: Starts::default(),
         };
-        view.load_entries(database, keys)?;
+        // A gap or a damaged entry must be found before the node votes on the basis of this log.
+        scan_entries(database, view.purged, |entry, bytes| {
+            view.starts.note(&entry);
+            view.tail.push(entry, bytes, u64::MAX);
+        })?;
         Ok(view)
-    }
-
-    /// Reads every entry once: a gap or a damaged entry must be found before the node votes on the strength of it.
-    fn load_entries(&mut self, database: &Database, keys: Keyspace) -> Result<(), StoreError> {
-        let mut expected = self.purged.map(|purged| purged.index + 1);
-        let start = keys.at(expected.unwrap_or(0));
-        database.raw.scan(LOG, &start, &mut |key, bytes| {
-            let Some(index) = keys.index_of(key) else { return Ok(ControlFlow::Break(())) };
-            if expected.is_some_and(|expected| index != expected) {
-                let cause = format!("found entry {index} where entry {} was expected", expected.unwrap_or(0));
-                return Err(StoreError::Corrupt { dir: database.dir.clone(), cause });
-            }
-            let entry = decode_entry(database, index, bytes)?;
-            self.starts.note(&entry);
-            self.tail.push(entry, bytes.len(), u64::MAX);
-            expected = Some(index + 1);
-            Ok(ControlFlow::Continue(()))
-        })
     }
 }
 
-pub(super) fn decode_entry(database: &Database, index: u64, bytes: &[u8]) -> Result<raft::Entry, StoreError> {
+/// Visits each entry after `purged` with its stored size. Fails on a gap or a damaged entry.
+pub(super) fn scan_entries(
+    database: &Database,
+    purged: Option<raft::LogId>,
+    mut visit: impl FnMut(raft::Entry, usize),
+) -> Result<(), StoreError> {
+    let keys = Keyspace::default();
+    let mut expected = purged.map(|purged| purged.index + 1);
+    database.raw.scan(LOG, &keys.at(expected.unwrap_or(0)), &mut |key, bytes| {
+        let Some(index) = keys.index_of(key) else { return Ok(ControlFlow::Break(())) };
+        if let Some(expected) = expected.filter(|expected| index != *expected) {
+            let cause = format!("found entry {index} where entry {expected} was expected");
+            return Err(StoreError::Corrupt { dir: database.dir.clone(), cause });
+        }
+        visit(decode_entry(database, index, bytes)?, bytes.len());
+        expected = Some(index + 1);
+        Ok(ControlFlow::Continue(()))
+    })
+}
+
+fn decode_entry(database: &Database, index: u64, bytes: &[u8]) -> Result<raft::Entry, StoreError> {
     let corrupt = |cause: String| StoreError::Corrupt { dir: database.dir.clone(), cause };
     let stored: EntryV1 =
         codec::decode(Kind::Entry, bytes).map_err(|error| StoreError::from_codec(&database.dir, &error))?;

@@ -3,37 +3,27 @@
 use super::*;
 use crate::codec::{self, Kind};
 use crate::command::Batch;
+use crate::host::write_batching::{Change, Done};
 use crate::host::{Disk, Host, Write};
 use crate::metrics::Metrics;
 use crate::raft::{self, Types};
 use crate::store_error::StoreError;
+use crate::trust::tests::Hand;
 use openraft::EntryPayload;
 use openraft::storage::{
     IOFlushed, RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMachine as _,
 };
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::type_config::TypeConfigExt as _;
-use quorate_domain::{Clock, LogTime, MonoTime};
+use quorate_domain::LogTime;
 use quorate_membership::Levels;
 use std::path::Path;
 use std::sync::Arc;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-struct Stopped;
-
-impl Clock for Stopped {
-    fn mono(&self) -> MonoTime {
-        MonoTime::default()
-    }
-
-    fn wall(&self) -> LogTime {
-        LogTime::default()
-    }
-}
-
 fn metrics() -> Metrics {
-    Metrics::register(&mut prometheus_client::registry::Registry::default(), Arc::new(Stopped))
+    Metrics::register(&mut prometheus_client::registry::Registry::default(), Hand::at(0))
 }
 
 struct Fresh;
@@ -55,6 +45,12 @@ fn log_id(index: u64) -> raft::LogId {
 
 fn entry(index: u64) -> raft::Entry {
     let batch = Batch { at: LogTime::from_millis(index), proposals: Vec::new().into() };
+    raft::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
+}
+
+fn entry_with(index: u64, command: crate::Command) -> raft::Entry {
+    let proposals = vec![crate::Proposal { origin: None, command }].into();
+    let batch = Batch { at: LogTime::from_millis(index), proposals };
     raft::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
 }
 
@@ -150,10 +146,7 @@ async fn one_read_is_bounded_by_bytes_but_never_empty() {
             actor: address.clone(),
             root: quorate_membership::RootId::of(&[1]),
         };
-        let command = crate::Command::Membership(quorate_membership::Command::CreateToken(new));
-        let proposals = vec![crate::Proposal { origin: None, command }].into();
-        let batch = Batch { at: LogTime::default(), proposals };
-        raft::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
+        entry_with(index, crate::Command::Membership(quorate_membership::Command::CreateToken(new)))
     };
     log.blocking_append((0..10).map(big)).await.unwrap();
     assert_eq!(log.limited_get_log_entries(2, 10).await.unwrap().len(), 4);
@@ -193,15 +186,9 @@ async fn the_format_is_raised_with_the_first_entry_that_older_releases_cannot_de
             Change::PutProvider { expected: Expected::Any, spec: serde_json::from_value(spec).unwrap() };
         let apply =
             Apply { actor: Actor::Node(quorate_domain::NodeId::new(1)), reason: None, changes: vec![change] };
-        let proposal = crate::command::Proposal {
-            origin: None,
-            command: crate::Command::Catalog(Command::Apply(apply)),
-        };
-        let batch = Batch { at: LogTime::from_millis(index), proposals: vec![proposal].into() };
+        let entry = entry_with(index, crate::Command::Catalog(Command::Apply(apply)));
         let mut log = open(dir.path()).unwrap();
-        log.blocking_append([raft::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }])
-            .await
-            .unwrap();
+        log.blocking_append([entry]).await.unwrap();
         drop(log);
         let stored =
             database(dir.path(), "raft log").get(META, &Keyspace::default().tag(0)).unwrap().unwrap();
@@ -259,8 +246,8 @@ fn a_damaged_snapshot_is_told_and_no_older_one_takes_its_place() {
 #[tokio::test]
 async fn after_a_failed_write_nothing_is_written_any_more() {
     let dir = TempDir::new().unwrap();
-    let database = Arc::new(database(dir.path(), "raft log"));
-    let writer = Writer::start(&*disk(), "test", database, metrics().log).unwrap();
+    let database = database(dir.path(), "raft log");
+    let writer = Writer::start(&*disk(), "test", &database, metrics().log).unwrap();
     let put = |key: &str| {
         let (key, value) = (key.as_bytes().to_vec(), Vec::new());
         vec![Write::Put { table: META, key, value }]
@@ -270,15 +257,9 @@ async fn after_a_failed_write_nothing_is_written_any_more() {
     assert!(writer.write(put("b")).await.is_err());
     assert!(matches!(writer.check(), Err(StoreError::Stopped { .. })));
     let (signal, told) = Types::oneshot::<std::io::Result<()>>();
-    let change = Change {
-        writes: put("c"),
-        done: Done::Flushed {
-            callback: IOFlushed::signal(signal),
-            entries: 1,
-            last: 1,
-            durable: Arc::default(),
-        },
-    };
+    let done =
+        Done::Flushed { callback: IOFlushed::signal(signal), entries: 1, last: 1, durable: Arc::default() };
+    let change = Change { writes: put("c"), done };
     assert!(writer.submit(change).await.is_err());
     assert!(told.await.is_err());
 }

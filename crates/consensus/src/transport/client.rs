@@ -259,6 +259,7 @@ pub(crate) struct LinkTask {
     complained: bool,
 }
 
+#[derive(Debug)]
 struct Queues {
     control: mpsc::Receiver<Outgoing>,
     bulk: mpsc::Receiver<Outgoing>,
@@ -328,9 +329,7 @@ impl LinkTask {
             next = self.queues.ready();
         }
     }
-}
 
-impl LinkTask {
     /// A peer that is away comes back; one that refuses needs a person. Told once, not at every attempt.
     fn complain(&mut self, address: &str, error: &HandshakeError) {
         let peer = self.link.node.get();
@@ -359,12 +358,6 @@ impl Queues {
     fn ready(&mut self) -> Option<Outgoing> {
         let control = self.control.try_recv();
         control.or_else(|_| self.bulk.try_recv()).or_else(|_| self.snapshot.try_recv()).ok()
-    }
-}
-
-impl std::fmt::Debug for Queues {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Queues").finish_non_exhaustive()
     }
 }
 

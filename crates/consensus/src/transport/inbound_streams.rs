@@ -1,10 +1,10 @@
 //! What one peer's connection keeps at the answering end: its stream of appends, and a snapshot on its way.
 
+use super::handler::RequestHandler;
 use super::message::{AppendV1, Response};
-use super::server::Answers;
+use crate::codec::{self, Kind};
 use crate::host::{Disk, run_blocking};
 use crate::raft::{self, Types};
-use crate::replica::Service;
 use crate::store::{Incoming, SnapshotFile, Snapshots, StateStore};
 use crate::store_error::StoreError;
 use futures_util::StreamExt as _;
@@ -127,7 +127,7 @@ impl Arrival {
 
 /// Makes an arrived snapshot durable and hands it to openraft.
 pub(super) async fn install(
-    (raft, service): (&Raft<Types, StateStore>, &Service),
+    (raft, service): (&Raft<Types, StateStore>, &impl RequestHandler),
     disk: &dyn Disk,
     vote: raft::Vote,
     incoming: Incoming,
@@ -151,5 +151,16 @@ pub(super) async fn install(
             Response::SnapshotInstalled { vote: (&response.vote).into() }
         }
         Err(fatal) => Response::Failed(fatal.to_string()),
+    }
+}
+
+/// Where answers wait for the network.
+#[derive(Clone, Debug)]
+pub(crate) struct Answers(pub(super) mpsc::Sender<Vec<u8>>);
+
+impl Answers {
+    /// Sends an answer. If the connection is gone, so is the one who asked.
+    pub(super) async fn send(&self, id: u64, response: &Response) {
+        let _ = self.0.send(codec::encode(Kind::Frame, &(id, response))).await;
     }
 }

@@ -3,16 +3,15 @@
 use crate::codec::{EntryV1, LogIdV1, VoteV1};
 use crate::command::{Outcome, Proposal};
 use crate::raft::{self, Types};
-use crate::replica::Pulse;
 use crate::state_machine::Fingerprint;
 use crate::trust::{PublicKey, Whereabouts};
+use bytes::Bytes;
 use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,
 };
 use quorate_domain::{LogTime, NodeId, Secret, Span};
-use quorate_membership::{Introduction, Profile, Rejection, Sight, StorageId, TokenId};
-use serde::de::{SeqAccess, Visitor};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use quorate_membership::{DiskUse, Introduction, Profile, Rejection, Sight, StorageId, TokenId, Unfit};
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A question to a peer.
@@ -126,6 +125,16 @@ pub(crate) enum Response {
     Pulse(Pulse, Vec<Whereabouts>),
     Told,
     Called(Piece),
+}
+
+/// What a node says of its machine to a peer that asks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Pulse {
+    pub(crate) wall: LogTime,
+    pub(crate) unfit: Option<Unfit>,
+    pub(crate) disk: Option<DiskUse>,
+    /// How many requests are under way there, if it serves any.
+    pub(crate) requests: Option<u64>,
 }
 
 /// What a newcomer is given.
@@ -280,49 +289,11 @@ impl From<VotedV1> for VoteResponse<Types> {
 }
 
 /// Bytes that are copied as a whole. A plain vector would be written byte by byte, into the same bytes.
-#[derive(Clone)]
-pub(crate) struct Piece(pub(crate) Vec<u8>);
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Piece(pub(crate) Bytes);
 
 impl fmt::Debug for Piece {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
-    }
-}
-
-impl Serialize for Piece {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for Piece {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_byte_buf(PieceVisitor)
-    }
-}
-
-struct PieceVisitor;
-
-impl<'de> Visitor<'de> for PieceVisitor {
-    type Value = Piece;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("bytes")
-    }
-
-    fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Piece, E> {
-        Ok(Piece(bytes.to_owned()))
-    }
-
-    fn visit_byte_buf<E>(self, bytes: Vec<u8>) -> Result<Piece, E> {
-        Ok(Piece(bytes))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut bytes: A) -> Result<Piece, A::Error> {
-        let mut piece = Vec::new();
-        while let Some(byte) = bytes.next_element()? {
-            piece.push(byte);
-        }
-        Ok(Piece(piece))
     }
 }

@@ -34,7 +34,7 @@ const CHUNK_BYTES: u64 = 256 << 10;
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
     links: Arc<Links>,
-    takes_part: Arc<watch::Sender<bool>>,
+    takes_part: watch::Receiver<bool>,
 }
 
 /// A lane of the way to a peer.
@@ -42,16 +42,15 @@ pub(crate) struct Network {
 pub(crate) struct Way {
     link: Arc<Link>,
     lane: Lane,
-    takes_part: Arc<watch::Sender<bool>>,
+    takes_part: watch::Receiver<bool>,
 }
 
 type Failure = RPCError<Types>;
 
 impl Network {
     /// With it comes where it is said whether this node takes part: openraft goes on with an election that has begun, and wins it no more if not.
-    pub(crate) fn new(links: &Arc<Links>, takes_part: bool) -> (Self, Arc<watch::Sender<bool>>) {
-        let takes_part = Arc::new(watch::Sender::new(takes_part));
-        (Self { links: links.clone(), takes_part: takes_part.clone() }, takes_part)
+    pub(crate) fn new(links: &Arc<Links>, takes_part: watch::Receiver<bool>) -> Self {
+        Self { links: links.clone(), takes_part }
     }
 
     fn way(&self, target: u64, peer: &raft::Peer, lane: Lane) -> Way {
@@ -137,7 +136,7 @@ impl Way {
                 .map_err(|error| Failure::Network(NetworkError::new(&error)))?;
             sum.update(&piece);
             let length = piece.len() as u64;
-            self.progress(&Request::SnapshotChunk { transfer, offset, piece: Piece(piece) }).await?;
+            self.progress(&Request::SnapshotChunk { transfer, offset, piece: Piece(piece.into()) }).await?;
             offset += length;
         }
         let end = Request::SnapshotEnd { transfer, vote: vote.into(), checksum: sum.finalize() };

@@ -2,19 +2,18 @@
 
 use super::connection_limit::Places;
 use super::frame::{FRAME_MAX, FrameError, Frames};
+use super::handler::RequestHandler;
 use super::handshake::{self, Peer};
-use super::inbound_streams::{Appends, Arrival, install};
+use super::inbound_streams::{Answers, Appends, Arrival, install};
 use super::message::{Request, Response};
 use super::rejections::Told;
 use crate::codec::{self, Kind};
 use crate::host::{Socket, Stream};
 use crate::raft::Types;
-use crate::replica::Service;
 use crate::store::{Snapshots, StateStore};
 use crate::trust::{Keyring, Register, Shown};
 use futures_util::StreamExt as _;
 use openraft::Raft;
-use openraft::raft::TransferLeaderRequest;
 use quorate_domain::NodeId;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,16 +37,16 @@ const QUESTION_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Accepts peers.
 #[derive(Clone, Debug)]
-pub(crate) struct Listener {
+pub(crate) struct Listener<H> {
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) register: Arc<Register>,
     pub(crate) told: Told,
     pub(crate) raft: Raft<Types, StateStore>,
     pub(crate) snapshots: Arc<Snapshots>,
-    pub(crate) service: Service,
+    pub(crate) service: H,
 }
 
-impl Listener {
+impl<H: RequestHandler> Listener<H> {
     /// Runs until it is dropped.
     pub(crate) async fn run(self, socket: Box<dyn Socket>) {
         let (mut strangers, mut members) = (Places::new(STRANGERS_MAX), Places::new(MEMBERS_MAX));
@@ -125,7 +124,7 @@ impl Listener {
         let mut questions = FramedRead::new(read, Frames::<(u64, Request)>::new(Kind::Frame, FRAME_MAX));
         while let Some(question) = questions.next().await {
             let (id, request) = question?;
-            if conversation.listener.service.is_gone(peer) {
+            if conversation.listener.register.is_gone(peer) {
                 tracing::warn!(peer = peer.get(), "closing the connection to a removed peer");
                 return Ok(());
             }
@@ -143,65 +142,12 @@ impl Listener {
         }
         Ok(())
     }
-
-    /// Answers what can be answered in any order.
-    async fn answer(&self, peer: NodeId, request: Request) -> Response {
-        let failed = |error: &dyn std::fmt::Display| Response::Failed(error.to_string());
-        match request {
-            Request::Vote(ballot) => match self.raft.vote(ballot.into()).await {
-                Ok(voted) => Response::Vote((&voted).into()),
-                Err(error) => failed(&error),
-            },
-            Request::PreVote(ballot) => match self.raft.pre_vote(ballot.into()).await {
-                Ok(voted) => Response::Vote((&voted).into()),
-                Err(error) => failed(&error),
-            },
-            Request::TransferLeader { from, to, last } => {
-                let transfer = TransferLeaderRequest::new(from.into(), to, last.map(Into::into));
-                match self.raft.handle_transfer_leader(transfer).await {
-                    Ok(answer) => Response::TransferLeader { accepted: answer.is_ok() },
-                    Err(error) => failed(&error),
-                }
-            }
-            Request::Propose(proposals) => self.service.propose(proposals).await,
-            Request::Recognise(told) if told.node == peer => self.service.recognise(told).await,
-            Request::Recognise(_) => failed(&"a node can only introduce itself"),
-            Request::ReadIndex => self.service.read_index().await,
-            Request::Join { .. } => failed(&"this peer is already a member"),
-            Request::Certify { key } => self.service.certify(peer, key),
-            Request::Renew { node, bound } => self.service.renew(node, bound).await,
-            Request::Sight => self.service.sight(),
-            Request::HandOver { to } => self.service.hand_over(to).await,
-            Request::Pulse => self.service.pulse(),
-            Request::Call(message) => self.service.call(peer, message.0).await,
-            Request::Tell(news) => self.service.hear(news),
-            Request::Applied { index } => self.service.applied(index).await,
-            Request::History { version, index } => self.service.history(version, index).await,
-            Request::Append { append, .. } => self.heartbeat(append).await,
-            Request::SnapshotBegin { .. } | Request::SnapshotChunk { .. } | Request::SnapshotEnd { .. } => {
-                failed(&"snapshot chunks must be sent in order")
-            }
-        }
-    }
-
-    async fn heartbeat(&self, append: super::message::AppendV1) -> Response {
-        let Ok(request) = append.try_into() else {
-            return Response::Failed("an entry cannot be read".to_owned());
-        };
-        let alone = futures_util::stream::once(std::future::ready(request));
-        let mut results = std::pin::pin!(self.raft.stream_append(alone));
-        match results.next().await {
-            Some(Ok(result)) => Response::Append(result.into()),
-            Some(Err(fatal)) => Response::Failed(fatal.to_string()),
-            None => Response::Failed("raft has stopped".to_owned()),
-        }
-    }
 }
 
 /// One peer's questions.
-struct Conversation {
+struct Conversation<H> {
     peer: NodeId,
-    listener: Arc<Listener>,
+    listener: Arc<Listener<H>>,
     appends: Appends,
     arrival: Arrival,
     answers: Answers,
@@ -209,8 +155,9 @@ struct Conversation {
     tasks: JoinSet<()>,
 }
 
-impl Conversation {
+impl<H: RequestHandler> Conversation<H> {
     /// Takes a question: in order what must be in order, the rest side by side.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the handler matches the other requests one by one")]
     async fn take(&mut self, id: u64, request: Request) -> Result<(), FrameError> {
         while self.tasks.try_join_next().is_some() {}
         if request.asks_to_take_part() && !self.listener.service.takes_part() {
@@ -247,23 +194,7 @@ impl Conversation {
                 }
                 Err(response) => self.answers.send(id, &response).await,
             },
-            other @ (Request::Append { .. }
-            | Request::Vote(_)
-            | Request::PreVote(_)
-            | Request::TransferLeader { .. }
-            | Request::Propose(_)
-            | Request::ReadIndex
-            | Request::Join { .. }
-            | Request::Renew { .. }
-            | Request::Applied { .. }
-            | Request::Certify { .. }
-            | Request::Sight
-            | Request::HandOver { .. }
-            | Request::Pulse
-            | Request::Tell(_)
-            | Request::Recognise(_)
-            | Request::Call(_)
-            | Request::History { .. }) => self.answer_aside(id, other).await,
+            other => self.answer_aside(id, other).await,
         }
         Ok(())
     }
@@ -272,20 +203,9 @@ impl Conversation {
         let Ok(slot) = self.slots.clone().acquire_owned().await else { return };
         let (listener, answers, peer) = (self.listener.clone(), self.answers.clone(), self.peer);
         self.tasks.spawn(async move {
-            answers.send(id, &listener.answer(peer, request).await).await;
+            answers.send(id, &listener.service.respond(peer, request).await).await;
             drop(slot);
         });
-    }
-}
-
-/// Where answers wait for the network.
-#[derive(Clone, Debug)]
-pub(crate) struct Answers(mpsc::Sender<Vec<u8>>);
-
-impl Answers {
-    /// Sends an answer. If the connection is gone, so is the one who asked.
-    pub(super) async fn send(&self, id: u64, response: &Response) {
-        let _ = self.0.send(codec::encode(Kind::Frame, &(id, response))).await;
     }
 }
 

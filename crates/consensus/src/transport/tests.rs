@@ -1,6 +1,6 @@
 //! Who is let in, in which order requests travel, and what a snapshot must look like on arrival.
 
-use super::client::{Caller, Lane, LinkError, Links};
+use super::client::{Caller, Lane, Link, LinkError, Links};
 use super::frame::{FRAME_MAX, FrameError, Frames};
 use super::handshake::{self, HandshakeError, Local, Peer, Refusal, Verdict};
 use super::inbound_streams::Arrival;
@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::io::AsyncWriteExt as _;
+use tokio::task::JoinSet;
 use tokio_util::codec::{Decoder as _, FramedRead};
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -49,8 +50,13 @@ impl Node {
         Self { local: Local::Member(keyring, register), _dir: dir }
     }
 
-    fn caller(&self) -> Caller {
-        Caller { local: self.local.clone(), told: Told::default(), network: Host::machine().network }
+    /// Returns a link to a peer, and the task behind it.
+    async fn link_to(&self, node: u64, address: &str) -> (Arc<Link>, JoinSet<()>) {
+        let (local, network) = (self.local.clone(), Host::machine().network);
+        let (links, mut tasks) = Links::new(Caller { local, told: Told::default(), network });
+        let (link, mut running) = (links.to(NodeId::new(node), address), JoinSet::new());
+        running.spawn(tasks.recv().await.unwrap().run());
+        (link, running)
     }
 
     async fn answer(&self, socket: &dyn Socket) -> Result<(Stream, Peer), HandshakeError> {
@@ -224,12 +230,10 @@ async fn a_heartbeat_overtakes_a_snapshot_that_waits_for_the_network() {
     let (socket, address) = socket().await;
     let root = root_of(9);
     let (one, two) = (Node::of(&root, 9, 1), Node::at(&address, &root, (9, 2)));
-    let (links, mut tasks) = Links::new(one.caller());
-    let link = links.to(NodeId::new(2), &address);
-    let mut running = tokio::task::JoinSet::new();
-    running.spawn(tasks.recv().await.unwrap().run());
+    let (link, _running) = one.link_to(2, &address).await;
 
-    let chunk = |offset| Request::SnapshotChunk { transfer: 1, offset, piece: Piece(vec![7; 256 << 10]) };
+    let piece = Piece(vec![7; 256 << 10].into());
+    let chunk = |offset| Request::SnapshotChunk { transfer: 1, offset, piece: piece.clone() };
     let mut answers = Vec::new();
     for offset in 0..100 {
         answers.push(link.send(Lane::Snapshot, &chunk(offset)).await.unwrap());
@@ -257,10 +261,7 @@ async fn a_broken_connection_fails_what_waits_and_the_next_question_connects_aga
     let (socket, address) = socket().await;
     let root = root_of(9);
     let (one, two) = (Node::of(&root, 9, 1), Node::at(&address, &root, (9, 2)));
-    let (links, mut tasks) = Links::new(one.caller());
-    let link = links.to(NodeId::new(2), &address);
-    let mut running = tokio::task::JoinSet::new();
-    running.spawn(tasks.recv().await.unwrap().run());
+    let (link, _running) = one.link_to(2, &address).await;
     for _ in 0..2 {
         let hang_up = async {
             two.answer(&*socket).await.unwrap();
@@ -279,10 +280,7 @@ async fn a_new_certificate_makes_a_new_connection_and_no_question_is_lost() {
     let (socket, address) = socket().await;
     let root = root_of(9);
     let (one, two) = (Node::of(&root, 9, 1), Node::at(&address, &root, (9, 2)));
-    let (links, mut tasks) = Links::new(one.caller());
-    let link = links.to(NodeId::new(2), &address);
-    let mut running = tokio::task::JoinSet::new();
-    running.spawn(tasks.recv().await.unwrap().run());
+    let (link, _running) = one.link_to(2, &address).await;
     let answerer = async {
         let mut connections = 0_u64;
         loop {

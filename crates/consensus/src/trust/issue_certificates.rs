@@ -14,6 +14,9 @@ use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use std::time::Duration;
 use time::OffsetDateTime;
 
+/// The usual lifetime of a certificate; it is renewed when a third of it is left.
+pub const CERTIFICATE_LIFETIME: Span = Span::from_millis(90 * 24 * 60 * 60 * 1_000);
+
 /// A clock that is behind by less than this takes a certificate that was just made.
 const BACKDATED: Span = Span::from_millis(24 * 60 * 60 * 1_000);
 /// Roots are replaced by people, not by time.

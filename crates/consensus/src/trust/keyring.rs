@@ -1,12 +1,12 @@
 //! The key and the certificate of this node, and whom it trusts: on its disk, and ready for TLS.
 
-use super::issue_certificates::{self, KeySeed};
+use super::issue_certificates::{self, KeySeed, Lifetime};
 use super::verify_chain::{ChainVerifier, Trusted};
 use crate::codec::{self, Kind};
-use crate::host::Disk;
+use crate::host::{Disk, replace_file};
 use crate::store_error::StoreError;
 use parking_lot::RwLock;
-use quorate_domain::{Clock, LogTime};
+use quorate_domain::{Clock, ClusterId, LogTime, NodeId};
 use quorate_membership::{Root, RootId};
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
@@ -16,14 +16,13 @@ use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
 const FILE: &str = "certificate";
-const DRAFT: &str = "certificate.tmp";
 
 /// What a node holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +44,18 @@ pub(crate) struct Held {
 }
 
 impl Held {
+    /// Signs a certificate for `key` with `root`, which becomes the only trusted root.
+    pub(crate) fn issue(
+        root: &Root,
+        subject: (ClusterId, NodeId),
+        key: KeySeed,
+        life: Lifetime,
+    ) -> Result<Self, rcgen::Error> {
+        let certificate = issue_certificates::sign(root, subject, issue_certificates::public(&key)?, life)?;
+        let (issuer, Lifetime { since, until }) = (root.certificate.clone(), life);
+        Ok(Self { key, certificate, roots: vec![issuer.clone()], issuer, since, until, founding: None })
+    }
+
     /// The root that signed its certificate.
     pub(crate) fn issued_by(&self) -> RootId {
         RootId::of(&self.issuer)
@@ -192,15 +203,7 @@ pub(super) fn provider() -> Arc<CryptoProvider> {
 }
 
 fn write(disk: &dyn Disk, dir: &Path, held: &Held) -> Result<(), StoreError> {
-    let draft = dir.join(DRAFT);
-    let write = || -> io::Result<()> {
-        let mut file = disk.create(&draft)?;
-        file.append(&codec::encode(Kind::Certificate, held))?;
-        file.sync()?;
-        disk.rename(&draft, &dir.join(FILE))?;
-        disk.sync_dir(dir)
-    };
-    write().map_err(|error| StoreError::from_io(&draft, &error))
+    replace_file(disk, dir, FILE, &codec::encode(Kind::Certificate, held))
 }
 
 fn damaged(path: &Path, error: &rustls::Error) -> StoreError {

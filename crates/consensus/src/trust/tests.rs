@@ -9,7 +9,7 @@ use crate::store::node_starts::tests::started;
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _};
 use prometheus_client::registry::Registry;
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, MonoTime, NodeId, Span};
-use quorate_membership::{Card, Levels, Mismatch, Root, RootId, StorageId};
+use quorate_membership::{Card, Levels, Mismatch, Profile, Root, RootId, StorageId};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -41,6 +41,12 @@ impl Clock for Hand {
 pub(crate) const NOW: u64 = 1_800_000_000_000;
 pub(crate) const DAY: u64 = 24 * 60 * 60 * 1_000;
 
+/// Returns the profile of an unnamed node that listens at `address`.
+pub(crate) fn profile_at(address: &str) -> Profile {
+    let (peer_address, admin_address, release) = (address.to_owned(), String::new(), String::new());
+    Profile { name: None, zone: None, peer_address, admin_address, release, levels: Levels::OURS }
+}
+
 pub(crate) fn root_of(cluster: u64) -> Root {
     root(ClusterId::new(cluster), &draw().unwrap(), LogTime::from_millis(NOW)).unwrap()
 }
@@ -49,18 +55,7 @@ pub(crate) fn root_of(cluster: u64) -> Root {
 pub(crate) fn held(root: &Root, cluster: u64, node: u64) -> Held {
     let since = LogTime::from_millis(NOW);
     let life = Lifetime { since, until: since.plus(Span::from_millis(10 * DAY)) };
-    let key = draw().unwrap();
-    let named = (ClusterId::new(cluster), NodeId::new(node));
-    let certificate = sign(root, named, public(&key).unwrap(), life).unwrap();
-    Held {
-        key,
-        certificate,
-        issuer: root.certificate.clone(),
-        since: life.since,
-        until: life.until,
-        roots: vec![root.certificate.clone()],
-        founding: None,
-    }
+    Held::issue(root, (ClusterId::new(cluster), NodeId::new(node)), draw().unwrap(), life).unwrap()
 }
 
 /// What a member has at a handshake.

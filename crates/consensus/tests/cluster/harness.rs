@@ -8,7 +8,9 @@ use quorate_consensus::{
 use quorate_domain::{Amount, Clock, LogTime, MonoTime, Name, NodeId, Span, Subject, Unit};
 use quorate_lease::RevocationBound;
 use quorate_ledger::{BudgetSpec, Expected, Kind, PutBudget};
-use quorate_membership::{self as membership, Ask, By, Change, JoinToken, Levels, Order, Plan, Report};
+use quorate_membership::{
+    self as membership, Ask, By, Change, JoinToken, Levels, Membership, Order, Plan, Report,
+};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -265,14 +267,18 @@ impl Cluster {
 
 /// Gives every member a seat, whatever the autopilot thinks of their number.
 async fn seat_all(node: &Replica) {
+    change(node, |table| Change::Seat { voters: table.iter().map(|(id, _)| id).collect() }).await;
+}
+
+/// Changes the node table as an operator would, and retries while the table's revision moves.
+pub(crate) async fn change(node: &Replica, change: impl Fn(&Membership) -> Change) {
     loop {
         node.read_barrier(PATIENCE).await.unwrap();
-        let (expected, voters) = {
-            let table = node.state().membership.read();
-            (table.revision(), table.iter().map(|(id, _)| id).collect())
+        let order = {
+            let (table, by) =
+                (node.state().membership.read(), By { actor: "a test".to_owned(), reason: None });
+            membership::Command::Change(Order { expected: table.revision(), by, change: change(&table) })
         };
-        let by = By { actor: "a test".to_owned(), reason: None };
-        let order = membership::Command::Change(Order { expected, by, change: Change::Seat { voters } });
         let outcome = node.propose_within(Command::Membership(order), PATIENCE).await.unwrap();
         if outcome == Outcome::Membership(membership::Outcome::Done) {
             return;
@@ -319,12 +325,17 @@ pub(crate) async fn applied(node: &Replica, index: u64) {
 
 /// Waits until a node's view of the cluster is as described.
 pub(crate) async fn wait(node: &Replica, what: &str, wanted: impl Fn(&Status) -> bool) {
-    let seen = tokio::time::timeout(PATIENCE, async {
-        while !wanted(&node.status()) {
+    assert!(eventually(|| wanted(&node.status())).await, "{what}: {:?}", node.status());
+}
+
+/// Polls `condition`, and returns whether it held within [`PATIENCE`].
+pub(crate) async fn eventually(mut condition: impl FnMut() -> bool) -> bool {
+    let reached = tokio::time::timeout(PATIENCE, async {
+        while !condition() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     });
-    assert!(seen.await.is_ok(), "{what}: {:?}", node.status());
+    reached.await.is_ok()
 }
 
 /// Transfers leadership. Retries while no node leads, as just after an earlier transfer.

@@ -1,6 +1,8 @@
 //! Who belongs to a cluster, and who is refused.
 
-use crate::harness::{Cluster, PATIENCE, Running, create, ids, remove, settings, token, transfer, wait};
+use crate::harness::{
+    Cluster, PATIENCE, Running, create, eventually, ids, remove, settings, token, transfer, wait,
+};
 use quorate_consensus::{
     Refusal, Replica, Role, RunError, Settings, SnapshotPolicy, Start, StartError, StoreError,
 };
@@ -168,9 +170,7 @@ async fn a_member_whose_certificate_has_run_out_comes_back_by_its_key_and_any_to
     // Learners may go as they please.
     second.stop().await;
     let known = certificate(&first.replica).unwrap();
-    while first.clock.wall() <= known.until {
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    assert!(eventually(|| first.clock.wall() > known.until).await, "the certificate expires");
     let again = start().await.unwrap();
     assert_eq!(again.replica.node(), node);
     create(&again.replica, 1).await.unwrap();
@@ -187,9 +187,7 @@ async fn a_cluster_of_one_whose_certificate_has_run_out_goes_on_at_another_addre
     create(&node.replica, 1).await.unwrap();
     node.stop().await;
     let renewed_until = clock.wall().plus(Span::from_millis(2_000));
-    while clock.wall() <= renewed_until {
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    assert!(eventually(|| clock.wall() > renewed_until).await, "the certificate expires");
     let again = Running::start(short(), Start::Join(token)).await.unwrap();
     create(&again.replica, 2).await.unwrap();
     again.stop().await;

@@ -1,6 +1,6 @@
 //! Who is fresh, and when what one node withdrew is withdrawn on all.
 
-use crate::harness::{Cluster, Jumping, PATIENCE, Running, create, remove};
+use crate::harness::{Cluster, Jumping, PATIENCE, Running, create, eventually, remove};
 use quorate_consensus::{Replica, SnapshotPolicy};
 use quorate_domain::{Clock, Span};
 use quorate_lease::{RevocationBound, Standing};
@@ -11,20 +11,9 @@ fn is_fresh(node: &Replica, clock: &dyn Clock) -> bool {
     node.lease().0.is_fresh(clock.mono())
 }
 
-async fn wait_until(what: &str, mut state: impl FnMut() -> bool) {
-    let reached = tokio::time::timeout(PATIENCE, async {
-        while !state() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    });
-    assert!(reached.await.is_ok(), "{what}");
-}
-
 async fn all_fresh(cluster: &Cluster) {
-    wait_until("all nodes are fresh", || {
-        cluster.nodes.iter().flatten().all(|node| is_fresh(&node.replica, &*node.clock))
-    })
-    .await;
+    let are_fresh = || cluster.nodes.iter().flatten().all(|node| is_fresh(&node.replica, &*node.clock));
+    assert!(eventually(are_fresh).await, "all nodes are fresh");
 }
 
 /// Changes something and waits until all know; says how that came about, and how long it took.

@@ -1,9 +1,10 @@
 //! What a node can tell about the cluster, for people and for tests.
 
-use crate::replica::shared::Core;
+use super::node_health::Health;
+use crate::raft::Types;
 use crate::state_machine::Fingerprint;
-use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
+use openraft::{RaftMetrics, ServerState};
 use quorate_domain::{ClusterId, NodeId, Span};
 use quorate_membership::{DiskUse, Unfit};
 use serde::Serialize;
@@ -104,55 +105,70 @@ impl From<ServerState> for Role {
     }
 }
 
-pub(crate) fn status(core: &Core) -> Status {
-    let metrics = core.raft.metrics();
-    let seen = metrics.borrow_watched();
-    let last_log = seen.last_log_index.unwrap_or(0);
-    let membership = &seen.membership_config;
-    // A change counts once it is committed: until then, the old voters decide whether it comes about.
-    let committed = seen.committed_membership_config.get_joint_config();
-    let votes = |id: &u64| !committed.is_empty() && committed.iter().all(|voters| voters.contains(id));
-    let lag = |id: &u64| {
-        let matching = seen.replication.as_ref()?.get(id)?.as_ref()?;
-        Some(last_log.saturating_sub(matching.index))
-    };
-    let compared = core.compared.borrow().clone();
-    let (now, vitals) = (core.clock.mono(), core.vitals.lock());
-    let peers = membership.nodes().map(|(id, peer)| {
-        let heard = vitals.last(NodeId::new(*id));
-        PeerStatus {
-            node: NodeId::new(*id),
-            address: peer.address.clone(),
-            votes: votes(id),
-            lag: lag(id),
-            equal_at: compared.equal_at(NodeId::new(*id)),
-            silent: heard.map(|heard| Span::of(now.since(heard.at))),
-            clock_ahead_ms: heard.map(|heard| heard.ahead_ms),
-            unfit: heard.and_then(|heard| heard.pulse.unfit),
-            disk: heard.and_then(|heard| heard.pulse.disk),
-            requests: match heard {
-                Some(heard) => heard.pulse.requests,
-                None => vitals.requests().filter(|_| *id == core.node.get()),
-            },
+impl Health {
+    /// Returns this node's view of the cluster.
+    pub(crate) fn status(&self, takes_part: bool) -> Status {
+        let metrics = self.local.raft.metrics();
+        let seen = metrics.borrow_watched();
+        let (peers, differs_from) = (self.peers_in(&seen), self.compared.borrow().differing());
+        let (now, vitals) = (self.local.clock.mono(), self.vitals.lock());
+        Status {
+            node: self.local.id,
+            cluster: self.local.cluster,
+            role: seen.state.into(),
+            leader: seen.current_leader.map(NodeId::new),
+            term: seen.current_term,
+            last_log: seen.last_log_index.unwrap_or(0),
+            committed: seen.local_committed.map_or(0, |id| id.index),
+            applied: seen.last_applied.map_or(0, |id| id.index),
+            snapshot: seen.snapshot.map(|id| id.index),
+            purged: seen.purged.map(|id| id.index),
+            history: self.local.state.history(),
+            differs_from,
+            takes_part,
+            unfit: vitals.unfit(now, &self.limits),
+            disk: vitals.disk,
+            clock_skew_ms: vitals.skew_ms,
+            peers,
         }
-    });
-    Status {
-        node: core.node,
-        cluster: core.cluster,
-        role: seen.state.into(),
-        leader: seen.current_leader.map(NodeId::new),
-        term: seen.current_term,
-        last_log,
-        committed: seen.local_committed.map_or(0, |id| id.index),
-        applied: seen.last_applied.map_or(0, |id| id.index),
-        snapshot: seen.snapshot.map(|id| id.index),
-        purged: seen.purged.map(|id| id.index),
-        history: core.state.history(),
-        differs_from: compared.differing(),
-        takes_part: *core.takes_part.borrow(),
-        unfit: vitals.unfit(now, &core.limits),
-        disk: vitals.disk,
-        clock_skew_ms: vitals.skew_ms,
-        peers: peers.collect(),
+    }
+
+    /// Returns the status of each member, including this node.
+    pub(crate) fn peers(&self) -> Vec<PeerStatus> {
+        self.peers_in(&self.local.raft.metrics().borrow_watched())
+    }
+
+    /// Returns the status of each member as of `seen`.
+    pub(crate) fn peers_in(&self, seen: &RaftMetrics<Types>) -> Vec<PeerStatus> {
+        let last_log = seen.last_log_index.unwrap_or(0);
+        let membership = &seen.membership_config;
+        // A change counts once it is committed: until then, the old voters decide whether it comes about.
+        let committed = seen.committed_membership_config.get_joint_config();
+        let votes = |id: &u64| !committed.is_empty() && committed.iter().all(|voters| voters.contains(id));
+        let lag = |id: &u64| {
+            let matching = seen.replication.as_ref()?.get(id)?.as_ref()?;
+            Some(last_log.saturating_sub(matching.index))
+        };
+        let compared = self.compared.borrow().clone();
+        let (now, vitals) = (self.local.clock.mono(), self.vitals.lock());
+        let peers = membership.nodes().map(|(id, peer)| {
+            let heard = vitals.last(NodeId::new(*id));
+            PeerStatus {
+                node: NodeId::new(*id),
+                address: peer.address.clone(),
+                votes: votes(id),
+                lag: lag(id),
+                equal_at: compared.equal_at(NodeId::new(*id)),
+                silent: heard.map(|heard| Span::of(now.since(heard.at))),
+                clock_ahead_ms: heard.map(|heard| heard.ahead_ms),
+                unfit: heard.and_then(|heard| heard.pulse.unfit),
+                disk: heard.and_then(|heard| heard.pulse.disk),
+                requests: match heard {
+                    Some(heard) => heard.pulse.requests,
+                    None => vitals.requests().filter(|_| *id == self.local.id.get()),
+                },
+            }
+        });
+        peers.collect()
     }
 }

@@ -1,10 +1,12 @@
 //! Looks how much room is left on the disk, says so, and makes some before there is none
 //! (docs/adr/0027-machine-faults.md).
 
-use super::cluster_status;
+use super::node_health::Health;
 use crate::host::{Room, run_blocking};
-use crate::replica::shared::Core;
+use crate::replica::local_node::LocalNode;
+use crate::replica::storage_handles::Storage;
 use crate::store::takes_a_snapshot;
+use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_membership::{DiskUse, Fill};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,17 +18,17 @@ const MAKE_ROOM_EVERY: u32 = 60;
 const SNAPSHOT_PATIENCE: Duration = Duration::from_secs(30);
 
 /// Runs until the replica stops.
-pub(crate) async fn run(core: Arc<Core>) {
+pub(crate) async fn run(health: Arc<Health>, storage: Arc<Storage>) {
     let mut rounds_since_made = MAKE_ROOM_EVERY;
     loop {
-        match look(&core).await {
+        match look(&health, &storage).await {
             Some((fill, left))
                 if fill >= Fill::Scarce
-                    && takes_a_snapshot(left, &core.metrics.snapshot)
+                    && takes_a_snapshot(left, &health.local.metrics.snapshot)
                     && rounds_since_made >= MAKE_ROOM_EVERY =>
             {
                 rounds_since_made = 0;
-                make_room(&core).await;
+                make_room(&health.local, &storage).await;
             }
             Some(_) | None => rounds_since_made = rounds_since_made.saturating_add(1),
         }
@@ -35,9 +37,9 @@ pub(crate) async fn run(core: Arc<Core>) {
 }
 
 /// How full the disk is, and how many bytes are left.
-async fn look(core: &Core) -> Option<(Fill, u64)> {
-    let (disk, dir) = (core.disk.clone(), core.dir.clone());
-    let room = run_blocking(&*core.disk, move || disk.room(&dir)).await.and_then(|room| room);
+async fn look(health: &Health, storage: &Storage) -> Option<(Fill, u64)> {
+    let (disk, dir) = (storage.disk.clone(), storage.dir.clone());
+    let room = run_blocking(&*storage.disk, move || disk.room(&dir)).await.and_then(|room| room);
     let (used_permille, left) = match room {
         Ok(room) => (room.used_permille(), room.left),
         Err(error) => {
@@ -45,10 +47,10 @@ async fn look(core: &Core) -> Option<(Fill, u64)> {
             return None;
         }
     };
-    core.metrics.machine.disk_used.set(f64::from(used_permille) / 1_000.0);
-    let mut vitals = core.vitals.lock();
+    health.local.metrics.machine.disk_used.set(f64::from(used_permille) / 1_000.0);
+    let mut vitals = health.vitals.lock();
     let before = vitals.disk.map_or(Fill::Ample, |disk| disk.fill);
-    let fill = core.limits.fill(used_permille, left, before);
+    let fill = health.limits.fill(used_permille, left, before);
     vitals.disk = Some(DiskUse { used_permille, fill });
     drop(vitals);
     if fill != before {
@@ -74,12 +76,12 @@ fn tell(fill: Fill, used_percent: u16) {
 }
 
 /// Takes a snapshot and gives back what the log took until then. Returns whether all of it is gone.
-pub(crate) async fn make_room(core: &Core) -> bool {
-    let applied = cluster_status::status(core).applied;
-    if core.raft.trigger().snapshot().await.is_err() {
+pub(crate) async fn make_room(local: &LocalNode, storage: &Storage) -> bool {
+    let applied = local.raft.metrics().borrow_watched().last_applied.map_or(0, |id| id.index);
+    if local.raft.trigger().snapshot().await.is_err() {
         return false;
     }
-    let wait = core.raft.wait(Some(SNAPSHOT_PATIENCE));
+    let wait = local.raft.wait(Some(SNAPSHOT_PATIENCE));
     let taken = wait.metrics(
         |metrics| metrics.snapshot.is_some_and(|snapshot| snapshot.index >= applied),
         "a snapshot to free space",
@@ -88,7 +90,7 @@ pub(crate) async fn make_room(core: &Core) -> bool {
         tracing::warn!(%error, "cannot take a snapshot to free space");
         return false;
     }
-    if core.raft.trigger().purge_log(applied).await.is_err() {
+    if local.raft.trigger().purge_log(applied).await.is_err() {
         return false;
     }
     let purged = wait
@@ -97,8 +99,8 @@ pub(crate) async fn make_room(core: &Core) -> bool {
     if let Err(error) = &purged {
         tracing::info!(%error, "cannot truncate the log yet");
     }
-    let log = core.log.clone();
-    match run_blocking(&*core.disk, move || log.compact()).await {
+    let log = storage.log.clone();
+    match run_blocking(&*storage.disk, move || log.compact()).await {
         Ok(Ok(())) => {
             tracing::info!(applied, "truncated the log to free space");
             return purged.is_ok();

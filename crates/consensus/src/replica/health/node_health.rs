@@ -1,26 +1,21 @@
 //! What a node knows of its machine and of its peers': the room on its disk, how long a write takes, how far its clock is off
 //! (docs/adr/0027-machine-faults.md). Told and asked, it does nothing by itself.
 
+use super::peer_digests::Compared;
+use crate::replica::local_node::LocalNode;
 use crate::replica::settings::MachineLimits;
-use quorate_domain::{LogTime, MonoTime, NodeId, Span};
+use crate::transport::Pulse;
+use parking_lot::Mutex;
+use quorate_domain::{MonoTime, NodeId, Span};
 use quorate_membership::{DiskUse, Fill, SILENT, Unfit};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tokio::sync::watch;
 
 /// A disk that took seconds for one write is not trusted with the lead again before it was well for so long.
 const STALL_COOLS: Span = Span::from_millis(30_000);
 /// A clock that is off by more is worth a warning.
 pub(crate) const SKEW_WARN_MS: u64 = 250;
-
-/// What a node says of its machine to a peer that asks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Pulse {
-    pub(crate) wall: LogTime,
-    pub(crate) unfit: Option<Unfit>,
-    pub(crate) disk: Option<DiskUse>,
-    /// How many requests are under way there, if it serves any.
-    pub(crate) requests: Option<u64>,
-}
 
 /// What was heard of a peer last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +39,28 @@ pub(crate) struct Vitals {
     peers: BTreeMap<NodeId, Heard>,
     /// Counts the requests under way on this node, once it serves any.
     pub(crate) count: Option<Count>,
+}
+
+/// The health of this node and of its peers, as the polling tasks last found it.
+pub(crate) struct Health {
+    pub(crate) local: Arc<LocalNode>,
+    pub(crate) limits: MachineLimits,
+    pub(crate) vitals: Mutex<Vitals>,
+    /// The result of comparing each voter's applied-log digest with this node's.
+    pub(crate) compared: watch::Sender<Compared>,
+}
+
+impl Health {
+    pub(crate) fn new(local: Arc<LocalNode>, limits: MachineLimits) -> Self {
+        Self { local, limits, vitals: Mutex::default(), compared: watch::Sender::default() }
+    }
+
+    /// Returns the status that this node reports to a polling peer.
+    pub(crate) fn pulse(&self) -> Pulse {
+        let vitals = self.vitals.lock();
+        let unfit = vitals.unfit(self.local.clock.mono(), &self.limits);
+        Pulse { wall: self.local.clock.wall(), unfit, disk: vitals.disk, requests: vitals.requests() }
+    }
 }
 
 impl Vitals {
@@ -131,6 +148,7 @@ impl MachineLimits {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorate_domain::LogTime;
 
     const LIMITS: MachineLimits = MachineLimits::DEFAULT;
 

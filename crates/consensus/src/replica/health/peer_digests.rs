@@ -36,10 +36,7 @@ impl Compared {
 
     /// Voters that were found to differ and not to be equal since.
     pub(crate) fn differing(&self) -> BTreeSet<NodeId> {
-        let differing = self.0.iter().filter(|(_, found)| match found {
-            Found::Equal { .. } => false,
-            Found::Different { .. } => true,
-        });
+        let differing = self.0.iter().filter(|(_, found)| matches!(found, Found::Different { .. }));
         differing.map(|(voter, _)| *voter).collect()
     }
 

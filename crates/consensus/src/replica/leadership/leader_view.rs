@@ -3,13 +3,16 @@
 //! Begins anew with each leader, which is on the safe side: a new one knows nobody for long.
 
 use crate::raft::Types;
-use crate::replica::health::cluster_status::{self, PeerStatus};
-use crate::replica::shared::Core;
+use crate::replica::health::cluster_status::PeerStatus;
+use crate::replica::health::node_health::Health;
+use crate::replica::local_node::LocalNode;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{Instant as _, RaftMetrics};
+use parking_lot::Mutex;
 use quorate_domain::{MonoTime, NodeId, Span};
 use quorate_membership::{self as membership, CAUGHT_UP, Objection, SILENT, Seen, Sight, Unfit};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// What a leader remembers of the members.
 #[derive(Debug, Default)]
@@ -62,59 +65,76 @@ fn lag(metrics: &RaftMetrics<Types>, id: u64) -> Option<u64> {
     Some(last.saturating_sub(matching.index))
 }
 
-/// What this node sees, if it leads.
-pub(crate) fn sight(core: &Core) -> Option<Sight> {
-    if !core.leads() {
-        return None;
+/// The state behind decisions about which node should lead.
+pub(crate) struct Leadership {
+    pub(crate) local: Arc<LocalNode>,
+    pub(super) health: Arc<Health>,
+    outlook: Mutex<Outlook>,
+    /// Held during a leadership transfer, because two targets at once would split the vote.
+    pub(super) handing_over: tokio::sync::Mutex<()>,
+}
+
+impl Leadership {
+    pub(crate) fn new(local: Arc<LocalNode>, health: Arc<Health>) -> Self {
+        Self { local, health, outlook: Mutex::default(), handing_over: tokio::sync::Mutex::default() }
     }
-    let metrics = core.raft.metrics();
-    let metrics = metrics.borrow_watched();
-    let now = core.clock.mono();
-    let mut outlook = core.outlook.lock();
-    outlook.look(now, &metrics);
-    let members = metrics.membership_config.nodes().map(|(id, _)| *id);
-    let nodes = members.map(|id| (NodeId::new(id), outlook.seen(now, &metrics, id))).collect();
-    let voters = metrics.membership_config.voter_ids().map(NodeId::new).collect();
-    Some(Sight { leader: core.node, voters, nodes, unfit: unfit(core) })
-}
 
-/// Who should lead instead of this node, against which this speaks.
-pub(crate) fn heir(core: &Core, reason: Objection) -> Option<NodeId> {
-    let view = view(core);
-    membership::heir(&core.state.membership.read(), &view, core.node, reason)
-}
-
-/// What this node sees: as the leader does if it leads, and else by the pulses of the others.
-pub(crate) fn view(core: &Core) -> Sight {
-    sight(core).unwrap_or_else(|| {
-        let status = cluster_status::status(core);
-        let silent = |peer: &PeerStatus| match peer.silent {
-            Some(silent) => silent,
-            None if peer.node == core.node => Span::default(),
-            None => Span::from_millis(u64::MAX),
-        };
-        let seen = |peer: &PeerStatus| Seen { lag: peer.lag, silent: silent(peer), caught_up: None };
-        Sight {
-            leader: status.leader.unwrap_or(core.node),
-            voters: status.peers.iter().filter(|peer| peer.votes).map(|peer| peer.node).collect(),
-            nodes: status.peers.iter().map(|peer| (peer.node, seen(peer))).collect(),
-            unfit: unfit(core),
+    /// What this node sees, if it leads.
+    pub(crate) fn sight(&self) -> Option<Sight> {
+        if !self.local.leads() {
+            return None;
         }
-    })
-}
+        let metrics = self.local.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let now = self.local.clock.mono();
+        let mut outlook = self.outlook.lock();
+        outlook.look(now, &metrics);
+        let members = metrics.membership_config.nodes().map(|(id, _)| *id);
+        let nodes = members.map(|id| (NodeId::new(id), outlook.seen(now, &metrics, id))).collect();
+        let voters = metrics.membership_config.voter_ids().map(NodeId::new).collect();
+        Some(Sight { leader: self.local.id, voters, nodes, unfit: self.unfit() })
+    }
 
-/// Who says that it should not lead, this node included.
-fn unfit(core: &Core) -> BTreeMap<NodeId, Unfit> {
-    let vitals = core.vitals.lock();
-    let own = vitals.unfit(core.clock.mono(), &core.limits).map(|reason| (core.node, reason));
-    vitals.unfit_peers().chain(own).collect()
+    /// Who should lead instead of this node, against which this speaks.
+    pub(crate) fn heir(&self, reason: Objection) -> Option<NodeId> {
+        let view = self.view();
+        membership::heir(&self.local.state.membership.read(), &view, self.local.id, reason)
+    }
+
+    /// What this node sees: as the leader does if it leads, and else by the pulses of the others.
+    pub(crate) fn view(&self) -> Sight {
+        self.sight().unwrap_or_else(|| {
+            let metrics = self.local.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            let peers = self.health.peers_in(&metrics);
+            let silent = |peer: &PeerStatus| match peer.silent {
+                Some(silent) => silent,
+                None if peer.node == self.local.id => Span::default(),
+                None => Span::from_millis(u64::MAX),
+            };
+            let seen = |peer: &PeerStatus| Seen { lag: peer.lag, silent: silent(peer), caught_up: None };
+            Sight {
+                leader: metrics.current_leader.map_or(self.local.id, NodeId::new),
+                voters: peers.iter().filter(|peer| peer.votes).map(|peer| peer.node).collect(),
+                nodes: peers.iter().map(|peer| (peer.node, seen(peer))).collect(),
+                unfit: self.unfit(),
+            }
+        })
+    }
+
+    /// Who says that it should not lead, this node included.
+    fn unfit(&self) -> BTreeMap<NodeId, Unfit> {
+        let vitals = self.health.vitals.lock();
+        let own =
+            vitals.unfit(self.local.clock.mono(), &self.health.limits).map(|reason| (self.local.id, reason));
+        vitals.unfit_peers().chain(own).collect()
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::raft::{LeaderId, LogId, Membership, StoredMembership};
-    use std::sync::Arc;
 
     #[test]
     fn who_is_gone_is_not_caught_up_though_nothing_was_written_since() {

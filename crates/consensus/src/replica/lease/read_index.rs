@@ -4,9 +4,10 @@
 //! nodes share one, and there is at most one at a time: leases of two seconds cost the cluster ten rounds a second, however
 //! many nodes there are.
 
-use crate::replica::shared::Core;
+use crate::replica::local_node::LocalNode;
 use openraft::ReadPolicy;
 use quorate_domain::MonoTime;
+use quorate_lease::RevocationBound;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
@@ -18,19 +19,19 @@ pub(crate) type Asker = oneshot::Sender<u64>;
 pub(crate) const ASKERS_MAX: usize = 1_024;
 
 /// Runs until the replica stops.
-pub(crate) async fn run(core: Arc<Core>, mut askers: mpsc::Receiver<Asker>) {
-    let pace = Duration::from(core.freshness.bound.pace());
+pub(crate) async fn run(local: Arc<LocalNode>, bound: RevocationBound, mut askers: mpsc::Receiver<Asker>) {
+    let pace = Duration::from(bound.pace());
     let mut begun: Option<MonoTime> = None;
     while let Some(first) = askers.recv().await {
         if let Some(begun) = begun {
-            tokio::time::sleep(pace.saturating_sub(core.clock.mono().since(begun))).await;
+            tokio::time::sleep(pace.saturating_sub(local.clock.mono().since(begun))).await;
         }
-        begun = Some(core.clock.mono());
+        begun = Some(local.clock.mono());
         let mut waiting = vec![first];
         while let Ok(asker) = askers.try_recv() {
             waiting.push(asker);
         }
-        let Some(index) = confirm(&core).await else { continue };
+        let Some(index) = confirm(&local).await else { continue };
         for asker in waiting {
             // Whoever has given up asks again.
             let _ = asker.send(index);
@@ -39,8 +40,8 @@ pub(crate) async fn run(core: Arc<Core>, mut askers: mpsc::Receiver<Asker>) {
 }
 
 /// A leader that no majority follows any more waits in vain, and must not keep those who ask it later.
-async fn confirm(core: &Core) -> Option<u64> {
-    let round = core.raft.get_read_linearizer(ReadPolicy::ReadIndex);
-    let confirmed = tokio::time::timeout(core.timings.election_max, round).await.ok()?.ok()?;
+async fn confirm(local: &LocalNode) -> Option<u64> {
+    let round = local.raft.get_read_linearizer(ReadPolicy::ReadIndex);
+    let confirmed = tokio::time::timeout(local.timings.election_max, round).await.ok()?.ok()?;
     Some(confirmed.read_log_id().index())
 }

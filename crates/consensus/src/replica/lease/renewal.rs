@@ -1,156 +1,72 @@
 //! How this node keeps its lease, and how it helps others to keep theirs (docs/adr/0010-freshness-lease.md).
 
-use super::read_index::Asker;
+use super::lease_state::Freshness;
 use super::revocation_barrier;
-use crate::replica::shared::Core;
+use crate::replica::local_node::LocalNode;
 use crate::transport::{Lane, Request, Response};
-use parking_lot::Mutex;
-use quorate_domain::{MonoTime, NodeId, Span};
-use quorate_lease::{Confirmed, Departures, Lease, Renewals, RevocationBound};
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_domain::NodeId;
+use quorate_lease::{Confirmed, Renewals};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::watch;
 
 /// After a renewal that came to nothing, unless the leader changes before.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// What a node knows of leases: its own, and how long those of others may last.
-#[derive(Debug)]
-pub(crate) struct Freshness {
-    pub(crate) bound: RevocationBound,
-    pub(crate) lease: Arc<Lease>,
-    /// Milliseconds of the longest bound that any node was heard to keep to.
-    longest: AtomicU64,
-    /// Who has left the cluster. They may be fresh for a while.
-    departures: Mutex<Departures>,
-    /// How often each node was started, and since when this one knows that the last start took the place of another.
-    starts: Mutex<BTreeMap<NodeId, (u64, Option<MonoTime>)>>,
-    rounds: mpsc::Sender<Asker>,
-}
-
-impl Freshness {
-    pub(crate) fn new(bound: RevocationBound, rounds: mpsc::Sender<Asker>) -> Self {
-        let longest = AtomicU64::new(bound.span().millis());
-        let (lease, departures) = (Arc::new(Lease::default()), Mutex::default());
-        Self { bound, lease, longest, departures, starts: Mutex::default(), rounds }
-    }
-
-    /// The bound after which no node is fresh that hears nothing: the longest of all nodes', if they differ.
-    pub(crate) fn longest(&self) -> RevocationBound {
-        RevocationBound::new(Span::from_millis(self.longest.load(Ordering::Acquire))).unwrap_or(self.bound)
-    }
-
-    /// Notes the bound another node keeps to. All should keep to the same.
-    pub(crate) fn heard(&self, node: NodeId, bound: Span) {
-        if bound == self.bound.span() {
-            return;
-        }
-        let longest = bound.millis().min(RevocationBound::MAX.millis());
-        if self.longest.fetch_max(longest, Ordering::AcqRel) < longest {
-            let (theirs, ours) = (bound.millis(), self.bound.span().millis());
-            tracing::warn!(
-                peer = node.get(),
-                theirs,
-                ours,
-                "a peer has a different limits.revocation_bound_ms"
-            );
-        }
-    }
-
-    /// Notes who is gone, and says who of them may be fresh still.
-    pub(crate) fn departed(&self, gone: &BTreeSet<NodeId>, now: MonoTime) -> BTreeSet<NodeId> {
-        let mut departures = self.departures.lock();
-        departures.note(gone, now);
-        departures.maybe_fresh(self.longest(), now).collect()
-    }
-
-    /// Notes how often each node was started. One that was started again before this node heard of it may have been so just now.
-    pub(crate) fn note_starts(&self, latest: impl IntoIterator<Item = (NodeId, u64)>, now: MonoTime) {
-        let mut starts = self.starts.lock();
-        for (node, count) in latest {
-            let known = starts.entry(node).or_insert((count, (count > 1).then_some(now)));
-            if known.0 < count {
-                // The first start of a node takes nobody's place.
-                *known = (count, (known.0 > 0).then_some(now).or(known.1));
-            }
-        }
-    }
-
-    /// Whether a start may be fresh still that another one has taken the place of. Most have ended; one that stood still while its machine was copied has not.
-    pub(crate) fn may_be_replaced(&self, now: MonoTime) -> bool {
-        let longest = self.longest();
-        self.starts
-            .lock()
-            .values()
-            .filter_map(|(_, since)| *since)
-            .any(|since| longest.waited_out(since) > now)
-    }
-
-    /// The index of the log up to which everything was committed when this was called, or later; `None` unless a majority
-    /// confirms that this node leads.
-    pub(crate) async fn confirmed(&self) -> Option<u64> {
-        let (asker, answer) = oneshot::channel();
-        self.rounds.send(asker).await.ok()?;
-        answer.await.ok()
-    }
-}
-
 /// Runs until the replica stops.
-pub(crate) async fn run(core: Arc<Core>) {
-    let freshness = &core.freshness;
+pub(crate) async fn run(local: Arc<LocalNode>, freshness: Arc<Freshness>) {
     let beat = Duration::from(freshness.bound.beat());
     let mut renewals = Renewals::new(freshness.bound, Arc::clone(&freshness.lease));
-    let mut leader = core.leader.subscribe();
+    let mut leader = local.leader.subscribe();
     loop {
-        revocation_barrier::note_departures(&core);
+        revocation_barrier::note_departures(&local, &freshness);
         leader.mark_unchanged();
-        let begun = core.clock.mono();
+        let begun = local.clock.mono();
         let asked = renewals.ask(begun);
         let confirmed = tokio::select! {
-            confirmed = ask(&core) => confirmed,
+            confirmed = ask(&local, &freshness) => confirmed,
             () = tokio::time::sleep(beat) => None,
             // Nobody waits for a leader that is paused when there is another one.
             _ = leader.changed() => None,
         };
         let pause = match confirmed {
             Some(confirmed) => {
-                core.metrics.lease.renewed.inc();
+                local.metrics.lease.renewed.inc();
                 renewals.answered(asked, confirmed);
-                note_log_time(&core);
-                beat.saturating_sub(core.clock.mono().since(begun))
+                note_log_time(&local, &freshness);
+                beat.saturating_sub(local.clock.mono().since(begun))
             }
             None => {
-                core.metrics.lease.failed.inc();
+                local.metrics.lease.failed.inc();
                 PAUSE
             }
         };
-        follow(&core, &mut renewals, (&mut leader, pause)).await;
+        follow(&local, &freshness, &mut renewals, (&mut leader, pause)).await;
     }
 }
 
 /// Asks whoever leads.
-async fn ask(core: &Core) -> Option<Confirmed> {
-    let (leader, bound) = (core.leader()?, core.freshness.bound.span());
-    if leader == core.node {
-        return Some(Confirmed { index: core.freshness.confirmed().await?, bound });
+async fn ask(local: &LocalNode, freshness: &Freshness) -> Option<Confirmed> {
+    let (leader, bound) = (local.leader()?, freshness.bound.span());
+    if leader == local.id {
+        return Some(Confirmed { index: freshness.confirmed().await?, bound });
     }
-    let question = Request::Renew { node: core.node, bound };
-    let within = Duration::from(core.freshness.bound.beat());
-    let answer = core.link(leader)?.ask(Lane::Control, &question, within).await.ok()?;
+    let question = Request::Renew { node: local.id, bound };
+    let within = Duration::from(freshness.bound.beat());
+    let answer = local.link(leader)?.ask(Lane::Control, &question, within).await.ok()?;
     let Response::Renewed { index, bound } = answer else { return None };
-    core.freshness.heard(leader, bound);
+    freshness.heard(leader, bound);
     Some(Confirmed { index, bound })
 }
 
 /// Applies what is awaited, until the next renewal is due or another leader may be asked.
 async fn follow(
-    core: &Core,
+    local: &LocalNode,
+    freshness: &Freshness,
     renewals: &mut Renewals,
     (leader, pause): (&mut watch::Receiver<Option<NodeId>>, Duration),
 ) {
-    let mut applied = core.applied.clone();
+    let mut applied = local.applied.clone();
     // What was applied before counts, too.
     applied.mark_changed();
     let mut due = std::pin::pin!(tokio::time::sleep(pause));
@@ -160,32 +76,14 @@ async fn follow(
             _ = leader.changed() => return,
             Ok(()) = applied.changed(), if renewals.awaits_entries() => {
                 renewals.applied(*applied.borrow_and_update());
-                note_log_time(core);
+                note_log_time(local, freshness);
             }
         }
     }
 }
 
 /// Notes what log time was at a renewal: should it be the last one, time goes on from there by this node's own clock.
-fn note_log_time(core: &Core) {
-    let log = core.state.time();
-    core.freshness.lease.saw(log, core.clock.mono());
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    fn freshness() -> Freshness {
-        Freshness::new(RevocationBound::DEFAULT, mpsc::channel(1).0)
-    }
-
-    #[test]
-    fn the_longest_bound_that_was_heard_of_is_waited_for_and_a_shorter_one_changes_nothing() {
-        let (freshness, node) = (freshness(), NodeId::new(2));
-        let longest_after = |millis| {
-            freshness.heard(node, Span::from_millis(millis));
-            freshness.longest().span().millis()
-        };
-        assert_eq!([1_500, 3_000, 2_500, u64::MAX].map(longest_after), [2_000, 3_000, 3_000, 20_000]);
-    }
+fn note_log_time(local: &LocalNode, freshness: &Freshness) {
+    let log = local.state.time();
+    freshness.lease.saw(log, local.clock.mono());
 }

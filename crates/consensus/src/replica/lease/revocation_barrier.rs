@@ -1,6 +1,7 @@
 //! Waits until what was withdrawn, as by the revocation of a key, is withdrawn on every node.
 
-use crate::replica::shared::Core;
+use super::lease_state::Freshness;
+use crate::replica::local_node::LocalNode;
 use crate::transport::{Lane, Request, Response};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -16,52 +17,52 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// Waits until every member has applied what this node has, or can be fresh no longer without it; also those starts of members that others have taken the
 /// place of. What is withdrawn was committed at `since` or before, and this node has applied it.
-pub(crate) async fn everywhere(core: &Core, since: MonoTime) -> Standing {
-    let index = *core.applied.borrow();
-    let others = maybe_fresh(core);
-    let mut asked: FuturesUnordered<_> = others.iter().map(|node| applied_by(core, *node, index)).collect();
-    let mut withdrawal = Withdrawal::new(others.clone(), core.freshness.longest(), since);
+pub(crate) async fn everywhere(local: &LocalNode, freshness: &Freshness, since: MonoTime) -> Standing {
+    let index = *local.applied.borrow();
+    let others = maybe_fresh(local, freshness);
+    let mut asked: FuturesUnordered<_> = others.iter().map(|node| applied_by(local, *node, index)).collect();
+    let mut withdrawal = Withdrawal::new(others.clone(), freshness.longest(), since);
     loop {
-        let now = core.clock.mono();
+        let now = local.clock.mono();
         let Standing::Open(due) = withdrawal.standing(now) else { break };
         tokio::select! {
             Some(node) = asked.next() => withdrawal.acknowledged(node),
             () = tokio::time::sleep(due.since(now)) => {}
         }
     }
-    note_departures(core);
-    if core.freshness.may_be_replaced(core.clock.mono()) {
+    note_departures(local, freshness);
+    if freshness.may_be_replaced(local.clock.mono()) {
         // Whoever renews its lease from now on knows of the withdrawal.
-        let due = core.freshness.longest().waited_out(since);
-        tokio::time::sleep(due.since(core.clock.mono())).await;
+        let due = freshness.longest().waited_out(since);
+        tokio::time::sleep(due.since(local.clock.mono())).await;
     }
-    withdrawal.standing(core.clock.mono())
+    withdrawal.standing(local.clock.mono())
 }
 
 /// All nodes but this one that may be fresh by what they know: whoever was ever given an id, but for those that this node
 /// has known to be gone for as long as a lease lasts. A node that is being taken in belongs to them, though this node may
 /// not see it among the members yet.
-fn maybe_fresh(core: &Core) -> BTreeSet<NodeId> {
-    let (here, gone) = core.here_and_gone();
-    let mut all = core.freshness.departed(&gone, core.clock.mono());
+fn maybe_fresh(local: &LocalNode, freshness: &Freshness) -> BTreeSet<NodeId> {
+    let (here, gone) = local.here_and_gone();
+    let mut all = freshness.departed(&gone, local.clock.mono());
     all.extend(here);
-    all.remove(&core.node);
+    all.remove(&local.id);
     all
 }
 
 /// Looks who has left, and who was started anew, so that it counts from now on, not only from the next withdrawal on.
-pub(crate) fn note_departures(core: &Core) {
-    let now = core.clock.mono();
-    core.freshness.note_starts(core.register.starts(), now);
-    let (_, gone) = core.here_and_gone();
+pub(crate) fn note_departures(local: &LocalNode, freshness: &Freshness) {
+    let now = local.clock.mono();
+    freshness.note_starts(local.register.starts(), now);
+    let (_, gone) = local.here_and_gone();
     // Who may still be fresh of them is asked when something is withdrawn.
-    let _still_fresh = core.freshness.departed(&gone, now);
+    let _still_fresh = freshness.departed(&gone, now);
 }
 
 /// Resolves once the node says that it has applied the log up to there.
-async fn applied_by(core: &Core, node: NodeId, index: u64) -> NodeId {
+async fn applied_by(local: &LocalNode, node: NodeId, index: u64) -> NodeId {
     loop {
-        let answer = match core.link(node) {
+        let answer = match local.link(node) {
             Some(link) => link.ask(Lane::Control, &Request::Applied { index }, APPLY_PATIENCE * 2).await.ok(),
             None => None,
         };

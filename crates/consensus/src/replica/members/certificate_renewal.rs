@@ -2,11 +2,11 @@
 //! others while this node leads.
 
 use crate::command::{Command, Outcome};
-use crate::host::run_blocking;
-use crate::replica::propose::proposer;
-use crate::replica::shared::Core;
+use crate::host::{Disk, run_blocking};
+use crate::replica::local_node::LocalNode;
+use crate::replica::propose::proposer::Proposer;
 use crate::transport::{Certified, Lane, Request, Response};
-use crate::trust::{self, Held, Lifetime, PublicKey};
+use crate::trust::{self, Held, Keyring, Lifetime, PublicKey};
 use quorate_domain::{LogTime, NodeId, Span};
 use quorate_membership::{self as membership, Certificate, Root, RootId};
 use std::sync::Arc;
@@ -16,12 +16,113 @@ use std::time::Duration;
 const EVERY: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Runs until the replica stops.
-pub(crate) async fn run(core: Arc<Core>) {
-    loop {
-        tokio::time::sleep(EVERY).await;
-        if let Err(cause) = follow(&core).await {
-            tracing::debug!(cause, "cannot update this node's certificate yet");
+/// The task that renews this node's certificate. On the leader it also signs those of other nodes.
+pub(crate) struct Certificates {
+    pub(crate) local: Arc<LocalNode>,
+    pub(crate) proposer: Arc<Proposer>,
+    pub(crate) keyring: Arc<Keyring>,
+    pub(crate) disk: Arc<dyn Disk>,
+    /// The lifetime of the certificates that this node signs.
+    pub(crate) lifetime: Span,
+}
+
+impl Certificates {
+    /// Runs until the replica stops.
+    pub(crate) async fn run(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(EVERY).await;
+            if let Err(cause) = self.follow().await {
+                tracing::debug!(cause, "cannot update this node's certificate yet");
+            }
+        }
+    }
+
+    async fn follow(&self) -> Result<(), String> {
+        let held = self.keyring.held();
+        let Some(wanted) = self.wanted() else { return Ok(()) };
+        if held.roots != wanted.roots || held.founding.is_some() {
+            let trusting = Held { roots: wanted.roots, founding: None, ..held.clone() };
+            self.hold(trusting).await?;
+            tracing::info!(newest = %wanted.newest, "updated this node's trusted root certificates");
+        }
+        if !wanted.is_trust_known {
+            let command = membership::Command::Trust { node: self.local.id, root: wanted.newest };
+            self.propose(command).await?;
+        }
+        if held.issued_by() != wanted.signer || is_due(&held, self.local.clock.wall(), wanted.end) {
+            self.renew().await?;
+        }
+        // Said by who holds it, once it is on its disk: the old root is trusted until then, whenever this node dies.
+        let certificate = shown(&self.keyring.held())?;
+        if wanted.known != Some(certificate) {
+            self.propose(membership::Command::Certify { node: self.local.id, certificate }).await?;
+        }
+        Ok(())
+    }
+
+    fn wanted(&self) -> Option<Wanted> {
+        let members = self.local.state.membership.read();
+        let (authority, own) = (members.authority()?, members.get(self.local.id)?);
+        let newest = authority.newest().id();
+        Some(Wanted {
+            roots: authority.trusted().map(|root| root.certificate.clone()).collect(),
+            newest,
+            signer: authority.signer().id(),
+            end: authority.signer().until,
+            is_trust_known: own.trusts == Some(newest),
+            known: own.certificate,
+        })
+    }
+
+    /// Has a certificate made for a fresh key.
+    async fn renew(&self) -> Result<(), String> {
+        let key = trust::draw().map_err(|error| error.to_string())?;
+        let public = trust::public(&key).map_err(|error| error.to_string())?;
+        let Certified { certificate, issuer, since, until } = self.ask(public).await?;
+        let held = Held { key, certificate, issuer, since, until, ..self.keyring.held() };
+        self.hold(held).await?;
+        tracing::info!(until = until.millis(), "this node has a new certificate");
+        Ok(())
+    }
+
+    async fn ask(&self, key: PublicKey) -> Result<Certified, String> {
+        let leader = self.local.leader().ok_or("there is no leader")?;
+        if leader == self.local.id {
+            return self.certify(self.local.id, key);
+        }
+        let link = self.local.link(leader).ok_or("the leader's address is not known")?;
+        match link.ask(Lane::Control, &Request::Certify { key }, PATIENCE).await {
+            Ok(Response::Certified(certified)) => Ok(certified),
+            Ok(other) => Err(format!("{other:?}")),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Signs a certificate for a member, which says so when it holds it. Only the leader does this.
+    pub(crate) fn certify(&self, node: NodeId, key: PublicKey) -> Result<Certified, String> {
+        let signer = self.signer().ok_or("the cluster has no certificate authority yet")?;
+        let now = self.local.clock.wall();
+        let life = Lifetime { since: now, until: lifetime_end(&signer, now, self.lifetime) };
+        let certificate =
+            trust::sign(&signer, (self.local.cluster, node), key, life).map_err(|error| error.to_string())?;
+        Ok(Certified { certificate, issuer: signer.certificate, since: life.since, until: life.until })
+    }
+
+    fn signer(&self) -> Option<Root> {
+        Some(self.local.state.membership.read().authority()?.signer().clone())
+    }
+
+    async fn hold(&self, held: Held) -> Result<(), String> {
+        let keyring = Arc::clone(&self.keyring);
+        let kept = run_blocking(&*self.disk, move || keyring.replace(held)).await;
+        kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    }
+
+    async fn propose(&self, command: membership::Command) -> Result<(), String> {
+        match self.proposer.propose(Command::Membership(command), PATIENCE).await {
+            Ok(Outcome::Membership(membership::Outcome::Done)) => Ok(()),
+            Ok(other) => Err(format!("{other:?}")),
+            Err(error) => Err(error.to_string()),
         }
     }
 }
@@ -38,43 +139,6 @@ struct Wanted {
     known: Option<Certificate>,
 }
 
-async fn follow(core: &Arc<Core>) -> Result<(), String> {
-    let held = core.keyring.held();
-    let Some(wanted) = wanted(core) else { return Ok(()) };
-    if held.roots != wanted.roots || held.founding.is_some() {
-        let trusting = Held { roots: wanted.roots, founding: None, ..held.clone() };
-        hold(core, trusting).await?;
-        tracing::info!(newest = %wanted.newest, "updated this node's trusted root certificates");
-    }
-    if !wanted.is_trust_known {
-        let command = membership::Command::Trust { node: core.node, root: wanted.newest };
-        propose(core, command).await?;
-    }
-    if held.issued_by() != wanted.signer || is_due(&held, core.clock.wall(), wanted.end) {
-        renew(core).await?;
-    }
-    // Said by who holds it, once it is on its disk: the old root is trusted until then, whenever this node dies.
-    let certificate = shown(&core.keyring.held())?;
-    if wanted.known != Some(certificate) {
-        propose(core, membership::Command::Certify { node: core.node, certificate }).await?;
-    }
-    Ok(())
-}
-
-fn wanted(core: &Core) -> Option<Wanted> {
-    let members = core.state.membership.read();
-    let (authority, own) = (members.authority()?, members.get(core.node)?);
-    let newest = authority.newest().id();
-    Some(Wanted {
-        roots: authority.trusted().map(|root| root.certificate.clone()).collect(),
-        newest,
-        signer: authority.signer().id(),
-        end: authority.signer().until,
-        is_trust_known: own.trusts == Some(newest),
-        known: own.certificate,
-    })
-}
-
 /// What the cluster is to know of what a node holds.
 fn shown(held: &Held) -> Result<Certificate, String> {
     let key = trust::public(&held.key).map_err(|error| error.to_string())?;
@@ -87,61 +151,9 @@ fn is_due(held: &Held, now: LogTime, end: LogTime) -> bool {
     is_old && held.until < end
 }
 
-/// Has a certificate made for a fresh key.
-async fn renew(core: &Arc<Core>) -> Result<(), String> {
-    let key = trust::draw().map_err(|error| error.to_string())?;
-    let public = trust::public(&key).map_err(|error| error.to_string())?;
-    let Certified { certificate, issuer, since, until } = ask(core, public).await?;
-    let held = Held { key, certificate, issuer, since, until, ..core.keyring.held() };
-    hold(core, held).await?;
-    tracing::info!(until = until.millis(), "this node has a new certificate");
-    Ok(())
-}
-
-async fn ask(core: &Arc<Core>, key: PublicKey) -> Result<Certified, String> {
-    let leader = core.leader().ok_or("there is no leader")?;
-    if leader == core.node {
-        return certify(core, core.node, key);
-    }
-    let link = core.link(leader).ok_or("the leader's address is not known")?;
-    match link.ask(Lane::Control, &Request::Certify { key }, PATIENCE).await {
-        Ok(Response::Certified(certified)) => Ok(certified),
-        Ok(other) => Err(format!("{other:?}")),
-        Err(error) => Err(error.to_string()),
-    }
-}
-
-/// Signs a certificate for a member, which says so when it holds it. Only the leader does this.
-pub(crate) fn certify(core: &Core, node: NodeId, key: PublicKey) -> Result<Certified, String> {
-    let signer = signer(core).ok_or("the cluster has no certificate authority yet")?;
-    let now = core.clock.wall();
-    let life = Lifetime { since: now, until: lifetime_end(&signer, now, core.certificates) };
-    let certificate =
-        trust::sign(&signer, (core.cluster, node), key, life).map_err(|error| error.to_string())?;
-    Ok(Certified { certificate, issuer: signer.certificate, since: life.since, until: life.until })
-}
-
 /// A certificate that outlives its root is not valid.
 fn lifetime_end(root: &Root, now: LogTime, lifetime: Span) -> LogTime {
     now.plus(lifetime).min(root.until)
-}
-
-fn signer(core: &Core) -> Option<Root> {
-    Some(core.state.membership.read().authority()?.signer().clone())
-}
-
-async fn hold(core: &Arc<Core>, held: Held) -> Result<(), String> {
-    let keyring = Arc::clone(&core.keyring);
-    let kept = run_blocking(&*core.disk, move || keyring.replace(held)).await;
-    kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
-}
-
-async fn propose(core: &Core, command: membership::Command) -> Result<(), String> {
-    match proposer::propose(core, Command::Membership(command), PATIENCE).await {
-        Ok(Outcome::Membership(membership::Outcome::Done)) => Ok(()),
-        Ok(other) => Err(format!("{other:?}")),
-        Err(error) => Err(error.to_string()),
-    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Looks for those that were left behind when the cluster was recovered, so that they learn of it also when they only talk among
 //! themselves. The handshake tells them: their card is of an older lineage.
 
-use crate::replica::shared::Core;
+use crate::replica::local_node::LocalNode;
 use crate::transport::{Lane, Request};
 use futures_util::future::join_all;
 use quorate_domain::NodeId;
@@ -15,19 +15,19 @@ const EVERY: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Runs until the replica stops.
-pub(crate) async fn run(core: Arc<Core>) {
+pub(crate) async fn run(local: Arc<LocalNode>) {
     loop {
         tokio::time::sleep(EVERY).await;
-        if core.leads() {
-            look(&core).await;
+        if local.leads() {
+            look(&local).await;
         }
     }
 }
 
-async fn look(core: &Core) {
-    let wanted = wanted(&core.state.membership.read());
+async fn look(local: &LocalNode) {
+    let wanted = wanted(&local.state.membership.read());
     let looks = wanted.into_iter().map(|(node, address)| async move {
-        let link = core.links.to(node, &address);
+        let link = local.links.to(node, &address);
         // What they answer does not matter: who gets so far as to answer is told who asks.
         let _ = link.ask(Lane::Control, &Request::ReadIndex, PATIENCE).await;
     });
@@ -45,24 +45,13 @@ fn wanted(members: &Membership) -> Vec<(NodeId, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::trust::tests::profile_at;
     use quorate_domain::{BootId, ClusterId, LogTime, Secret};
     use quorate_membership::{
-        Admission, Command, Founding, Levels, NewToken, PlanId, Profile, Recovery, Root, RootId, StorageId,
-        TokenId,
+        Admission, Command, Founding, NewToken, PlanId, Recovery, Root, RootId, StorageId, TokenId,
     };
 
     const NOW: LogTime = LogTime::from_millis(1);
-
-    fn profile(address: &str) -> Profile {
-        Profile {
-            name: None,
-            zone: None,
-            peer_address: address.to_owned(),
-            admin_address: String::new(),
-            release: String::new(),
-            levels: Levels::OURS,
-        }
-    }
 
     fn token(id: u64) -> Command {
         let (token, until, root) = (TokenId::new(id), LogTime::from_millis(9), RootId::of(&[1]));
@@ -71,19 +60,15 @@ mod tests {
 
     fn admit(token: u64, storage: u64, address: &str) -> Command {
         let (token, storage) = (TokenId::new(token), StorageId::new(storage));
-        Command::Admit(Admission { token, storage, profile: profile(address), key: [0; 32] })
+        Command::Admit(Admission { token, storage, profile: profile_at(address), key: [0; 32] })
     }
 
     #[test]
     fn who_was_left_behind_is_looked_for_until_a_member_listens_there() {
-        let root = Root {
-            certificate: vec![1],
-            key: Secret::new(vec![1; 32]),
-            since: NOW,
-            until: LogTime::from_millis(9),
-        };
+        let (certificate, key) = (vec![1], Secret::new(vec![1; 32]));
+        let root = Root { certificate, key, since: NOW, until: LogTime::from_millis(9) };
         let (cluster, storage, boot) = (ClusterId::new(1), StorageId::new(1), BootId::default());
-        let founding = Founding { cluster, storage, profile: profile("a:1"), root, starts: 1, boot };
+        let founding = Founding { cluster, storage, profile: profile_at("a:1"), root, starts: 1, boot };
         let mut members = Membership::default();
         for command in [Command::Found(founding), token(1), admit(1, 2, "b:1"), admit(1, 3, "c:1")] {
             members.apply(NOW, command);

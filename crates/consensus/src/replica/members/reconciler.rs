@@ -5,10 +5,9 @@
 
 use crate::command::Command;
 use crate::raft::{Peer, Types};
-use crate::replica::leadership::leader_view;
-use crate::replica::propose::proposer;
-use crate::replica::runner;
-use crate::replica::shared::Core;
+use crate::replica::leadership::leader_view::Leadership;
+use crate::replica::local_node::LocalNode;
+use crate::replica::propose::proposer::Proposer;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{ChangeMembers, RaftMetrics, ReadPolicy};
 use quorate_membership::{self as membership, By, Objection, Order, Sight, Wish};
@@ -34,70 +33,106 @@ enum Step {
     HandOver,
 }
 
-/// Runs until the replica stops.
-pub(crate) async fn run(core: Arc<Core>) {
-    loop {
-        tokio::time::sleep(EVERY).await;
-        if !core.leads() {
-            continue;
-        }
-        if let Err(cause) = lead(&core).await {
-            tracing::debug!(cause, "cannot reconcile the membership yet");
+/// The task that makes Raft's membership match the node table.
+pub(crate) struct Reconciler {
+    pub(crate) local: Arc<LocalNode>,
+    pub(crate) leadership: Arc<Leadership>,
+    pub(crate) proposer: Arc<Proposer>,
+}
+
+impl Reconciler {
+    /// Runs until the replica stops.
+    pub(crate) async fn run(self) {
+        loop {
+            tokio::time::sleep(EVERY).await;
+            if !self.local.leads() {
+                continue;
+            }
+            if let Err(cause) = self.lead().await {
+                tracing::debug!(cause, "cannot reconcile the membership yet");
+            }
         }
     }
-}
 
-/// Corrects what is due; if nothing is, changes the table as the autopilot wishes.
-async fn lead(core: &Core) -> Result<(), String> {
-    let Some(sight) = leader_view::sight(core) else { return Ok(()) };
-    if plan(core, &sight).is_some() {
-        return correct(core, &sight).await;
+    /// Corrects what is due; if nothing is, changes the table as the autopilot wishes.
+    async fn lead(&self) -> Result<(), String> {
+        let Some(sight) = self.leadership.sight() else { return Ok(()) };
+        if self.plan(&sight).is_some() {
+            return self.correct(&sight).await;
+        }
+        let wished = {
+            let table = self.local.state.membership.read();
+            membership::wish(&table, &sight, self.local.state.time()).map(|wish| (wish, table.revision()))
+        };
+        let Some((Wish { change, why }, expected)) = wished else { return Ok(()) };
+        let by = By { actor: AUTOPILOT.to_owned(), reason: Some(why) };
+        tracing::info!(?change, %by, "the autopilot is changing the membership");
+        let order = membership::Command::Change(Order { expected, by, change });
+        // Refused if somebody was faster: then it looks again.
+        self.proposer
+            .propose(Command::Membership(order), PATIENCE)
+            .await
+            .map(drop)
+            .map_err(|error| error.to_string())
     }
-    let wished = {
-        let table = core.state.membership.read();
-        membership::wish(&table, &sight, core.state.time()).map(|wish| (wish, table.revision()))
-    };
-    let Some((Wish { change, why }, expected)) = wished else { return Ok(()) };
-    let by = By { actor: AUTOPILOT.to_owned(), reason: Some(why) };
-    tracing::info!(?change, %by, "the autopilot is changing the membership");
-    let order = membership::Command::Change(Order { expected, by, change });
-    // Refused if somebody was faster: then it looks again.
-    proposer::propose(core, Command::Membership(order), PATIENCE)
-        .await
-        .map(drop)
-        .map_err(|error| error.to_string())
-}
 
-/// Takes the first correction that is due.
-async fn correct(core: &Core, sight: &Sight) -> Result<(), String> {
-    // The membership comes into force when it is written, the table when it is applied: without this, a new leader
-    // could remove nodes whose admission it has not applied yet.
-    core.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(|error| error.to_string())?;
-    let Some(step) = plan(core, sight) else { return Ok(()) };
-    tracing::info!(?step, "aligning the Raft membership with the node table");
-    take(core, step).await
-}
+    /// Takes the first correction that is due.
+    async fn correct(&self, sight: &Sight) -> Result<(), String> {
+        // The membership comes into force when it is written, the table when it is applied: without this, a new leader
+        // could remove nodes whose admission it has not applied yet.
+        self.local
+            .raft
+            .ensure_linearizable(ReadPolicy::ReadIndex)
+            .await
+            .map_err(|error| error.to_string())?;
+        let Some(step) = self.plan(sight) else { return Ok(()) };
+        tracing::info!(?step, "aligning the Raft membership with the node table");
+        self.take(step).await
+    }
 
-fn plan(core: &Core, sight: &Sight) -> Option<Step> {
-    let members = core.state.membership.read();
-    members.cluster()?;
-    let table: BTreeMap<u64, Peer> = members
-        .iter()
-        .map(|(id, record)| (id.get(), Peer { address: record.address().to_owned() }))
-        .collect();
-    let seats: BTreeSet<u64> = members.voters().iter().map(|voter| voter.get()).collect();
-    drop(members);
-    let step = next_step(&table, &seats, &core.raft.metrics().borrow_watched());
-    match step {
-        // If nobody is there who keeps a seat, this node makes the change and steps down.
-        Some(Step::Seat(_))
-            if !seats.contains(&core.node.get())
-                && membership::heir(&core.state.membership.read(), sight, core.node, Objection::Unseated)
+    fn plan(&self, sight: &Sight) -> Option<Step> {
+        let members = self.local.state.membership.read();
+        members.cluster()?;
+        let table: BTreeMap<u64, Peer> = members
+            .iter()
+            .map(|(id, record)| (id.get(), Peer { address: record.address().to_owned() }))
+            .collect();
+        let seats: BTreeSet<u64> = members.voters().iter().map(|voter| voter.get()).collect();
+        drop(members);
+        let step = next_step(&table, &seats, &self.local.raft.metrics().borrow_watched());
+        match step {
+            // If nobody is there who keeps a seat, this node makes the change and steps down.
+            Some(Step::Seat(_))
+                if !seats.contains(&self.local.id.get())
+                    && membership::heir(
+                        &self.local.state.membership.read(),
+                        sight,
+                        self.local.id,
+                        Objection::Unseated,
+                    )
                     .is_some() =>
-        {
-            Some(Step::HandOver)
+            {
+                Some(Step::HandOver)
+            }
+            step => step,
         }
-        step => step,
+    }
+
+    async fn take(&self, step: Step) -> Result<(), String> {
+        let raft = &self.local.raft;
+        let (change, retain) = match step {
+            Step::AddLearner(id, peer) => {
+                return raft.add_learner(id, peer, false).await.map(drop).map_err(|error| error.to_string());
+            }
+            Step::HandOver => {
+                let handed = self.leadership.hand_over(Objection::Unseated).await;
+                return handed.map(drop).map_err(|error| error.to_string());
+            }
+            Step::Readdress(id, peer) => (ChangeMembers::SetNodes(BTreeMap::from([(id, peer)])), true),
+            Step::Seat(voters) => (ChangeMembers::ReplaceAllVoters(voters), true),
+            Step::RemoveLearner(id) => (ChangeMembers::RemoveNodes(BTreeSet::from([id])), true),
+        };
+        raft.change_membership(change, retain).await.map(drop).map_err(|error| error.to_string())
     }
 }
 
@@ -121,21 +156,4 @@ fn next_step(
     }
     let gone = members.keys().find(|id| !table.contains_key(id)).copied();
     gone.map(Step::RemoveLearner)
-}
-
-async fn take(core: &Core, step: Step) -> Result<(), String> {
-    let raft = &core.raft;
-    let (change, retain) = match step {
-        Step::AddLearner(id, peer) => {
-            return raft.add_learner(id, peer, false).await.map(drop).map_err(|error| error.to_string());
-        }
-        Step::HandOver => {
-            let handed = runner::hand_over(core, Objection::Unseated).await;
-            return handed.map(drop).map_err(|error| error.to_string());
-        }
-        Step::Readdress(id, peer) => (ChangeMembers::SetNodes(BTreeMap::from([(id, peer)])), true),
-        Step::Seat(voters) => (ChangeMembers::ReplaceAllVoters(voters), true),
-        Step::RemoveLearner(id) => (ChangeMembers::RemoveNodes(BTreeSet::from([id])), true),
-    };
-    raft.change_membership(change, retain).await.map(drop).map_err(|error| error.to_string())
 }

@@ -1,8 +1,8 @@
 //! Calls the seeds while most voters are silent: a handshake is enough for either side to hear where the other listens now
 //! (transport/handshake.rs), and pulses tell the rest. docs/adr/0031-members-that-move.md.
 
-use crate::replica::health::cluster_status;
-use crate::replica::shared::Core;
+use crate::replica::copy_quarantine::Quarantine;
+use crate::replica::health::node_health::Health;
 use futures_util::future::join_all;
 use quorate_membership::SILENT;
 use std::collections::BTreeSet;
@@ -12,16 +12,16 @@ use std::time::Duration;
 const EVERY: Duration = Duration::from_secs(1);
 
 /// Runs until the replica stops.
-pub(crate) async fn run(core: Arc<Core>) {
+pub(crate) async fn run(health: Arc<Health>, quarantine: Arc<Quarantine>, seeds: Vec<String>) {
     let mut failing = BTreeSet::new();
     loop {
         tokio::time::sleep(EVERY).await;
         // The log of one that takes no part yet may be so old that it names nobody who is left.
-        if *core.takes_part.borrow() && hears_most(&core) {
+        if quarantine.takes_part() && hears_most(&health) {
             failing.clear();
             continue;
         }
-        let calls = core.seeds.iter().map(async |seed| (seed, core.links.meet(seed, None).await));
+        let calls = seeds.iter().map(async |seed| (seed, health.local.links.meet(seed, None).await));
         for (seed, met) in join_all(calls).await {
             match met {
                 Ok(_) => drop(failing.remove(seed)),
@@ -36,9 +36,10 @@ pub(crate) async fn run(core: Arc<Core>) {
 }
 
 /// Whether a majority of the voters is heard. After a start the log still names the leader of before, who may lead no more.
-fn hears_most(core: &Core) -> bool {
-    let voters: Vec<_> = cluster_status::status(core).peers.into_iter().filter(|peer| peer.votes).collect();
+fn hears_most(health: &Health) -> bool {
+    let voters: Vec<_> = health.peers().into_iter().filter(|peer| peer.votes).collect();
     let is_heard = |silent| silent < SILENT;
-    let heard = voters.iter().filter(|voter| voter.node == core.node || voter.silent.is_some_and(is_heard));
+    let heard =
+        voters.iter().filter(|voter| voter.node == health.local.id || voter.silent.is_some_and(is_heard));
     2 * heard.count() > voters.len()
 }

@@ -1,7 +1,7 @@
 //! The leader's pen: puts groups of proposals into entries of the log, a few entries at a time.
 
 use crate::command::{Batch, Outcome, Proposal};
-use crate::replica::shared::Core;
+use crate::replica::local_node::LocalNode;
 use crate::transport::LeaderHint;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -37,13 +37,13 @@ pub(crate) enum NotWritten {
 }
 
 /// Runs until the replica stops.
-pub(crate) async fn run(core: Arc<Core>, mut groups: mpsc::Receiver<Group>) {
+pub(crate) async fn run(local: Arc<LocalNode>, mut groups: mpsc::Receiver<Group>) {
     let mut under_way = FuturesUnordered::new();
     loop {
         tokio::select! {
             Some(()) = under_way.next(), if !under_way.is_empty() => {}
             group = groups.recv(), if under_way.len() < ENTRIES_MAX => match group {
-                Some(group) => under_way.push(write(core.clone(), fill(group, &mut groups))),
+                Some(group) => under_way.push(write(local.clone(), fill(group, &mut groups))),
                 None => return,
             },
         }
@@ -65,15 +65,15 @@ fn fill(first: Group, groups: &mut mpsc::Receiver<Group>) -> Vec<Group> {
     filled
 }
 
-async fn write(core: Arc<Core>, groups: Vec<Group>) {
+async fn write(local: Arc<LocalNode>, groups: Vec<Group>) {
     let mut proposals = Vec::new();
     let mut waiting = Vec::with_capacity(groups.len());
     for group in groups {
         waiting.push((group.proposals.len(), group.reply));
         proposals.extend(group.proposals);
     }
-    let batch = Batch { at: core.clock.wall(), proposals: proposals.into() };
-    match core.raft.client_write(batch).await {
+    let batch = Batch { at: local.clock.wall(), proposals: proposals.into() };
+    match local.raft.client_write(batch).await {
         Ok(response) => {
             let mut outcomes = response.data.into_iter();
             for (count, reply) in waiting {

@@ -6,7 +6,7 @@ use crate::replica::error::StartError;
 use crate::replica::settings::{Settings, Start};
 use crate::store::{Identity, LogStore, Place, UNFINISHED};
 use crate::store_error::StoreError;
-use crate::transport::Joined;
+use crate::transport::{Certified, Joined};
 use crate::trust::{self, Held, Keyring, Lifetime};
 use quorate_domain::{Clock, ClusterId, NodeId};
 use quorate_membership::{FIRST_LINEAGE, JoinToken, MOVED, Profile, StorageId};
@@ -20,7 +20,7 @@ pub(crate) struct Settled {
     pub(crate) storage: StorageId,
     pub(crate) starts: u64,
     pub(crate) place: Place,
-    pub(crate) keyring: Keyring,
+    pub(crate) keyring: Arc<Keyring>,
 }
 
 /// Who enters.
@@ -49,7 +49,7 @@ impl Entrant<'_> {
             (None, Start::Join(token)) => self.join(storage, draw()?, &token).await?,
         };
         self.keep(&Identity { storage, place: Some(place), starts })?;
-        Ok(Settled { storage, starts, place, keyring })
+        Ok(Settled { storage, starts, place, keyring: Arc::new(keyring) })
     }
 
     /// Counts the start of a directory, also of one that is used for the first time.
@@ -123,16 +123,8 @@ impl Entrant<'_> {
         let root = trust::root(cluster, &draw()?, now)?;
         let key = draw()?;
         let life = Lifetime { since: now, until: now.plus(self.settings.certificates) };
-        let certificate = trust::sign(&root, (cluster, FOUNDER), trust::public(&key)?, life)?;
-        let held = Held {
-            key,
-            certificate,
-            issuer: root.certificate.clone(),
-            since: life.since,
-            until: life.until,
-            roots: vec![root.certificate.clone()],
-            founding: Some(root),
-        };
+        let held = Held::issue(&root, (cluster, FOUNDER), key, life)?;
+        let held = Held { founding: Some(root), ..held };
         Ok((Place { cluster, node: FOUNDER, founder: true, lineage: FIRST_LINEAGE }, self.hold(held)?))
     }
 
@@ -147,15 +139,8 @@ impl Entrant<'_> {
         let (clock, max) = (self.clock, self.settings.machine.clock_skew_max);
         let joined = join_cluster::join(network, token, newcomer, (clock, max)).await?;
         let Joined { node, certified, roots, wall: _, lineage } = joined;
-        let held = Held {
-            key,
-            certificate: certified.certificate,
-            issuer: certified.issuer,
-            since: certified.since,
-            until: certified.until,
-            roots,
-            founding: None,
-        };
+        let Certified { certificate, issuer, since, until } = certified;
+        let held = Held { key, certificate, issuer, since, until, roots, founding: None };
         Ok((Place { cluster: token.cluster, node, founder: false, lineage }, self.hold(held)?))
     }
 

@@ -3,32 +3,36 @@
 use super::bootstrap::{self, Entrant, Settled};
 use crate::host::{self, Host, Socket};
 use crate::metrics::Metrics;
-use crate::raft::Peer;
+use crate::raft::{Peer, Types};
+use crate::replica::components::Components;
+use crate::replica::copy_quarantine::Quarantine;
 use crate::replica::error::StartError;
-use crate::replica::gossip::News;
 use crate::replica::handle::Replica;
+use crate::replica::health::node_health::Health;
+use crate::replica::leadership::leader_view::Leadership;
+use crate::replica::lease::lease_state::Freshness;
 use crate::replica::lease::read_index::ASKERS_MAX;
-use crate::replica::lease::renewal::Freshness;
+use crate::replica::local_node::LocalNode;
+use crate::replica::members::certificate_renewal::Certificates;
+use crate::replica::members::register_start::Registration;
 use crate::replica::peer_handler::Service;
 use crate::replica::propose::batcher::GROUPS_MAX;
-use crate::replica::propose::proposer::{OPERATIONS_MAX, PENDING_MAX};
-use crate::replica::runner::Runner;
+use crate::replica::propose::proposer::{PENDING_MAX, Proposer};
+use crate::replica::runner::{Queues, Runner};
 use crate::replica::settings::{Settings, Start};
-use crate::replica::shared::Core;
+use crate::replica::storage_handles::Storage;
 use crate::state_machine::State;
 use crate::store::{LogStore, Place, Snapshots, StateStore};
 use crate::store_error::StoreError;
 use crate::transport::{Caller, Links, Listener, Local, Network, Told};
 use crate::trust::{Myself, Register};
 use openraft::{Config, Raft};
-use parking_lot::Mutex;
 use quorate_domain::{BootId, Clock, ClusterId};
 use quorate_membership::Profile;
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 
 /// As long as the largest state may take over a slow link.
 const SNAPSHOT_PATIENCE_MS: u64 = 60_000;
@@ -128,75 +132,101 @@ impl Opened {
         (StateStore::new(snapshots.clone(), sender, metrics, levels), applied)
     }
 
+    /// Starts the transport and Raft, and builds the handle and the runner around them.
     async fn run(self) -> Result<(Replica, Runner), StartError> {
         let (boot, snapshots) = (draw_boot()?, self.snapshots()?);
         let (store, applied) = self.state_store(&snapshots);
-        let (state, refused, overruled) = (store.state().clone(), store.refused(), store.overruled());
+        let (state, storage) = (store.state().clone(), self.storage(&store));
         let register = Arc::new(self.register(boot, &state));
-        let Myself { cluster, node, .. } = register.myself;
-        let (keyring, told) = (Arc::new(self.settled.keyring), Told::new(&self.metrics));
-        let local = Local::Member(keyring.clone(), register.clone());
-        let (links, link_tasks) =
-            Links::new(Caller { local, told: told.clone(), network: self.host.network.clone() });
-        let config = Arc::new(raft_config(&self.settings, cluster)?);
-        let (network, takes_part) = Network::new(&links, !self.settings.from_elsewhere);
-        let raft = Raft::new(node.get(), config, network, self.log.clone(), store).await;
-        let raft = raft.map_err(|fatal| not_started(refused.get(), &snapshots, &fatal))?;
+        let (keyring, told) = (self.settled.keyring.clone(), Told::new(&self.metrics));
+        let (local, network) = (Local::Member(keyring.clone(), register.clone()), self.host.network.clone());
+        let (links, link_tasks) = Links::new(Caller { local, told: told.clone(), network });
+        let takes_part = watch::Sender::new(!self.settings.from_elsewhere);
+        let network = Network::new(&links, takes_part.subscribe());
+        let raft = self.start_raft(network, store, &register, &snapshots).await?;
+        let local = LocalNode {
+            id: register.myself.node,
+            cluster: register.myself.cluster,
+            boot,
+            raft: raft.clone(),
+            state,
+            applied,
+            leader: watch::Sender::new(None),
+            links,
+            register: register.clone(),
+            clock: self.clock.clone(),
+            timings: self.settings.timings,
+            metrics: self.metrics.clone(),
+        };
+        let (components, queues) = self.components(Arc::new(local), storage, takes_part);
+        let listener =
+            Listener { keyring, register, told, raft, snapshots, service: Service(components.clone()) };
+        let replica = Replica(components.clone());
+        Ok((replica, Runner { components, socket: self.socket, listener, links: link_tasks, queues }))
+    }
+
+    fn storage(&self, store: &StateStore) -> Storage {
+        let (disk, dir, log) = (self.host.disk.clone(), self.settings.dir.clone(), self.log.clone());
+        Storage { disk, dir, log, refused: store.refused(), overruled: store.overruled() }
+    }
+
+    /// Starts Raft. A founder's first start also initialises the membership.
+    async fn start_raft(
+        &self,
+        network: Network,
+        store: StateStore,
+        register: &Register,
+        snapshots: &Snapshots,
+    ) -> Result<Raft<Types, StateStore>, StartError> {
+        let (place, refused) = (self.settled.place, store.refused());
+        let config = Arc::new(raft_config(&self.settings, place.cluster)?);
+        let raft = Raft::new(place.node.get(), config, network, self.log.clone(), store).await;
+        let raft = raft.map_err(|fatal| not_started(refused.get(), snapshots, &fatal))?;
         register.attach(raft.clone());
-        found(&raft, self.settled.place, &self.profile.peer_address).await?;
+        found(&raft, place, &self.profile.peer_address).await?;
+        Ok(raft)
+    }
+
+    /// Builds each component from those that it uses.
+    fn components(
+        &self,
+        local: Arc<LocalNode>,
+        storage: Storage,
+        takes_part: watch::Sender<bool>,
+    ) -> (Arc<Components>, Queues) {
         let (pending, pending_queue) = mpsc::channel(PENDING_MAX);
         let (groups, group_queue) = mpsc::channel(GROUPS_MAX);
         let (askers, asker_queue) = mpsc::channel(ASKERS_MAX);
-        let core = Arc::new(Core {
-            node,
-            cluster,
-            boot,
-            profile: self.profile,
-            register: register.clone(),
-            keyring: keyring.clone(),
-            certificates: self.settings.certificates,
-            timings: self.settings.timings,
-            seeds: self.settings.seeds,
-            clock: self.clock,
-            state,
-            raft: raft.clone(),
-            log: self.log,
-            refused,
-            links,
-            disk: self.host.disk,
-            metrics: self.metrics,
-            applied,
-            takes_part,
-            let_in: watch::Sender::new(false),
-            overruled,
-            leader: watch::Sender::new(None),
-            compared: watch::Sender::default(),
-            sequence: AtomicU64::new(1),
-            operations: Arc::new(Semaphore::new(OPERATIONS_MAX)),
-            pending,
-            groups,
-            freshness: Freshness::new(self.settings.revocation_bound, askers),
-            news: News::default(),
-            call_handler: std::sync::OnceLock::new(),
-            outlook: Mutex::default(),
-            dir: self.settings.dir,
-            limits: self.settings.machine,
-            vitals: Mutex::default(),
-            handing_over: tokio::sync::Mutex::default(),
-        });
-        let (told_too, service) = (told.clone(), Service(core.clone()));
-        let listener = Listener { keyring, register, told: told_too, raft, snapshots, service };
-        let runner = Runner {
-            core: core.clone(),
-            socket: self.socket,
-            listener,
-            told,
-            links: link_tasks,
-            pending: pending_queue,
-            groups: group_queue,
-            rounds: asker_queue,
+        let quarantine = Arc::new(Quarantine::new(local.clone(), takes_part));
+        let proposer = Arc::new(Proposer::new(local.clone(), pending, groups));
+        let health = Arc::new(Health::new(local.clone(), self.settings.machine));
+        let components = Components {
+            leases: Arc::new(Freshness::new(self.settings.revocation_bound, askers)),
+            leadership: Arc::new(Leadership::new(local.clone(), health.clone())),
+            certificates: Arc::new(Certificates {
+                local: local.clone(),
+                proposer: proposer.clone(),
+                keyring: self.settled.keyring.clone(),
+                disk: storage.disk.clone(),
+                lifetime: self.settings.certificates,
+            }),
+            registration: Arc::new(Registration {
+                local: local.clone(),
+                quarantine: quarantine.clone(),
+                proposer: proposer.clone(),
+                keyring: self.settled.keyring.clone(),
+                profile: self.profile.clone(),
+                seeds: self.settings.seeds.clone(),
+            }),
+            gossip: Arc::default(),
+            call_handler: OnceLock::new(),
+            storage: Arc::new(storage),
+            local,
+            quarantine,
+            proposer,
+            health,
         };
-        Ok((Replica(core), runner))
+        (Arc::new(components), Queues { pending: pending_queue, groups: group_queue, rounds: asker_queue })
     }
 }
 
@@ -212,11 +242,7 @@ fn not_started(
 }
 
 /// Makes a founder the only member, unless it was done before.
-async fn found(
-    raft: &Raft<crate::raft::Types, StateStore>,
-    place: Place,
-    address: &str,
-) -> Result<(), StartError> {
+async fn found(raft: &Raft<Types, StateStore>, place: Place, address: &str) -> Result<(), StartError> {
     let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
     if !place.founder || raft.is_initialized().await.map_err(|error| failed(&error))? {
         return Ok(());

@@ -65,22 +65,22 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         edits: &[
             Edit {
                 file: "crates/consensus/src/replica/handle.rs",
-                right: "let linearizer = core.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
+                right: "let linearizer = local.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
             return Some(linearizer.read_log_id().index());",
                 wrong: "let _ = ReadPolicy::ReadIndex;
-            return Some(*core.applied.borrow());",
+            return Some(*local.applied.borrow());",
             },
             Edit {
                 file: "crates/consensus/src/replica/peer_handler.rs",
-                right: "match self.0.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+                right: "match self.0.local.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
             Ok(linearizer) => Response::ReadIndex(linearizer.read_log_id().index()),
-            Err(_) => Response::NotLeader(self.0.leader_hint()),
+            Err(_) => self.not_leader(),
         }",
                 wrong: "let _ = ReadPolicy::ReadIndex;
-        if self.0.leads() {
-            Response::ReadIndex(*self.0.applied.borrow())
+        if self.0.local.leads() {
+            Response::ReadIndex(*self.0.local.applied.borrow())
         } else {
-            Response::NotLeader(self.0.leader_hint())
+            self.not_leader()
         }",
             },
         ],
@@ -91,11 +91,11 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         why: "whoever led before renews leases, and knows of no revocation since",
         edits: &[Edit {
             file: "crates/consensus/src/replica/lease/read_index.rs",
-            right: "let round = core.raft.get_read_linearizer(ReadPolicy::ReadIndex);
-    let confirmed = tokio::time::timeout(core.timings.election_max, round).await.ok()?.ok()?;
+            right: "let round = local.raft.get_read_linearizer(ReadPolicy::ReadIndex);
+    let confirmed = tokio::time::timeout(local.timings.election_max, round).await.ok()?.ok()?;
     Some(confirmed.read_log_id().index())",
             wrong: "let _ = ReadPolicy::ReadIndex;
-    core.leads().then(|| *core.applied.borrow())",
+    local.leads().then(|| *local.applied.borrow())",
         }],
         breaks: &["G3"],
     },

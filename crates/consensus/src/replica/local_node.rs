@@ -1,0 +1,87 @@
+//! This node's Raft instance, state and peer connections: the base that every other component builds on.
+
+use super::settings::Timings;
+use crate::metrics::Metrics;
+use crate::raft::Types;
+use crate::state_machine::State;
+use crate::store::StateStore;
+use crate::transport::{LeaderHint, Link, Links};
+use crate::trust::Register;
+use openraft::Raft;
+use openraft::async_runtime::watch::WatchReceiver as _;
+use quorate_domain::{BootId, Clock, ClusterId, NodeId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// The facilities that all tasks of a replica need. State that belongs to one mechanism lives in its module.
+pub(super) struct LocalNode {
+    pub(super) id: NodeId,
+    pub(super) cluster: ClusterId,
+    pub(super) boot: BootId,
+    pub(super) raft: Raft<Types, StateStore>,
+    pub(super) state: Arc<State>,
+    /// The index of the last applied entry.
+    pub(super) applied: watch::Receiver<u64>,
+    pub(super) leader: watch::Sender<Option<NodeId>>,
+    pub(super) links: Arc<Links>,
+    pub(super) register: Arc<Register>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) timings: Timings,
+    pub(super) metrics: Metrics,
+}
+
+impl LocalNode {
+    /// The leader as this node knows it.
+    pub(super) fn leader(&self) -> Option<NodeId> {
+        *self.leader.borrow()
+    }
+
+    /// Whether this node leads, as far as it knows.
+    pub(super) fn leads(&self) -> bool {
+        self.leader() == Some(self.id)
+    }
+
+    /// Where Raft's membership has a node; `None` if it is no member.
+    pub(super) fn logged_address(&self, node: NodeId) -> Option<String> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.membership_config.get_node(&node.get()).map(|peer| peer.address.clone())
+    }
+
+    /// Returns each node in Raft's membership with its address.
+    pub(super) fn logged_addresses(&self) -> BTreeMap<NodeId, String> {
+        let membership = self.raft.metrics().borrow_watched().membership_config.clone();
+        membership.nodes().map(|(id, peer)| (NodeId::new(*id), peer.address.clone())).collect()
+    }
+
+    /// Of all nodes that were ever given an id, those that belong to the cluster, or did until a change that is not committed
+    /// yet; and those that are gone. An id that is given later is given after what this node has applied by now.
+    pub(super) fn here_and_gone(&self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
+        let (ever, table) = {
+            let members = self.state.membership.read();
+            (
+                members.ever().collect::<BTreeSet<_>>(),
+                members.iter().map(|(id, _)| id).collect::<BTreeSet<_>>(),
+            )
+        };
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let memberships = [&metrics.membership_config, &metrics.committed_membership_config];
+        let members = memberships.into_iter().flat_map(|membership| membership.nodes());
+        let here: BTreeSet<NodeId> = members.map(|(id, _)| NodeId::new(*id)).chain(table).collect();
+        let gone = ever.difference(&here).copied().collect();
+        (here, gone)
+    }
+
+    /// The way to a node.
+    pub(super) fn link(&self, node: NodeId) -> Option<Arc<Link>> {
+        Some(self.links.to(node, &self.logged_address(node)?))
+    }
+
+    /// What to tell a peer that took this node for the leader.
+    pub(super) fn leader_hint(&self) -> Option<LeaderHint> {
+        let node = self.leader().filter(|leader| *leader != self.id)?;
+        Some(LeaderHint { node, address: self.register.find(node, &self.logged_address(node)?, 0) })
+    }
+}
