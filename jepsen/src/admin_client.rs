@@ -1,4 +1,4 @@
-//! The cluster as operators have it: founded by the script that is shipped, and asked by its admin API.
+//! Bootstraps and operates the cluster as an operator would, through the shipped script and the admin API.
 
 use crate::history::Kind;
 use crate::hosts::namespaces::FOLDER;
@@ -15,30 +15,31 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// The script that is shipped.
+/// The bootstrap script that is shipped to operators.
 const BOOTSTRAP_SCRIPT: &str = include_str!("../../cluster/found.sh");
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(120);
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// For how long something is asked for again and again: until other faults are over, if they must be.
+/// The deadline for retries. It is long enough to outlast the faults of other nemeses.
 pub(crate) const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
-/// What a node answers by itself, and so at once.
+/// A path that a node serves without contacting its peers, and therefore at once.
 const STATUS: &str = "/cluster";
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Whoever may do everything.
+/// An admin API client with full permissions.
 #[derive(Clone, Debug)]
 pub(crate) struct Admin {
     http: Http,
     token: String,
-    /// The admin address of each node.
+    /// The admin URL of each node.
     urls: Vec<String>,
 }
 
 impl Admin {
-    /// Founds a cluster of nodes that were just started, and waits until all vote that should.
+    /// Bootstraps a cluster from freshly started nodes, and waits until all are ready and the voters are in
+    /// place.
     ///
     /// # Errors
-    /// They do not.
+    /// Fails if the script fails or the cluster does not settle in time.
     pub(crate) async fn bootstrap(http: Http, nodes: &[Node], program: &Path) -> Result<Self> {
         let (script, token) = (format!("{FOLDER}/found.sh"), format!("{FOLDER}/admin-token"));
         fs::write(&script, BOOTSTRAP_SCRIPT)?;
@@ -50,16 +51,16 @@ impl Admin {
         )
         .await?;
         let admin = Self { http, token: fs::read_to_string(token)?.trim().to_owned(), urls };
-        // Newcomers vote as soon as they have caught up: a run is short.
+        // A run is short, so promote new nodes soon after they catch up.
         admin.call(Method::PUT, "/autopilot", Some(&json!({"stable_ms": 1_000}))).await?;
         eventually(BOOTSTRAP_TIMEOUT, "votes", || admin.all_healthy()).await?;
         Ok(admin)
     }
 
-    /// Asks one node, once.
+    /// Sends one request to one node, without retrying.
     ///
     /// # Errors
-    /// See [`Silence`].
+    /// See [`SendError`].
     pub(crate) async fn send(
         &self,
         node: usize,
@@ -74,20 +75,20 @@ impl Admin {
         self.http.send(request, timeout).await
     }
 
-    /// Asks the first node, which must do it.
+    /// Sends a request to the first node and returns the response body.
     ///
     /// # Errors
-    /// Says what it says.
+    /// Fails unless the node responds with success.
     pub(crate) async fn call(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value> {
         let reply = self.send(0, method.clone(), path, body).await;
         let reply = reply.ok().with_context(|| format!("{method} {path}: no answer"))?;
         reply.ok_json().with_context(|| format!("{method} {path}"))
     }
 
-    /// Asks one node after the other until one has done it.
+    /// Sends a request to each node in turn until one responds with success.
     ///
     /// # Errors
-    /// None has within that time: what the last one said.
+    /// Returns the last error once `deadline` has passed.
     pub(crate) async fn retry(
         &self,
         deadline: Duration,
@@ -113,10 +114,10 @@ impl Admin {
         .await
     }
 
-    /// Whether any node says that a field of an object is this.
+    /// Checks that some node reports `value` at the JSON pointer `field` of the object at `path`.
     ///
     /// # Errors
-    /// None does.
+    /// Fails if no node does.
     pub(crate) async fn expect_field(&self, path: &str, field: &str, value: &str) -> Result<()> {
         for node in 0..self.urls.len() {
             let Ok(reply) = self.send(node, Method::GET, path, None).await else { continue };
@@ -131,24 +132,26 @@ impl Admin {
     /// (docs/cluster.md, "Replace a dead node").
     ///
     /// # Errors
-    /// None of the nodes does it.
+    /// Fails if no node accepts the requests in time.
     pub(crate) async fn expire_removed_sessions(&self) -> Result<()> {
         let members = self.list("/nodes").await?;
         self.expire_sessions(|node| members.iter().all(|member| member["id"] != *node)).await?;
         Ok(())
     }
 
-    /// Declares the session dead of a node that lives, as an operator may who takes a pause for an end. Says how many: only those that hold something are known.
+    /// Declares a live node's sessions dead, like an operator who mistakes a pause for a crash. Returns their
+    /// number.
     ///
     /// # Errors
-    /// None of the nodes does it.
+    /// Fails if the node is not a member, or if no node accepts the requests in time.
     pub(crate) async fn expire_live_sessions(&self, name: &str) -> Result<usize> {
         let members = self.list("/nodes").await?;
         let member = members.iter().find(|member| member["name"] == name).context("it is no member")?;
         self.expire_sessions(|node| *node == member["id"]).await
     }
 
-    /// Of those nodes, all sessions that hold something.
+    /// Declares the sessions of the selected nodes dead. Only sessions that hold part of a budget can be
+    /// found.
     async fn expire_sessions(&self, is_target: impl Fn(&Value) -> bool) -> Result<usize> {
         let mut dead = BTreeSet::new();
         for budget in self.list("/budgets").await? {
@@ -161,7 +164,7 @@ impl Admin {
         }
         for session in &dead {
             let path = format!("/sessions/{session}/expire");
-            // Its node may have come back and closed it meanwhile.
+            // The session's node may have returned and closed it in the meantime.
             let gone_or_done = |reply: &Reply| {
                 if reply.status == StatusCode::NOT_FOUND { Ok(Value::Null) } else { reply.ok_json() }
             };
@@ -175,23 +178,23 @@ impl Admin {
         Ok(list["items"].as_array().cloned().unwrap_or_default())
     }
 
-    /// Makes something.
+    /// Posts an object to the first node.
     ///
     /// # Errors
-    /// Says why not.
+    /// Fails unless the node responds with success.
     pub(crate) async fn create(&self, path: &str, object: &Value) -> Result<Value> {
         self.call(Method::POST, path, Some(object)).await
     }
 
-    /// What one node knows, without asking others.
+    /// Returns one node's local view of the cluster.
     ///
     /// # Errors
-    /// It does not answer.
+    /// Fails unless the node responds with success.
     pub(crate) async fn status(&self, node: usize) -> Result<Value> {
         self.send(node, Method::GET, STATUS, None).await.ok().context("no answer")?.ok_json()
     }
 
-    /// Every node is ready, and all vote.
+    /// Checks that every node is ready and that the voters are in place.
     async fn all_healthy(&self) -> Result<()> {
         for node in 0..self.urls.len() {
             self.is_ready(node).await?;
@@ -199,10 +202,11 @@ impl Admin {
         self.all_vote().await
     }
 
-    /// Every node knows that all vote, but for one if their number is even, and that nobody is still there who is to be replaced.
+    /// Checks that every node sees all members, none of them awaiting replacement. All must vote, except one
+    /// if their number is even.
     ///
     /// # Errors
-    /// One does not, or does not answer.
+    /// Fails if a node sees anything else or does not respond.
     pub(crate) async fn all_vote(&self) -> Result<()> {
         let n_nodes = self.urls.len();
         for node in 0..n_nodes {
@@ -217,10 +221,10 @@ impl Admin {
         Ok(())
     }
 
-    /// Whether a node would be sent requests by a load balancer.
+    /// Calls a node's readiness probe, as a load balancer would.
     ///
     /// # Errors
-    /// It would not.
+    /// Fails if the node is not ready.
     pub(crate) async fn is_ready(&self, node: usize) -> Result<()> {
         let request = request(Method::GET, &format!("{}/readyz", self.urls[node]), "", None)?;
         self.http.send(request, TIMEOUT).await.ok().context("no answer")?.ok_json()?;
@@ -228,7 +232,8 @@ impl Admin {
     }
 }
 
-/// What is certain of a change: docs/errors/admin.md says which errors mean that nothing was changed.
+/// Classifies the response to an admin change as `ok`, `fail` or `info`. docs/errors/admin.md lists the
+/// errors that guarantee that nothing changed.
 pub(crate) fn outcome(reply: &Result<Reply, SendError>) -> Kind {
     let reply = match reply {
         Ok(reply) => reply,

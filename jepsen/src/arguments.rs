@@ -1,4 +1,4 @@
-//! The command line.
+//! The command-line arguments, and their conversion to the options of a run, a round or a soak.
 
 use crate::hosts::namespaces::FOLDER;
 use crate::hosts::preload_faults::HostFaults;
@@ -14,7 +14,8 @@ use std::path::{Path, PathBuf};
 use std::process;
 use std::time::Duration;
 
-/// Breaks real clusters, and judges what came of it. Needs root and Linux; touches no address outside namespaces of its own.
+/// Injects faults into real Quorate clusters and checks the recorded history. Needs Linux and root. All
+/// traffic stays inside its own network namespaces.
 #[derive(Debug, Parser)]
 #[command(name = "quorate-jepsen", version)]
 pub(crate) struct Arguments {
@@ -26,24 +27,27 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// One run. Exits with 0 if all promises were kept, with 1 if one was broken, with 2 if the run did not show enough
+    /// Run one workload. Exits with 0 if the run is valid, 1 if a guarantee was violated, and 2 if it is
+    /// inconclusive
     Run(RunArgs),
-    /// Each workload once, with faults that suit it: a few minutes. Exits as the worst run
+    /// Run each workload once with suitable nemeses, which takes a few minutes. Exits with the code of the
+    /// worst run
     Round {
-        /// That of each run
+        /// The seed of every run
         #[arg(long, default_value_t = 1)]
         seed: u64,
         #[command(flatten)]
         several: SuiteArgs,
     },
-    /// Run after run, each workload with each nemesis, until time is over; goes on where the last soak ended. Exits as the worst run
+    /// Run every workload with every nemesis until time is up, resuming the last soak. Exits with the code of
+    /// the worst run
     Soak(SoakArgs),
-    /// Judges a run once more, from its history
+    /// Check the history of an earlier run again
     Check {
-        /// The `--out` of the run
+        /// The run's `--out` folder
         folder: PathBuf,
     },
-    /// What there is to try, and to break it with
+    /// List the workloads and nemeses
     List,
 }
 
@@ -51,72 +55,72 @@ pub(crate) enum Command {
 pub(crate) struct RunArgs {
     #[arg(long, value_enum, default_value = "quota")]
     workload: WorkloadKind,
-    /// Several at the same time: `partition,kill`
+    /// The nemeses to run at the same time, such as `partition,kill`
     #[arg(long, value_enum, value_delimiter = ',')]
     nemesis: Vec<Nemesis>,
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=7))]
     nodes: u8,
-    /// For how long nemeses are at work
+    /// How long the nemeses inject faults
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// Whom nemeses strike, when, and what clients do: the same seed draws the same lots
+    /// The seed for the fault schedule and the clients' choices
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// A folder for history, logs, plan and report
+    /// The folder for the history, logs, fault schedule and report
     #[arg(long)]
     out: PathBuf,
-    /// The program that is tried; beside this one, if nothing is said
+    /// The binary under test. Defaults to `quorate` next to this binary
     #[arg(long, env = "QUORATE_BIN")]
     quorate: Option<PathBuf>,
-    /// The fake provider; beside the program, if nothing is said
+    /// The fake provider. Defaults to `quorate-fake-provider` next to the binary under test
     #[arg(long, env = "QUORATE_FAKE_PROVIDER_BIN")]
     provider: Option<PathBuf>,
-    /// Another release of the program, for the nemesis `upgrade`; without it, the program plays the release before itself
+    /// The binary that the `upgrade` nemesis installs. Without it, the binary under test first emulates the
+    /// first release
     #[arg(long)]
     next: Option<PathBuf>,
-    /// A mistake that must be found
+    /// A deliberate bug that the checkers must find
     #[arg(long, value_enum)]
     plant: Option<PlantedBug>,
 }
 
-/// Mistakes that need no other build.
+/// A deliberate bug that needs no separate build.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum PlantedBug {
-    /// Disks say that they have synced, and have not
+    /// Disks acknowledge an fsync without performing it
     SyncLies,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct SoakArgs {
-    /// No run is begun later
+    /// Start no further run after this many hours
     #[arg(long, default_value = "2", value_parser = hours)]
     hours: Duration,
-    /// A file that keeps a line for each run, from soak to soak
+    /// The file that collects one line per run across all soaks
     #[arg(long, default_value = "jepsen/runs.jsonl")]
     runs: PathBuf,
     #[command(flatten)]
     several: SuiteArgs,
 }
 
-/// How several runs are played.
+/// The arguments that `round` and `soak` share.
 #[derive(Args, Debug)]
 pub(crate) struct SuiteArgs {
-    /// For how long nemeses are at work in each run
+    /// How long the nemeses inject faults in each run
     #[arg(long, default_value_t = 20)]
     seconds: u64,
-    /// So many runs at the same time; five nodes keep one processor busy
+    /// The number of runs in parallel. Five nodes keep one core busy
     #[arg(long, default_value = "1")]
     side_by_side: NonZeroUsize,
-    /// A folder for those that were not valid
+    /// The folder that keeps the runs that were not valid
     #[arg(long, default_value = "target/jepsen")]
     out: PathBuf,
-    /// More arguments for each run, after `--`
+    /// Extra arguments for each run, after `--`
     #[arg(last = true)]
     words: Vec<String>,
 }
 
 impl SoakArgs {
-    /// The same.
     pub(crate) fn into_options(self) -> SoakOptions {
         let Self { hours, runs, several } = self;
         SoakOptions {
@@ -129,7 +133,6 @@ impl SoakArgs {
 }
 
 impl SuiteArgs {
-    /// The same.
     pub(crate) fn into_options(self) -> SuiteOptions {
         let Self { seconds, side_by_side, out, words } = self;
         SuiteOptions { seconds, side_by_side, out, extra_args: words }
@@ -137,10 +140,11 @@ impl SuiteArgs {
 }
 
 impl RunArgs {
-    /// The same, once it is known that the programs are there.
+    /// Validates the arguments and resolves the paths of the binaries.
     ///
     /// # Errors
-    /// One is not, a nemesis is named twice, or the results would not outlast the run.
+    /// Fails if a binary is missing, a nemesis is named twice, or `--out` is under the run's private
+    /// [`FOLDER`].
     pub(crate) fn into_options(self) -> Result<RunOptions> {
         let out = std::path::absolute(&self.out)?;
         ensure!(!out.starts_with(FOLDER), "--out: a run has a private {FOLDER}, which is discarded with it");
@@ -172,7 +176,7 @@ impl RunArgs {
         })
     }
 
-    /// With which it is done again.
+    /// Returns a command line that repeats this run.
     fn command(&self) -> String {
         let nemeses: Vec<String> = self.nemesis.iter().map(|nemesis| nemesis.name()).collect();
         let mut command = format!(
@@ -199,7 +203,7 @@ fn hours(text: &str) -> Result<Duration> {
     Ok(Duration::try_from_secs_f64(text.parse::<f64>()? * 3_600.0)?)
 }
 
-/// Of the clone in which this is run; nothing elsewhere.
+/// Returns the Git commit of the working directory, or an empty string outside a clone.
 fn commit() -> String {
     let output = process::Command::new("git").args(["rev-parse", "--short", "HEAD"]).output();
     output.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned()).unwrap_or_default()

@@ -1,4 +1,11 @@
-//! From a history to verdicts. Pure: a check reads what was seen from outside, and asks no node whether it was right.
+//! The checkers, which turn a history into findings.
+//!
+//! The checkers are pure functions of the history. They compare the clients' responses, the provider's bill
+//! and the balances that clients read. They share no code with the product, so they cannot share its bugs.
+//!
+//! Wherever the history leaves room for doubt, a checker assumes the case that favours the cluster. An
+//! `invalid` verdict therefore means a bug, in the product or in the workload. A run that did not exercise a
+//! guarantee is `unknown` rather than `valid`.
 
 mod availability_and_recovery;
 mod client_request;
@@ -32,7 +39,7 @@ use crate::history::History;
 use expectations::MILLISECOND;
 use indexed_history::IndexedHistory;
 
-/// Each says nothing if the history has nothing for it.
+/// The checkers. Each returns `None` if the history has no data for it.
 const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 16] = [
     run_coverage::check,
     never_over_budget::check,
@@ -52,12 +59,12 @@ const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 16] = [
     process_survival::check,
 ];
 
-/// Judges a run. What was expected and not seen is a finding, too.
+/// Runs every checker. A required check without data produces an unknown finding.
 pub(crate) fn check_all(history: &History, expectations: &Expectations) -> Vec<Finding> {
     let run = match IndexedHistory::read(history, expectations) {
         Ok(run) => run,
         Err(error) => {
-            // Another run would not explain it.
+            // A suspicion is not retried, and a second run would not explain a malformed history.
             return vec![Finding::suspicion(Check::Coverage, format!("malformed history: {error:#}"), 0)];
         }
     };
@@ -65,7 +72,7 @@ pub(crate) fn check_all(history: &History, expectations: &Expectations) -> Vec<F
     let counts = |finding: &Finding| {
         finding.verdict != Verdict::Unknown
             || finding.check == Check::Coverage
-            // It was seen, whoever asked for it.
+            // Evidence is reported even if the check is not required.
             || !finding.evidence.is_empty()
             || expectations.checks.is_empty()
             || expectations.checks.contains(&finding.check)
@@ -80,7 +87,7 @@ pub(crate) fn check_all(history: &History, expectations: &Expectations) -> Vec<F
     findings
 }
 
-/// A run is as good as its worst check; without any it shows nothing.
+/// Returns the worst verdict, or unknown if there are no findings.
 pub(crate) fn overall(findings: &[Finding]) -> Verdict {
     findings.iter().map(|finding| finding.verdict).max().unwrap_or(Verdict::Unknown)
 }

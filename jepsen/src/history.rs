@@ -1,5 +1,6 @@
-//! A history: everything that clients asked and heard, nemeses broke and providers billed, in the order of one clock. Its form is described
-//! in jepsen/README.md; it is Jepsen's.
+//! The history of a run: client operations, faults and bill entries, ordered by one clock.
+//!
+//! It uses Jepsen's format, which jepsen/README.md describes.
 
 pub(crate) mod edn_export;
 pub(crate) mod event_values;
@@ -10,66 +11,65 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::io::{BufRead, Write};
 
-/// One line.
+/// One line of a history.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Event {
-    /// Who: a client, which does one thing at a time and never comes back after an `info`; or one of the others.
+    /// The process that performed the operation.
     pub(crate) process: Process,
-    /// How far it is.
     #[serde(rename = "type")]
     pub(crate) kind: Kind,
-    /// What: the name of an operation of a workload, of a fault, or `bill`.
+    /// The operation's name, such as `read`, `break` or `bill`.
     pub(crate) f: String,
-    /// With what, or what came of it: a type of [`values`].
+    /// The operation's input or result. [`event_values`] defines the type for each `f`.
     pub(crate) value: Value,
-    /// Nanoseconds since the run began, by the machine's monotonic clock.
+    /// Nanoseconds since the start of the run, on the machine's monotonic clock.
     pub(crate) time: u64,
-    /// Which node was asked, if one was.
+    /// The node that received the operation, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) node: Option<String>,
 }
 
-/// Who does something.
+/// A logical process, which performs one operation at a time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(untagged)]
 pub(crate) enum Process {
-    /// A client.
+    /// A client. Its number is never used again after an `info`.
     Client(u64),
-    /// `run`, a provider, or a nemesis, each of which does one thing at a time, too.
+    /// The harness itself (`run`), the provider or a nemesis.
     Other(String),
 }
 
-/// How far an operation is.
+/// An event's type: the invocation of an operation, or one of three completions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Kind {
-    /// It begins.
+    /// The operation starts.
     Invoke,
-    /// It was done.
+    /// The operation took effect.
     Ok,
-    /// It was not done, for certain.
+    /// The operation certainly did not take effect.
     Fail,
-    /// Nobody can tell: it may have been done, or may yet be.
+    /// The outcome is unknown. The operation may have taken effect, or may still do so.
     Info,
 }
 
-/// All that is known of a run, in the order of time.
+/// The events of a run, sorted by time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct History {
     events: Vec<Event>,
 }
 
 impl History {
-    /// Puts events in order; those of one instant stay as they came.
+    /// Sorts events by time. Events with equal times keep their order.
     pub(crate) fn new(mut events: Vec<Event>) -> Self {
         events.sort_by_key(|event| event.time);
         Self { events }
     }
 
-    /// Reads JSON lines. The last one may be cut: a run that broke off shows what it saw until then.
+    /// Reads JSON lines. The last line may be truncated, so that an aborted run can still be checked.
     ///
     /// # Errors
-    /// Names the first line that is no event.
+    /// Fails if the input cannot be read, or names the first line that is not an event.
     pub(crate) fn read(lines: impl BufRead) -> Result<Self> {
         let lines: Vec<String> =
             lines.lines().collect::<Result<_, _>>().context("the history cannot be read")?;
@@ -84,17 +84,16 @@ impl History {
         Ok(Self::new(events))
     }
 
-    /// The events.
     pub(crate) fn events(&self) -> &[Event] {
         &self.events
     }
 }
 
 impl Event {
-    /// Writes one line.
+    /// Writes the event as one JSON line.
     ///
     /// # Errors
-    /// What it is written to fails.
+    /// Fails if the writer fails.
     pub(crate) fn write(&self, mut to: impl Write) -> Result<()> {
         serde_json::to_writer(&mut to, self)?;
         Ok(to.write_all(b"\n")?)

@@ -1,4 +1,4 @@
-//! Writes the history while it happens, so that a run that breaks off leaves what it saw.
+//! Appends events to `history.jsonl` as they happen, so that an aborted run still leaves a history.
 
 use crate::history::{Event, Kind, Process};
 use crate::run_clock::Clock;
@@ -10,14 +10,14 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::Path;
 
-/// Where everybody notes what they do.
+/// The history writer that clients, nemeses and supervisors share.
 #[derive(Debug)]
 pub(crate) struct Recorder {
     clock: Clock,
     file: Mutex<BufWriter<File>>,
 }
 
-/// Who notes something, and at which node.
+/// The process that records an event, and the node that it addressed.
 #[derive(Clone, Debug)]
 pub(crate) struct Actor {
     pub(crate) process: Process,
@@ -25,31 +25,31 @@ pub(crate) struct Actor {
 }
 
 impl Actor {
-    /// Somebody who is no client.
+    /// Returns an actor that is not a client.
     pub(crate) fn other(name: &str) -> Self {
         Self { process: Process::Other(name.to_owned()), node: None }
     }
 }
 
 impl Recorder {
-    /// Begins a history.
+    /// Creates the history file.
     ///
     /// # Errors
-    /// The file cannot be made.
+    /// Fails if the file cannot be created.
     pub(crate) fn begin(clock: Clock, file: &Path) -> Result<Self> {
         let made = File::create(file).with_context(|| format!("cannot write {}", file.display()))?;
         Ok(Self { clock, file: Mutex::new(BufWriter::new(made)) })
     }
 
-    /// The clock of all events.
+    /// Returns the clock that timestamps events.
     pub(crate) const fn clock(&self) -> Clock {
         self.clock
     }
 
-    /// Notes what happens now.
+    /// Records an event at the current time.
     ///
     /// # Errors
-    /// The disk is full, or the value cannot be written as JSON.
+    /// Fails if the value cannot be serialised or the file cannot be written.
     pub(crate) fn record(&self, actor: &Actor, kind: Kind, f: &str, value: impl Serialize) -> Result<()> {
         let value: Value = serde_json::to_value(value)?;
         let (process, node) = (actor.process.clone(), actor.node.clone());
@@ -57,10 +57,10 @@ impl Recorder {
         Event { process, kind, f: f.to_owned(), value, time: self.clock.now(), node }.write(&mut *file)
     }
 
-    /// Everything noted so far is in the file.
+    /// Writes the buffered events to the file.
     ///
     /// # Errors
-    /// The disk is full.
+    /// Fails if the file cannot be written.
     pub(crate) fn flush(&self) -> Result<()> {
         Ok(self.file.lock().flush()?)
     }

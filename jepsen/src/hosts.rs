@@ -1,7 +1,8 @@
-//! Machines that can be broken: each a network namespace behind a switch of our own, with a disk, a clock and a process.
+//! The hosts that run the nodes. Each is a network namespace behind a virtual switch, with its own disk, wall
+//! clock and process.
 //!
-//! All of them live in namespaces that end with this process (`enclosure`): nothing of them is left, however a run ends, and nothing in
-//! them can reach an address outside.
+//! All hosts live inside [`namespaces`] that end with this process. A run therefore leaves nothing behind
+//! however it ends, and cannot reach an outside address. The network is IPv4 only.
 
 use std::fmt;
 
@@ -15,7 +16,9 @@ pub(crate) mod quorate_node;
 pub(crate) mod setup_commands;
 pub(crate) mod virtual_switch;
 
-/// Context of errors that say what this machine lacks: that is skipped, by name. Whatever else is not done was seen, and another run does not make up for it.
+/// An error context that names a feature that this machine lacks.
+///
+/// Such an error is recorded as a skip. Any other error is evidence, which a second run cannot cancel.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unsupported(pub(crate) &'static str);
 
@@ -25,7 +28,7 @@ impl fmt::Display for Unsupported {
     }
 }
 
-/// The name of the event by which it is noted that something was not done.
+/// Returns the name of the event that records `error`.
 pub(crate) fn failure_event(error: &anyhow::Error) -> &'static str {
     if error.is::<Unsupported>() { "skip" } else { "failure" }
 }

@@ -1,4 +1,5 @@
-//! HTTP as everybody in a run speaks it: a connection for each request, so that it is certain whether one was sent.
+//! The harness's HTTP client. It opens a connection for each request, so that a failure shows whether the
+//! request may have been sent.
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
@@ -10,14 +11,14 @@ use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
 use std::time::Duration;
 
-/// Machines are a switch apart.
+/// The connect timeout. Hosts are only one switch apart.
 const CONNECT: Duration = Duration::from_secs(1);
 
-/// Asks.
+/// An HTTP client without connection reuse or retries.
 #[derive(Clone, Debug)]
 pub(crate) struct Http(Client<HttpConnector, Full<Bytes>>);
 
-/// An answer to its last byte.
+/// A complete response.
 #[derive(Clone, Debug)]
 pub(crate) struct Reply {
     pub(crate) status: StatusCode,
@@ -25,12 +26,12 @@ pub(crate) struct Reply {
     pub(crate) body: Bytes,
 }
 
-/// Why there is none.
+/// The reason why a request got no complete response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SendError {
-    /// There was no connection, so nothing was sent.
+    /// The connection failed, so nothing was sent.
     Unsent,
-    /// Nobody can tell what became of it.
+    /// The request may have been received.
     Unknown,
 }
 
@@ -40,15 +41,16 @@ impl Http {
         connector.set_connect_timeout(Some(CONNECT));
         connector.set_nodelay(true);
         let mut client = Client::builder(TokioExecutor::new());
-        // A connection that was kept may be closed by the time it is used, and then nobody knows whether the request was read.
+        // A pooled connection may be closed just as it is reused, which would leave the request's fate
+        // unknown.
         client.pool_max_idle_per_host(0).retry_canceled_requests(false);
         Self(client.build(connector))
     }
 
-    /// Sends a request, and waits so long for all of the answer.
+    /// Sends a request and waits up to `timeout` for the complete response.
     ///
     /// # Errors
-    /// See [`Silence`].
+    /// See [`SendError`].
     pub(crate) async fn send(
         &self,
         request: Request<Full<Bytes>>,
@@ -68,30 +70,30 @@ impl Http {
 }
 
 impl Reply {
-    /// Its body, if that is JSON; else null.
+    /// Returns the body as JSON, or `null` if it is not JSON.
     pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_default()
     }
 
-    /// `error.code`.
+    /// Returns the body's `error.code`.
     pub(crate) fn code(&self) -> Option<String> {
         Some(self.json().pointer("/error/code")?.as_str()?.to_owned())
     }
 
-    /// The body of a good answer.
+    /// Returns the JSON body of a successful response.
     ///
     /// # Errors
-    /// Says what the bad one says.
+    /// Fails with the status and body of any other response.
     pub(crate) fn ok_json(&self) -> Result<Value> {
         ensure!(self.status.is_success(), "{}: {}", self.status, String::from_utf8_lossy(&self.body));
         Ok(self.json())
     }
 }
 
-/// A request with JSON.
+/// Builds a request with a bearer token and an optional JSON body.
 ///
 /// # Errors
-/// The address is none.
+/// Fails if the URL or the token is malformed.
 pub(crate) fn request(
     method: Method,
     url: &str,
@@ -104,10 +106,10 @@ pub(crate) fn request(
     request.body(Full::from(body)).with_context(|| format!("no request to {url}"))
 }
 
-/// Tries again until it is done, or so long.
+/// Retries `attempt` until it succeeds. `goal` describes it in the error.
 ///
 /// # Errors
-/// What the last try said.
+/// Returns the last error once `deadline` has passed.
 pub(crate) async fn eventually<T, F: Future<Output = Result<T>>>(
     deadline: Duration,
     goal: &str,

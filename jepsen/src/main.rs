@@ -1,4 +1,10 @@
-//! `quorate-jepsen`: real clusters, broken on purpose, and judged from outside (docs/adr/0030-chaos-on-real-processes.md).
+//! `quorate-jepsen` injects faults into real clusters and checks them from outside
+//! (docs/adr/0030-chaos-on-real-processes.md).
+//!
+//! [`single_run`] shows the life of a run. It builds [`hosts`] and starts a cluster on them. The clients of
+//! one of the [`workloads`] then send operations while [`nemeses`] inject faults. Every operation, fault and
+//! bill entry goes into the [`history`], which the [`checkers`] verify and the [`report`] displays.
+//! [`suite_runner`] and [`soak`] repeat this for many combinations.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -60,7 +66,7 @@ async fn run_inside(options: Result<RunOptions>) -> Result<ExitCode> {
     Ok(ExitCode::from(namespaces::VERDICT_OFFSET + print_findings(&findings)))
 }
 
-/// 0 if all promises were kept, 1 if one was broken, 2 if the run did not show enough.
+/// Prints the findings and returns the exit code: 0 for valid, 1 for invalid and 2 for unknown.
 fn print_findings(findings: &[Finding]) -> u8 {
     for finding in findings {
         println!("{} {}: {}", finding.verdict.as_str(), finding.check.name(), finding.what);

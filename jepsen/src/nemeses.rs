@@ -1,4 +1,5 @@
-//! What breaks hosts: a plan made from a seed, which is a list that can be read, cut and edited, and the hands that carry it out.
+//! The nemeses, which inject faults. [`fault_schedule`] turns a seed into a list of faults, and [`executor`]
+//! carries the list out.
 
 pub(crate) mod cluster_fault;
 pub(crate) mod executor;

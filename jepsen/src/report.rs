@@ -1,4 +1,5 @@
-//! What people and machines read after a run: `report.html`, which needs no other file, `summary.json`, and `history.edn` for other checkers.
+//! Writes a run's results: a self-contained `report.html`, `summary.json`, and `history.edn` for Jepsen's
+//! checkers.
 
 mod html_page;
 mod summary_json;
@@ -15,12 +16,12 @@ use std::path::Path;
 use summary_json::Summary;
 use timeline::Timeline;
 
-/// Writes all into a folder.
+/// Writes the three files into `folder`.
 ///
 /// # Errors
-/// The folder cannot be written to.
+/// Fails if a file cannot be written.
 pub(crate) fn write(history: &History, findings: &[Finding], folder: &Path) -> Result<()> {
-    // Whatever is wrong with a history is a finding; the rest of it is shown all the same.
+    // A malformed history already has a finding, so show as much of it as possible.
     let plans: Vec<(usize, Plan)> = operations::standalone_events(history, "plan").unwrap_or_default();
     let plan = plans.into_iter().map(|(_, plan)| plan).next().unwrap_or_default();
     let summary = Summary { verdict: checkers::overall(findings), plan: &plan, findings };

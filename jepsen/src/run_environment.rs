@@ -1,4 +1,4 @@
-//! What a run has: hosts, the cluster on them, and the history.
+//! Builds the environment of a run: the network, the provider, the nodes and their cluster.
 
 use crate::admin_client::Admin;
 use crate::history_recorder::Recorder;
@@ -18,26 +18,27 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// How far a run is.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Phase {
-    /// Nemeses are at work.
+    /// Nemeses are injecting faults.
     Injecting,
-    /// Everything is healed, and clients go on.
+    /// All faults are healed, and clients continue.
     Healed,
     /// Clients stop.
     Over,
 }
 
-/// What the provider's machine is called.
+/// The name of the provider's host.
 pub(crate) const PROVIDER: &str = "provider";
-/// No fault of a plan has this number, so none heals it.
+/// The fault number of a planted bug. No scheduled fault has it, so the bug is never healed.
 const PLANTED: u64 = u64::MAX;
 
-/// A program that knows what the first release knew, and nothing since (docs/adr/0025-levels.md).
+/// Writes a wrapper that limits `program` to the first release's format level (docs/adr/0025-levels.md). It
+/// lets the `upgrade` nemesis mix versions without a second binary.
 ///
 /// # Errors
-/// No memory is left for a script.
+/// Fails if the script cannot be written.
 fn first_release(program: &Path) -> Result<PathBuf> {
     let script = PathBuf::from(format!("{FOLDER}/first-release"));
     fs::write(&script, format!("#!/bin/sh\nQUORATE_LEVELS=1-1 exec '{}' \"$@\"\n", program.display()))?;
@@ -45,7 +46,7 @@ fn first_release(program: &Path) -> Result<PathBuf> {
     Ok(script)
 }
 
-/// Everything that clients and nemeses use.
+/// The state that clients and nemeses share.
 #[derive(Debug)]
 pub(crate) struct Environment {
     pub(crate) seed: u64,
@@ -53,7 +54,7 @@ pub(crate) struct Environment {
     pub(crate) http: Http,
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) network: Network,
-    /// Their places at the switch are the first ones.
+    /// The nodes. Each one's index is also its switch port.
     pub(crate) nodes: Vec<Node>,
     pub(crate) provider: Provider,
     pub(crate) admin: Admin,
@@ -61,10 +62,10 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    /// Builds machines, and founds a cluster on them.
+    /// Builds the hosts and bootstraps a cluster on them.
     ///
     /// # Errors
-    /// This machine lacks something, or the cluster does not come to be.
+    /// Fails if this machine lacks a feature, or the cluster does not form.
     pub(crate) async fn build(options: &RunOptions, recorder: Arc<Recorder>) -> Result<Self> {
         let RunOptions { seed, n_nodes, programs, out, planted, .. } = options;
         let logs = (out.as_path(), &recorder);
@@ -99,7 +100,7 @@ impl Environment {
         Ok(Self { seed, programs, http, recorder, network, nodes, provider, admin, phase })
     }
 
-    /// The place of whoever leads, as most of those nodes see it that answer; the first if nobody does.
+    /// Returns the index of the node that most responding nodes name as leader, or 0 if none is named.
     pub(crate) async fn leader(&self) -> usize {
         let statuses = join_all((0..self.nodes.len()).map(|index| self.admin.status(index))).await;
         let statuses: Vec<_> = statuses.into_iter().map(Result::unwrap_or_default).collect();

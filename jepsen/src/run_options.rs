@@ -5,7 +5,7 @@ use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
-/// What is to be done.
+/// The validated options of one run.
 #[derive(Clone, Debug)]
 pub(crate) struct RunOptions {
     pub(crate) seed: u64,
@@ -16,90 +16,91 @@ pub(crate) struct RunOptions {
     pub(crate) out: PathBuf,
     pub(crate) programs: Programs,
     pub(crate) command: String,
-    /// Of the program that is tried.
+    /// The Git commit under test.
     pub(crate) commit: String,
-    /// What all machines suffer once there is a cluster: a mistake that must be found.
+    /// The deliberate bug that every host gets once the cluster has formed. The checkers must find it.
     pub(crate) planted: HostFaults,
 }
 
 impl RunOptions {
-    /// What the nodes are called.
+    /// Returns the names of the nodes.
     pub(crate) fn nodes(&self) -> Vec<String> {
         (1..=self.n_nodes).map(|number| format!("n{number}")).collect()
     }
 }
 
-/// Where the programs are that are tried.
+/// The paths of the binaries that a run starts.
 #[derive(Clone, Debug)]
 pub(crate) struct Programs {
     pub(crate) quorate: PathBuf,
     pub(crate) provider: PathBuf,
-    /// The release after the first.
+    /// The binary that the `upgrade` nemesis installs.
     pub(crate) next: PathBuf,
 }
 
-/// All there are.
+/// The name of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum WorkloadKind {
-    /// Requests of two teams of one organisation and of keys by themselves, on budgets that are spent and raised again and again
+    /// Exhausts the budgets of two teams, their organisation and standalone keys, and keeps raising the
+    /// shared limits
     Quota,
-    /// Requests on a bucket that leaks, and on a budget that begins anew each minute
+    /// Sends requests against a leaky bucket and a budget that resets each minute
     Rates,
-    /// Requests of teams between which limits are moved: their books are those of the whole
+    /// Moves limits between teams, whose spend must add up to their organisation's
     Teams,
-    /// Requests that grants cover, of keys that may do without a quorum: they must be served
+    /// Sends requests that grants cover, which must be served even without a quorum
     Grants,
-    /// Keys that are revoked while they are used
+    /// Revokes API keys while clients use them
     Revocation,
-    /// More requests at the same time than there are permits
+    /// Sends more concurrent requests than there are permits
     Permits,
-    /// Requests that are repeated under one idempotency key
+    /// Repeats requests under the same idempotency key
     Idempotency,
-    /// Objects of the configuration as registers with compare-and-set
+    /// Uses configuration objects as compare-and-set registers
     Registers,
-    /// Keys that are made and listed
+    /// Creates, reads and lists API keys
     Keys,
 }
 
 impl WorkloadKind {
-    /// Its name, as in commands.
+    /// Returns the name that the command line and the history use.
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
 }
 
-/// All there are. Each does one thing at a time, and several go on side by side.
+/// A family of faults. Each nemesis injects one fault at a time, and several nemeses can run concurrently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Nemesis {
-    /// Cuts links between nodes: halves, one alone, a ring, a bridge, one way, or the leader off
+    /// Cuts links between nodes: into halves, a ring or a bridge, one way, or around one node or the leader
     Partition,
-    /// Delays, loses, doubles or reorders what nodes tell each other, or leaves little bandwidth
+    /// Delays, drops, duplicates or reorders traffic between nodes, or limits its bandwidth
     Weather,
-    /// `kill -9` of the leader, one node, a minority, a majority or all; then they are started again
+    /// Sends SIGKILL to the leader, one node, a minority, a majority or all, and later restarts them
     Kill,
-    /// The same with a signal to stop, and the next start at once
+    /// Stops nodes with SIGTERM, after which they restart
     Restart,
-    /// Restarts nodes as the next release, and back: versions are mixed
+    /// Restarts nodes on the next release and back, so that versions are mixed
     Upgrade,
-    /// Stops the time of processes, and lets them go on as if nothing had been
+    /// Pauses nodes with SIGSTOP and resumes them with SIGCONT
     Pause,
-    /// Sets clocks of nodes off by up to hours, for good or there and back again
+    /// Makes wall clocks jump by up to two hours, jump back and forth, or drift
     Clock,
-    /// Makes disks slow, full or broken
+    /// Makes disks slow or full, or makes fsync fail
     Disk,
-    /// Cuts the power: what was not synced is lost
+    /// Cuts the power, so that unsynced writes are lost
     Power,
-    /// Drains nodes, removes them, loses or damages their disks, and has others take their places
+    /// Drains, removes or replaces nodes, declares live nodes dead, or corrupts their disks
     Membership,
-    /// Providers hang, fail, break off, say nothing or too much of usage, or cannot be reached from some nodes
+    /// Makes the provider hang, fail, cut streams, omit or overstate usage, or be unreachable from some nodes
     Provider,
-    /// Has another node lead, again and again
+    /// Transfers leadership repeatedly
     Leader,
 }
 
 impl Nemesis {
-    /// Its name, as in commands and plans.
+    /// Returns the name that the command line and the history use.
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }

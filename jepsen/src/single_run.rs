@@ -1,4 +1,10 @@
-//! One run, from a plan to a verdict: hosts, clients and nemeses side by side, healing, last reads, bills, checks, report.
+//! Executes one run, from its options to its findings.
+//!
+//! 1. Build the hosts and the cluster, and prepare the workload.
+//! 2. Run the clients and the nemeses concurrently.
+//! 3. Heal all faults, and keep the clients going until every node has recovered.
+//! 4. Stop the clients, then record the final reads, the provider's bill and the notable log lines.
+//! 5. Check the history and write the report.
 
 use crate::checkers::{self, Check, Expectations, Finding};
 use crate::history::event_values::{Plan, ProcessEvent, Skipped};
@@ -28,24 +34,24 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// For how long clients go on when every node serves again: it must go on to do so.
+/// The time for which clients continue after every node has recovered, to show that the recovery lasts.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
-/// A node that does not serve is waited for until it is certain that it took too long.
+/// The extra wait beyond the recovery bound, so that the history proves that a late node missed it.
 const RECOVERY_MARGIN: Duration = Duration::from_secs(2);
-/// Nodes have told the ledger of everything by then, and providers have ended what they were at.
+/// The time for nodes to report all spending to the ledger, and for the provider to finish its requests.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// Log texts of a panic and of a diverged replica. The last one is the previous release's wording.
 const FATAL_LOG_TEXTS: [&str; 3] =
     ["panicked at", "state differs from that of most voters", "had other outcomes of the log"];
-/// A snapshot was installed.
+/// The log text of an installed snapshot.
 const SNAPSHOT_LOG_TEXT: &str = "has taken over the leader's state";
-/// What a run writes beside its history and its logs.
+/// The files that a run writes besides its history and logs.
 const RESULTS: [&str; 4] = ["summary.json", "report.html", "history.edn", "plan.json"];
 
-/// Plays it, and judges what came of it.
+/// Executes a run and checks its history.
 ///
 /// # Errors
-/// The history cannot be written. Whatever else goes wrong is a finding.
+/// Fails if the files in the output folder cannot be written or read. Any other failure becomes a finding.
 pub(crate) async fn run(options: &RunOptions) -> Result<Vec<Finding>> {
     clear(options).with_context(|| format!("cannot write to {}", options.out.display()))?;
     let recorder = Arc::new(Recorder::begin(Clock::start(), &options.out.join("history.jsonl"))?);
@@ -61,7 +67,7 @@ pub(crate) async fn run(options: &RunOptions) -> Result<Vec<Finding>> {
         WorkloadKind::Keys => execute::<Keys>(options, &recorder).await,
     };
     if let Err(error) = executed {
-        // What there is of it is judged all the same.
+        // Record the abort, and check the partial history anyway.
         let skipped = Skipped { nemesis: "the rest of the run".to_owned(), reason: format!("{error:#}") };
         recorder.record(&Actor::other("run"), Kind::Info, failure_event(&error), skipped)?;
     }
@@ -70,7 +76,8 @@ pub(crate) async fn run(options: &RunOptions) -> Result<Vec<Finding>> {
     check_folder(&options.out)
 }
 
-/// Makes the folder, without what an earlier run has left of the files that this one writes: one that is interrupted must not seem to have that one's verdict.
+/// Creates the output folder and removes an earlier run's results and logs. Otherwise an interrupted run
+/// would appear to have the earlier verdict.
 fn clear(options: &RunOptions) -> io::Result<()> {
     fs::create_dir_all(&options.out)?;
     let results = RESULTS.into_iter().map(|name| options.out.join(name));
@@ -78,16 +85,16 @@ fn clear(options: &RunOptions) -> io::Result<()> {
     files.filter(|file| file.exists()).try_for_each(fs::remove_file)
 }
 
-/// Each process of the run, and where its log is.
+/// Returns the name and log file of each process.
 fn logs(options: &RunOptions) -> impl Iterator<Item = (String, PathBuf)> {
     let processes = options.nodes().into_iter().chain([PROVIDER.to_owned()]);
     processes.map(|process| (process.clone(), options.out.join(process + ".log")))
 }
 
-/// Judges the history in a folder, and writes the report beside it.
+/// Checks the history in `folder` and writes the report next to it.
 ///
 /// # Errors
-/// There is none, or it is none.
+/// Fails if the history is missing or cannot be parsed, or if the report cannot be written.
 pub(crate) fn check_folder(folder: &Path) -> Result<Vec<Finding>> {
     let file = folder.join("history.jsonl");
     let file = File::open(&file).with_context(|| format!("cannot read {}", file.display()))?;
@@ -103,7 +110,7 @@ async fn execute<W: Workload>(options: &RunOptions, recorder: &Arc<Recorder>) ->
     record_plan::<W>(options, recorder)?;
     let env = Environment::build(options, Arc::clone(recorder)).await?;
     let workload = Arc::new(W::prepare(&env).await.context("the workload cannot begin")?);
-    // A key that was made is admitted by every node once it has heard of it: this waits for that.
+    // A node admits a new key only once it has applied it. Listing the keys waits for that.
     for node in 0..env.nodes.len() {
         let keys = env.admin.send(node, Method::GET, "/keys", None).await;
         keys.ok().context("a node does not answer")?.ok_json()?;
@@ -131,7 +138,8 @@ async fn execute<W: Workload>(options: &RunOptions, recorder: &Arc<Recorder>) ->
     Ok(())
 }
 
-/// Waits until every node is ready, and served whoever asked it last. Who does not come back is a finding, not an error.
+/// Waits until every node is ready and has answered its latest request. A timeout is left to the recovery
+/// checker.
 async fn await_recovery(env: &Environment) {
     let recovered = Duration::from_millis(Expectations::default().recovery_max_ms);
     let all = eventually(recovered + RECOVERY_MARGIN, "nodes", || async {
@@ -144,10 +152,12 @@ async fn await_recovery(env: &Environment) {
     let _ = all.await;
 }
 
-/// Notes what programs say of their own mistakes: one that panics in a task ends, if it does, as one does whose disk has failed. And whenever one was sent a snapshot,
-/// which nobody sees from outside.
+/// Records the log lines that report a panic, a divergence or an installed snapshot.
+///
+/// An exit code cannot reveal a panic in a task, because the node either continues or exits as it would after
+/// a disk failure. A snapshot is not visible from outside at all.
 fn scan_logs(options: &RunOptions, recorder: &Recorder) -> Result<()> {
-    // A run that broke off has not started all of them.
+    // An aborted run may not have started every process.
     for (process, file) in logs(options).filter(|(_, file)| file.exists()) {
         let log = fs::read(&file)?;
         let log = String::from_utf8_lossy(&log);
@@ -179,7 +189,7 @@ fn record_plan<W: Workload>(options: &RunOptions, recorder: &Recorder) -> Result
     };
     recorder.record(&run, Kind::Info, "plan", plan)?;
     let default = Expectations::default();
-    // Whoever leads with a clock that is ahead lets buckets leak and windows end by it (docs/quotas.md).
+    // Buckets refill and windows end by the leader's clock, even if it is ahead (docs/quotas.md).
     let has_skew = options.nemeses.contains(&Nemesis::Clock);
     let expectations = Expectations {
         clock_error_ms: if has_skew { fault_schedule::CLOCK_OFF_MS_MAX } else { default.clock_error_ms },
@@ -192,7 +202,7 @@ fn record_plan<W: Workload>(options: &RunOptions, recorder: &Recorder) -> Result
     recorder.record(&run, Kind::Info, "expect", expectations)
 }
 
-/// What must be shown, by what the workload does and how it is disturbed.
+/// Returns the checks that must reach a verdict for this workload and these nemeses.
 fn required_checks(of_workload: &[Check], options: &RunOptions) -> Vec<Check> {
     let (mut checks, nemeses) = (of_workload.to_vec(), &options.nemeses);
     if nemeses.is_empty() {
@@ -205,7 +215,8 @@ fn required_checks(of_workload: &[Check], options: &RunOptions) -> Vec<Check> {
     if checks.contains(&Check::Conservation) && nemeses.contains(&Nemesis::Kill) {
         checks.push(Check::CrashLoss);
     }
-    // These clients read books all the time, and so see whether the dead stay dead. Beside other faults sessions may end before anybody can declare them dead.
+    // Only the `grants` workload reads balances often enough to see whether dead sessions stay dead. With
+    // other nemeses, sessions may end before they can be declared dead.
     let is_observable = options.workload == WorkloadKind::Grants && *nemeses == [Nemesis::Membership];
     if is_observable && schedule(options).iter().any(|entry| entry.blow.expires_sessions()) {
         checks.push(Check::Fencing);
@@ -224,7 +235,7 @@ fn schedule(options: &RunOptions) -> Vec<ScheduledFault> {
     fault_schedule::plan(options.seed, &options.nemeses, options.n_nodes, options.seconds * 1_000)
 }
 
-/// Lets nemeses loose, and returns when everything is healed.
+/// Runs the nemeses, and returns when all have finished healing.
 async fn run_nemeses(env: &Arc<Environment>, options: &RunOptions) -> Result<()> {
     let schedule = schedule(options);
     fs::write(options.out.join("plan.json"), serde_json::to_vec_pretty(&schedule)?)?;

@@ -1,5 +1,6 @@
-//! Run after run until time is over, each workload with each nemesis and with several at once. What came of each is a line in a file that grows from
-//! soak to soak; a table adds it up.
+//! Runs every workload with each nemesis, and with several at once, until time is up.
+//!
+//! Each result is appended to a file that persists across soaks. A Markdown table summarises that file.
 
 use crate::checkers::{Verdict, faults_of};
 use crate::nemeses::fault_schedule;
@@ -20,29 +21,29 @@ use std::pin::pin;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What is skipped, also of all at once, and why.
+/// The combinations to skip, each with its reason. The runs with several nemeses omit them too.
 const EXCLUDED: [(WorkloadKind, Nemesis, &str); 1] = [(
     WorkloadKind::Rates,
     Nemesis::Clock,
     "windows end and buckets leak by the leader's clock: while that is off by hours nobody can say what they allow",
 )];
 
-/// What is to be done.
+/// The options of a soak.
 #[derive(Clone, Debug)]
 pub(crate) struct SoakOptions {
-    /// No run is begun later.
+    /// The time after which no further run starts.
     pub(crate) duration: Duration,
-    /// The file that has a line for each run there ever was.
+    /// The file with one line for every run so far.
     pub(crate) runs: PathBuf,
-    /// Where the table goes.
+    /// The file to write the table to.
     pub(crate) table: PathBuf,
     pub(crate) suite: SuiteOptions,
 }
 
-/// Runs until time is over; says whether every run kept all promises.
+/// Runs trials until time is up, and returns the worst verdict.
 ///
 /// # Errors
-/// A run cannot be started, or a file cannot be read or written.
+/// Fails if a run cannot be started, or a file cannot be read or written.
 pub(crate) async fn soak(soak: &SoakOptions) -> Result<Verdict> {
     #[expect(clippy::disallowed_methods, reason = "a soak ends by the clock")]
     let deadline = Instant::now() + soak.duration;
@@ -55,7 +56,7 @@ pub(crate) async fn soak(soak: &SoakOptions) -> Result<Verdict> {
     if let Some(folder) = soak.table.parent() {
         fs::create_dir_all(folder)?;
     }
-    // Also for whoever only wants it again.
+    // Write the table first, so that a soak without any new run still regenerates it.
     fs::write(&soak.table, table(&results))?;
     let mut verdicts = Vec::new();
     while let Some(result) = finished.try_next().await? {
@@ -71,24 +72,28 @@ pub(crate) async fn soak(soak: &SoakOptions) -> Result<Verdict> {
     Ok(suite_runner::overall(verdicts))
 }
 
-/// Those that have not been played, whichever they are: rows without runs come first.
+/// Returns the trials that have not run yet, in order, so that gaps are filled first.
 fn missing(done: BTreeSet<Trial>) -> impl Iterator<Item = Trial> {
     trials().filter(move |trial| !done.contains(trial))
 }
 
-/// With whom a workload is played: a row of the table.
+/// The nemeses that a trial combines with its workload. Each mix is a row of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NemesisMix {
     One(Nemesis),
-    /// Drawn by the seed. They leave a cluster that works for most of the time, so that one meets what another has left half done.
+    /// Three nemeses that the seed selects. The cluster still works most of the time, so one fault can hit an
+    /// operation that another left half done.
     Three,
     All,
 }
 
-/// So often in a pass each workload meets three nemeses.
+/// The number of three-nemesis trials per workload in each pass.
 const THREES: usize = 4;
 
-/// All there are, pass by pass: each workload with each nemesis, with some threes, and with all at once. No two have the same seed: they would have the same faults.
+/// Returns the endless sequence of trials. Each pass runs every workload with each nemesis, with several
+/// triples, and with all at once.
+///
+/// Every trial has its own seed, because equal seeds would inject the same faults.
 fn trials() -> impl Iterator<Item = Trial> {
     let of_workload = |workload: &WorkloadKind| {
         let each = compatible(*workload).into_iter().map(NemesisMix::One);
@@ -118,7 +123,7 @@ fn compatible(workload: WorkloadKind) -> Vec<Nemesis> {
         .collect()
 }
 
-/// Why a workload is not tried with a nemesis.
+/// Returns the reason why a combination is skipped, if it is.
 fn skipped(workload: WorkloadKind, nemesis: Nemesis) -> Option<&'static str> {
     let of_both = EXCLUDED.iter().find(|(kind, with, _)| (*kind, *with) == (workload, nemesis));
     of_both.map(|(.., reason)| *reason)
@@ -133,11 +138,11 @@ fn read(file: &Path) -> Result<Vec<TrialResult>> {
     lines.with_context(|| format!("{} has a malformed line", file.display()))
 }
 
-/// What a table calls the trials with all nemeses, and those with three.
+/// The table's labels for the trials with all nemeses and with three.
 const ALL: &str = "all at once";
 const THREE: &str = "three at once";
 
-/// In which of its workload's rows a trial is counted.
+/// Returns the label of the row in which a trial is counted.
 fn row_of(trial: &Trial) -> &str {
     match trial.nemeses.split(',').count() {
         1 => &trial.nemeses,
@@ -146,7 +151,7 @@ fn row_of(trial: &Trial) -> &str {
     }
 }
 
-/// Every row that there is to be, by workload and nemesis, with what it says without a run.
+/// Returns every row by workload and nemesis, with the text to show if it has no runs.
 fn rows() -> BTreeMap<(String, String), String> {
     let not_run = || "**not played yet**".to_owned();
     let mut rows = BTreeMap::new();
@@ -189,7 +194,7 @@ fn table(results: &[TrialResult]) -> String {
     text + &faults(results)
 }
 
-/// How often each kind of fault was made; one that never was stands out.
+/// Renders how often each kind of fault was injected, and highlights those that never were.
 fn faults(results: &[TrialResult]) -> String {
     let row = |nemesis: &Nemesis| {
         let count = |kind: String| {
@@ -206,7 +211,7 @@ fn faults(results: &[TrialResult]) -> String {
     format!("\n| nemesis | faults that were made, in all runs |\n|---|---|\n{rows}")
 }
 
-/// Of those that were not valid, how to see it again.
+/// Renders a row's verdict, with the seed and commit of each run that was not valid.
 fn verdict(runs: &[&TrialResult]) -> String {
     let others = runs.iter().filter(|run| run.verdict != Some(Verdict::Valid));
     let others: Vec<_> = others
@@ -222,7 +227,7 @@ fn verdict(runs: &[&TrialResult]) -> String {
     }
 }
 
-/// Workloads without requests to models have neither.
+/// Formats a measurement, or a dash if there is none.
 fn cell(number: f64, unit: &str) -> String {
     if number > 0.0 { format!("{number:.0}{unit}") } else { "–".to_owned() }
 }
@@ -268,7 +273,7 @@ mod tests {
         let row = |name: &str| table.lines().find(|line| line.starts_with(name)).expect("a row");
         expect!["| quota | kill | 3 | 30 | 6 | 1 valid, **invalid** by seed 2 at c0ffee, **no verdict** by seed 3 at c0ffee | 80 % | 700 ms |"]
             .assert_eq(row("| quota | kill |"));
-        // Whatever has no runs says why.
+        // A row without runs gives the reason.
         expect!["| quota | all at once | 0 | 0 | 0 | **not played yet** | – | – |"]
             .assert_eq(row("| quota | all at once |"));
         expect!["| rates | clock | 0 | 0 | 0 | *skipped*: windows end and buckets leak by the leader's clock: while that is off by hours nobody can say what they allow | – | – |"]

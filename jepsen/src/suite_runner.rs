@@ -1,4 +1,6 @@
-//! Many runs, some of them side by side: a round tries each workload once; a soak (soak.rs) goes on until time is over.
+//! Runs many trials, each as a child process and some in parallel.
+//!
+//! A round runs each workload once. A [soak](crate::soak) continues until time is up.
 
 use crate::checkers::Verdict;
 use crate::history::event_values::Plan;
@@ -22,7 +24,7 @@ use std::path::{Path, PathBuf};
 use tokio::process::Command;
 use tokio::time::Instant;
 
-/// Each workload, with faults that suit it; and each nemesis.
+/// The trials of a round. They cover every workload and every nemesis, in suitable combinations.
 const ROUND: [(WorkloadKind, &[Nemesis]); 9] = [
     (Quota, &[Partition, Kill]),
     (Revocation, &[Partition, Pause]),
@@ -35,47 +37,47 @@ const ROUND: [(WorkloadKind, &[Nemesis]); 9] = [
     (Rates, &[Upgrade, Kill]),
 ];
 
-/// How runs are played.
+/// The options that all trials of a round or soak share.
 #[derive(Clone, Debug)]
 pub(crate) struct SuiteOptions {
-    /// For how long nemeses are at work in each.
+    /// The time for which nemeses inject faults in each run.
     pub(crate) seconds: u64,
-    /// So many at a time.
+    /// The number of runs in parallel.
     pub(crate) side_by_side: NonZeroUsize,
-    /// Where the folders of those stay that were not valid.
+    /// The folder that keeps the runs that were not valid.
     pub(crate) out: PathBuf,
-    /// More words for each.
+    /// Extra arguments for each run.
     pub(crate) extra_args: Vec<String>,
 }
 
-/// What is tried with what.
+/// The workload, nemeses and seed of one run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Trial {
     pub(crate) workload: String,
-    /// As in commands: `partition,kill`.
+    /// The nemeses as on the command line, such as `partition,kill`.
     pub(crate) nemeses: String,
     pub(crate) seed: u64,
 }
 
-/// What came of one.
+/// The result of a trial, and one line of `runs.jsonl`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct TrialResult {
     #[serde(flatten)]
     pub(crate) trial: Trial,
-    /// Of the program that was tried.
+    /// The Git commit under test.
     pub(crate) commit: String,
-    /// From the first machine to the report.
+    /// The duration of the whole run, including setup and checks.
     pub(crate) took_s: u64,
-    /// `None`: it did not come to one.
+    /// `None` if the run wrote no summary.
     pub(crate) verdict: Option<Verdict>,
-    /// Whether it is unknown for something that was seen.
+    /// Whether an unknown finding has evidence.
     #[serde(skip)]
     pub(crate) is_suspicious: bool,
-    /// By name: operations, faults, and what else its checks count.
+    /// The measurements of all findings, such as the numbers of operations and faults.
     pub(crate) measured: BTreeMap<String, f64>,
 }
 
-/// A run's `summary.json`, as far as tables have it.
+/// The parts of a run's `summary.json` that a [`TrialResult`] needs.
 #[derive(Default, Deserialize)]
 struct Summary {
     verdict: Option<Verdict>,
@@ -97,7 +99,8 @@ impl FindingSummary {
 }
 
 impl TrialResult {
-    /// Whether another run would not make up for this one. One without a verdict may have shown what its judge could not bear.
+    /// Returns whether the result must stand without a retry. A run without a verdict stands, because a
+    /// violation may have crashed its checker.
     fn is_final(&self) -> bool {
         self.is_suspicious || self.verdict != Some(Verdict::Unknown)
     }
@@ -110,13 +113,16 @@ impl Trial {
     }
 }
 
-/// What no run can do without, and some kernels do not have.
+/// The devices that every run needs, and that some kernels lack.
 const DEVICES: [&str; 2] = ["/dev/net/tun", "/dev/loop-control"];
 
-/// Tries each workload once. One whose run tried too little, as on a busy machine, is tried once more, with other lots; one that showed what nobody can explain is not.
+/// Runs each workload once and returns the worst verdict.
+///
+/// A run that exercised too little, as can happen on a busy machine, is retried once with the next seed. A
+/// run with unexplained evidence is not retried.
 ///
 /// # Errors
-/// A run cannot be started.
+/// Fails if a run cannot be started.
 pub(crate) async fn round(suite: &SuiteOptions, seed: u64) -> Result<Verdict> {
     let trials = ROUND.iter().map(|(workload, nemeses)| Trial::new(*workload, nemeses, seed));
     let first_pass: Vec<TrialResult> = run_trials(suite, trials)?.try_collect().await?;
@@ -126,10 +132,10 @@ pub(crate) async fn round(suite: &SuiteOptions, seed: u64) -> Result<Verdict> {
     Ok(overall(results.iter().map(|result| result.verdict)))
 }
 
-/// Plays one after the other, each in namespaces of its own, and tells people of each that has ended.
+/// Runs the trials, each in its own namespaces, and prints each result as it arrives.
 ///
 /// # Errors
-/// This machine cannot run any.
+/// Fails if this machine lacks one of the [`DEVICES`].
 pub(crate) fn run_trials(
     suite: &SuiteOptions,
     trials: impl Iterator<Item = Trial>,
@@ -146,7 +152,7 @@ async fn run_trial(suite: &SuiteOptions, trial: Trial) -> Result<TrialResult> {
     if out.exists() {
         fs::remove_dir_all(&out)?;
     }
-    // It ends with this process, whose main thread runs this.
+    // `setpriv` ends the run with this process. That works because the main thread spawns it.
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "TERM", "--"]).arg(std::env::current_exe()?);
     command.args(["run", "--workload", &trial.workload, "--nemesis", &trial.nemeses]).arg("--out").arg(&out);
@@ -177,7 +183,7 @@ fn read(folder: &Path) -> Option<Summary> {
     serde_json::from_reader(BufReader::new(File::open(folder.join("summary.json")).ok()?)).ok()
 }
 
-/// That of the worst; a run without one shows nothing.
+/// Returns the worst verdict. A run without a verdict counts as unknown.
 pub(crate) fn overall(verdicts: impl IntoIterator<Item = Option<Verdict>>) -> Verdict {
     let verdicts = verdicts.into_iter().map(|verdict| verdict.unwrap_or(Verdict::Unknown));
     verdicts.max().unwrap_or(Verdict::Unknown)

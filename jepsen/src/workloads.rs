@@ -1,4 +1,4 @@
-//! What clients do while hosts break: each workload makes what it needs, and says what one client does next.
+//! The workloads, which define the operations that clients perform while nemeses inject faults.
 
 mod budget_operations;
 pub(crate) mod chat_request;
@@ -28,21 +28,21 @@ use crate::checkers::Check;
 use crate::run_environment::Environment;
 use anyhow::Result;
 
-/// One of them, ready to be played.
+/// A prepared workload, which all of its clients share.
 pub(crate) trait Workload: Send + Sync + Sized + 'static {
-    /// What must be seen in a run of it.
+    /// The checks that must reach a verdict in a run of this workload.
     const CHECKS: &'static [Check];
-    /// Fewer requests to models that were answered show nothing.
+    /// The fewest answered chat requests that make a run conclusive.
     const REQUESTS_MIN: u64 = 100;
-    /// How many do something at the same time.
+    /// The number of concurrent clients.
     const CLIENTS: u64;
 
-    /// Makes budgets, keys and whatever else clients use, on a cluster that is well.
+    /// Creates the budgets, keys and other objects that the clients use. Runs before any fault.
     fn prepare(env: &Environment) -> impl Future<Output = Result<Self>> + Send;
 
-    /// One operation of a client, or a few that belong together.
+    /// Performs a client's next operation, or a few related ones.
     fn step(&self, client: &mut Client) -> impl Future<Output = Result<()>> + Send;
 
-    /// What is asked when all is healed and everybody has stopped.
+    /// Performs the final operations, after all faults are healed and the clients have stopped.
     fn last_reads(&self, client: &mut Client) -> impl Future<Output = Result<()>> + Send;
 }

@@ -1,4 +1,5 @@
-//! A harness that is killed leaves nothing behind: no process and no disk. Networks go with the last process in them.
+//! Tests that a killed harness leaves no process and no loop device behind. Its networks disappear with their
+//! last process.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 use std::collections::BTreeSet;
@@ -9,20 +10,20 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-/// Serves its folder, where `_control` is what the harness asks for first.
+/// A stub provider that serves its folder. The harness first requests `_control`.
 const PROVIDER: &str =
     "#!/bin/sh\nexec python3 -m http.server --bind \"${2%:*}\" --directory 'FOLDER' \"${2##*:}\"\n";
-/// Never ready: the harness waits for it until it is killed.
+/// A stub node that never becomes ready, so that the harness waits until it is killed.
 const NODE: &str = "#!/bin/sh\nexec tail -f 'FOLDER/_control'\n";
 
-/// Command lines of processes with these words, in whatever namespace they are.
+/// Returns the command lines that contain all of `words`, from processes in any namespace.
 fn running(words: &[&str]) -> Vec<String> {
     let processes = fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path().join("cmdline"));
     let lines = processes.filter_map(|file| Some(fs::read_to_string(file).ok()?.replace('\0', " ")));
     lines.filter(|line| words.iter().all(|word| line.contains(word))).collect()
 }
 
-/// Loop devices that are the first disks of runs.
+/// Returns the loop devices that back the disk of any run's first node.
 fn disks() -> BTreeSet<String> {
     let devices = fs::read_dir("/sys/block").unwrap().flatten();
     let is_disk = |device: &DirEntry| {
@@ -32,7 +33,7 @@ fn disks() -> BTreeSet<String> {
     devices.filter(is_disk).map(|device| device.file_name().display().to_string()).collect()
 }
 
-/// Whether it comes to be so within half a minute.
+/// Returns whether `condition` becomes true within 30 seconds.
 fn soon(condition: impl Fn() -> bool) -> bool {
     (0..300).any(|_| {
         thread::sleep(Duration::from_millis(100));

@@ -1,4 +1,4 @@
-//! How well the cluster served while it was broken, and after.
+//! Checks that the cluster stayed available during faults, and that it recovered afterwards (L2).
 
 use super::client_request::ClientRequest;
 use super::fault_intervals::FaultInterval;
@@ -7,12 +7,14 @@ use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::Effect;
 use std::collections::BTreeSet;
 
-/// A grant is worth at least 64 requests, and a node asks for the next one when a quarter is left.
+/// The fewest requests that a node's grant covers. A grant is worth at least 64 requests, and the node asks
+/// for the next one when a quarter is left.
 const GRANTED_MIN: usize = 16;
-/// It has asked and been answered within this time, if nothing is broken.
+/// The time within which a node gets its next grant when there is no fault.
 const CLOSE: u64 = 2_000 * MILLISECOND;
 
-/// What a held grant covers is served, by every node that runs and can reach its clients and providers.
+/// Checks that every running node that can reach its clients and provider serves the requests that its grants
+/// cover.
 pub(super) fn availability(run: &IndexedHistory<'_>) -> Option<Finding> {
     let outages = outages(run);
     let may_be_down = |request: &ClientRequest| {
@@ -48,7 +50,8 @@ pub(super) fn availability(run: &IndexedHistory<'_>) -> Option<Finding> {
     Some(Finding::invalid(Check::Availability, text, vec![request.op.index]))
 }
 
-/// Whether its node says that no grant is left, and can be believed: it has served as many as it surely held when it could last ask for more.
+/// Returns whether a node credibly says that its grant is used up. It must have served [`GRANTED_MIN`]
+/// requests since it could last reach the ledger.
 fn has_used_up_its_grant(run: &IndexedHistory<'_>, request: &ClientRequest) -> bool {
     let code = request.op.failure().and_then(|response| response.code.as_deref());
     if code != Some("quota_unavailable") {
@@ -56,7 +59,7 @@ fn has_used_up_its_grant(run: &IndexedHistory<'_>, request: &ClientRequest) -> b
     }
     let faults = run.cut_off(request);
     let mut cut_off = request.op.began;
-    // Faults that follow each other closely are one: nobody is granted anything between them.
+    // Merge faults that follow each other closely, because the node may get no grant between them.
     let before = |from: u64| {
         let close =
             faults.iter().filter(|(begun, over)| *begun <= from && over.saturating_add(CLOSE) >= from);
@@ -74,7 +77,7 @@ fn has_used_up_its_grant(run: &IndexedHistory<'_>, request: &ClientRequest) -> b
     since.filter(same).count() >= GRANTED_MIN
 }
 
-/// When nobody can expect an answer of a node: it is struck, or has not had the time to come back.
+/// An interval in which a node need not respond, because a fault disables it or it is still recovering.
 struct Outage<'c> {
     node: &'c str,
     from: u64,
@@ -98,7 +101,7 @@ fn outages<'c>(run: &'c IndexedHistory<'_>) -> Vec<Outage<'c>> {
     disabling.flat_map(of_fault).collect()
 }
 
-/// When a node answered again for the first time after an instant.
+/// Returns the time of a node's first answer to a request that was invoked at or after `after`.
 fn first_response(run: &IndexedHistory<'_>, node: &str, after: u64) -> Option<u64> {
     let later = run.requests.iter().filter(|request| request.op.began >= after && request.is_answered());
     later
@@ -107,7 +110,8 @@ fn first_response(run: &IndexedHistory<'_>, node: &str, after: u64) -> Option<u6
         .min()
 }
 
-/// From when on a node answered whoever waited, between two instants; `None` if it did not do so to the end.
+/// Returns the time after which a node answered every waiting client, among the requests between `from` and
+/// `until`. Returns `None` if it answered no request after its last failure.
 fn steady_since(run: &IndexedHistory<'_>, node: &str, from: u64, until: u64) -> Option<u64> {
     let is_candidate = |request: &&ClientRequest| {
         let is_within =
@@ -122,7 +126,7 @@ fn steady_since(run: &IndexedHistory<'_>, node: &str, from: u64, until: u64) -> 
     since.filter_map(|request| request.op.completed).min()
 }
 
-/// Whenever all faults are over, every node answers again in time.
+/// Checks that every node answers again in time whenever no fault is active.
 pub(super) fn recovery(run: &IndexedHistory<'_>) -> Option<Finding> {
     if run.faults.is_empty() || run.requests.is_empty() {
         return None;
@@ -143,7 +147,7 @@ pub(super) fn recovery(run: &IndexedHistory<'_>) -> Option<Finding> {
             let text = format!("{actor} did not recover within {} s", most / 1_000_000_000);
             return Some(Finding::invalid(Check::Recovery, text, vec![quiet.index]));
         }
-        // The last one must be seen to its end; the others can be cut short by the next fault.
+        // The last quiet period must show a recovery. The next fault may cut an earlier one short.
         if quiet.next.is_none() {
             finding = match silent {
                 None => {
@@ -161,12 +165,12 @@ pub(super) fn recovery(run: &IndexedHistory<'_>) -> Option<Finding> {
     Some(finding.measured("worst_recovery_ms", (worst / MILLISECOND) as f64))
 }
 
-/// A time without faults.
+/// An interval without faults.
 struct QuietPeriod {
     from: u64,
-    /// When the next fault began.
+    /// The start of the next fault.
     next: Option<u64>,
-    /// The fault that ended last.
+    /// The history index of the fault that ended last.
     index: usize,
 }
 
@@ -217,7 +221,7 @@ mod tests {
         expect!["Invalid: r1 was not served by n2 despite a grant"].assert_eq(&covered("n2", Effect::Paused));
         expect!["Invalid: r1 was not served by n1 despite a grant"]
             .assert_eq(&covered("n1", Effect::Hindered));
-        // It had not come back yet.
+        // The node had not recovered yet.
         expect!["Unknown: no data for this check"].assert_eq(&covered("n1", Effect::Paused));
     }
 

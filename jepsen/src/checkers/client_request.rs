@@ -3,7 +3,7 @@
 use crate::history::event_values::{BillEntry, Request, Response, Unit};
 use crate::history::operations::Operation;
 
-/// A request, and what providers billed for it.
+/// A chat request and its bill entries, one for each attempt that the provider billed.
 #[derive(Debug)]
 pub(crate) struct ClientRequest {
     pub(crate) op: Operation<Request, Response>,
@@ -11,29 +11,30 @@ pub(crate) struct ClientRequest {
 }
 
 impl ClientRequest {
-    /// What providers billed of one budget's unit, and no more than was reserved for each attempt: the rest is overrun, which no limit can hold.
+    /// Returns the billed amount in `unit`, counting at most `need` for each attempt. Anything more is
+    /// overrun, which no limit can prevent.
     pub(crate) fn billed(&self, unit: Unit, need: u64) -> u64 {
         self.bills.iter().map(|bill| bill.amount(unit).min(need)).sum()
     }
 
-    /// Whether it was denied for a budget.
+    /// Returns the response if a budget denied the request.
     pub(crate) fn denied(&self) -> Option<&Response> {
         self.op.failure().filter(|response| response.is_denial())
     }
 
-    /// Whether it was told that nobody knows its key.
+    /// Returns whether the node rejected the API key as unknown.
     pub(crate) fn got_unknown_key(&self) -> bool {
         self.op.failure().is_some_and(Response::is_unknown_key)
     }
 
-    /// Whether its node did what it is there for: served it, or refused it for a reason that it may have.
+    /// Returns whether the node served the request, or rejected it as a healthy node may.
     pub(crate) fn is_answered(&self) -> bool {
         self.op.done().is_some() || self.op.failure().is_some_and(Response::is_expected_rejection)
     }
 }
 
 impl BillEntry {
-    /// How much it is of a unit. Permits are held, and never spent.
+    /// Returns the billed amount in `unit`. Permits are held but never spent, so they count as 0.
     pub(crate) const fn amount(&self, unit: Unit) -> u64 {
         match unit {
             Unit::Tokens => self.tokens,

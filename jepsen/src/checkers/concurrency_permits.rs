@@ -1,7 +1,11 @@
-//! I11: providers never work on more requests of a subject at a time than it has permits.
+//! Checks I11: the provider never runs more of a subject's requests at once than the subject has permits.
 //!
-//! A request surely holds its permit from its arrival at the provider until its end there, or until its client had the answer. One that was given up is not
-//! counted: when its gateway left it nobody else can know. And they come back, whatever befell those who held them: after the last fault all can be in use again.
+//! A request certainly holds its permit from its arrival at the provider until it ends there or the client
+//! has the response. An abandoned request is not counted, because the history does not show when the gateway
+//! dropped it.
+//!
+//! Permits must also survive faults on the nodes that held them. The check is valid only if all permits are
+//! in use again after the last fault.
 
 use super::client_request::ClientRequest;
 use super::indexed_history::IndexedHistory;
@@ -11,18 +15,19 @@ use crate::history::event_values::Unit;
 pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let permits = run.budgets.iter().filter(|(_, budget)| budget.spec.unit == Unit::Permits);
     let quiet = run.faults.iter().map(|fault| fault.recovered).max().unwrap_or_default();
-    // The largest part that was in use.
+    // The largest share of the permits that was in use.
     let mut most = 0.0_f64;
     let (mut seen, mut came_back) = (false, false);
     for (name, budget) in permits {
         let mut steps = Vec::new();
         for (from, to, index) in run.limited_by(name).flat_map(|(request, _)| spans(request)) {
             seen = true;
-            // An end comes before a beginning of the same instant.
+            // An end sorts before a start at the same instant.
             steps.extend([(from, 1, index), (to, -1, index)]);
         }
         steps.sort_unstable();
-        // What was declared dead keeps them until it starts again, or somebody resolves it: the ledger says how many.
+        // A session that was declared dead keeps its permits until its node restarts or an operator resolves
+        // it. The balance shows how many.
         let in_doubt = budget.last_balance().map_or(0, |(_, balance)| run.in_doubt_by(balance));
         came_back |= in_doubt >= budget.limits.highest(u64::MAX, u64::MAX);
         let in_doubt = i64::try_from(in_doubt).unwrap_or(i64::MAX);
@@ -52,7 +57,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     Some(finding.measured("permits_percent", most * 100.0))
 }
 
-/// When a request surely held its permit.
+/// Returns the intervals in which a request certainly held its permit, each with the request's history index.
 fn spans(request: &ClientRequest) -> Vec<(u64, u64, usize)> {
     if request.op.done().is_none() {
         return Vec::new();
@@ -75,7 +80,7 @@ mod tests {
         for (number, (from, to)) in requests.iter().enumerate() {
             history.served(&format!("r{number}"), from - 1..to + 1, &[("a", 1)], 5);
         }
-        // Nobody knows until when it held its permit.
+        // The time at which this request released its permit is unknown.
         history.lost("lost", 0..100, &[("a", 1)]);
         history.bill("lost", 1..99, 5);
         expected.assert_eq(&history.result(Check::Permits));
@@ -111,7 +116,7 @@ mod tests {
         let mut leaked = crashed(&[("r3", 5_000)]);
         expect!["Unknown: permits were never all in use after the last fault"]
             .assert_eq(&leaked.result(Check::Permits));
-        // While its node was away it may have had them.
+        // The crashed node may have held the permits while it was down.
         leaked.rejected("r4", 160..210, &[("a", 1)], "budget_held");
         expect!["Valid: 1 denials, all justified"].assert_eq(&leaked.result(Check::NoFalseDenial));
         leaked.rejected("r5", 5_001..7_500, &[("a", 1)], "budget_held");

@@ -1,4 +1,4 @@
-//! What the ledger says in the end, against what providers billed: conservation (I5, I6) and what crashes cost (G4).
+//! Compares the ledger's final balances with the provider's bill: conservation (I5, I6) and crash loss (G4).
 
 use super::client_request::ClientRequest;
 use super::fault_intervals::FaultInterval;
@@ -8,12 +8,13 @@ use crate::history::event_values::{Balance, Unit};
 use crate::history::operations::Outcome;
 use std::collections::BTreeSet;
 
-/// A watermark covers at least so many requests beyond those in flight or in line.
+/// The fewest requests that a watermark covers beyond those in flight or queued.
 const WATERMARK_REQUESTS: u64 = 4;
-/// One that was reached within 50 ms is followed by one that covers twice as much. Clients see their requests begin a little earlier.
+/// The length of a burst. A watermark that is reached within 50 ms is followed by one that covers twice as
+/// much. This value is longer because clients record a request slightly before the node receives it.
 const BURST: u64 = 100 * MILLISECOND;
 
-/// I5 and I6: in the end the ledger's books agree with the bills.
+/// Checks that the ledger's final balances agree with the bills (I5, I6).
 pub(super) fn conservation(run: &IndexedHistory<'_>) -> Option<Finding> {
     let mut malformed =
         run.budgets.iter().filter_map(|(name, budget)| Some((name, budget.malformed.first()?)));
@@ -63,7 +64,10 @@ pub(super) fn conservation(run: &IndexedHistory<'_>) -> Option<Finding> {
     }
 }
 
-/// Other checks believe what the ledger calls overrun, so it must have come from a provider. Overspend is of keys that are `open`, and no history has one.
+/// Reports overrun that the provider cannot have caused, and any overspend.
+///
+/// Other checkers trust the ledger's overrun, so it must be verified here. Only `open` keys can overspend,
+/// and no workload uses one.
 fn unexplained_excess(
     run: &IndexedHistory<'_>,
     name: &str,
@@ -86,7 +90,8 @@ fn unexplained_excess(
     (balance.overspend > 0).then(|| format!("{} were spent without a grant", balance.overspend))
 }
 
-/// Every unit is in one place, and there are more of them than the limit only after it was changed or overrun.
+/// Reports accounts that do not add up to the limit. They may exceed it only after a limit change or an
+/// overrun.
 fn imbalance(budget: &BudgetHistory, balance: &Balance) -> Option<String> {
     let total = balance.used + balance.granted + balance.overrun + balance.overspend + balance.free;
     let can_exceed = balance.free == 0 && (balance.excess <= balance.overrun || !budget.limits.is_constant());
@@ -94,7 +99,10 @@ fn imbalance(budget: &BudgetHistory, balance: &Balance) -> Option<String> {
     (total != limit).then(|| format!("{total} spent, granted or free, but the limit is {limit}"))
 }
 
-/// G1: what is billed beyond a bound is in the books, once its client has its answer or its node has had time to tell of it; and if that one's disk stays.
+/// Reports usage that was billed beyond its reservation but is missing from the overrun (G1).
+///
+/// A request counts only if its client got the response or its node had time to report it. It does not count
+/// if its node lost its disk or was declared dead.
 fn hidden_overrun(
     run: &IndexedHistory<'_>,
     name: &str,
@@ -103,7 +111,7 @@ fn hidden_overrun(
 ) -> Option<String> {
     let is_kept = |request: &ClientRequest| {
         let is_lost = run.faults.iter().any(|fault| fault.leaves_doubt() && fault.may_fail(request));
-        // A node reads on when its client has left.
+        // A node keeps reading the provider's response after the client has left.
         let finished =
             request.bills.last().filter(|bill| bill.outcome == "finished").and_then(|bill| bill.to);
         let known = request.op.done().map(|_| request.op.ended()).or(finished.map(|to| to + QUIET));
@@ -117,14 +125,15 @@ fn hidden_overrun(
         .then(|| format!("{beyond} billed beyond reservations, but overrun is {}", balance.overrun))
 }
 
-/// Whoever reads a budget finds the limit that was set last.
+/// Reports a read that returned a limit that was not in force at the time.
 fn lost_change(budget: &BudgetHistory) -> Option<String> {
     let reads = budget.reads.iter().filter_map(|read| Some((read, read.done()?.limit)));
     let mut lost = reads.filter(|(read, limit)| !budget.limits.may_be(*limit, read.began, read.ended()));
     lost.next().map(|(_, limit)| format!("its limit is {limit}, which was not in force then"))
 }
 
-/// What is spent is what was billed, but for crashes, and for attempts whose usage nobody told.
+/// Reports a difference between spent and billed that neither crashes nor attempts with unknown usage
+/// explain.
 fn bill_mismatch(
     run: &IndexedHistory<'_>,
     name: &str,
@@ -133,7 +142,7 @@ fn bill_mismatch(
 ) -> Option<String> {
     let unit = budget.spec.unit;
     let billed: u64 = run.limited_by(name).map(|(request, need)| request.billed(unit, need)).sum();
-    // What was billed beyond its bounds stands in an account of its own: neither makes up for what is missing in the other.
+    // Usage beyond a reservation has its own account, so overrun cannot make up for a missing charge.
     let within = balance.used + balance.overspend;
     if within + balance.in_doubt < billed {
         return Some(format!("{billed} billed, but only {within} spent"));
@@ -152,33 +161,36 @@ fn bill_mismatch(
     })
 }
 
-/// What may have been charged of a request beyond its bills: all it reserved for each attempt whose end its node did not see.
+/// Returns the most that a request may have been charged beyond its bills. A node charges the full
+/// reservation for each attempt whose end it did not see.
 fn assumed(run: &IndexedHistory<'_>, request: &ClientRequest, billed: u64, need: u64) -> u64 {
     let status = request.op.failure().and_then(|response| response.status);
     let is_clean = match (&request.op.outcome, request.bills.len()) {
-        // There was no connection, or its node says that nothing was sent.
+        // The client could not connect, or the node says that it sent nothing.
         (Outcome::Failed(_), 0) if status.is_none_or(|status| status == 503) => true,
-        // An attempt may have failed before the one that is on the bill, or before it was refused.
+        // During a fault, an attempt may have failed before the billed one or before the rejection.
         (Outcome::Done(_), 1) | (Outcome::Failed(_), 0) => !run.met_fault(request, request.op.ended()),
         (Outcome::Done(_) | Outcome::Failed(_) | Outcome::Unknown, _) => false,
     };
     if is_clean { 0 } else { (need * run.expectations.attempts_max).saturating_sub(billed) }
 }
 
-/// Every request of a whole is one of its parts', too.
+/// Reports a parent budget whose spend is not the sum of its children's. Every request of the parent belongs
+/// to one child.
 fn children_mismatch(run: &IndexedHistory<'_>, parent: &str, balance: &Balance) -> Option<String> {
     let children = run.budgets.values().filter(|budget| budget.spec.part_of.as_deref() == Some(parent));
     let children: Vec<&Balance> = children.filter_map(|part| Some(part.last_balance()?.1)).collect();
     let spent = |balance: &Balance| balance.used + balance.overrun + balance.overspend;
     let sum: u64 = children.iter().map(|balance| spent(balance)).sum();
-    // Each budget has watermarks of its own: what was charged for a crash can differ by all of it.
+    // Each budget has its own watermarks, so their crash charges can differ by their full amounts.
     let doubt = |balance: &Balance| balance.crash_charged + balance.in_doubt;
     let slack = doubt(balance) + children.iter().map(|balance| doubt(balance)).sum::<u64>();
     (!children.is_empty() && sum.abs_diff(spent(balance)) > slack)
         .then(|| format!("{} spent, but its children spent {sum}", spent(balance)))
 }
 
-/// G4: a crash makes unusable at most what lay between settlements and watermarks, and leaves nothing in doubt if the disk comes back.
+/// Checks that crashes cost at most the gap between settlements and watermarks, and leave nothing in doubt if
+/// the disk returns (G4).
 pub(super) fn crash_loss(run: &IndexedHistory<'_>) -> Option<Finding> {
     let known = run.budgets.iter().filter(|(_, budget)| budget.is_lifetime());
     let known: Vec<_> = known.filter_map(|(name, budget)| Some((name, budget.last_balance()?))).collect();
@@ -212,20 +224,21 @@ pub(super) fn crash_loss(run: &IndexedHistory<'_>) -> Option<Finding> {
     Some(finding.measured("crash_charged", worst as f64))
 }
 
-/// The most that can lie below the watermarks of the nodes that a crash strikes, unspent.
+/// Returns the largest unspent amount that can lie below the watermarks of the nodes that `crash` targets.
 fn watermark_gap(run: &IndexedHistory<'_>, budget: &str, crash: &FaultInterval) -> u64 {
     let nodes: BTreeSet<&str> =
         run.requests.iter().filter_map(|request| request.op.node.as_deref()).collect();
     let targeted = nodes.into_iter().filter(|node| crash.targets(node));
     let of_node = |node: &str| {
-        // One whose disk fails goes on until it notices.
+        // A process whose disk fails keeps running until it notices.
         let died = if crash.surely_ends_processes() { crash.injected.1 } else { crash.healed.1 };
         let lived = run.started_since(node, crash)..=died;
         let request = run.limited_by(budget).filter(|(request, _)| request.op.node.as_deref() == Some(node));
         let request: Vec<(&ClientRequest, u64)> =
             request.filter(|(request, _)| lived.contains(&request.op.began)).collect();
         let largest = request.iter().map(|(_, need)| *need).max().unwrap_or_default();
-        // When the last one was written, so much was in flight or in line; what was raised before lay no further.
+        // At most this much was in flight or queued when the last watermark was written. No earlier watermark
+        // lay higher.
         let held = request.iter().map(|(request, need)| (request.op.began, run.settled(request), *need));
         let open = open_at_once(&held.collect::<Vec<_>>());
         open + (WATERMARK_REQUESTS * largest).max(2 * (busiest(&request) + open))
@@ -233,13 +246,13 @@ fn watermark_gap(run: &IndexedHistory<'_>, budget: &str, crash: &FaultInterval) 
     targeted.map(of_node).sum()
 }
 
-/// What requests needed that held something at one instant, at most: from when each did, until when, and how much.
+/// Returns the largest total reservation at any instant. Each entry is a start, an end and an amount.
 fn open_at_once(held: &[(u64, u64, u64)]) -> u64 {
     let at = |instant: u64| held.iter().filter(move |(from, to, _)| *from <= instant && instant <= *to);
     held.iter().map(|(latest, ..)| at(*latest).map(|(.., need)| need).sum()).max().unwrap_or_default()
 }
 
-/// What requests that began within one short span needed, at most.
+/// Returns the largest total need of the requests that began within one [`BURST`].
 fn busiest(request: &[(&ClientRequest, u64)]) -> u64 {
     let mut first = 0;
     let (mut sum, mut most) = (0, 0);

@@ -3,29 +3,35 @@
 use super::Check;
 use serde::{Deserialize, Serialize};
 
-/// Of a history's clock.
+/// One millisecond on the history's clock, which counts nanoseconds.
 pub(super) const MILLISECOND: u64 = 1_000_000;
 
-/// What a run was meant to show, and what the cluster was set to. Event `expect` of process `run`, `info`; a history without it is judged by the defaults.
+/// The value of the `expect` event (process `run`, type `info`). A history without that event is checked with
+/// the defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Expectations {
-    /// These must come to a verdict, or the run is unknown. The others are heard if they do. If none is named, all for which the history has anything.
+    /// The checks that must reach a verdict, or else the run is unknown. Other checks count only if they
+    /// reach a verdict or have evidence. If the list is empty, every check with data counts.
     pub(crate) checks: Vec<Check>,
-    /// `limits.revocation_bound_ms` of the nodes.
+    /// The nodes' `limits.revocation_bound_ms`.
     pub(crate) revocation_bound_ms: u64,
-    /// By how much the clock of a leader may have been off: of windows and buckets. Without the nemesis `clock` all nodes have the same one, and this is for how long an entry of
-    /// the log may be on its way; no promise has a number for that.
+    /// The largest error of the leader's clock, which ends windows and refills buckets.
+    ///
+    /// Without the `clock` nemesis all nodes share one clock, and this value allows for the delay of a log
+    /// entry. No guarantee bounds that delay. Windows follow log time, which the checkers cannot see, so slow
+    /// disks can end a window later than this and make a run unknown.
     pub(crate) clock_error_ms: u64,
-    /// How long after the end of all faults every node has to serve again. L2 has no number for it: this one is chosen.
+    /// The time within which every node must serve again after all faults end. L2 states no bound, so this
+    /// one is the harness's choice.
     pub(crate) recovery_max_ms: u64,
-    /// Fewer requests that were answered show nothing.
+    /// The fewest answered requests that make a run conclusive.
     pub(crate) requests_min: u64,
-    /// How often a node tries a request, at most: each attempt may have been charged.
+    /// The most attempts that a node makes for one request. Each attempt may be charged.
     pub(crate) attempts_max: u64,
-    /// How long an attempt lasts at most: `timeouts.total_ms` of the providers.
+    /// The longest duration of an attempt, which is the provider's `timeouts.total_ms`.
     pub(crate) attempt_max_ms: u64,
-    /// How many steps one search for an order may take.
+    /// The step limit of one linearizability search.
     pub(crate) search_steps_max: u64,
 }
 

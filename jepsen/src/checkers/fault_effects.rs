@@ -1,4 +1,5 @@
-//! For how long what befell nodes can still show in budgets: whom it silenced, what it left unsettled, what it cost.
+//! Bounds how long faults can affect budgets: through unresponsive nodes, unsettled reservations and crash
+//! loss.
 
 use super::client_request::ClientRequest;
 use super::fault_intervals::FaultInterval;
@@ -7,18 +8,21 @@ use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::{Effect, Response, Span, Unit};
 use crate::history::operations::{Operation, Outcome};
 
-/// A node knows the end of an attempt by then, and has told the ledger: it reports four times a second.
+/// The time within which a node reports the end of an attempt to the ledger. Nodes report four times a
+/// second.
 pub(super) const REPORT_DELAY: u64 = 1_000 * MILLISECOND;
 
 impl Response {
-    /// Whether a denial is for what sessions held that were declared dead. Of others it names what was with nodes that did not answer in time.
+    /// Returns whether a denial blames sessions that were declared dead. In other denials, `in_doubt` is the
+    /// amount on nodes that did not respond in time.
     pub(super) fn blames_dead_sessions(&self) -> bool {
         self.code.as_deref() == Some("budget_in_doubt")
     }
 }
 
 impl IndexedHistory<'_> {
-    /// When what a request held is spent or given back, whatever its client heard.
+    /// Returns the latest time at which a request's reservation is settled, even if the client got no
+    /// response.
     pub(super) fn settled(&self, request: &ClientRequest) -> u64 {
         let (Outcome::Unknown, Some(completed)) = (&request.op.outcome, request.op.completed) else {
             return request.op.ended();
@@ -28,14 +32,15 @@ impl IndexedHistory<'_> {
         if let Some(noticed) = noticed.filter(|noticed| !self.met_fault(request, *noticed)) {
             return noticed;
         }
-        // An answer in one piece is waited for as if there were a client still. Nothing begins that nobody waits for.
+        // A node keeps waiting for a buffered response after its client has left, but starts no further
+        // attempt.
         let attempt = self.expectations.attempt_max_ms * MILLISECOND;
         let of_node = self.faults.iter().filter(|fault| fault.may_fail(request));
         let met = of_node.filter(|fault| fault.overlaps(request.op.began, completed.saturating_add(attempt)));
         let (mut last, mut died) = (completed, u64::MAX);
         for fault in met {
             last = last.max(fault.recovered);
-            // What a process had begun ends with it.
+            // A process's requests end with it.
             if fault.surely_ends_processes() && fault.injected.0 >= request.op.began {
                 died = died.min(fault.injected.1);
             }
@@ -43,7 +48,8 @@ impl IndexedHistory<'_> {
         last.saturating_add(attempt).saturating_add(REPORT_DELAY).min(died)
     }
 
-    /// From when on the process may have run that a crash struck. What an earlier one had marked was settled when this one began.
+    /// Returns the earliest start of the process that `crash` killed on `node`. The watermarks of earlier
+    /// processes were settled when this one started.
     pub(super) fn started_since(&self, node: &str, crash: &FaultInterval) -> u64 {
         let ended = |fault: &&FaultInterval| {
             fault.surely_ends_processes() && fault.targets(node) && fault.injected.1 <= crash.injected.0
@@ -51,7 +57,8 @@ impl IndexedHistory<'_> {
         self.faults.iter().filter(ended).map(|fault| fault.injected.0).max().unwrap_or_default()
     }
 
-    /// What a denial says that dead and silent nodes hold, as far as there can be any beyond what the books have.
+    /// Returns the amount that a denial attributes to dead or unresponsive nodes. Returns 0 if no fault
+    /// supports that claim, or if the final balance already includes the amount.
     pub(super) fn in_doubt(
         &self,
         budget: &BudgetHistory,
@@ -59,13 +66,14 @@ impl IndexedHistory<'_> {
         response: &Response,
     ) -> u64 {
         let blames_dead = response.blames_dead_sessions();
-        // Nobody here resolves a doubt: what was in it is in it still.
+        // No workload resolves a doubt, so the final balance still includes it.
         if blames_dead && budget.final_balance().is_some() {
             return 0;
         }
         let may_be_unresponsive = |fault: &FaultInterval| {
             let is_declared = fault.leaves_doubt();
-            // They come back when the process starts again, which one that was declared dead and lives does not do (docs/quotas.md, Permits).
+            // Permits return when the process restarts. A live node that was declared dead does not restart
+            // (docs/quotas.md, "Permits").
             let until = if is_declared && budget.spec.unit == Unit::Permits {
                 u64::MAX
             } else {
@@ -77,10 +85,11 @@ impl IndexedHistory<'_> {
         if self.faults.iter().any(may_be_unresponsive) { response.in_doubt } else { 0 }
     }
 
-    /// Whether faults may have cost a budget what no book tells that was read in the end. Those that nodes work through cost nothing.
+    /// Returns whether a fault may have cost `budget` an amount that no final balance shows. A fault that
+    /// only hinders nodes costs nothing.
     pub(super) fn may_have_cost(&self, budget: &BudgetHistory, request: &ClientRequest) -> bool {
         let costly = self.faults.iter().filter(|fault| fault.fault.effect != Effect::Hindered);
-        // Permits are where requests run, whatever their provider does.
+        // A provider fault loses no permits, because only running requests hold them.
         let costly = costly.filter(|fault| budget.spec.unit != Unit::Permits || !fault.is_provider_fault());
         let is_known = budget.final_balance().is_some();
         let affects = |fault: &FaultInterval| {
@@ -89,7 +98,10 @@ impl IndexedHistory<'_> {
         !is_known && costly.into_iter().any(affects)
     }
 
-    /// Whoever tries to `verb` something when all faults are over can do so; what is wrong if nobody could. What fails fits into every order, and hides whatever was lost.
+    /// Checks that some of `operations` succeeded after the last fault, and returns a finding if none did.
+    ///
+    /// A failed operation fits into every order, so constant failure could hide lost data. `verb` names the
+    /// operation in the finding.
     pub(super) fn stuck<'o, A: 'o, B: 'o>(
         &self,
         check: Check,
@@ -114,17 +126,18 @@ impl IndexedHistory<'_> {
         })
     }
 
-    /// Until when a budget can have less because of a fault.
+    /// Returns the latest time at which a fault can still reduce the available amount of `budget`.
     fn affects_until(&self, fault: &FaultInterval, budget: &BudgetHistory) -> u64 {
         let over = fault.recovered.saturating_add(REPORT_DELAY);
         match (budget.spec.unit, budget.spec.span) {
-            // Of a node that died they come back when it starts again.
+            // A crashed node's permits return when it restarts.
             (Unit::Permits, _) => over,
             (Unit::Tokens | Unit::Requests, Span::Lifetime) if budget.final_balance().is_some() => over,
             (Unit::Tokens | Unit::Requests, Span::Lifetime) => u64::MAX,
-            // Nothing of a window counts in the next one.
+            // Nothing carries over into the next window.
             (Unit::Tokens | Unit::Requests, Span::WindowMs(length)) => self.window_ends(length, over),
-            // What a dead session held is taken as spent one refill later, and leaks like the rest.
+            // A dead session's grant counts as spent one refill period later, and takes another period to
+            // leak out.
             (Unit::Tokens | Unit::Requests, Span::BucketMs(refill)) => {
                 let error = self.expectations.clock_error_ms;
                 over.saturating_add((2 * refill).saturating_add(error).saturating_mul(MILLISECOND))
@@ -132,7 +145,10 @@ impl IndexedHistory<'_> {
         }
     }
 
-    /// When what was spent at an instant is settled. What is reserved does not leak before, and while nodes cannot reach the ledger they settle nothing.
+    /// Returns the latest time at which the ledger learns of an amount that was spent at time `spent`.
+    ///
+    /// A bucket does not leak a reservation before then. A node reports nothing while it is cut off from the
+    /// ledger.
     pub(super) fn reported(&self, request: &ClientRequest, spent: u64) -> u64 {
         let cut_off = self.cut_off(request);
         let mut reported = spent;
@@ -148,13 +164,13 @@ impl IndexedHistory<'_> {
         reported
     }
 
-    /// Between which instants the node of a request may not have reached the ledger.
+    /// Returns the intervals in which a request's node may have been cut off from the ledger.
     pub(super) fn cut_off(&self, request: &ClientRequest) -> Vec<(u64, u64)> {
         let node = request.op.node.as_deref().unwrap_or_default();
         self.faults.iter().flat_map(|fault| fault.ledger_outages(node)).collect()
     }
 
-    /// The last instant at which a window may still be open that was at an instant.
+    /// Returns the latest end of the window that contains `instant`, allowing for clock error.
     pub(super) fn window_ends(&self, length_ms: u64, instant: u64) -> u64 {
         if instant == u64::MAX {
             return instant;

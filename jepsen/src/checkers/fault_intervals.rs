@@ -1,5 +1,7 @@
-//! Faults as checks look at them: from when to when, whom they strike, and what they can do to them. A history names an [`Effect`] for each; the little that follows
-//! from the nemesis alone stands here.
+//! Describes each fault for the checkers: its interval, its targets and its possible consequences.
+//!
+//! The history gives each fault an [`Effect`]. The few consequences that depend on the nemesis itself are
+//! also defined here.
 
 use super::MILLISECOND;
 use super::client_request::ClientRequest;
@@ -8,56 +10,61 @@ use crate::history::operations::{Operation, Outcome};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Another node leads by then: some elections (`election_ms`) on a busy machine.
+/// The time within which another node becomes leader. It allows for several elections (`election_ms`) on a
+/// busy machine.
 const REELECTION: u64 = 2_000 * MILLISECOND;
 
-/// A fault that was made. The first time is from when it can have had an effect, the second from when it surely had, and so with its end.
+/// A fault and its timing. `injected` and `healed` each hold the time from which the step may have taken
+/// effect, and the time by which it certainly had.
 #[derive(Debug)]
 pub(crate) struct FaultInterval {
     pub(crate) index: usize,
     pub(crate) fault: Fault,
     pub(crate) injected: (u64, u64),
-    /// `u64::MAX` if it was not.
+    /// Both times are `u64::MAX` if the fault was never healed.
     pub(crate) healed: (u64, u64),
-    /// When all whom it struck had answered somebody again; if one never did, when it should have.
+    /// The time by which every target had answered a request again. A target that never did counts with its
+    /// recovery deadline.
     pub(crate) recovered: u64,
-    /// Whether most nodes were well, whatever else was broken meanwhile.
+    /// Whether a majority of nodes was unaffected by this fault and all concurrent ones.
     leaves_majority: bool,
 }
 
 impl FaultInterval {
-    /// Whether it was surely made. One that was not may have been in part.
+    /// Returns whether the injection certainly succeeded. A failed one may still have had a partial effect.
     pub(crate) const fn was_injected(&self) -> bool {
         self.injected.1 < u64::MAX
     }
 
-    /// Whether it strikes a node.
+    /// Returns whether the fault targets `node`. A fault that names no nodes targets all.
     pub(crate) fn targets(&self, node: &str) -> bool {
         self.fault.nodes.is_empty() || self.fault.nodes.iter().any(|target| target == node)
     }
 
-    /// Whether a request can fail of it, if it meets it.
+    /// Returns whether the fault can make `request` fail, if the two overlap.
     pub(crate) fn may_fail(&self, request: &ClientRequest) -> bool {
         let is_of_node = request.op.node.as_ref().is_none_or(|node| self.targets(node));
         self.fault.effect != Effect::Hindered && is_of_node
     }
 
-    /// Whether it may have had an effect at some time between two instants.
+    /// Returns whether the fault may have been active between `from` and `to`.
     pub(crate) const fn overlaps(&self, from: u64, to: u64) -> bool {
         self.injected.0 <= to && self.healed.1 >= from
     }
 
-    /// Whether processes can have died of it.
+    /// Returns whether the fault can kill processes.
     pub(crate) const fn may_kill(&self) -> bool {
         matches!(self.fault.effect, Effect::Crashed | Effect::Lost)
     }
 
-    /// Whether what its nodes held can be in doubt for it: their disks do not come back, or somebody takes them for dead.
+    /// Returns whether the fault can leave its targets' grants in doubt, because their disks are lost or they
+    /// are declared dead.
     pub(crate) const fn leaves_doubt(&self) -> bool {
         matches!(self.fault.effect, Effect::Lost | Effect::Doubted)
     }
 
-    /// Between which instants a node may not have reached the ledger for it. What befalls a few others costs it a change of the lead, when it begins and when it ends.
+    /// Returns the intervals in which the fault may cut `node` off from the ledger. A fault on a minority of
+    /// other nodes costs only an election at its start and another at its end.
     pub(crate) fn ledger_outages(&self, node: &str) -> Vec<(u64, u64)> {
         if self.is_provider_fault() {
             Vec::new()
@@ -70,43 +77,46 @@ impl FaultInterval {
         }
     }
 
-    /// Whether it befell providers, or the way to them: nodes and their ledger are well.
+    /// Returns whether the fault affects only the provider or the route to it, and leaves the nodes and the
+    /// ledger healthy.
     pub(crate) fn is_provider_fault(&self) -> bool {
         self.fault.nemesis == "provider"
     }
 
-    /// How many tokens providers say of each answer for it, whatever they bill; none if they tell the truth.
+    /// Returns the token count that the fault makes the provider report for each response, regardless of its
+    /// bill. Returns 0 if the provider is truthful.
     pub(crate) fn tokens_claimed(&self) -> u64 {
         let lie = self.fault.detail.pointer("/misbehave/changes/usage/lie").and_then(Value::as_object);
         lie.into_iter().flatten().filter_map(|(_, tokens)| tokens.as_u64()).sum()
     }
 
-    /// Whether it has ended processes once it was made: one whose disk is full can go on.
+    /// Returns whether the targets' processes have certainly ended once the fault is injected. A process with
+    /// a full disk may keep running.
     pub(crate) fn surely_ends_processes(&self) -> bool {
         ["kill", "restart", "upgrade", "power"].contains(&self.fault.nemesis.as_str())
     }
 
-    /// Whether nodes are told to stop.
+    /// Returns whether the fault asks nodes to stop.
     pub(crate) fn stops(&self) -> bool {
         ["restart", "upgrade", "membership"].contains(&self.fault.nemesis.as_str())
     }
 
-    /// Whether a node may end by itself for it with this exit code (docs/errors/README.md).
+    /// Returns whether the fault explains a node's exit code (docs/errors/README.md).
     pub(crate) fn explains(&self, code: i32) -> bool {
         match self.fault.nemesis.as_str() {
             "disk" => [70, 71].contains(&code),
-            // A write that fails before the process has no power either.
+            // A write can fail just before the process loses power too.
             "power" => code == 70,
             "upgrade" => code == 75,
             "clock" => code == 76,
-            // It is removed, or comes back with another disk, or with other bits on it.
+            // The node is removed, or returns with a new or corrupted disk.
             "membership" => (70..80).contains(&code),
             _ => false,
         }
     }
 }
 
-/// All that were made, in that order.
+/// Pairs each `break` operation with its `heal`, in order of invocation.
 pub(super) fn faults(
     injected: &[Operation<Fault, Fault>],
     healed: &[Operation<Fault, Fault>],
@@ -117,7 +127,7 @@ pub(super) fn faults(
         let heal = healed.iter().find(|heal| heal.input.fault == fault && heal.done().is_some());
         heal.map_or((u64::MAX, u64::MAX), |heal| (heal.began, heal.ended()))
     };
-    // One that failed may have been made in part.
+    // A failed injection may have had a partial effect.
     let intervals = injected.iter().map(|injected| {
         let surely = if matches!(injected.outcome, Outcome::Done(_)) { injected.ended() } else { u64::MAX };
         let healed = end(injected.input.fault);

@@ -3,65 +3,64 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What can be judged.
+/// A property that a checker verifies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Check {
-    /// The faults of the plan were made while requests ran.
+    /// The planned faults were injected while operations ran.
     Coverage,
-    /// G1, I12: no budget was ever billed more than its limit.
+    /// G1, I12: no budget was billed more than its limit.
     NeverOver,
-    /// G2: nobody was denied for whom enough was left.
+    /// G2: no request was denied while enough budget was left.
     NoFalseDenial,
-    /// G3: no revoked key was admitted for longer than the bound.
+    /// G3: no revoked key was admitted after the bound.
     Revocation,
-    /// I4: sessions that were declared dead did nothing more.
+    /// I4: a session had no effect after it was declared dead.
     Fencing,
-    /// G4: crashes made no more unusable than lay between settlements and watermarks.
+    /// G4: crashes cost no more than the gap between settlements and watermarks.
     CrashLoss,
-    /// I5: in the end the ledger's books agree with the bills.
+    /// I5: the ledger's final balances agree with the bills.
     Conservation,
-    /// In the end the records and adjustments agree with the ledger and the bills.
+    /// The final usage records and adjustments agree with the ledger and the bills.
     Records,
-    /// I11: never more requests at a time than there are permits.
+    /// I11: concurrent requests never outnumbered the permits.
     Permits,
-    /// I14: one execution at most for each idempotency key.
+    /// I14: each idempotency key was executed at most once.
     Once,
-    /// Registers behave as if there were one copy of them.
+    /// Reads, writes and compare-and-sets of registers are linearizable.
     Registers,
-    /// The set of keys does.
+    /// Operations on the set of API keys are linearizable.
     KeySet,
-    /// Budgets do: of those that count requests, for ever.
+    /// Admissions and denials on standalone lifetime request budgets are linearizable.
     Budgets,
-    /// Requests that a grant covered were served.
+    /// Every request that a grant covered was served.
     Availability,
-    /// After the end of faults every node served again, in time.
+    /// Every node served again in time after the faults ended.
     Recovery,
-    /// No process fell over a mistake of its own, and what was broken could be mended.
+    /// No process failed without a cause, and every fault could be healed.
     Survival,
 }
 
 impl Check {
-    /// As in `summary.json`.
+    /// Returns the name that `summary.json` uses.
     pub(crate) fn name(self) -> String {
         serde_json::to_value(self).ok().and_then(|name| Some(name.as_str()?.to_owned())).unwrap_or_default()
     }
 }
 
-/// What is known of a promise after a run.
+/// The result of a check, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Verdict {
-    /// It was tried, and was kept.
+    /// The guarantee was exercised and held.
     Valid,
-    /// The run did not show enough.
+    /// The run was inconclusive.
     Unknown,
-    /// It was broken.
+    /// The guarantee was violated.
     Invalid,
 }
 
 impl Verdict {
-    /// As people read it.
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Valid => "valid",
@@ -71,16 +70,16 @@ impl Verdict {
     }
 }
 
-/// What one check found.
+/// The report of one check.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Finding {
     pub(crate) check: Check,
     pub(crate) verdict: Verdict,
-    /// What was looked at, or what is wrong with it, in a sentence.
+    /// One sentence that describes the violation, or the scope of the check if there is none.
     pub(crate) what: String,
-    /// Of a violation, or of what may be one: the events that show it, the first one first, by their place in the history.
+    /// The history indices of the events that show a proven or suspected violation, the main one first.
     pub(crate) evidence: Vec<usize>,
-    /// Numbers for tables: their names end in their unit.
+    /// Measurements for reports. A name ends in its unit unless it is a count.
     pub(crate) measured: BTreeMap<String, f64>,
 }
 
@@ -93,7 +92,8 @@ impl Finding {
         Self { verdict: Verdict::Unknown, ..Self::valid(check, what) }
     }
 
-    /// Unknown, though this was seen: another run that does not show it would excuse nothing.
+    /// Returns an unknown finding with evidence. A round does not retry such a run, because a clean second
+    /// run would not explain the evidence.
     pub(super) fn suspicion(check: Check, what: String, index: usize) -> Self {
         Self { evidence: vec![index], ..Self::unknown(check, what) }
     }
@@ -108,7 +108,7 @@ impl Finding {
     }
 }
 
-/// The name under which faults of one kind are counted in [`Finding::measured`].
+/// Returns the key under which [`Finding::measured`] counts one kind of fault.
 pub(crate) fn faults_of(nemesis: &str, kind: &str) -> String {
     format!("{nemesis}: {kind}")
 }

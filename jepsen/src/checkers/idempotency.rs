@@ -1,4 +1,5 @@
-//! I14: of the requests with one idempotency key at most one is executed, and all are answered alike.
+//! Checks I14: at most one request per idempotency key is executed, and all successful ones get the same
+//! response.
 
 use super::client_request::ClientRequest;
 use super::indexed_history::IndexedHistory;
@@ -14,7 +15,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     }
     let (mut n_repeated, mut unbilled) = (0_u64, None);
     for ((_, name), requests) in &repeats {
-        // One request that tried several targets is one execution.
+        // Several attempts of one request count as one execution.
         let executed: Vec<_> = requests.iter().filter(|request| !request.bills.is_empty()).collect();
         if executed.len() > 1 {
             let text = format!("I14: {} requests with the key {name} were executed", executed.len());
@@ -31,7 +32,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
             return Some(Finding::invalid(Check::Once, text, indices(&answered)));
         }
         n_repeated += u64::from(answered.len() > 1);
-        // Somebody made that answer: how often, only a bill that was read can say.
+        // Some request generated the response, but only the bill can show how many did.
         unbilled = unbilled.or((!answered.is_empty() && executed.is_empty()).then_some(name));
     }
     match (repeats.is_empty(), unbilled, n_repeated) {
@@ -43,7 +44,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         (false, None, 0) => Some(Finding::unknown(Check::Once, "no response was replayed".to_owned())),
         (false, None, _) => {
             let text = format!("{} keys ran at most once; {n_repeated} were replayed", repeats.len());
-            // A cluster that calls every key another's executes none twice.
+            // A cluster that rejects every key also executes none twice, so new keys must still succeed.
             let quiet = run.faults.iter().map(|fault| fault.healed.1).max();
             let fresh = repeats.values().filter(|requests| quiet <= Some(requests[0].op.began));
             let stuck = run.stuck(Check::Once, "execute", fresh.flatten().map(|request| &request.op));
@@ -53,7 +54,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     }
 }
 
-/// Another attempt follows only one that failed, as far as its node could see.
+/// Returns whether a request was billed too often. A node retries only an attempt that it saw fail.
 fn is_sent_too_often(run: &IndexedHistory<'_>, request: &ClientRequest) -> bool {
     let n_finished = request.bills.iter().filter(|bill| bill.outcome == "finished").count();
     let is_repeated = n_finished > 1 && !run.met_fault(request, request.op.ended());
@@ -72,7 +73,7 @@ mod tests {
     use crate::history::event_values::{Effect, Response};
     use expect_test::{Expect, expect};
 
-    /// The first request is executed, the second gets an answer with a digest.
+    /// Returns a history in which the first request is executed and the second gets a response with `digest`.
     fn repeated(digest: &str) -> TestHistory {
         let response = |digest: &str| Response { digest: Some(digest.to_owned()), ..Response::default() };
         let mut history = TestHistory::new();

@@ -1,4 +1,5 @@
-//! A history as checks look at it: operations with what came of them, each request with its bills, each fault from its beginning to its end.
+//! A history indexed for the checkers: operations by type, requests with their bills, and faults as
+//! intervals.
 
 use super::client_request::ClientRequest;
 use super::fault_intervals::{FaultInterval, faults};
@@ -14,17 +15,17 @@ use anyhow::{Result, ensure};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// Nodes report four times a second; whoever asks sooner after the last request does not see everything.
+/// The idle time after which a balance includes every charge. Nodes report four times a second.
 pub(super) const QUIET: u64 = 2_000 * MILLISECOND;
-/// No books have more of anything: it is what readers of JSON can count to.
+/// The largest plausible amount in a balance. JSON readers cannot count beyond it exactly.
 const AMOUNT_MAX: u64 = 1 << 53;
 
-/// Everything that is known of a run.
+/// The parsed events of one run. Each `usize` in a pair is the event's index in the history.
 #[derive(Debug)]
 pub(crate) struct IndexedHistory<'a> {
     pub(crate) expectations: &'a Expectations,
     pub(crate) plan: Plan,
-    /// In the order in which they began.
+    /// The chat requests, in order of invocation.
     pub(crate) requests: Vec<ClientRequest>,
     pub(crate) budgets: BTreeMap<String, BudgetHistory>,
     pub(crate) revocations: Vec<Operation<Revocation, Revocation>>,
@@ -36,41 +37,41 @@ pub(crate) struct IndexedHistory<'a> {
     pub(crate) lists: Vec<Operation<serde::de::IgnoredAny, Elements>>,
     pub(crate) faults: Vec<FaultInterval>,
     pub(crate) skipped: Vec<Skipped>,
-    /// What was not done, though this machine lacks nothing: where that was said, and why.
+    /// Steps that failed although this machine supports them.
     pub(crate) failures: Vec<(usize, Skipped)>,
-    /// What could not be mended: where that was said, and why.
+    /// Faults that could not be healed. Their `detail` holds the error.
     pub(crate) unhealed: Vec<(usize, Fault)>,
-    /// Processes that ended by themselves.
+    /// Process exits that no nemesis forced with SIGKILL.
     pub(crate) ended: Vec<(usize, ProcessEvent)>,
-    /// What processes say of their own mistakes.
+    /// Log lines that report a panic or a diverged replica.
     pub(crate) fatal_logs: Vec<(usize, ProcessEvent)>,
-    /// Processes that were sent a snapshot, each time.
+    /// Log lines that report an installed snapshot.
     pub(crate) snapshots: Vec<(usize, ProcessEvent)>,
     pub(crate) unsent: Vec<UnmatchedBill>,
 }
 
-/// A read or a write of a register.
+/// A read or write of a register.
 pub(crate) type RegisterOp = Operation<Register, Register>;
-/// A compare-and-set.
+/// A compare-and-set of a register.
 pub(crate) type CasOp = Operation<Swap, Swap>;
 
-/// A request on a bill that nobody sent: where that was said, and its id.
+/// A bill entry that matches no request: its index in the history and its request id.
 pub(crate) type UnmatchedBill = (usize, String);
 
-/// A budget, with its limits and what the ledger said of it.
+/// A budget with its limit changes and the reads of its balance.
 #[derive(Debug)]
 pub(crate) struct BudgetHistory {
     pub(crate) spec: Budget,
     pub(crate) limits: Limits,
-    /// In the order of time.
+    /// The `explain` operations, in order of invocation.
     pub(crate) reads: Vec<Operation<BudgetName, Balance>>,
-    /// Answers about it that no books can be: where they were asked for.
+    /// The history indices of the reads that returned a malformed balance.
     pub(crate) malformed: Vec<usize>,
-    /// When the last of its requests had ended, by what clients heard and providers billed.
+    /// The time at which its last request ended, for both the client and the provider.
     pub(crate) idle_since: u64,
 }
 
-/// What the ledger says of a budget.
+/// The ledger's response to an `explain` operation.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged)]
 enum ExplainResponse {
@@ -79,7 +80,8 @@ enum ExplainResponse {
 }
 
 impl ExplainResponse {
-    /// A counter that went below zero is a number, too, and none that could be added to others.
+    /// Returns the balance if it is plausible. A counter that wrapped below zero parses as a number, but
+    /// would overflow the checkers' sums.
     fn into_balance(self) -> Option<Balance> {
         let Self::Balance(balance) = self else { return None };
         let Balance {
@@ -90,17 +92,17 @@ impl ExplainResponse {
     }
 }
 
-/// A value of which only the budget matters.
+/// The input of an `explain` operation.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct BudgetName {
     pub(crate) budget: String,
 }
 
 impl<'a> IndexedHistory<'a> {
-    /// Reads a history.
+    /// Parses and indexes a history.
     ///
     /// # Errors
-    /// Says which event contradicts README.md, or others.
+    /// Fails if an event does not have the format in jepsen/README.md, or contradicts another event.
     pub(crate) fn read(history: &History, expectations: &'a Expectations) -> Result<Self> {
         let pairs = pairs(history)?;
         let plans: Vec<(usize, Plan)> = standalone_events(history, "plan")?;
@@ -148,42 +150,44 @@ impl<'a> IndexedHistory<'a> {
         })
     }
 
-    /// Requests that a budget limits, with what each needs of it.
+    /// Returns the requests that `budget` limits, each with the amount that it reserves.
     pub(crate) fn limited_by<'c>(&'c self, budget: &str) -> impl Iterator<Item = (&'c ClientRequest, u64)> {
         let need = move |request: &'c ClientRequest| Some((request, *request.op.input.needs.get(budget)?));
         self.requests.iter().filter_map(need)
     }
 
-    /// What the ledger says to be in doubt, if anything can be.
+    /// Returns a balance's amount in doubt, or 0 if no fault can have left anything in doubt.
     pub(crate) fn in_doubt_by(&self, balance: &Balance) -> u64 {
         if self.faults.iter().any(FaultInterval::leaves_doubt) { balance.in_doubt } else { 0 }
     }
 
-    /// Whether something befell its node or its provider while a request ran, until then: an attempt may have failed that is on no bill.
+    /// Returns whether a fault affected a request's node or provider between its invocation and `until`. If
+    /// so, an attempt may have failed without being billed.
     pub(crate) fn met_fault(&self, request: &ClientRequest, until: u64) -> bool {
         self.faults.iter().any(|fault| fault.may_fail(request) && fault.overlaps(request.op.began, until))
     }
 }
 
 impl BudgetHistory {
-    /// Whether it counts what is spent, for ever: then everything that was ever billed is in its books.
+    /// Returns whether the budget counts spend and never resets, so that its balance includes every bill.
     pub(crate) fn is_lifetime(&self) -> bool {
         self.spec.span == Span::Lifetime && self.spec.unit != Unit::Permits
     }
 
-    /// The ledger's last word.
+    /// Returns the last successful read and its balance.
     pub(crate) fn last_balance(&self) -> Option<(&Operation<BudgetName, Balance>, &Balance)> {
         self.reads.iter().rev().find_map(|read| Some((read, read.done()?)))
     }
 
-    /// The same, if everything that was ever charged is in it: of a budget for ever, and when nobody used it any more.
+    /// Returns the last balance if it includes every charge. That requires a lifetime budget that had been
+    /// idle for [`QUIET`].
     pub(crate) fn final_balance(&self) -> Option<&Balance> {
         let (read, balance) = self.last_balance().filter(|_| self.is_lifetime())?;
         (self.idle_since.saturating_add(QUIET) <= read.began).then_some(balance)
     }
 }
 
-/// Each with its bills, and whatever is on a bill and was sent by nobody.
+/// Joins requests with their bill entries, and also returns the entries that match no request.
 fn requests(
     calls: Vec<Operation<Request, Response>>,
     bills: Vec<(usize, BillEntry)>,

@@ -1,9 +1,11 @@
-//! G3: nobody admits a revoked key for longer than the bound, and nobody at all once the revocation has returned.
+//! Checks G3: no node admits a revoked key after the bound, or after the revocation has returned.
 //!
-//! And nobody is told that a key is unknown which nobody revoked: each was known to all nodes before it was used.
+//! The checker also verifies that no node rejects a key that was never revoked. Every node knows each key
+//! before clients use it.
 //!
-//! What is billed was admitted, at the earliest when it was asked; of a node that stood still then, when it went on. Each attempt is admitted anew, so that where nothing
-//! is wrong it was just before it reached its provider.
+//! A billed request was admitted no earlier than its invocation. If its node was paused then, it was admitted
+//! no earlier than the resume. A node checks the key again for each attempt, so without a fault the admission
+//! shortly precedes the arrival at the provider.
 
 use super::client_request::ClientRequest;
 use super::indexed_history::IndexedHistory;
@@ -11,10 +13,10 @@ use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::Effect;
 use std::collections::BTreeMap;
 
-/// Where nothing is wrong an attempt is at its provider by then.
+/// The longest time from admission to arrival at the provider when there is no fault.
 const TRANSIT_MAX: u64 = 2_000 * MILLISECOND;
 
-/// From when on a key must be admitted nowhere, and what shows it.
+/// For each key, the time after which no node may admit it, and the history index that proves this.
 type Deadlines<'c> = BTreeMap<&'c str, (u64, usize)>;
 
 pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
@@ -34,7 +36,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     for request in &run.requests {
         let Some((end, index)) = deadlines.get(request.op.input.key.as_str()) else { continue };
         let admitted = earliest_admission(run, request);
-        // Who met nobody, or a node that knows that it may be behind, has not tried the key.
+        // A failed connection, or a rejection by a node that knows it may be stale, does not test the key.
         n_tried += u64::from(request.got_unknown_key() && admitted > *end);
         if request.bills.is_empty() && request.op.done().is_none() {
             continue;
@@ -48,7 +50,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         let arrived = request.bills.iter().map(|bill| bill.from).max().unwrap_or_default();
         latest = latest.max(arrived.saturating_sub(*end));
     }
-    // A long run has no keys left to revoke: only what was tried in vain counts.
+    // A long run may have no keys left to revoke, so only revocations that failed count.
     let stuck = run.stuck(Check::Revocation, "revoke", &run.revocations);
     let finding = if let Some(stuck) = stuck.filter(|stuck| !stuck.evidence.is_empty()) {
         stuck
@@ -58,7 +60,8 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         let text = format!("{} revoked keys were rejected {n_tried} times", deadlines.len());
         Finding::valid(Check::Revocation, text)
     };
-    // Requests that were admitted in time can be on their way for long: this is no violation, but worth a look.
+    // A request that was admitted in time can arrive much later. That is no violation, but it is worth
+    // reporting.
     Some(finding.measured("latest_arrival_ms", (latest / MILLISECOND) as f64))
 }
 
@@ -73,7 +76,7 @@ fn deadlines<'c>(run: &'c IndexedHistory<'_>) -> Deadlines<'c> {
             add(&revocation.input.key, (revocation.ended(), revocation.index));
         }
     }
-    // Who is refused as unknown has met a node that knows: the revocation is committed, though its own answer may have been lost.
+    // A rejection of the key proves that the revocation was committed, even if its own response was lost.
     let bound = run.expectations.revocation_bound_ms * MILLISECOND;
     let bound = bound + bound / 500;
     for rejected in run.requests.iter().filter(|request| request.got_unknown_key()) {
@@ -82,7 +85,7 @@ fn deadlines<'c>(run: &'c IndexedHistory<'_>) -> Deadlines<'c> {
     deadlines
 }
 
-/// Whether somebody had begun to revoke its key before it ended.
+/// Returns whether a revocation of the request's key may have taken effect before the request ended.
 pub(super) fn may_be_revoked(run: &IndexedHistory<'_>, request: &ClientRequest) -> bool {
     run.revocations.iter().any(|revocation| {
         let is_of_key = revocation.input.key == request.op.input.key;
@@ -90,7 +93,8 @@ pub(super) fn may_be_revoked(run: &IndexedHistory<'_>, request: &ClientRequest) 
     })
 }
 
-/// A node that stands still admits nobody until it goes on.
+/// Returns a lower bound on the time of a request's last admission. A paused node admits nothing until it
+/// resumes.
 fn earliest_admission(run: &IndexedHistory<'_>, request: &ClientRequest) -> u64 {
     let node = request.op.node.as_deref().unwrap_or_default();
     let pauses =
@@ -116,7 +120,8 @@ mod tests {
         expected.assert_eq(&history.result(Check::Revocation));
     }
 
-    /// Revoked from 100 to 200; somebody else is refused later.
+    /// Returns a history in which the key is revoked from 100 to 200 ms, and a request is rejected much
+    /// later.
     fn revoked(kind: Kind) -> TestHistory {
         let mut history = TestHistory::new();
         history.op("revoke", 100..200, json!({"key": "k"}), (kind, json!({"key": "k"})));
@@ -177,7 +182,7 @@ mod tests {
     fn a_revoked_key_that_is_never_tried_is_unknown() {
         let mut history = TestHistory::new();
         history.op("revoke", 100..200, json!({"key": "k"}), (Kind::Ok, json!({"key": "k"})));
-        // There is nobody, or nobody who would know.
+        // The first request cannot connect, and the second reaches a stale node.
         history.request("r1", 300..301, &[], (Kind::Fail, Response::default()));
         history.rejected("r2", 300..301, &[], "not_fresh");
         check(&history, &expect!["Unknown: no request tried a revoked key"]);
@@ -193,7 +198,7 @@ mod tests {
         };
         check(&arrived(2_200), &expect!["Valid: 1 revoked keys were rejected 1 times"]);
         check(&arrived(9_200), &expect!["Invalid: G3: r1 was admitted with k 7000 ms too late"]);
-        // Its provider did not answer at first.
+        // The provider did not respond at first.
         let mut troubled = arrived(9_200);
         troubled.fault("provider", 100..9_000, &[], Effect::Unserving);
         check(&troubled, &expect!["Valid: 1 revoked keys were rejected 1 times"]);

@@ -1,6 +1,7 @@
-//! Which limits of a budget may have counted when. Whoever changes one knows only that it happened between the call and its answer.
+//! Tracks which limits of a budget may have been in force at a given time. A change takes effect at an
+//! unknown instant between its invocation and its completion.
 
-/// All limits that a budget ever had.
+/// All limits that a budget has had.
 #[derive(Debug)]
 pub(crate) struct Limits(Vec<Change>);
 
@@ -8,37 +9,35 @@ pub(crate) struct Limits(Vec<Change>);
 struct Change {
     limit: u64,
     began: u64,
-    /// `u64::MAX`: it may come into force at any time.
+    /// `u64::MAX` if the outcome is unknown, so that the change may take effect at any later time.
     ended: u64,
 }
 
 impl Limits {
-    /// A budget that begins with a limit.
     pub(crate) fn new(limit: u64) -> Self {
         Self(vec![Change { limit, began: 0, ended: 0 }])
     }
 
-    /// Adds a change, in the order of their beginnings.
+    /// Adds a change. Callers add changes in order of invocation.
     pub(crate) fn change(&mut self, limit: u64, began: u64, ended: u64) {
         self.0.push(Change { limit, began, ended });
     }
 
-    /// Whether it was always the same.
     pub(crate) fn is_constant(&self) -> bool {
         self.0.len() == 1
     }
 
-    /// The highest that may have counted at some time between two instants.
+    /// Returns the highest limit that may have been in force between `from` and `to`.
     pub(crate) fn highest(&self, from: u64, to: u64) -> u64 {
         self.between(from, to).max().unwrap_or(u64::MAX)
     }
 
-    /// Whether this one may have counted then.
+    /// Returns whether `limit` may have been in force between `from` and `to`.
     pub(crate) fn may_be(&self, limit: u64, from: u64, to: u64) -> bool {
         self.between(from, to).any(|known| known == limit)
     }
 
-    /// The lowest.
+    /// Returns the lowest limit that may have been in force between `from` and `to`.
     pub(crate) fn lowest(&self, from: u64, to: u64) -> u64 {
         self.between(from, to).min().unwrap_or_default()
     }
@@ -64,7 +63,7 @@ mod tests {
         assert_eq!((limits.highest(15, 16), limits.lowest(15, 16)), (100, 50));
         assert_eq!((limits.highest(21, 29), limits.lowest(21, 29)), (50, 50));
         assert!(limits.may_be(50, 15, 29) && !limits.may_be(100, 21, 29));
-        // Nobody knows whether the last change was made, or when it will be.
+        // The outcome of the last change is unknown, so either limit may be in force.
         assert_eq!((limits.highest(99, 99), limits.lowest(99, 99)), (70, 50));
     }
 }

@@ -1,36 +1,39 @@
-//! Whether operations that overlapped can be put into one order in which an object could have done them: the search of Wing and Gong, with Lowe's memory of
-//! where it has been. It counts steps and not seconds, so that a history has one verdict on every machine.
+//! Searches for an order of overlapping operations that a sequential object could have produced.
+//!
+//! This is Wing and Gong's algorithm with Lowe's cache of visited states. It limits steps rather than
+//! seconds, so that a history gets the same verdict on every machine.
 
 use std::collections::HashSet;
 use std::hash::Hash;
 
-/// An operation on an object, and when it must have taken effect.
+/// An operation and the interval in which it took effect.
 #[derive(Clone, Debug)]
 pub(crate) struct Timed<O> {
     pub(crate) operation: O,
     pub(crate) began: u64,
-    /// `u64::MAX`: maybe never.
+    /// `u64::MAX` if the operation may never have taken effect.
     pub(crate) ended: u64,
 }
 
-/// What can be done to an object. Two that are equal do the same.
+/// An operation on a sequential object. Equal operations must have the same effect.
 pub(crate) trait SearchOperation: PartialEq {
-    /// Whether it leaves every object as it was.
+    /// Returns whether the operation leaves every state unchanged.
     fn is_read_only(&self) -> bool;
 }
 
-/// What a search found.
+/// The result of [`order`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SearchResult {
-    /// There is one.
+    /// A valid order exists.
     Found,
-    /// There is none: whatever comes before it, this operation fits nowhere.
+    /// No order exists. `stuck` is the index of the operation that was due where the search got furthest.
     Impossible { stuck: usize },
-    /// It would take too many steps to know.
+    /// The search reached its step limit.
     TooLong,
 }
 
-/// Looks for an order. `step` says what the object is after an operation, or nothing if it would not have done it so.
+/// Searches for a valid order. `step` returns the state after an operation, or `None` if the operation is
+/// impossible in that state.
 pub(crate) fn order<O: SearchOperation, S: Clone + Eq + Hash>(
     operations: &[Timed<O>],
     start: &S,
@@ -39,7 +42,7 @@ pub(crate) fn order<O: SearchOperation, S: Clone + Eq + Hash>(
 ) -> SearchResult {
     let mut search = Search::new(operations);
     let mut seen = HashSet::new();
-    // How many had an order at best, and what had to come next there.
+    // The greatest depth so far, and the operation that was due there.
     let mut deepest = (0, 0);
     let mut path = vec![Frame { taken: None, next: search.choices(start, &step) }];
     for _ in 0..steps_max {
@@ -70,20 +73,21 @@ pub(crate) fn order<O: SearchOperation, S: Clone + Eq + Hash>(
     SearchResult::TooLong
 }
 
-/// Where the search is: what it did last, and what can come next, with what the object is then; the best last.
+/// One level of the search: the operation last taken, and the untried successors with their states. The most
+/// promising successor is last.
 struct Frame<S> {
     taken: Option<usize>,
     next: Vec<(usize, S)>,
 }
 
-/// Operations in the order of their beginnings, those that may never have happened at the end; and which were taken.
+/// The state of a search. `order` sorts the operations by invocation, with the indeterminate ones at the end.
 struct Search<'a, O> {
     operations: &'a [Timed<O>],
     order: Vec<usize>,
-    /// So many must have happened.
+    /// The number of operations that certainly happened.
     certain: usize,
     taken: OperationSet,
-    /// So many of these are not taken yet.
+    /// The number of certain operations that are not taken yet.
     left: usize,
 }
 
@@ -100,7 +104,8 @@ impl<'a, O: SearchOperation> Search<'a, O> {
         &self.operations[self.order[operation]]
     }
 
-    /// Those that must happen and can come next, by when they ended: nothing that is left ended before they began.
+    /// Returns the certain operations that can come next, sorted by completion. An operation can come next if
+    /// no remaining one completed before it began.
     fn candidates(&self) -> Vec<usize> {
         let mut next = Vec::new();
         let mut due = u64::MAX;
@@ -117,7 +122,8 @@ impl<'a, O: SearchOperation> Search<'a, O> {
         next
     }
 
-    /// What is worth trying next. Nothing is lost by what is left out: it could change places with what is tried.
+    /// Returns the successors worth trying. Each omitted one could swap places with one that is tried, so no
+    /// order is missed.
     fn choices<S: Clone + Eq>(&self, state: &S, step: impl Fn(&S, &O) -> Option<S>) -> Vec<(usize, S)> {
         let certain = self.candidates();
         let due = certain.first().map_or(0, |&first| self.at(first).ended);
@@ -127,12 +133,12 @@ impl<'a, O: SearchOperation> Search<'a, O> {
         let mut choices: Vec<(usize, S)> = Vec::new();
         for operation in certain.into_iter().chain(maybe) {
             let candidate = &self.at(operation).operation;
-            // Of those that do the same the one that ended first goes first.
+            // Among equal operations, try only the one that completed first.
             if choices.iter().any(|(other, _)| self.at(*other).operation == *candidate) {
                 continue;
             }
             match step(state, candidate) {
-                // Who only looks, and sees what it saw, can as well come now.
+                // A read-only operation that fits the current state can always go next.
                 Some(same) if candidate.is_read_only() && operation < self.certain => {
                     return vec![(operation, same)];
                 }
@@ -144,7 +150,7 @@ impl<'a, O: SearchOperation> Search<'a, O> {
         choices
     }
 
-    /// Which of those that are left had to happen first.
+    /// Returns the remaining operation that completed first.
     fn due(&self) -> usize {
         self.candidates().first().map_or(0, |&operation| self.order[operation])
     }
@@ -160,10 +166,10 @@ impl<'a, O: SearchOperation> Search<'a, O> {
     }
 }
 
-/// A set of operations, of which nearly all below some number are in it, and nearly none above.
+/// A bit set of operations, suited to sets that are nearly full up to some point and nearly empty after it.
 struct OperationSet {
     bits: Vec<u64>,
-    /// So many words at the beginning have every bit.
+    /// The number of leading words in which every bit is set.
     full: usize,
 }
 
@@ -180,7 +186,7 @@ impl OperationSet {
         }
     }
 
-    /// The set in few words, however long the history is.
+    /// Returns a compact key for the set, whose size does not grow with the length of the history.
     fn key(&self) -> Box<[u64]> {
         let beyond = self.bits.iter().zip(0_u64..).skip(self.full).filter(|(word, _)| **word != 0);
         let words = beyond.flat_map(|(word, index)| [index, *word]);

@@ -1,7 +1,8 @@
-//! Budgets of requests behave as if there were one counter, which lets in who fits and turns away who does not: both at once, in one order.
+//! Checks that request budgets are linearizable: one order of a single counter must explain both the
+//! admissions and the denials.
 //!
-//! Judged are budgets that stand alone on the path of their requests and never change; of the others [`super::never_over`] and [`super::no_false_denial`]
-//! know enough.
+//! The checker covers lifetime budgets whose limit never changes and whose requests use no other budget.
+//! [`super::never_over_budget`] and [`super::no_false_denial`] cover the rest.
 
 use super::client_request::ClientRequest;
 use super::indexed_history::{BudgetHistory, IndexedHistory};
@@ -9,12 +10,12 @@ use super::linearizability_search::{self, SearchOperation, SearchResult, Timed};
 use super::{Check, Finding};
 use crate::history::event_values::Unit;
 
-/// What a request learnt of a counter.
+/// The counter's decision on one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
-    /// It was let in, with so much.
+    /// A request for this amount was admitted.
     Admitted(u64),
-    /// It was turned away, though so much was enough.
+    /// A request for this amount was denied.
     Denied(u64),
 }
 
@@ -24,7 +25,8 @@ impl SearchOperation for Admission {
     }
 }
 
-/// What is spent afterwards of a limit, if the counter would have said so. `lost` may be spent or not: nobody knows.
+/// Applies an operation to the counter and returns the new spend, or `None` if the counter would have decided
+/// otherwise. `lost` is an amount that may or may not have been spent by then.
 pub(super) fn step(spent: u64, admission: Admission, limit: u64, lost: u64) -> Option<u64> {
     match admission {
         Admission::Admitted(amount) => (spent + amount <= limit).then_some(spent + amount),
@@ -72,7 +74,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
 }
 
 fn stands_alone(run: &IndexedHistory<'_>, name: &str, budget: &BudgetHistory) -> bool {
-    // What a crash cost is known from the books alone.
+    // Only the final balance shows the cost of a crash.
     let is_known = run.faults.is_empty() || budget.final_balance().is_some();
     let is_simple = budget.is_lifetime() && budget.spec.unit == Unit::Requests && budget.limits.is_constant();
     is_simple && is_known && run.limited_by(name).all(|(request, _)| request.op.input.needs.len() == 1)
@@ -85,17 +87,18 @@ fn admissions(
     need: u64,
 ) -> Vec<Timed<Admission>> {
     let timed = |operation, ended| Timed { operation, began: request.op.began, ended };
-    // Who is on the bill was let in before, whatever its client heard; each attempt by itself.
+    // Each billed attempt was admitted before it reached the provider, regardless of the client's response.
     let mut admissions: Vec<_> =
         request.bills.iter().map(|bill| timed(Admission::Admitted(need), bill.from)).collect();
     match request.denied() {
-        // What others hold may come back.
+        // This denial depends on reservations that may be returned, which the counter does not model.
         Some(response) if response.code.as_deref() == Some("budget_held") => {}
         Some(response) => {
             let in_doubt = run.in_doubt(budget, request, response);
             admissions.push(timed(Admission::Denied(need + in_doubt), request.op.ended()));
         }
-        // The ledger tells in the end what was charged of those: it is in `lost`.
+        // Without a final balance, an unbilled request may have been charged. With one, such charges are part
+        // of `lost`.
         None if request.op.may_be_done() && request.bills.is_empty() && budget.final_balance().is_none() => {
             admissions.push(timed(Admission::Admitted(need), u64::MAX));
         }

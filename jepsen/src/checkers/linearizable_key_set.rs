@@ -1,5 +1,7 @@
-//! The set of keys behaves as if there were one copy of it: whoever lists it sees all that was added before, nothing that was not, and nobody sees what
-//! another one misses and the other way round.
+//! Checks that the set of API keys is linearizable.
+//!
+//! A list must contain every key that was added before it, and no key that was never added. Of any two lists,
+//! one must be a subset of the other.
 
 use super::indexed_history::IndexedHistory;
 use super::{Check, Finding};
@@ -29,7 +31,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         if let Some(key) = seen.iter().find(|key| !may_be_added(&adds, **key, list.ended())) {
             return invalid(format!("key {key} was listed and never added"), vec![list.index]);
         }
-        // Whoever sees a key sees all that were there when it was added.
+        // A list that contains a key must contain every key that existed when that key was added.
         let known =
             seen.iter().filter_map(|key| adds.get(key)).map(|add| add.began).fold(list.began, u64::max);
         let missed = |add: &&_| is_done_before(*add, known) && !seen.contains(&add.input);
@@ -61,7 +63,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         .or(Some(Finding::valid(Check::KeySet, text)))
 }
 
-/// What is wrong with what was said of one key, and which operations show it.
+/// Returns a description of a wrong `find` result, and the history indices that show it.
 fn wrong_lookup(find: &Operation<Element, FindResult>, adds: &Adds<'_>) -> Option<(String, Vec<usize>)> {
     let &(key, is_present) = find.done()?;
     if is_present {

@@ -1,4 +1,4 @@
-//! Registers with compare-and-set: each behaves as if there were one copy of it, whichever nodes are asked.
+//! Checks that compare-and-set registers are linearizable across all nodes.
 
 use super::indexed_history::IndexedHistory;
 use super::linearizability_search::{self, SearchOperation, SearchResult, Timed};
@@ -6,7 +6,7 @@ use super::{Check, Finding};
 use crate::history::operations::Operation;
 use std::collections::BTreeMap;
 
-/// What was done to one register, and what it said.
+/// An operation on one register, with its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Access {
     Read(Option<i64>),
@@ -15,7 +15,7 @@ pub(super) enum Access {
 }
 
 impl Access {
-    /// The number that must have been there.
+    /// Returns the value that the register must have held, if the operation shows one.
     const fn observed(self) -> Option<i64> {
         match self {
             Self::Read(seen) => seen,
@@ -24,7 +24,7 @@ impl Access {
         }
     }
 
-    /// The number that is there afterwards, if it was another one before.
+    /// Returns the value that the operation wrote, if any.
     const fn written(self) -> Option<i64> {
         match self {
             Self::Read(_) => None,
@@ -40,7 +40,7 @@ impl SearchOperation for Access {
     }
 }
 
-/// What the register has afterwards, if it would have done that.
+/// Applies an operation and returns the register's new value, or `None` if the operation is impossible.
 pub(super) fn step(value: &Option<i64>, access: &Access) -> Option<Option<i64>> {
     match *access {
         Access::Read(seen) => (seen == *value).then_some(*value),
@@ -49,7 +49,7 @@ pub(super) fn step(value: &Option<i64>, access: &Access) -> Option<Option<i64>> 
     }
 }
 
-/// One access, and its place in the history.
+/// An access and its index in the history.
 pub(super) type IndexedAccess = (Timed<Access>, usize);
 
 pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
@@ -104,9 +104,11 @@ fn accesses(run: &IndexedHistory<'_>) -> BTreeMap<String, Vec<IndexedAccess>> {
     registers
 }
 
-/// Makes unclear writes certain, as far as others saw of them: each that is left could double what a search has to look at.
+/// Resolves writes with an unknown outcome where other operations allow it. Each one that remains can double
+/// the search space.
 pub(super) fn settle(accesses: &mut Vec<IndexedAccess>) {
-    // For each number the earliest end of whoever met it, and how many may have written it.
+    // For each value, the earliest completion of an operation that observed it, and the number of possible
+    // writers.
     let mut observed: BTreeMap<i64, u64> = BTreeMap::new();
     let mut writers: BTreeMap<i64, u64> = BTreeMap::new();
     for (Timed { operation, ended, .. }, _) in accesses.iter() {
@@ -120,7 +122,7 @@ pub(super) fn settle(accesses: &mut Vec<IndexedAccess>) {
     accesses.retain_mut(|(access, _)| {
         let unknown = access.operation.written().filter(|_| access.ended == u64::MAX);
         let Some(number) = unknown else { return true };
-        // What nobody met can as well not have been there.
+        // A write that no operation observed may as well not have happened.
         let Some(first) = observed.get(&number) else { return false };
         if writers[&number] == 1 {
             access.ended = *first;

@@ -1,19 +1,20 @@
-//! G1 and I12: no budget was ever billed more than its limit. The judge is the providers' bill.
+//! Checks G1 and I12 against the provider's bill: no budget was billed more than its limit.
 //!
-//! A request was admitted at some time between its beginning and its arrival at the provider. Whatever lies wholly between two instants was admitted between
-//! them, so it must fit into what the budget allowed between them; and if that is so for all pairs of instants, the bill can be explained.
+//! A request is admitted between its invocation and its arrival at the provider. All requests that lie
+//! entirely within an interval were admitted in it, so they must fit the budget's allowance for that
+//! interval. If this holds for every interval, the bill is explained.
 
 use super::indexed_history::{BudgetHistory, IndexedHistory};
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::{Span, Unit};
 use std::ops::RangeInclusive;
 
-/// Nodes are granted of a window so long before it begins, at most.
+/// The longest time before a window starts at which nodes receive grants for it.
 const GRANTED_AHEAD: u64 = 30_000 * MILLISECOND;
-/// Below this part of what it allows a budget was not put to the test.
+/// The share of its allowance that some budget must reach for the check to be conclusive.
 const EXERCISED_PERCENT: f64 = 90.0;
 
-/// What one attempt was billed, and when it can have been admitted.
+/// The billed amount of one attempt, and the interval in which it was admitted.
 #[derive(Clone, Copy, Debug)]
 struct Charge {
     earliest: u64,
@@ -22,7 +23,7 @@ struct Charge {
     index: usize,
 }
 
-/// Where a budget was nearest to its limit, or furthest beyond.
+/// The point at which a budget first exceeded its allowance, or else came closest to it.
 #[derive(Clone, Copy, Debug, Default)]
 struct Peak {
     billed: u64,
@@ -68,13 +69,13 @@ fn peak(run: &IndexedHistory<'_>, budget: &BudgetHistory) -> Peak {
     beginnings.dedup();
     let peaks = beginnings.into_iter().filter_map(|from| peak_from(run, budget, &charges, from));
     let peaks: Vec<Peak> = peaks.collect();
-    // What went over first explains the rest.
+    // Report the first violation, because it explains the later ones.
     let first_over = peaks.iter().filter(|peak| peak.is_over()).min_by_key(|peak| peak.at);
     let highest = || peaks.iter().max_by(|one, other| one.percent().total_cmp(&other.percent()));
     first_over.or_else(highest).copied().unwrap_or_default()
 }
 
-/// Of what was admitted after an instant, however one looks at it.
+/// Returns the peak among the charges that were certainly admitted at or after `from`.
 fn peak_from(
     run: &IndexedHistory<'_>,
     budget: &BudgetHistory,
@@ -109,10 +110,10 @@ fn charges(run: &IndexedHistory<'_>, budget: &BudgetHistory) -> Vec<Charge> {
     attempts.collect()
 }
 
-/// Between which instants a charge counts as admitted, for a budget of this kind.
+/// Returns the interval in which a charge counts as admitted, for a budget with this span.
 fn admitted(run: &IndexedHistory<'_>, span: Span, began: u64, arrived: u64) -> (u64, u64) {
     match span {
-        // Everything counts, whenever it was.
+        // A lifetime budget counts every charge from the start.
         Span::Lifetime => (0, arrived),
         Span::BucketMs(_) => (began, arrived),
         Span::WindowMs(length) => {
@@ -122,7 +123,7 @@ fn admitted(run: &IndexedHistory<'_>, span: Span, began: u64, arrived: u64) -> (
     }
 }
 
-/// How much of a budget can have been admitted between two instants.
+/// Returns the most that a budget may admit between `from` and `to`.
 fn allowed(run: &IndexedHistory<'_>, budget: &BudgetHistory, from: u64, to: u64) -> u64 {
     match budget.spec.span {
         Span::Lifetime => allowed_lifetime(budget, to),
@@ -136,7 +137,7 @@ fn allowed(run: &IndexedHistory<'_>, budget: &BudgetHistory, from: u64, to: u64)
             };
             windows.map(limit).fold(0, u64::saturating_add)
         }
-        // I12: what it holds, and what leaks meanwhile.
+        // I12: the bucket's capacity, plus the amount that leaks out during the interval.
         Span::BucketMs(refill) => {
             let limit = budget.limits.highest(0, to);
             let passed = u128::from(to.saturating_sub(from))
@@ -147,7 +148,10 @@ fn allowed(run: &IndexedHistory<'_>, budget: &BudgetHistory, from: u64, to: u64)
     }
 }
 
-/// A limit that was lowered counts from when the ledger says how much was granted before: more than that, and than limits since then, nobody could spend.
+/// Returns the most that a lifetime budget may admit by `until`.
+///
+/// Lowering a limit does not revoke earlier grants. The lower limit therefore applies only once a read shows
+/// `spent_at_most`. Spend cannot exceed both that amount and every later limit.
 fn allowed_lifetime(budget: &BudgetHistory, until: u64) -> u64 {
     let by_ledger =
         budget.reads.iter().filter(|read| read.ended() <= until).filter_map(|read| {
@@ -157,19 +161,19 @@ fn allowed_lifetime(budget: &BudgetHistory, until: u64) -> u64 {
 }
 
 impl IndexedHistory<'_> {
-    /// The windows in which something can have happened between two instants, by any clock of the cluster.
+    /// Returns the windows that any clock in the cluster may show between `from` and `to`.
     pub(super) fn windows(&self, length_ms: u64, from: u64, to: u64) -> RangeInclusive<u64> {
         let error = self.expectations.clock_error_ms * MILLISECOND;
         self.window_at(length_ms, from.saturating_sub(error))
             ..=self.window_at(length_ms, to.saturating_add(error))
     }
 
-    /// The number of the window of an instant.
+    /// Returns the number of the window that contains `time`.
     pub(super) fn window_at(&self, length_ms: u64, time: u64) -> u64 {
         (self.plan.began_at_ms + time / MILLISECOND) / length_ms.max(1)
     }
 
-    /// The first instant of a window; 0 if that was before the run.
+    /// Returns the start of a window, or 0 if it started before the run.
     pub(super) fn window_begins(&self, length_ms: u64, window: u64) -> u64 {
         (window * length_ms.max(1)).saturating_sub(self.plan.began_at_ms) * MILLISECOND
     }
@@ -253,7 +257,7 @@ mod tests {
         let window = Span::WindowMs(1_000);
         let fine = spent(window, Unit::Tokens, &[(0, 50), (500, 50), (999, 60), (1_500, 40)]);
         check(&fine, &expect!["Valid: 1 budgets held; a reached 100.00 %"]);
-        // Each window alone could hold the one between them, but not both with the others.
+        // The request at 999 ms may count in either window, but the total exceeds both limits together.
         let over = spent(window, Unit::Tokens, &[(0, 50), (500, 50), (999, 60), (1_500, 41)]);
         check(&over, &expect!["Invalid: G1: 201 of a billed by 2.000 s, but only 200 allowed"]);
     }

@@ -1,7 +1,9 @@
-//! G2: nobody was denied for whom enough was left.
+//! Checks G2: no request was denied while enough budget was left.
 //!
-//! Of each budget the most is added up that can have been reserved or spent at every instant: a request has all it needs from its beginning to its end,
-//! what it was billed from then on, and all it needed if its end is unclear. Who was denied must have met an instant at which less than its need was left.
+//! The checker computes an upper bound on each budget's usage at every instant. A request counts with its
+//! full reservation from invocation to settlement, and with its billed amount afterwards. If its outcome is
+//! unknown, it keeps counting in full. A denial is justified if the remainder fell below the request's need
+//! at some instant while it waited.
 
 use super::client_request::ClientRequest;
 use super::indexed_history::{BudgetHistory, IndexedHistory};
@@ -24,14 +26,14 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     };
     let unfounded: Vec<_> = denials.iter().filter(is_unfounded).collect();
     let is_proven = |request: &ClientRequest, response: &Response| {
-        // A node has a tenth of a second to answer: on a busy machine it can miss that without any fault.
+        // A node has 100 ms to respond to the ledger. On a busy machine it can miss that without any fault.
         let may_be_late = response.in_doubt > 0 && !response.blames_dead_sessions();
         !may_be_late && !of_path(request).iter().any(|(usage, _)| run.may_have_cost(usage.budget, request))
     };
     let worst =
         unfounded.iter().find(|(request, response)| is_proven(request, response)).or(unfounded.first());
     let finding = match worst {
-        // Requests wait for permits, which come back: as a rule all are served.
+        // Requests queue until a permit is returned, so a run without denials is normal.
         None if denials.is_empty() && has_permits(run) => {
             Finding::valid(Check::NoFalseDenial, "no permit was denied".to_owned())
         }
@@ -68,30 +70,31 @@ fn has_permits(run: &IndexedHistory<'_>) -> bool {
     permits.any(|(name, _)| run.limited_by(name).next().is_some())
 }
 
-/// The most that can have been reserved or spent of a budget.
+/// An upper bound on the reserved and spent amount of a budget over time.
 struct MaxUsage<'c> {
     budget: &'c BudgetHistory,
-    /// What the ledger charged beyond the bills, for crashes and for answers that did not say their usage.
+    /// The ledger's charges beyond the bills, such as for crashes and for responses without usage.
     assumed: u64,
-    /// From each instant on.
+    /// A step function: each level applies from its time until the next entry.
     levels: Vec<(u64, i128)>,
 }
 
 impl<'c> MaxUsage<'c> {
     fn of(run: &'c IndexedHistory<'_>, budget: &'c BudgetHistory) -> Self {
-        // Beginnings come before ends of the same instant: both count then.
+        // Starts sort before ends at the same instant, so that both requests count then.
         let mut steps: Vec<(u64, bool, i128)> = Vec::new();
         let mut billed = 0;
-        // What was charged beyond the bills is in `assumed`.
+        // With a final balance, `assumed` already covers the charges beyond the bills.
         let has_balance = budget.final_balance().is_some();
         for (request, need) in run.limited_by(&budget.spec.budget) {
             let known = request.billed(budget.spec.unit, need);
             billed += known;
-            // Of a run that broke off nobody read the bill; and whoever does not see the end of an attempt charges all of it.
+            // An aborted run never read the bill. A node that does not see the end of an attempt charges it
+            // in full.
             let is_unread = request.bills.is_empty() && request.op.done().is_some();
             let is_unknown = request.op.outcome == Outcome::Unknown;
             let spent = if (is_unread || is_unknown) && !has_balance { need.max(known) } else { known };
-            // Earlier attempts of its own may have been charged already.
+            // The request's earlier attempts may already have been charged.
             let latest = request.bills.last().filter(|_| request.op.done().is_some());
             let earlier = known - latest.map_or(0, |bill| bill.amount(budget.spec.unit).min(need));
             let held = if reserved_nothing(run, budget, request) { earlier } else { need + earlier };
@@ -120,7 +123,7 @@ impl<'c> MaxUsage<'c> {
         Self { budget, assumed, levels }
     }
 
-    /// Whether a denial can be because of this budget.
+    /// Returns whether this budget can justify a denial.
     fn explains(
         &self,
         run: &IndexedHistory<'_>,
@@ -129,16 +132,16 @@ impl<'c> MaxUsage<'c> {
         need: u64,
     ) -> bool {
         let in_doubt = run.in_doubt(self.budget, request, response);
-        // Any number of them may be with a node that is down.
+        // A node that is down may hold any number of permits.
         let may_be_held = self.budget.spec.unit == Unit::Permits && run.may_have_cost(self.budget, request);
         may_be_held || self.least_left(run, request, need) - i128::from(in_doubt) < i128::from(need)
     }
 
-    /// What was left, at worst, at some instant while a request waited.
+    /// Returns a lower bound on the amount that was left while a request waited.
     fn least_left(&self, run: &IndexedHistory<'_>, request: &ClientRequest, need: u64) -> i128 {
         let (from, to) = (request.op.began, request.op.ended());
         let limit = i128::from(self.budget.limits.lowest(from, to));
-        // It never fits, as it was told, whatever others have.
+        // This error claims that the request exceeds the whole limit, so other requests are irrelevant.
         if request.denied().is_some_and(|response| response.code.as_deref() == Some("request_exceeds_budget"))
         {
             return limit;
@@ -146,20 +149,23 @@ impl<'c> MaxUsage<'c> {
         let first = self.levels.partition_point(|(time, _)| *time < from).saturating_sub(1);
         let met = self.levels[first..].iter().take_while(|(time, _)| *time <= to);
         let highest = met.map(|(_, level)| *level).max().unwrap_or_default();
-        // Its own need is among what is taken, as long as it waits.
+        // The level includes the request's own reservation while it waits.
         let own = if reserved_nothing(run, self.budget, request) { 0 } else { need };
         let others = highest - i128::from(own);
         limit - i128::from(self.assumed) - others
     }
 }
 
-/// Who is turned away by the only budget of its path never had anything of it. Nor did it keep others waiting for more than they need themselves: all need one.
+/// Returns whether a denied request certainly took nothing from other requests.
+///
+/// A request that its only budget denied never held any of that budget. If every request needs one unit, it
+/// also cannot have blocked a smaller request in the queue.
 fn reserved_nothing(run: &IndexedHistory<'_>, budget: &BudgetHistory, request: &ClientRequest) -> bool {
     let is_alone = request.op.input.needs.len() == 1 && budget.spec.unit != Unit::Tokens;
     is_alone && request.denied().is_some() && !run.met_fault(request, request.op.ended())
 }
 
-/// When what was spent until an instant is free again at the latest.
+/// Returns the latest time at which an amount that was spent at time `spent` is available again.
 fn freed_at(run: &IndexedHistory<'_>, budget: &BudgetHistory, request: &ClientRequest, spent: u64) -> u64 {
     let error = run.expectations.clock_error_ms * MILLISECOND;
     match (budget.spec.unit, budget.spec.span) {

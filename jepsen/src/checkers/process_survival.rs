@@ -1,19 +1,21 @@
-//! What goes wrong without any answer being wrong: a process that falls over by itself, a cluster that cannot be mended.
+//! Checks for failures that no response reveals: a process that panics or exits without a cause, and a fault
+//! that cannot be healed.
 
 use super::fault_intervals::FaultInterval;
 use super::indexed_history::IndexedHistory;
 use super::{Check, Finding};
 use crate::history::event_values::ProcessEvent;
 
-/// As it was told to.
+/// The status of a process that stopped on request.
 const STOPPED: &str = "exit status: 0";
-/// Whatever follows is an exit code.
+/// The prefix of an exit code.
 const EXIT: &str = "exit status: ";
-/// That of Rust's programs after a panic.
+/// The exit code of a Rust program after a panic.
 const PANIC: i32 = 101;
-/// The same, before the node could listen.
+/// The status of a node that received SIGTERM before it had installed its handler.
 const TERMINATED: &str = "signal: 15";
-/// Nobody here sends it to a process that ends by itself: this machine has, most likely for want of memory.
+/// The status after SIGKILL. The harness does not record its own kills, so the kernel sent this one, probably
+/// for lack of memory.
 const KILLED: &str = "signal: 9";
 
 pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
@@ -30,7 +32,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         let (nemesis, why) = (&fault.nemesis, fault.detail.as_str().unwrap_or_default());
         return invalid(format!("a {nemesis} fault could not be healed: {why}"), *index);
     }
-    // Its bill is gone.
+    // Neither case is the cluster's fault. If the provider exited, its bill is lost.
     let lost =
         run.ended.iter().find(|(_, ended)| ended.how.starts_with(KILLED) || !is_node(run, &ended.process));
     if let Some((_, ProcessEvent { process, how })) = lost {
@@ -40,8 +42,10 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     (!run.faults.is_empty() || !run.plan.nodes.is_empty()).then(|| Finding::valid(Check::Survival, text))
 }
 
-/// A node stops by itself, with an exit code that says why, when its disk fails, its clock is wrong or its cluster has no place for it: never for what
-/// befalls others, or its connections.
+/// Returns whether no earlier fault explains an exit.
+///
+/// A node may exit with a specific code if its disk fails, its clock is wrong or the cluster excludes it. It
+/// must never exit because of a fault on another node or in the network.
 fn is_unexplained(run: &IndexedHistory<'_>, index: usize, ended: &ProcessEvent) -> bool {
     let (how, is_node) = (ended.how.as_str(), is_node(run, &ended.process));
     let mut earlier = run.faults.iter().filter(|fault| fault.index < index && fault.targets(&ended.process));
@@ -145,7 +149,7 @@ mod tests {
         assert_eq!(ended("disk", 1_000..11_000, "exit status: 71"), "Valid: 1 node exits, all explained");
         assert_eq!(ended("disk", 60_000..61_000, "exit status: 71"), invalid(71));
         assert_eq!(ended("restart", 60_000..61_000, "exit status: 0"), invalid(0));
-        // What was synced is there after a power cut.
+        // Synced data survives a power cut, so the data directory must not be damaged.
         assert_eq!(ended("power", 1_000..5_000, "exit status: 72"), invalid(72));
     }
 }

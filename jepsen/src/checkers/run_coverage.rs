@@ -1,4 +1,5 @@
-//! Whether a run did what its plan says, and whether its bills are whole: without that it shows nothing.
+//! Checks that a run carried out its plan and that its bill is complete. Otherwise the other checks prove
+//! nothing.
 
 use super::client_request::ClientRequest;
 use super::fault_intervals::FaultInterval;
@@ -17,7 +18,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         run.skipped.iter().map(|skipped| format!("{} was skipped: {}", skipped.nemesis, skipped.reason));
     let idle = run.plan.nemeses.iter().filter(|nemesis| is_idle(run, nemesis));
     let idle = idle.map(|nemesis| format!("{nemesis} injected no fault under load"));
-    // Of several with one idempotency key one is executed.
+    // Of several requests with one idempotency key, only one is billed.
     let executed = run.requests.iter().filter(|request| !request.bills.is_empty()).filter_map(execution);
     let executed: BTreeSet<_> = executed.collect();
     let is_missing = |request: &&ClientRequest| {
@@ -25,7 +26,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         request.op.done().is_some() && request.bills.is_empty() && !is_repeated
     };
     let unbilled = run.requests.iter().find(is_missing);
-    // Where others are on the bill it was read: that is no gap of the run.
+    // If other requests are billed, the bill was read. A missing entry is then evidence, not just a gap.
     let is_read = run.requests.iter().any(|request| !request.bills.is_empty());
     let evidence = run.failures.iter().map(|(index, _)| *index);
     let evidence = evidence.chain(unbilled.filter(|_| is_read).map(|request| request.op.index)).collect();
@@ -62,7 +63,8 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     Some(if run.requests.is_empty() { finding } else { finding.measured("answered_percent", percent) })
 }
 
-/// What always fails fits into every order, and shows nothing.
+/// Lists the types of operation that never succeeded. A failed operation fits into every order, so it proves
+/// nothing.
 fn never_done(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
     fn always_fails<A, B>(operations: &[Operation<A, B>]) -> bool {
         !operations.is_empty() && operations.iter().all(|operation| operation.done().is_none())
@@ -77,7 +79,8 @@ fn never_done(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
     failing.into_iter().filter(|(_, fails)| *fails).map(|(f, _)| format!("no {f} succeeded"))
 }
 
-/// Budgets that begin anew shall be seen to do so.
+/// Lists the windowed budgets that were not used in at least two windows, so that their reset was not
+/// exercised.
 fn open_windows(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
     let is_open = |(name, budget): &(&String, &BudgetHistory)| {
         let Span::WindowMs(length) = budget.spec.span else { return false };
@@ -88,7 +91,10 @@ fn open_windows(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
     open.map(|(name, _)| format!("{name} was used in fewer than two windows"))
 }
 
-/// Whether a nemesis struck nobody, and nothing says why. Where others have left it no leader to move and no session to declare dead, their faults were tried.
+/// Returns whether a nemesis injected no fault under load and has no excuse.
+///
+/// A recorded skip is an excuse. So is another nemesis's fault, which may have left no leader to move or no
+/// session to declare dead.
 fn is_idle(run: &IndexedHistory<'_>, nemesis: &str) -> bool {
     let overlaps_another = |own: &FaultInterval| {
         let mut others =
@@ -107,15 +113,16 @@ fn injected_under_load(run: &IndexedHistory<'_>, nemesis: &str) -> bool {
     faults.into_iter().any(|fault| spans.iter().any(|(began, completed)| fault.overlaps(*began, *completed)))
 }
 
-/// What is executed once, of a request with an idempotency key: its API key and that name.
+/// Returns the API key and idempotency key that together identify one execution.
 fn execution(request: &ClientRequest) -> Option<(&str, &str)> {
     Some((&request.op.input.key, request.op.input.idempotency.as_deref()?))
 }
 
-/// Whoever is refused costs nothing, unless that was before another attempt: budgets and keys are looked at again then.
+/// Returns whether a rejected request was billed without a valid reason. A node checks budgets and keys again
+/// before each attempt, so a rejection may follow a billed attempt.
 fn is_rejected_and_billed(run: &IndexedHistory<'_>, request: &ClientRequest) -> bool {
     let Outcome::Failed(response) = &request.op.outcome else { return false };
-    // Whose attempt was finished had its answer, unless that was lost on its way.
+    // A finished attempt is not retried, unless a fault lost its response.
     let is_served = request.bills.iter().any(|bill| bill.outcome == "finished");
     let may_be_earlier = !is_served || run.met_fault(request, request.op.ended());
     let is_denied = may_be_earlier && response.as_ref().is_some_and(|response| response.status == Some(429));
@@ -124,7 +131,7 @@ fn is_rejected_and_billed(run: &IndexedHistory<'_>, request: &ClientRequest) -> 
 }
 
 impl IndexedHistory<'_> {
-    /// When each operation began, and when its client heard of it.
+    /// Returns the invocation and completion time of each request, register operation and key operation.
     pub(super) fn spans(&self) -> impl Iterator<Item = (u64, u64)> {
         fn span<A, B>(operation: &Operation<A, B>) -> (u64, u64) {
             (operation.began, operation.completed.unwrap_or(operation.began))
@@ -218,7 +225,7 @@ mod tests {
             history.fault("provider", 5..15, &[], Effect::Unserving);
             history
         };
-        // Its budget was spent when another attempt was to follow.
+        // The budget ran out before the next attempt.
         check(&billed("budget_held"), &expect!["Valid: 1 faults during 2 operations"]);
         check(&billed("not_fresh"), &expect!["Invalid: r1 was rejected but billed"]);
         let mut strange = planned(&[]);

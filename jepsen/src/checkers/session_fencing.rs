@@ -1,6 +1,7 @@
-//! I4: a session that was declared dead has no effect any more, though its node lives and goes on.
+//! Checks I4: a session that was declared dead has no further effect, even if its node keeps running.
 //!
-//! What is known of it was agreed on when it died. Every node that knows of its death says the same of it from then on, whoever is asked when.
+//! The cluster fixes a session's holdings when it declares the session dead. Every node that knows of the
+//! death must report the same holdings from then on.
 
 use super::indexed_history::IndexedHistory;
 use super::{Check, Finding};
@@ -12,7 +13,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         let text = format!("I1: session {session} is frozen in {name} after an impossible report");
         return Some(Finding::invalid(Check::Fencing, text, vec![index]));
     }
-    // With the instant at which that was known.
+    // The holdings of dead sessions, each with the time at which a client first saw it.
     let mut dead: BTreeMap<(&str, u64), (u64, &Holding)> = BTreeMap::new();
     let mut n_seen_again = 0_u64;
     for (name, budget) in run.budgets.iter().filter(|(_, budget)| budget.is_lifetime()) {
@@ -24,7 +25,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
                 }
                 continue;
             };
-            // Who asked before the other one had its answer may have been told of an earlier state.
+            // A read that overlaps the first one may still return the earlier state.
             if held.state == SessionState::Other && read.began <= since {
                 continue;
             }
@@ -50,7 +51,8 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     (n_seen_again > 0).then(|| Finding::valid(Check::Fencing, text))
 }
 
-/// A session that the ledger believes no more: its budget, where that was said, and its number.
+/// Finds a session that the ledger froze. Returns its budget, the history index of the read, and the
+/// session's id.
 fn frozen<'c>(run: &'c IndexedHistory<'_>) -> Option<(&'c str, usize, u64)> {
     let reads =
         run.budgets.iter().flat_map(|(name, budget)| budget.reads.iter().map(move |read| (name, read)));

@@ -1,4 +1,5 @@
-//! Small histories for tests, in milliseconds. Every operation is a client of its own.
+//! Builds small histories for the checkers' tests. Times are in milliseconds, and each operation has its own
+//! client.
 
 use super::{Check, Expectations, Finding, MILLISECOND, Verdict, check_all};
 use crate::history::History;
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// A history that is being written, and who does what comes next.
+/// A history under construction, and the settings for its next operations.
 pub(super) struct TestHistory {
     pub(super) events: Vec<Event>,
     clients: u64,
@@ -40,7 +41,7 @@ impl TestHistory {
         }
     }
 
-    /// What a check says of it: its verdict and its sentence.
+    /// Runs a check and returns its verdict and message.
     pub(super) fn result(&self, check: Check) -> String {
         let finding = self.finding(check);
         format!("{:?}: {}", finding.verdict, finding.what)
@@ -62,7 +63,7 @@ impl TestHistory {
         self.event((Process::Other(actor.to_owned()), Kind::Ok), f, value, 0);
     }
 
-    /// One operation of a client of its own.
+    /// Adds an operation by a new client.
     pub(super) fn op(
         &mut self,
         f: &str,
@@ -95,7 +96,7 @@ impl TestHistory {
         self.op("limit", when, &change, (Kind::Ok, &change));
     }
 
-    /// The ledger's word: nothing granted, unless `change` says so.
+    /// Adds a read of a budget's balance. Nothing is granted unless `change` says so.
     pub(super) fn explain(&mut self, name: &str, when: Range<u64>, used: u64, change: impl Fn(&mut Balance)) {
         let limit = self.limits[name];
         let mut balance = Balance {
@@ -117,7 +118,7 @@ impl TestHistory {
         self.op("explain", when, json!({"budget": name}), (Kind::Ok, balance));
     }
 
-    /// Answered, and billed for so many tokens from a millisecond after its beginning to one before its end.
+    /// Adds a successful request, billed from 1 ms after its invocation until 1 ms before its completion.
     pub(super) fn served(&mut self, id: &str, when: Range<u64>, needs: &[(&str, u64)], tokens: u64) {
         self.bill(id, when.start + 1..when.end - 1, tokens);
         self.request(id, when, needs, (Kind::Ok, Response { status: Some(200), ..Response::default() }));
@@ -128,7 +129,7 @@ impl TestHistory {
         self.request(id, when, needs, (Kind::Fail, response));
     }
 
-    /// Its client heard nothing.
+    /// Adds a request that got no response.
     pub(super) fn lost(&mut self, id: &str, when: Range<u64>, needs: &[(&str, u64)]) {
         self.request(id, when, needs, (Kind::Info, Response::default()));
     }
@@ -160,7 +161,7 @@ impl TestHistory {
         );
     }
 
-    /// A fault from its beginning to the end of its healing; each takes a millisecond to be made and to be healed.
+    /// Adds a fault that spans `when`. Injecting and healing it take 1 ms each.
     pub(super) fn fault(&mut self, nemesis: &str, when: Range<u64>, nodes: &[&str], effect: Effect) {
         let fault = Fault {
             fault: self.events.len() as u64,
@@ -177,14 +178,14 @@ impl TestHistory {
         }
     }
 
-    /// A fault that found nothing to strike.
+    /// Adds a fault that found no target.
     pub(super) fn without_target(&mut self, nemesis: &str, when: Range<u64>) {
         self.fault(nemesis, when, &[], Effect::Hindered);
         let injected = self.events.len() - 3;
         self.events[injected].kind = Kind::Fail;
     }
 
-    /// A fault that stays, and why.
+    /// Adds a failed attempt to heal a fault.
     pub(super) fn unhealed(&mut self, nemesis: &str, when: Range<u64>, why: &str) {
         let (nemesis, nodes, detail) = (nemesis.to_owned(), Vec::new(), json!(why));
         let fault = Fault { fault: 0, nemesis, kind: String::new(), nodes, effect: Effect::Lost, detail };
@@ -194,7 +195,7 @@ impl TestHistory {
     }
 }
 
-/// A run that was to have these nemeses, on two nodes.
+/// Returns a history whose plan has two nodes and these nemeses.
 pub(super) fn planned(nemeses: &[&str]) -> TestHistory {
     let mut history = TestHistory::new();
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
@@ -206,7 +207,7 @@ pub(super) fn planned(nemeses: &[&str]) -> TestHistory {
     history
 }
 
-/// A request to each node, when it begins.
+/// Adds a successful request for each pair of node and start time.
 pub(super) fn serve_at(history: &mut TestHistory, began: &[(&'static str, u64)]) {
     for (node, began) in began {
         history.node = node;

@@ -1,4 +1,5 @@
-//! In the end, a budget's records and adjustments add up to the ledger, and agree with the providers' bills.
+//! Checks that a budget's final usage records and adjustments add up to the ledger and agree with the
+//! provider's bill.
 
 use super::client_request::ClientRequest;
 use super::fault_intervals::FaultInterval;
@@ -42,9 +43,10 @@ fn sum(lines: &Reconciliation) -> Option<String> {
         .then(|| format!("its lines add up to {added} less {unreported}, and the ledger has {ledger}"))
 }
 
-/// Only a crash may leave a charge without a record, or a record that the ledger knows only as an adjustment.
+/// Reports a charge without a record, or a record that the ledger knows only as an adjustment. Only a crash
+/// may cause either.
 fn gaps(run: &IndexedHistory<'_>, name: &str, lines: &Reconciliation) -> Option<String> {
-    // An operator then says what a session spent.
+    // In that case an operator decides how much a session spent.
     if run.faults.iter().any(FaultInterval::leaves_doubt) {
         return None;
     }
@@ -62,12 +64,13 @@ fn gaps(run: &IndexedHistory<'_>, name: &str, lines: &Reconciliation) -> Option<
         return Some(format!("{unrecorded} have no record, and crashes can have lost the records of {most}"));
     }
     let has_crashed = run.faults.iter().any(FaultInterval::may_kill);
-    // A machine crash charges up to the watermarks, which also cover the requests that ended since the last report.
+    // A machine crash charges up to the watermarks, which also cover the requests that ended since the last
+    // report.
     (unreported > if has_crashed { crash_charged } else { 0 })
         .then(|| format!("{unreported} are recorded, and the ledger has not counted them"))
 }
 
-/// Records claim no usage that was not billed, and without a crash they lack none.
+/// Reports records that claim unbilled usage. Without a crash, also reports billed usage that they omit.
 fn bill(
     run: &IndexedHistory<'_>,
     name: &str,
@@ -91,7 +94,8 @@ mod tests {
     use super::*;
     use crate::history::event_values::{Effect, Span, Unit};
 
-    /// Judges a run in which two requests were billed 30 and 20, and the node was perhaps killed after the second.
+    /// Checks a history in which two requests were billed 30 and 20. If `is_killed`, the node is killed after
+    /// the second.
     fn result(is_killed: bool, lines: Reconciliation) -> String {
         let mut history = TestHistory::new();
         history.budget("a", Unit::Tokens, Span::Lifetime, 100);

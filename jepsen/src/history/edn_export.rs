@@ -1,4 +1,4 @@
-//! The history in the form of Jepsen's own tools, one map a line, so that others can judge it by theirs.
+//! Exports a history as EDN, one map per line, so that Jepsen's own checkers can read it.
 
 use super::{Event, History, Kind, Process};
 use anyhow::Result;
@@ -6,10 +6,10 @@ use serde_json::Value;
 use std::fmt::Write as _;
 use std::io::Write;
 
-/// Writes all of it.
+/// Writes the whole history.
 ///
 /// # Errors
-/// What it is written to fails.
+/// Fails if the writer fails.
 pub(crate) fn write(history: &History, mut to: impl Write) -> Result<()> {
     for (index, event) in history.events().iter().enumerate() {
         to.write_all(line(index, event).as_bytes())?;
@@ -21,7 +21,7 @@ fn line(index: usize, event: &Event) -> String {
     let mut text = String::new();
     let (process, kind) = match &event.process {
         Process::Client(number) => (number.to_string(), event.kind),
-        // Jepsen knows but `:info` of whoever is no client.
+        // Jepsen expects `:info` on every event of a process that is not a client.
         Process::Other(name) => (keyword(name), Kind::Info),
     };
     let kind = match kind {
@@ -45,7 +45,7 @@ fn line(index: usize, event: &Event) -> String {
 fn value(json: &Value, text: &mut String) {
     match json {
         Value::Null => text.push_str("nil"),
-        // Texts, numbers and truths are written alike: a text of JSON escapes what one of EDN does.
+        // JSON and EDN write booleans, numbers and strings alike, including the escapes.
         Value::Bool(_) | Value::Number(_) | Value::String(_) => text.push_str(&json.to_string()),
         Value::Array(items) => {
             text.push('[');
@@ -55,7 +55,7 @@ fn value(json: &Value, text: &mut String) {
         Value::Object(fields) => {
             text.push('{');
             separated(fields, text, |(name, field), text| {
-                // Names of budgets have signs that no keyword may have.
+                // Budget names can contain characters that are illegal in a keyword.
                 let name = if is_word(name) { keyword(name) } else { Value::from(name.as_str()).to_string() };
                 text.push_str(&name);
                 text.push(' ');

@@ -1,10 +1,13 @@
-//! What stands in `value`, for each `f`. Registers and sets have Jepsen's own values, so that its checkers read them as they are.
+//! The type of an event's `value` for each `f`.
+//!
+//! Registers and sets use Jepsen's own values, so that its checkers can read them.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// `plan`: of process `run`, `info`, the first event. What was to be done, and how to do it again.
+/// The value of `plan`, the first event (process `run`, type `info`). It describes the run and how to repeat
+/// it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
@@ -12,95 +15,107 @@ pub(crate) struct Plan {
     pub(crate) nemeses: Vec<String>,
     pub(crate) nodes: Vec<String>,
     pub(crate) seconds: u64,
-    /// Of the program that was tried.
+    /// The Git commit under test.
     pub(crate) commit: String,
-    /// With which the run can be repeated.
+    /// A command line that repeats the run.
     pub(crate) command: String,
-    /// The time of day at time 0, in milliseconds since 1970: windows of the calendar begin by it.
+    /// The wall-clock time of time 0, in milliseconds since 1970. The checkers derive window boundaries from
+    /// it.
     pub(crate) began_at_ms: u64,
 }
 
-/// `budget`: one is made, before the requests that it limits. `ok` when every node has shown it: one that lags behind lets requests pass that it should count.
+/// The value of `budget`, which creates a budget.
+///
+/// Every node must know the budget before its first request, because a lagging node would admit requests
+/// without counting them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Budget {
-    /// The workload's name for it, the same in all events.
+    /// The workload's name for the budget, which all events use.
     pub(crate) budget: String,
     pub(crate) unit: Unit,
     pub(crate) span: Span,
     pub(crate) limit: u64,
-    /// Whose requests are all requests of this one's, too: a team's organisation. All requests of that one belong to one of its parts.
+    /// The parent budget, such as a team's organisation. Every request of this budget also counts against the
+    /// parent. Every request of the parent belongs to one of its children.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) part_of: Option<String>,
 }
 
-/// What a budget counts.
+/// The quantity that a budget counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Unit {
     Tokens,
     Requests,
-    /// Requests at the same time.
+    /// Concurrent requests.
     Permits,
 }
 
-/// For how long a budget counts.
+/// The period over which a budget counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Span {
     Lifetime,
-    /// Anew in each window of so many milliseconds since 1970: a minute, an hour, a day in UTC.
+    /// A window of this many milliseconds, aligned to 1970, such as a minute, hour or day in UTC.
     WindowMs(u64),
-    /// A bucket, out of which its limit leaks in so many milliseconds.
+    /// A leaky bucket that drains its whole limit in this many milliseconds.
     BucketMs(u64),
 }
 
-/// `limit`: the limit of a budget is changed.
+/// The value of `limit`, which changes a budget's limit.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Limit {
     pub(crate) budget: String,
     pub(crate) limit: u64,
 }
 
-/// `request` when it begins: one request to a model.
+/// The value of a `request` invocation, which sends one chat request.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Request {
-    /// Its `x-request-id`, which the bill has, too. Anew for each request, also for one that repeats another's idempotency key.
+    /// The `x-request-id`, which also appears on the bill. It is unique even among requests with one
+    /// idempotency key.
     pub(crate) id: String,
     /// The workload's name for the API key.
     pub(crate) key: String,
-    /// What it reserves of each budget of its path: the most it can cost. It is never cut (`x-quorate-min-tokens`).
+    /// The amount that the request reserves from each of its budgets, which is the most that it can cost.
+    /// `x-quorate-min-tokens` keeps the node from reducing it.
     pub(crate) needs: BTreeMap<String, u64>,
-    /// Its `Idempotency-Key`.
+    /// The `Idempotency-Key` header.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) idempotency: Option<String>,
-    /// Its node held grants for it when it could last ask for some, and its key is `grant_only` or `open`: it must be served without a quorum.
+    /// Whether the request must be served even without a quorum. That holds if its key is `grant_only` or
+    /// `open`, and its node held a grant for it when it last reached the ledger.
     #[serde(default)]
     pub(crate) covered: bool,
-    /// Its client will not wait for the end.
+    /// Whether the client may hang up before the response is complete.
     #[serde(default)]
     pub(crate) leaves: bool,
 }
 
-/// `request` when it ends. `ok`: answered by the model to the last byte. `fail`: refused, and nothing was or will be sent to a provider (401, 403, 429,
-/// 503 of the gateway's own). `info`: everything else, as whatever may have been billed.
+/// The value of a `request` completion.
+///
+/// - `ok`: the client received the model's complete response.
+/// - `fail`: the client could not connect, or the gateway rejected the request with 401, 403, 409, 429 or
+///   certain 503 errors.
+/// - `info`: anything else, because the request may have been billed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Response {
-    /// The request's.
+    /// The request's id.
     pub(crate) id: String,
-    /// Of HTTP; `None` if none came.
+    /// The HTTP status, or `None` if there was no response.
     pub(crate) status: Option<u16>,
-    /// `error.code`.
+    /// The body's `error.code`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) code: Option<String>,
-    /// Of a 429: what its message says is "held by dead or unresponsive nodes".
+    /// The amount that the message of a 429 says is "held by dead or unresponsive nodes".
     #[serde(default)]
     pub(crate) in_doubt: u64,
-    /// A digest of the answer's body, for requests with an idempotency key.
+    /// A hash of the body, used to compare the responses for one idempotency key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) digest: Option<String>,
 }
 
-/// The codes of 429 that say something of a budget.
+/// The error codes with which a budget denies a request.
 const DENIALS: [&str; 7] = [
     "budget_held",
     "budget_in_doubt",
@@ -112,51 +127,56 @@ const DENIALS: [&str; 7] = [
 ];
 
 impl Response {
-    /// Whether it is a denial for a budget.
+    /// Returns whether a budget denied the request.
     pub(crate) fn is_denial(&self) -> bool {
         self.code.as_deref().is_some_and(|code| DENIALS.contains(&code))
     }
 
-    /// Whether nobody knows the key, as it says.
+    /// Returns whether the node rejected the API key as unknown.
     pub(crate) fn is_unknown_key(&self) -> bool {
         self.code.as_deref() == Some("invalid_api_key")
     }
 
-    /// Whether a node that is well may refuse a request of a workload so: its budget has too little, its key is revoked, or its idempotency key is another's.
+    /// Returns whether a healthy node may send this rejection: a budget is short, the key is revoked, or
+    /// another request has the idempotency key.
     pub(crate) fn is_expected_rejection(&self) -> bool {
         self.is_denial() || self.is_unknown_key() || self.status == Some(409)
     }
 }
 
-/// `bill`: of a provider's process, `ok`, one for each entry of its bill, at the time when it was read.
+/// The value of `bill` (the provider's process, type `ok`), which is one entry of the bill. The event's time
+/// is when the bill was read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct BillEntry {
-    /// The request's.
+    /// The request's id.
     pub(crate) id: String,
-    /// Of prompt and answer.
+    /// The sum of prompt and completion tokens.
     pub(crate) tokens: u64,
-    /// When it came, in nanoseconds of the history's clock, rounded up: it was there by then.
+    /// The arrival time on the history's clock. It is rounded up, so the request had certainly arrived by
+    /// then.
     pub(crate) from: u64,
-    /// When it ended, rounded down: it was there until then. `None`: it has not.
+    /// The end time, or `None` if the attempt is still open. It is rounded down, so the attempt certainly ran
+    /// until then.
     pub(crate) to: Option<u64>,
     /// `finished`, `cut`, `disconnected` or `open`.
     pub(crate) outcome: String,
 }
 
-/// `explain`: what the ledger says of a budget. It begins with `{"budget": NAME}`; `ok` has the answer of `GET /budgets/ID/explain` as it is, and `budget`.
+/// The result of `explain`: the response of `GET /budgets/ID/explain`, with `budget` added. The invocation's
+/// value is `{"budget": NAME}`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Balance {
     pub(crate) budget: String,
     pub(crate) limit: u64,
     pub(crate) used: u64,
-    /// To nodes, and not reported as used yet.
+    /// The amount that is granted to nodes and not yet reported as used.
     pub(crate) granted: u64,
     pub(crate) free: u64,
     pub(crate) in_doubt: u64,
     pub(crate) crash_charged: u64,
     pub(crate) overrun: u64,
     pub(crate) overspend: u64,
-    /// By how much grants exceed a limit that was lowered.
+    /// The amount by which grants exceed a lowered limit.
     pub(crate) excess: u64,
     pub(crate) spent_at_most: u64,
     #[serde(default)]
@@ -166,7 +186,7 @@ pub(crate) struct Balance {
     pub(crate) lines: Option<Reconciliation>,
 }
 
-/// A budget's records and adjustments, in [`Books`].
+/// A budget's usage records and adjustments, as part of a [`Balance`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Reconciliation {
     pub(crate) recorded: u64,
@@ -180,7 +200,7 @@ pub(crate) struct Reconciliation {
     pub(crate) partial: bool,
 }
 
-/// What a session holds of a budget, in [`Books`].
+/// One session's share of a budget, as part of a [`Balance`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Holding {
     pub(crate) session: u64,
@@ -189,91 +209,102 @@ pub(crate) struct Holding {
     pub(crate) granted: u64,
 }
 
-/// What is known of a session.
+/// The state of a session in the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SessionState {
-    /// It was declared dead.
+    /// The session was declared dead.
     InDoubt,
-    /// It reported the impossible.
+    /// The session sent an impossible report.
     Frozen,
-    /// It lives, perhaps.
+    /// Any other state, in which the session may be alive.
     #[serde(other)]
     Other,
 }
 
-/// `revoke`: an API key is revoked. `ok` when no node admits it any more.
+/// The value of `revoke`, which revokes an API key. After `ok`, no node may admit the key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Revocation {
-    /// The workload's name for it.
+    /// The workload's name for the key.
     pub(crate) key: String,
 }
 
-/// `read`, `write` of a register: its name and its number; `null` before it is read, and if there is none.
+/// The value of `read` and `write`: a register's name and value. The value is `null` in a read's invocation,
+/// and if the register does not exist.
 pub(crate) type Register = (String, Option<i64>);
 
-/// `cas` of a register: its name, which number must be there, which one comes instead. `fail` if it was surely not done, as when another one was there.
+/// The value of `cas`: a register's name, the expected value and the new value. A mismatch completes with
+/// `fail`.
 pub(crate) type Swap = (String, (i64, i64));
 
-/// `add` to the set of keys: a number of the workload's, in the label of a key that is made.
+/// The value of `add`: a number that the workload puts in the label of a new API key.
 pub(crate) type Element = u64;
 
-/// `find`, `ok`: a key that was added, and whether it is there. It begins with its number.
+/// The result of `find`: a key's number and whether the key exists. The invocation's value is the number
+/// alone.
 pub(crate) type FindResult = (Element, bool);
 
-/// `list`, `ok`: all that are there. It begins with `null`.
+/// The result of `list`: the numbers of all keys. The invocation's value is `null`.
 pub(crate) type Elements = Vec<Element>;
 
-/// `break` and `heal`, of a process whose name begins with `nemesis`: `invoke` before anything is touched, `ok` when all is done. `heal` has the value of its
-/// `break`.
+/// The value of `break` and its matching `heal`, from a process whose name starts with `nemesis`. The
+/// invocation precedes any change, and `ok` follows the last one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Fault {
-    /// Its number in the run.
+    /// The fault's number within the run.
     pub(crate) fault: u64,
-    /// As in the plan's `nemeses`.
+    /// One of the plan's `nemeses`.
     pub(crate) nemesis: String,
-    /// Which of the things that its nemesis does: `bridge`, `full`.
+    /// The kind of fault within its nemesis, such as `bridge` or `full`.
     #[serde(default)]
     pub(crate) kind: String,
-    /// Whom it strikes; all if it is none's in particular.
+    /// The target nodes. An empty list means all nodes.
     pub(crate) nodes: Vec<String>,
-    /// What becomes of them.
     pub(crate) effect: Effect,
-    /// How exactly, for readers.
+    /// The fault's parameters, or the error if `heal` failed.
     #[serde(default)]
     pub(crate) detail: Value,
 }
 
-/// What a fault means for the nodes that it strikes.
+/// The effect of a fault on its target nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Effect {
-    /// They go on, and serve what their grants cover.
+    /// The nodes keep running and must serve the requests that their grants cover.
     Hindered,
-    /// They run, but nobody can expect an answer: cut off from clients or providers, a disk that stands still.
+    /// The nodes run but need not respond, for example because they cannot reach the provider or their disk
+    /// stalls.
     Unserving,
-    /// They stand still, and go on later as if nothing had been.
+    /// The nodes are suspended, and later resume with their state intact.
     Paused,
-    /// They run, and what they hold is taken for spent: somebody thinks that they are dead.
+    /// The nodes run but are declared dead, so their grants count as spent.
     Doubted,
-    /// Their processes die, and come back with their disks.
+    /// The processes die and restart with their disks.
     Crashed,
-    /// They come back without their disks, or not at all.
+    /// The nodes return without their disks, or never return.
     Lost,
 }
 
-/// `ended`, `info`, of process `run`: a process ended, and nobody had killed it. `mistake`, the same: what it says of itself in its log, which no program should
-/// have to say. `snapshot`, the same: that it was behind, and was sent the leader's state.
+/// The value of three `info` events of the process `run`.
+///
+/// - `ended`: a process exited, and the harness had not sent it SIGKILL.
+/// - `mistake`: a process logged a panic or a diverged replica.
+/// - `snapshot`: a lagging node installed the leader's snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ProcessEvent {
-    /// A node or a provider.
+    /// The name of a node or the provider.
     pub(crate) process: String,
-    /// As the system has it: `exit status: 0`, `signal: 6 (SIGABRT)`; of a mistake, the line of its log.
+    /// The exit status, such as `exit status: 0` or `signal: 6 (SIGABRT)`. For the other events, the log
+    /// line.
     pub(crate) how: String,
 }
 
-/// `skip`, `info`, of a nemesis: a fault of the plan that this machine cannot make; of process `run`: the rest of a run that broke off for what this machine lacks.
-/// `failure`, the same: nothing is lacking, and it was not done; as when nodes found no cluster, or one does not drain.
+/// The value of two `info` events. A nemesis records them for one fault, and the process `run` for the rest
+/// of an aborted run.
+///
+/// - `skip`: this machine lacks a feature that the step needs.
+/// - `failure`: the step failed for another reason, for example because the cluster did not form or a node
+///   did not drain.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Skipped {
     pub(crate) nemesis: String,

@@ -1,37 +1,37 @@
-//! Invocations and their completions, put together.
+//! Pairs invocations with their completions, and parses their values.
 
 use super::{Event, History, Kind, Process};
 use anyhow::{Context, Result, bail, ensure};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 
-/// What somebody did, from its beginning to its end. `A` is what was asked, `B` what came of it.
+/// An invocation and its completion. `A` is the type of the input, and `B` that of the result.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Operation<A, B> {
-    /// The place of its first event in the history.
+    /// The index of the invocation in the history.
     pub(crate) index: usize,
-    /// Which node was asked.
+    /// The node that received the operation.
     pub(crate) node: Option<String>,
     pub(crate) input: A,
     pub(crate) outcome: Outcome<B>,
     pub(crate) began: u64,
-    /// When whoever did it heard of its end or gave it up; `None` if the run ended before.
+    /// The time at which the process got a result or gave up. `None` if the run ended first.
     pub(crate) completed: Option<u64>,
 }
 
-/// What came of an operation.
+/// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Outcome<B> {
-    /// It was done.
+    /// The operation took effect (`ok`).
     Done(B),
-    /// It was not, for certain; with what was said of it, if that can be read.
+    /// The operation certainly did not take effect (`fail`). The value is present if it could be parsed.
     Failed(Option<B>),
-    /// Maybe.
+    /// The operation may or may not take effect (`info`, or no completion).
     Unknown,
 }
 
 impl<A, B> Operation<A, B> {
-    /// What came of it if it was done.
+    /// Returns the result if the operation took effect.
     pub(crate) fn done(&self) -> Option<&B> {
         match &self.outcome {
             Outcome::Done(output) => Some(output),
@@ -39,7 +39,7 @@ impl<A, B> Operation<A, B> {
         }
     }
 
-    /// What was said when it was refused.
+    /// Returns the result if the operation certainly failed.
     pub(crate) fn failure(&self) -> Option<&B> {
         match &self.outcome {
             Outcome::Failed(output) => output.as_ref(),
@@ -47,7 +47,7 @@ impl<A, B> Operation<A, B> {
         }
     }
 
-    /// The same, with its answer as somebody else reads it; one that he cannot read is none.
+    /// Converts the result with `read`. If `read` rejects a successful result, the outcome becomes unknown.
     pub(crate) fn map_output<C>(self, read: impl Fn(B) -> Option<C>) -> Operation<A, C> {
         let outcome = match self.outcome {
             Outcome::Done(output) => read(output).map_or(Outcome::Unknown, Outcome::Done),
@@ -58,12 +58,13 @@ impl<A, B> Operation<A, B> {
         Operation { index, node, input, outcome, began, completed }
     }
 
-    /// Whether it may have been done, or may yet be.
+    /// Returns whether the operation may have taken effect, or may still do so.
     pub(crate) const fn may_be_done(&self) -> bool {
         !matches!(self.outcome, Outcome::Failed(_))
     }
 
-    /// After this instant it has no effect any more: an unclear one may have it at any time.
+    /// Returns the latest time at which the operation can take effect. That is `u64::MAX` if its outcome is
+    /// unknown.
     pub(crate) fn ended(&self) -> u64 {
         match self.outcome {
             Outcome::Done(_) | Outcome::Failed(_) => self.completed.unwrap_or(u64::MAX),
@@ -72,13 +73,14 @@ impl<A, B> Operation<A, B> {
     }
 }
 
-/// The places of an invocation and of its completion.
+/// The history indices of an invocation and its completion.
 pub(crate) type Pair = (usize, Option<usize>);
 
-/// Every invocation with its completion, in the order of invocations.
+/// Pairs every invocation with its completion, in order of invocation.
 ///
 /// # Errors
-/// The history is none: somebody does two things at a time, ends what never began, or comes back after an `info`.
+/// Fails if a process overlaps two operations or completes the wrong one. Also fails if a client completes an
+/// operation that it never invoked, or continues after an `info`.
 pub(crate) fn pairs(history: &History) -> Result<Vec<Pair>> {
     let mut pairs: Vec<Pair> = Vec::new();
     let mut open: BTreeMap<&Process, usize> = BTreeMap::new();
@@ -106,17 +108,17 @@ pub(crate) fn pairs(history: &History) -> Result<Vec<Pair>> {
                 }
             }
             (None, Process::Client(_)) => bail!("{} completes an operation that was never invoked", at()),
-            // What just happens: a plan, a bill.
+            // A standalone event, such as the plan or a bill entry.
             (None, Process::Other(_)) => {}
         }
     }
     Ok(pairs)
 }
 
-/// All operations of one name.
+/// Returns all operations named `f`.
 ///
 /// # Errors
-/// Names the event whose value is not what README.md says.
+/// Names the first event whose value has the wrong format.
 pub(crate) fn operations<A: DeserializeOwned, B: DeserializeOwned>(
     history: &History,
     pairs: &[Pair],
@@ -149,10 +151,10 @@ fn outcome<B: DeserializeOwned>(end: Option<(usize, &Event)>) -> Result<Outcome<
     })
 }
 
-/// What just happened, without an invocation: its place, and its value.
+/// Returns the index and value of each event named `f`. Meant for events that have no invocation.
 ///
 /// # Errors
-/// Names the event whose value is not what README.md says.
+/// Names the first event whose value has the wrong format.
 pub(crate) fn standalone_events<T: DeserializeOwned>(history: &History, f: &str) -> Result<Vec<(usize, T)>> {
     let named = history.events().iter().enumerate().filter(|(_, event)| event.f == f);
     named.map(|(index, event)| Ok((index, value(index, event)?))).collect()

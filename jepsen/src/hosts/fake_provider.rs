@@ -1,4 +1,4 @@
-//! Fake providers: what they are told to do, and their bills.
+//! Starts the fake provider, controls its faults and reads its bill. A run has only one provider.
 
 use super::namespaces::FOLDER;
 use super::process_supervisor::{ProcessSpec, Supervisor};
@@ -19,7 +19,7 @@ use std::time::Duration;
 const PORT: u16 = 9_000;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One on a machine of its own.
+/// The fake provider, on its own host.
 #[derive(Debug)]
 pub(crate) struct Provider {
     pub(crate) name: String,
@@ -28,7 +28,7 @@ pub(crate) struct Provider {
     _process: Supervisor,
 }
 
-/// An entry of its bill, as crates/fake-provider has it.
+/// A bill entry in the format of crates/fake-provider.
 #[derive(Deserialize)]
 struct Entry {
     request_id: String,
@@ -40,10 +40,10 @@ struct Entry {
 }
 
 impl Provider {
-    /// Starts one, and waits until it serves.
+    /// Starts the provider and waits until it responds.
     ///
     /// # Errors
-    /// It does not.
+    /// Fails if it does not respond in time.
     pub(crate) async fn start(
         name: &str,
         address: Ipv4Addr,
@@ -72,28 +72,28 @@ impl Provider {
         Ok(provider)
     }
 
-    /// From now on it does this, besides what it did.
+    /// Applies `changes` on top of the provider's current behaviour.
     ///
     /// # Errors
-    /// It does not know what that is.
+    /// Fails if the provider rejects them or does not respond.
     pub(crate) async fn configure(&self, changes: &Value) -> Result<()> {
         self.call(Method::POST, "/_control", Some(changes)).await?;
         Ok(())
     }
 
-    /// As it was when it was started.
+    /// Restores the provider's initial behaviour.
     ///
     /// # Errors
-    /// It does not answer.
+    /// Fails if the provider does not respond.
     pub(crate) async fn reset(&self) -> Result<()> {
         self.call(Method::DELETE, "/_control", None).await?;
         Ok(())
     }
 
-    /// Notes all that it has billed.
+    /// Records every bill entry in the history.
     ///
     /// # Errors
-    /// It does not answer.
+    /// Fails if the bill cannot be read or recorded.
     pub(crate) async fn read_bill(&self, recorder: &Recorder) -> Result<()> {
         let mut bill = self.call(Method::GET, "/_bill", None).await?;
         let entries: Vec<Entry> = serde_json::from_value(bill["entries"].take()).context("no bill")?;
@@ -111,7 +111,8 @@ impl Provider {
 }
 
 impl Entry {
-    /// Times of a bill are whole milliseconds that have begun.
+    /// Converts the entry to the history's clock. The bill's times are truncated to milliseconds, so the
+    /// start is rounded up.
     fn billed(self, clock: Clock) -> BillEntry {
         BillEntry {
             id: self.request_id,

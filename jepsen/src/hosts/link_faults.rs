@@ -1,4 +1,7 @@
-//! What happens to each frame on its way: pure, but for the lots it draws from a seed.
+//! Decides whether each frame is dropped, delayed or duplicated. The module does no I/O, and its random
+//! numbers come from a seed.
+//!
+//! Frames are never corrupted, because TLS would reject them anyway.
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -6,29 +9,29 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// From where to where: places of the switch.
+/// A directed link, as the switch ports of its source and destination.
 pub(crate) type Link = (usize, usize);
 
-/// What a fault does to the frames of its links. Shares are of all frames, from 0 to 1.
+/// The effect of a fault on the frames of its links. Probabilities range from 0 to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct LinkConditions {
-    /// Nothing gets through.
+    /// Whether every frame is dropped.
     pub(crate) cut: bool,
-    /// All come later by so much.
+    /// The delay added to every frame.
     pub(crate) delay_ms: u64,
-    /// So many are lost.
+    /// The probability that a frame is dropped.
     pub(crate) lost: f64,
-    /// So many come twice.
+    /// The probability that a frame is duplicated.
     pub(crate) doubled: f64,
-    /// So many are held back, so that others overtake them.
+    /// The probability that a frame is held back, so that later ones overtake it.
     pub(crate) overtaken: f64,
-    /// No more than so much in a second, each way.
+    /// The bandwidth limit in each direction.
     pub(crate) bytes_per_s: Option<u64>,
 }
 
 impl LinkConditions {
-    /// What it does above all, as tables call it.
+    /// Returns the name of the main effect, for reports.
     pub(crate) fn kind(&self) -> &'static str {
         let applies = [
             (self.cut, "cut"),
@@ -42,16 +45,17 @@ impl LinkConditions {
     }
 }
 
-/// For how long a frame is held back that is to be overtaken.
+/// The time for which a reordered frame is held back.
 const REORDER_DELAY: Duration = Duration::from_millis(20);
-/// What would wait longer for a slow link is dropped, as a router's full queue does.
+/// The longest wait for a slow link. A frame that would wait longer is dropped, as by a router with a full
+/// queue.
 const QUEUE_DELAY_MAX: Duration = Duration::from_millis(500);
 
-/// All links, and the faults on them.
+/// The active faults on all links.
 #[derive(Debug)]
 pub(crate) struct LinkFaults {
     faults: BTreeMap<u64, (BTreeSet<Link>, LinkConditions)>,
-    /// When a slow link has sent what waits for it.
+    /// The time at which each slow link will have sent its backlog.
     free_at: BTreeMap<Link, Duration>,
     rng: ChaCha8Rng,
 }
@@ -62,17 +66,17 @@ impl LinkFaults {
         Self { faults: BTreeMap::new(), free_at: BTreeMap::new(), rng }
     }
 
-    /// From now on links are like this, besides what else is wrong with them.
+    /// Adds a fault. Its effects combine with those of other faults on the same links.
     pub(crate) fn inject(&mut self, fault: u64, links: BTreeSet<Link>, conditions: LinkConditions) {
         self.faults.insert(fault, (links, conditions));
     }
 
-    /// That fault is over.
+    /// Removes a fault.
     pub(crate) fn heal(&mut self, fault: u64) {
         self.faults.remove(&fault);
     }
 
-    /// When each copy of a frame that is sent now arrives: none if it is lost.
+    /// Returns the arrival time of each copy of a frame that is sent at `now`. A dropped frame has none.
     pub(crate) fn pass(&mut self, link: Link, bytes: usize, now: Duration) -> Vec<Duration> {
         let mut copies = vec![now];
         for (links, conditions) in self.faults.values().filter(|(links, _)| links.contains(&link)) {

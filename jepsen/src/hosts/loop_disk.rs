@@ -1,4 +1,5 @@
-//! A disk of one machine: a file system in an image in memory, which can lose its power and everything that was not synced.
+//! A host's disk: an ext4 image in memory, mounted through a loop device. It can fill up, be corrupted, or
+//! lose power and with it all unsynced writes.
 
 use super::Unsupported;
 use super::namespaces::FOLDER;
@@ -15,15 +16,15 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Sparse: it takes as much memory as is written.
+/// The size of the image. It is sparse, so only written data takes memory.
 const SIZE: &str = "1G";
 const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Has the file system forget what it has not written yet, and refuse all else from then on (`EXT4_IOC_SHUTDOWN`, without a flush of its journal). Nothing
-/// in Debian but Python can say that to ext4.
+/// Makes ext4 drop its unwritten data and fail all further operations (`EXT4_IOC_SHUTDOWN`, without a journal
+/// flush). Python is the only standard Debian tool that can issue this ioctl.
 const SHUTDOWN_SCRIPT: &str =
     "import fcntl,os,struct,sys;fcntl.ioctl(os.open(sys.argv[1],0),0x8004587d,struct.pack('I',2))";
 
-/// The disk.
+/// A mounted disk image.
 #[derive(Debug)]
 pub(crate) struct Disk {
     image: String,
@@ -31,7 +32,7 @@ pub(crate) struct Disk {
     state: Mutex<State>,
 }
 
-/// Faults overlap: a disk may be filled while it has no power.
+/// The active faults. They can overlap: a disk may be filled while it has no power.
 #[derive(Clone, Copy, Debug)]
 struct State {
     has_power: bool,
@@ -39,10 +40,10 @@ struct State {
 }
 
 impl Disk {
-    /// Makes an empty one, and mounts it.
+    /// Creates and mounts an empty disk.
     ///
     /// # Errors
-    /// The kernel has no loop device or no ext4.
+    /// Fails if the kernel lacks loop devices or ext4.
     pub(crate) async fn create(name: &str) -> Result<Self> {
         let disk = Self {
             image: format!("{FOLDER}/{name}.image"),
@@ -60,35 +61,35 @@ impl Disk {
         Ok(disk)
     }
 
-    /// Where its files are.
+    /// Returns the mount point.
     pub(crate) fn folder(&self) -> PathBuf {
         self.mounted.clone().into()
     }
 
-    /// The power fails: what was not synced is gone, and every use of it fails until it is mounted again.
+    /// Cuts the power. Unsynced data is lost, and every operation fails until [`Self::power_up`].
     ///
     /// # Errors
-    /// The kernel cannot.
+    /// Fails if this machine cannot issue the ioctl.
     pub(crate) async fn cut_power(&self) -> Result<()> {
         self.change(|state| state.has_power = false)?;
-        // The one command with a word that has spaces in it.
+        // The script contains spaces, so `run` would split it.
         let argv = ["python3", "-c", SHUTDOWN_SCRIPT, &self.mounted].map(str::to_owned);
         run_argv(&argv).await.context(Unsupported("way to cut the power"))?;
         Ok(())
     }
 
-    /// Leaves no room; if it has no power, as soon as it has.
+    /// Fills the disk. If it has no power, it is filled when the power returns.
     ///
     /// # Errors
-    /// The disk takes no file at all.
+    /// Fails if the ballast file cannot be created.
     pub(crate) fn fill(&self) -> Result<()> {
         self.change(|state| state.is_full = true)
     }
 
-    /// Gives back what `fill` has taken.
+    /// Frees the space that [`Self::fill`] took.
     ///
     /// # Errors
-    /// The disk does not work.
+    /// Fails if the ballast file cannot be removed.
     pub(crate) fn make_room(&self) -> Result<()> {
         self.change(|state| state.is_full = false)
     }
@@ -101,7 +102,7 @@ impl Disk {
             State { has_power: true, is_full: true } => {
                 let left = rustix::fs::statvfs(self.folder())?;
                 let ballast = File::create(ballast)?;
-                // What another writer takes meanwhile is no longer there to be taken.
+                // This can fail if another writer takes some of the space first.
                 let _ =
                     rustix::fs::fallocate(ballast, FallocateFlags::empty(), 0, left.f_bavail * left.f_frsize);
             }
@@ -115,10 +116,11 @@ impl Disk {
         self.folder().join("ballast")
     }
 
-    /// Some bits of its files are others, wherever the seed says; none of a disk that has no power.
+    /// Flips `bits` bits in the data directory, at positions that `seed` selects. Does nothing if the disk
+    /// has no power.
     ///
     /// # Errors
-    /// The disk does not work, or has no files.
+    /// Fails on an I/O error, or if there are no files.
     pub(crate) fn corrupt(&self, seed: u64, bits: usize) -> Result<()> {
         if !self.state.lock().has_power {
             return Ok(());
@@ -137,20 +139,20 @@ impl Disk {
         Ok(())
     }
 
-    /// It is another one, and empty. Nobody may use the old one when this is asked.
+    /// Replaces the file system with an empty one.
     ///
     /// # Errors
-    /// Somebody does.
+    /// Fails if a process still uses the disk.
     pub(crate) async fn reformat(&self) -> Result<()> {
         self.unmount().await?;
         run(&format!("mkfs.ext4 -q -m 0 -F -E lazy_itable_init=1 {}", self.image)).await?;
         self.mount().await
     }
 
-    /// Power is back. Nobody may use the disk when this is asked.
+    /// Restores the power by remounting the disk.
     ///
     /// # Errors
-    /// Somebody uses it, or it is damaged.
+    /// Fails if a process still uses the disk, or if the file system is damaged.
     pub(crate) async fn power_up(&self) -> Result<()> {
         self.unmount().await?;
         self.mount().await?;
@@ -158,7 +160,7 @@ impl Disk {
     }
 
     async fn unmount(&self) -> Result<()> {
-        // A process that was killed lets go of its files a moment later.
+        // A killed process releases its files a moment later.
         let umount = format!("umount {}", self.mounted);
         eventually(UNMOUNT_TIMEOUT, "an idle disk", || run(&umount)).await?;
         Ok(())
@@ -170,7 +172,7 @@ impl Disk {
     }
 }
 
-/// All files of a folder that have a byte, in an order that is always the same.
+/// Collects all non-empty files under `folder`, in a deterministic order.
 fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
     let mut entries: Vec<_> = fs::read_dir(folder)?.collect::<Result<_, _>>()?;
     entries.sort_by_key(DirEntry::file_name);

@@ -1,4 +1,7 @@
-//! A bad machine for one process: late or failing writes to the disk, a clock that is off (tests/support/bad_machine.cpp, which is loaded into it).
+//! Injects fsync and clock faults into a process through `LD_PRELOAD` (tests/support/bad_machine.cpp).
+//!
+//! The library shifts only the wall clock. Faults of the monotonic clock are not tested, and nodes rely on
+//! that clock (G3).
 
 use super::Unsupported;
 use super::namespaces::FOLDER;
@@ -13,10 +16,10 @@ use std::path::PathBuf;
 const SOURCE: &str = include_str!("../../../tests/support/bad_machine.cpp");
 const LIBRARY: &str = "/run/bad_machine.so";
 
-/// Builds what is loaded into processes, once a run.
+/// Compiles the preloaded library. Called once per run.
 ///
 /// # Errors
-/// There is no C++ compiler.
+/// Fails if there is no C++ compiler.
 pub(crate) async fn build() -> Result<()> {
     let source = format!("{FOLDER}/bad_machine.cpp");
     fs::write(&source, SOURCE)?;
@@ -24,15 +27,16 @@ pub(crate) async fn build() -> Result<()> {
     Ok(())
 }
 
-/// What a process suffers, as bad_machine.cpp calls it.
+/// Fault settings, by the names that `bad_machine.cpp` uses.
 pub(crate) type HostFaults = BTreeMap<String, i64>;
 
-/// One machine, which begins well.
+/// The control file of one host's preloaded library. It starts with no faults.
 #[derive(Debug)]
 pub(crate) struct FaultInjector {
     file: PathBuf,
     faults: Mutex<BTreeMap<u64, HostFaults>>,
-    /// Whether its process was seen to have loaded the library. One that is linked statically does not, and suffers nothing.
+    /// Whether the host's process has loaded the library. A statically linked binary does not, so faults
+    /// would have no effect on it.
     is_loaded: bool,
 }
 
@@ -41,20 +45,20 @@ impl FaultInjector {
         Self { file: format!("{FOLDER}/{name}.machine").into(), faults: Mutex::default(), is_loaded: false }
     }
 
-    /// What its processes are started with.
+    /// Returns the environment variables that load the library into a process.
     pub(crate) fn environment(&self) -> [(&'static str, PathBuf); 2] {
         [("LD_PRELOAD", LIBRARY.into()), ("QUORATE_TEST_MACHINE", self.file.clone())]
     }
 
-    /// Looks whether a process that has these `maps` is on this machine at all.
+    /// Records whether the library appears in a process's memory `maps`.
     pub(crate) fn detect_library(&mut self, maps: &str) {
         self.is_loaded = maps.contains(LIBRARY);
     }
 
-    /// From now on these too, or instead of what the same fault did before.
+    /// Activates a fault, or replaces its earlier settings. Other faults stay active.
     ///
     /// # Errors
-    /// Its process would not feel them, or no memory is left for the file.
+    /// Fails if the process has not loaded the library, or if the control file cannot be written.
     pub(crate) fn inject(&self, fault: u64, settings: HostFaults) -> Result<()> {
         ensure!(
             self.is_loaded || settings.is_empty(),
@@ -63,10 +67,10 @@ impl FaultInjector {
         self.change(|faults| faults.insert(fault, settings))
     }
 
-    /// That fault is over.
+    /// Ends a fault.
     ///
     /// # Errors
-    /// No memory is left for the file.
+    /// Fails if the control file cannot be written.
     pub(crate) fn heal(&self, fault: u64) -> Result<()> {
         self.change(|faults| faults.remove(&fault))
     }
@@ -81,7 +85,7 @@ impl FaultInjector {
         for (name, number) in faults.values().flatten() {
             writeln!(text, "{name} {number}")?;
         }
-        // At once: a process never reads half of it.
+        // Replace the file atomically, so that the process never reads half of it.
         let fresh = self.file.with_extension("new");
         fs::write(&fresh, text)?;
         Ok(fs::rename(fresh, &self.file)?)

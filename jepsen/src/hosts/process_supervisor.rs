@@ -1,4 +1,4 @@
-//! A process on a machine that is kept running as a service manager would, unless somebody wants it dead.
+//! Supervises a host's process as a service manager would, and lets nemeses kill, pause or restart it.
 
 use crate::history::Kind;
 use crate::history::event_values::ProcessEvent;
@@ -17,26 +17,27 @@ use tokio::process::{Child, Command};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// Between the end of a process and its next start.
+/// The delay before a process that exited is started again.
 const RESTART_PAUSE: Duration = Duration::from_millis(500);
 
-/// Longer than any node may take to drain.
+/// The time that a process has to stop after SIGTERM. It is longer than any node may take to drain.
 const STOP_LIMIT: Duration = Duration::from_secs(120);
 
-/// Whoever ends with one of these is not started again by itself (`RestartPreventExitStatus` of cluster/systemd/quorate.service).
+/// The exit codes after which a process is not restarted (`RestartPreventExitStatus` in
+/// cluster/systemd/quorate.service).
 const NO_RESTART_CODES: [i32; 7] = [72, 73, 74, 75, 77, 78, 79];
 
-/// How to start it.
+/// The description of a process to start.
 #[derive(Clone, Debug)]
 pub(crate) struct ProcessSpec {
-    /// The machine.
+    /// The host's name, which is also that of its network namespace.
     pub(crate) host: String,
-    /// Program and arguments.
+    /// The program and its arguments.
     pub(crate) argv: Vec<String>,
     pub(crate) environment: Vec<(&'static str, PathBuf)>,
-    /// Where it says what it says.
+    /// The file that receives standard output and standard error.
     pub(crate) log: PathBuf,
-    /// Where it is noted when it ends by itself.
+    /// The history in which exits are recorded.
     pub(crate) recorder: Arc<Recorder>,
 }
 
@@ -52,30 +53,30 @@ impl ProcessSpec {
 
     fn record_exit(&self, how: String) {
         let ended = ProcessEvent { process: self.host.clone(), how };
-        // A history that cannot be written ends the run at the next thing that somebody does.
+        // If the history cannot be written, the next operation fails and ends the run.
         let _ = self.recorder.record(&Actor::other("run"), Kind::Info, "ended", ended);
     }
 }
 
-/// The process, or what keeps it.
+/// A handle to a supervised process.
 #[derive(Debug)]
 pub(crate) struct Supervisor {
-    /// Faults that want it dead: it runs while there is none.
+    /// The faults that keep the process dead. It runs only while this set is empty.
     killed_by: watch::Sender<BTreeSet<u64>>,
-    /// Faults for which its time stands still, also if it is started meanwhile.
+    /// The faults that keep the process paused, even across a restart.
     paused_by: Arc<Mutex<BTreeSet<u64>>>,
-    /// It was told to stop, and went on.
+    /// Whether the process has ever kept running after SIGTERM.
     ignored_stop: AtomicBool,
-    /// While it runs.
+    /// The process id, while the process runs.
     pid: watch::Receiver<Option<Pid>>,
     _task: JoinSet<()>,
 }
 
 impl Supervisor {
-    /// Starts it with an empty log, and goes on at once.
+    /// Truncates the log and starts the process in the background.
     ///
     /// # Errors
-    /// The log cannot be written.
+    /// Fails if the log cannot be created.
     pub(crate) fn start(spec: ProcessSpec) -> Result<Self> {
         File::create(&spec.log).with_context(|| format!("cannot write {}", spec.log.display()))?;
         let (killed_by, receiver) = watch::channel(BTreeSet::new());
@@ -87,21 +88,21 @@ impl Supervisor {
         Ok(Self { killed_by, paused_by, ignored_stop: AtomicBool::new(false), pid, _task: task })
     }
 
-    /// `kill -9`, and nobody starts it before that fault is healed. Returns when it is dead.
+    /// Sends SIGKILL and waits until the process is dead. It stays dead until `fault` is healed.
     pub(crate) async fn kill(&self, fault: u64) {
         self.killed_by.send_modify(|faults| _ = faults.insert(fault));
-        // It fails only if the keeper is gone, and with it the process.
+        // This fails only if the supervising task is gone, and with it the process.
         let _ = self.pid.clone().wait_for(Option::is_none).await;
     }
 
-    /// Stops its time.
+    /// Sends SIGSTOP. The process stays paused until `fault` is healed.
     pub(crate) fn pause(&self, fault: u64) {
         let mut paused_by = self.paused_by.lock();
         paused_by.insert(fault);
         self.signal(Signal::STOP);
     }
 
-    /// Asks it to stop; whoever keeps it starts it again. Returns when it has ended, or does not for so long that it never will.
+    /// Sends SIGTERM and waits up to [`STOP_LIMIT`] for the process to exit. The supervisor then restarts it.
     pub(crate) async fn restart(&self) {
         let before = *self.pid.borrow();
         self.signal(Signal::TERM);
@@ -112,21 +113,21 @@ impl Supervisor {
         }
     }
 
-    /// What it has in its memory, and from which files.
+    /// Returns the process's memory map from `/proc`.
     ///
     /// # Errors
-    /// It does not run.
+    /// Fails if the process is not running.
     pub(crate) fn maps(&self) -> Result<String> {
         let pid = self.pid.borrow().context("a process has ended")?;
         Ok(fs::read_to_string(format!("/proc/{}/maps", pid.as_raw_nonzero()))?)
     }
 
-    /// Whether it has stopped each time that it was told to.
+    /// Returns whether the process has stopped after every SIGTERM.
     pub(crate) fn always_stopped(&self) -> bool {
         !self.ignored_stop.load(Ordering::Relaxed)
     }
 
-    /// What that fault did to it is over: it runs again when no other holds it.
+    /// Ends a fault. The process runs again unless another fault keeps it dead or paused.
     pub(crate) fn heal(&self, fault: u64) {
         self.killed_by.send_modify(|faults| _ = faults.remove(&fault));
         let mut paused_by = self.paused_by.lock();
@@ -142,12 +143,12 @@ impl Supervisor {
 
 fn send(pid: Option<Pid>, signal: Signal) {
     if let Some(pid) = pid {
-        // One that has just ended needs none.
+        // A process that has just exited needs no signal.
         let _ = kill_process(pid, signal);
     }
 }
 
-/// Who is told that it runs.
+/// The supervising task's side of the state that it shares with [`Supervisor`].
 struct PidPublisher {
     pid: watch::Sender<Option<Pid>>,
     paused_by: Arc<Mutex<BTreeSet<u64>>>,
@@ -155,7 +156,7 @@ struct PidPublisher {
 
 impl PidPublisher {
     fn publish(&self, pid: Option<Pid>) {
-        // Held until it is known: whoever pauses it now finds it.
+        // Hold the lock while publishing the id, so that a concurrent pause cannot miss the new process.
         let paused_by = self.paused_by.lock();
         self.pid.send_replace(pid);
         if !paused_by.is_empty() {
@@ -175,7 +176,8 @@ async fn supervise(
         let Exit::ByItself(how, code) = exit else { continue };
         spec.record_exit(how);
         if code.is_some_and(|code| NO_RESTART_CODES.contains(&code)) {
-            // Until whoever mends it has killed it: the next start finds something else.
+            // Wait until a nemesis kills the node to repair it. A restart before that would fail in the same
+            // way.
             await_kill(&mut killed_by).await;
             continue;
         }
@@ -183,10 +185,10 @@ async fn supervise(
     }
 }
 
-/// How a process ended.
+/// The way in which a process ended.
 enum Exit {
     Killed,
-    /// What is said of it, and its exit code if there is one.
+    /// A description of the exit, and the exit code if there is one.
     ByItself(String, Option<i32>),
 }
 
@@ -206,15 +208,15 @@ async fn run_once(
             Err(error) => Exit::ByItself(error.to_string(), None),
         },
         () = await_kill(killed_by) => {
-            // It fails only if the process has ended by now.
+            // This fails only if the process has already exited.
             let _ = child.kill().await;
             Exit::Killed
         }
     }
 }
 
-/// Waits until some fault wants it dead.
+/// Waits until a fault requires the process to be dead.
 async fn await_kill(killed_by: &mut watch::Receiver<BTreeSet<u64>>) {
-    // It fails only if nobody can want that any more, and then the run is over.
+    // This fails only if the supervisor was dropped, at the end of the run.
     let _ = killed_by.wait_for(|faults| !faults.is_empty()).await;
 }

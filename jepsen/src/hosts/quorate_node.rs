@@ -1,4 +1,4 @@
-//! A node of the cluster: a machine with a disk, and the program on it as an operator would run it.
+//! One Quorate node: its disk, its configuration and its supervised process.
 
 use super::Unsupported;
 use super::loop_disk::Disk;
@@ -15,42 +15,40 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-/// By how much the clock of the leader may be off, and how soon it is missed: the wide-area profile of docs/configuration.md, for machines that share two
-/// processors among all nodes.
+/// The Raft timing of the wide-area profile in docs/configuration.md. All nodes may have to share two cores.
 const HEARTBEAT_MS: u64 = 150;
 const ELECTION_MS: u64 = 500;
-/// So few that whoever is away for some seconds is sent a snapshot.
+/// A low threshold, so that a node that is down for a few seconds needs a snapshot.
 const SNAPSHOT_ENTRIES: u64 = 300;
-/// No load balancer has to see that a node is drained.
+/// A short delay, because no load balancer has to notice a drain.
 const UNREADY_MS: u64 = 300;
-/// For how long a node that is cut off may admit a revoked key.
+/// The longest time for which a partitioned node may admit a revoked key.
 pub(crate) const REVOCATION_BOUND_MS: u64 = 4_000;
 
-/// The node.
+/// A node and the handles through which nemeses inject faults into it.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) name: String,
-    /// Where clients ask.
     pub(crate) client_url: String,
-    /// Where operators ask.
     pub(crate) admin_url: String,
     pub(crate) disk: Disk,
     pub(crate) injector: FaultInjector,
     pub(crate) process: Supervisor,
-    /// Whether it did what it is there for when a client last heard of it.
+    /// Whether the node served, or legitimately rejected, the last request that a client completed.
     pub(crate) serves: AtomicBool,
 }
 
-/// Where a node finds the token by which it joins.
+/// Returns the path from which nodes read their join token.
 pub(crate) fn join_token_file() -> String {
     format!("{FOLDER}/join-token")
 }
 
 impl Node {
-    /// Makes its machine whole and starts it; it waits until it is founded or may join.
+    /// Creates the node's disk and configuration, and starts it. The node then waits to be bootstrapped or to
+    /// join.
     ///
     /// # Errors
-    /// This machine cannot make such disks.
+    /// Fails if this machine cannot create the disk or the node's files.
     pub(crate) async fn start(
         name: &str,
         index: usize,
@@ -78,19 +76,19 @@ impl Node {
         Ok(Self { name: name.to_owned(), client_url, admin_url, disk, injector, process, serves })
     }
 
-    /// Empties its memory file system, as a reboot does.
+    /// Empties the runtime directory, as a reboot does.
     ///
     /// # Errors
-    /// The directory cannot be replaced.
+    /// Fails if the directory cannot be replaced.
     pub(crate) fn lose_memory(&self) -> Result<()> {
         fs::remove_dir_all(runtime_dir(&self.name))?;
         Ok(fs::create_dir(runtime_dir(&self.name))?)
     }
 
-    /// From its next start on it is this program.
+    /// Selects the binary that the node runs from its next start.
     ///
     /// # Errors
-    /// No memory is left for a link.
+    /// Fails if the symbolic link cannot be replaced.
     pub(crate) fn install(&self, program: &Path) -> Result<()> {
         let installed = format!("{FOLDER}/{}.quorate", self.name);
         let fresh = format!("{installed}.new");

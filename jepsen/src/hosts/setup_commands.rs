@@ -1,22 +1,22 @@
-//! The small commands by which machines are made.
+//! Runs the system commands that set up hosts, such as `ip` and `mount`.
 
 use anyhow::{Context, Result, ensure};
 use std::process::Stdio;
 use tokio::process::Command;
 
-/// Runs words that have no spaces in them, and returns what was said.
+/// Splits `line` at whitespace, runs it and returns its standard output.
 ///
 /// # Errors
-/// The program is missing, or ended badly: with what it said of that.
+/// Fails if the program is missing or exits with an error. The message includes its standard error.
 pub(crate) async fn run(line: &str) -> Result<String> {
     let argv: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
     run_argv(&argv).await
 }
 
-/// Runs lines one after the other.
+/// Runs the commands in order.
 ///
 /// # Errors
-/// The first that ends badly.
+/// Stops at the first command that fails.
 pub(crate) async fn run_all(lines: impl IntoIterator<Item = String>) -> Result<()> {
     for line in lines {
         run(&line).await?;
@@ -24,10 +24,10 @@ pub(crate) async fn run_all(lines: impl IntoIterator<Item = String>) -> Result<(
     Ok(())
 }
 
-/// Runs a program with its arguments.
+/// Runs a program with its arguments and returns its standard output.
 ///
 /// # Errors
-/// As [`run`].
+/// See [`run`].
 pub(crate) async fn run_argv(argv: &[String]) -> Result<String> {
     let (program, arguments) = argv.split_first().context("no words")?;
     let mut command = Command::new(program);

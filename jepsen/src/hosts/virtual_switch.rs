@@ -1,4 +1,5 @@
-//! The switch: one virtual network card in each machine, and what carries frames from one to the other as `wires` says.
+//! A user-space Ethernet switch. Each host has a TAP device, and the switch forwards frames between them as
+//! [`LinkFaults`] dictates.
 
 use super::link_faults::{Link, LinkConditions, LinkFaults};
 use super::setup_commands::{run, run_all};
@@ -15,30 +16,30 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_tun::Tun;
 
-/// The largest frame: 1500 bytes and its head, with room to spare.
+/// The size of the frame buffer: 1,500 bytes of payload plus the header, with room to spare.
 const FRAME_BYTES_MAX: usize = 2_048;
-/// Frames on their way to one machine; what comes beyond is dropped, as a switch does.
+/// The capacity of each host's inbound channel. Further frames are dropped, as on a real switch.
 const FRAMES_MAX: usize = 16_384;
-/// The first bytes of addresses of network cards; the last is the place.
+/// The first five bytes of every MAC address. The sixth is the switch port.
 const MAC_PREFIX: [u8; 5] = [0x02, 0, 0, 0, 0];
 
-/// All machines, and the links between them.
+/// The switch and its forwarding tasks.
 #[derive(Debug)]
 pub(crate) struct Network {
     link_faults: Arc<Mutex<LinkFaults>>,
     _forwarders: JoinSet<()>,
 }
 
-/// The address of a machine by its place.
+/// Returns the IP address of the host at a switch port.
 pub(crate) fn address(port: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 0, 0, u8::try_from(port + 1).unwrap_or(u8::MAX))
 }
 
 impl Network {
-    /// Makes a machine for each name, and one more place for this process, which comes last.
+    /// Creates a network namespace and a port for each name. The last port belongs to this process.
     ///
     /// # Errors
-    /// The kernel has no virtual network cards, or this process may not use them.
+    /// Fails if the kernel has no TAP devices, or this process may not use them.
     pub(crate) async fn build(clock: Clock, seed: u64, names: &[&str]) -> Result<Self> {
         let mut taps = Vec::new();
         for (port, name) in names.iter().enumerate() {
@@ -58,12 +59,12 @@ impl Network {
         Ok(Self { link_faults: Arc::clone(&link_faults), _forwarders: forwarders(clock, taps, &link_faults) })
     }
 
-    /// Breaks links.
+    /// Applies a fault to `links`.
     pub(crate) fn inject(&self, fault: u64, links: BTreeSet<Link>, conditions: LinkConditions) {
         self.link_faults.lock().inject(fault, links, conditions);
     }
 
-    /// Mends what that fault has broken.
+    /// Removes a fault from its links.
     pub(crate) fn heal(&self, fault: u64) {
         self.link_faults.lock().heal(fault);
     }
@@ -83,10 +84,12 @@ async fn set_up(port: usize, ip: &str) -> Result<()> {
     Ok(())
 }
 
-/// A frame, and when it arrives. Of those that arrive at the same instant the first comes first.
+/// A frame with its arrival time and sequence number. The sequence number keeps a sender's simultaneous
+/// frames in order.
 type Frame = Reverse<(Duration, u64, Vec<u8>)>;
 
-/// For each machine one task that takes what it sends, and one that brings what it is sent.
+/// Spawns two tasks for each host: one reads the frames that it sends, and one delivers the frames addressed
+/// to it.
 fn forwarders(clock: Clock, taps: Vec<Arc<Tun>>, link_faults: &Arc<Mutex<LinkFaults>>) -> JoinSet<()> {
     let mut forwarders = JoinSet::new();
     let (queues, receivers): (Vec<_>, Vec<_>) = taps.iter().map(|_| mpsc::channel(FRAMES_MAX)).unzip();
@@ -117,7 +120,7 @@ struct Ingress {
 impl Ingress {
     async fn run(mut self, tap: Arc<Tun>) {
         let mut frame = vec![0; FRAME_BYTES_MAX];
-        // A card fails when its machine is gone, and that is when the run ends.
+        // A TAP device fails only when its host is gone, at the end of the run.
         while let Ok(length) = tap.recv(&mut frame).await {
             self.forward(&frame[..length]);
         }
@@ -131,7 +134,7 @@ impl Ingress {
             self.sequence += 1;
             let now = Duration::from_nanos(self.clock.now());
             for arrives in self.link_faults.lock().pass((self.port, port), frame.len(), now) {
-                // A full queue drops, as a switch does.
+                // A full queue drops the frame, as on a real switch.
                 let _ = self.queues[port].try_send(Reverse((arrives, self.sequence, frame.to_vec())));
             }
         }
@@ -144,7 +147,7 @@ async fn deliver(clock: Clock, tap: Arc<Tun>, mut receiver: mpsc::Receiver<Frame
         let now = Duration::from_nanos(clock.now());
         while let Some(frame) = waiting.peek_mut().filter(|next| next.0.0 <= now) {
             let Reverse((_, _, frame)) = PeekMut::pop(frame);
-            // A machine that takes nothing loses it.
+            // A host that does not accept the frame loses it.
             let _ = tap.send(&frame).await;
         }
         let next = waiting.peek().map(|Reverse((arrives, ..))| arrives.saturating_sub(now));

@@ -1,4 +1,4 @@
-//! What can be done to a cluster: to its links, to its nodes, to its providers.
+//! Injects and heals the faults of a cluster: on its links, its nodes, its provider and its leadership.
 
 use super::node_fault::{Injection, NodeFault};
 use super::partition_shapes::{self, Shape};
@@ -13,46 +13,46 @@ use serde_json::{Value, json};
 use std::future::pending;
 use std::time::Duration;
 
-/// Links that flap are cut for so long, and whole for so long.
+/// The time for which a flapping link stays down, and then up.
 const FLAP: Duration = Duration::from_millis(400);
-/// Between two leaders.
+/// The pause between two leadership transfers.
 const NEXT_LEADER: Duration = Duration::from_millis(700);
-/// After a node that did not move the lead.
+/// The pause before asking the next node to transfer leadership.
 const NEXT_NODE: Duration = Duration::from_millis(100);
-/// For so long nodes are asked to hand the lead over for the first time: two elections.
+/// The deadline for the first leadership transfer. It allows for two elections.
 const FIRST_LEADER: Duration = Duration::from_secs(2);
 const CUT: LinkConditions =
     LinkConditions { cut: true, delay_ms: 0, lost: 0.0, doubled: 0.0, overtaken: 0.0, bytes_per_s: None };
 
-/// What is done.
+/// One fault, as `plan.json` and the history describe it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ClusterFault {
-    /// These links are cut.
+    /// Cuts these links.
     Cut { shape: Shape, links: Vec<Link> },
-    /// They are cut and whole in turn.
+    /// Cuts and restores these links in turn.
     Flap { shape: Shape, links: Vec<Link> },
-    /// Whoever leads then is cut off from all other nodes.
+    /// Cuts the current leader off from all other nodes.
     CutLeader,
-    /// These cannot reach providers.
+    /// Cuts these nodes off from the provider.
     CutProvider(Vec<usize>),
-    /// All links between nodes are like this.
+    /// Degrades all links between nodes.
     Weather(LinkConditions),
-    /// Nodes, each by itself.
+    /// Injects a fault into each target node.
     Harm(FaultTarget, NodeFault),
-    /// Providers behave like this.
+    /// Changes the provider's behaviour.
     Misbehave { kind: String, changes: Value },
-    /// Another node shall lead, again and again.
+    /// Transfers leadership repeatedly.
     MoveLead,
 }
 
-/// Whom a fault strikes.
+/// The nodes that a [`NodeFault`] targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum FaultTarget {
-    /// By their places.
+    /// The nodes with these indices.
     Nodes(Vec<usize>),
-    /// Whoever leads then.
+    /// The node that leads when the fault starts.
     Leader,
 }
 
@@ -69,7 +69,7 @@ impl FaultTarget {
 }
 
 impl ClusterFault {
-    /// Which of the things that its nemesis does it is, whatever its numbers: a soak counts faults by it.
+    /// Returns the kind of fault within its nemesis, without its parameters. A soak counts faults by kind.
     pub(crate) fn kind(&self, n_nodes: usize) -> String {
         let kind = match self {
             Self::Cut { shape, .. } => shape.kind(),
@@ -84,7 +84,7 @@ impl ClusterFault {
         kind.to_owned()
     }
 
-    /// What it means for those whom it strikes.
+    /// Returns the effect on the target nodes.
     pub(crate) fn effect(&self) -> Effect {
         match self {
             Self::Cut { .. } | Self::Flap { .. } | Self::CutLeader | Self::Weather(_) | Self::MoveLead => {
@@ -95,12 +95,13 @@ impl ClusterFault {
         }
     }
 
-    /// Whether a session is declared dead for it.
+    /// Returns whether injecting or healing the fault declares sessions dead.
     pub(crate) fn expires_sessions(&self) -> bool {
         matches!(self, Self::Harm(_, NodeFault::Lose | NodeFault::Misjudge | NodeFault::Corrupt(_)))
     }
 
-    /// The places of those whom it strikes now; none if it is nobody in particular.
+    /// Returns the indices of the current target nodes, or an empty list if the fault has no particular
+    /// target.
     pub(crate) async fn targets(&self, env: &Environment) -> Vec<usize> {
         match self {
             Self::Cut { links, .. } | Self::Flap { links, .. } => {
@@ -115,10 +116,10 @@ impl ClusterFault {
         }
     }
 
-    /// Strikes.
+    /// Injects the fault.
     ///
     /// # Errors
-    /// This machine cannot do that; a part may be done.
+    /// Fails if this machine or the cluster cannot carry it out. The fault may then be partly in effect.
     pub(crate) async fn inject(&self, env: &Environment, fault: u64, targets: &[usize]) -> Result<Injection> {
         match self {
             Self::Misbehave { changes, .. } => env.provider.configure(changes).await?,
@@ -144,7 +145,7 @@ impl ClusterFault {
         let (links, weather) = match self {
             Self::Cut { links, .. } | Self::Flap { links, .. } => (links.clone(), CUT),
             Self::CutLeader => (partition_shapes::alone(targets[0], n_nodes), CUT),
-            // The place of the provider is behind those of the nodes.
+            // The provider's switch port follows those of the nodes.
             Self::CutProvider(nodes) => {
                 (nodes.iter().flat_map(|node| [(*node, n_nodes), (n_nodes, *node)]).collect(), CUT)
             }
@@ -156,10 +157,10 @@ impl ClusterFault {
         injection
     }
 
-    /// What goes on until it is healed; it never ends by itself.
+    /// Keeps a changing fault going until the future is dropped. It never completes successfully.
     ///
     /// # Errors
-    /// This machine cannot go on with it.
+    /// Fails if a clock cannot be updated.
     pub(crate) async fn sustain(&self, env: &Environment, fault: u64, targets: &[usize]) -> Result<()> {
         match self {
             Self::Flap { .. } => loop {
@@ -186,10 +187,10 @@ impl ClusterFault {
         pending().await
     }
 
-    /// Undoes it, also if only a part was done.
+    /// Heals the fault, even if it was only partly injected.
     ///
     /// # Errors
-    /// Something cannot be mended: the run is over.
+    /// Fails if the cluster cannot be repaired.
     pub(crate) async fn heal(&self, env: &Environment, fault: u64, targets: &[usize]) -> Result<()> {
         env.network.heal(fault);
         match self {
@@ -209,7 +210,8 @@ impl ClusterFault {
     }
 }
 
-/// Asks one node after the other, from `first` on, until the lead is handed over. Whoever is asked may have no leader, or be dead.
+/// Asks each node in turn, starting at `first`, until one transfers leadership. A node may be dead or know no
+/// leader.
 async fn transfer_leadership(env: &Environment, first: usize) {
     for node in (0..env.nodes.len()).cycle().skip(first) {
         let reply = env.admin.send(node, Method::POST, "/cluster/transfer-leader", Some(&json!({}))).await;

@@ -1,4 +1,4 @@
-//! Carries out what was planned, and notes it.
+//! Carries out a nemesis's schedule and records each step in the history.
 
 use super::fault_schedule::ScheduledFault;
 use super::node_fault::Injection;
@@ -13,10 +13,11 @@ use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
-/// All strokes of one nemesis, one after the other.
+/// Injects and heals the faults of one nemesis, one after the other. A failure to inject or heal is recorded
+/// in the history.
 ///
 /// # Errors
-/// The history cannot be written. What this machine cannot do is noted, what the cluster does not, and what cannot be mended.
+/// Fails if the history cannot be written, or an injected fault cannot be sustained.
 pub(crate) async fn run_nemesis(
     env: &Environment,
     nemesis: Nemesis,
@@ -27,7 +28,7 @@ pub(crate) async fn run_nemesis(
     let record = |kind, f, fault: &Fault| env.recorder.record(&actor, kind, f, fault);
     for ScheduledFault { fault: number, begins_ms, ends_ms, blow, .. } in schedule {
         let ends = begins + Duration::from_millis(ends_ms);
-        // To mend the one before can take long.
+        // Healing the previous fault may have taken until after the end of this one.
         if begins.elapsed() > Duration::from_millis(ends_ms) {
             continue;
         }
@@ -57,7 +58,7 @@ pub(crate) async fn run_nemesis(
         }
         record(Kind::Invoke, "heal", &fault)?;
         if let Err(error) = blow.heal(env, number, &targets).await {
-            // That is for the checks. Whoever breaks more now shows nothing new.
+            // The survival checker reports this. Further faults from this nemesis would show nothing new.
             return record(Kind::Fail, "heal", &Fault { detail: json!(format!("{error:#}")), ..fault });
         }
         record(Kind::Ok, "heal", &fault)?;

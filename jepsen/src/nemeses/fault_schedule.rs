@@ -1,4 +1,4 @@
-//! Which fault strikes whom, when, and for how long: pure, from a seed to a list.
+//! Derives the fault schedule from a seed: which fault hits which nodes, when, and for how long.
 
 use super::cluster_fault::{ClusterFault, FaultTarget};
 use super::node_fault::NodeFault;
@@ -13,32 +13,33 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// Between two faults of one nemesis, and before its first.
+/// The pause before each fault of a nemesis.
 const PAUSE_MS: std::ops::Range<u64> = 1_000..4_000;
-/// For how long one lasts: some are over before anybody notices, some outlast every lease.
+/// The duration of a fault. Some end before the cluster notices, and some outlast every lease.
 const LENGTH_MS: std::ops::Range<u64> = 500..8_000;
 
-/// By how much clocks are off: less than a node minds, more, and hours.
+/// The clock offsets, from one that a node tolerates up to hours.
 const CLOCK_OFFSETS_MS: [i64; 4] = [400, 3_000, 60_000, CLOCK_OFF_MS_MAX.cast_signed()];
-/// The most of them.
+/// The largest clock offset.
 pub(crate) const CLOCK_OFF_MS_MAX: u64 = 7_200_000;
 
-/// The most that a clock gains or loses in a second.
+/// The most that a drifting clock gains or loses per second.
 const DRIFT_MS: i64 = 500;
 
-/// One fault.
+/// One entry of the schedule, as `plan.json` shows it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ScheduledFault {
-    /// Its number in the run.
+    /// The fault's number within the run.
     pub(crate) fault: u64,
     pub(crate) nemesis: Nemesis,
-    /// Since nemeses were let loose.
+    /// The start, measured from when the nemeses begin.
     pub(crate) begins_ms: u64,
     pub(crate) ends_ms: u64,
     pub(crate) blow: ClusterFault,
 }
 
-/// The strokes of all nemeses, each with lots of its own: one that is left out changes nothing of the others.
+/// Returns the schedule of all nemeses. Each has its own random stream, so that leaving one out does not
+/// change the faults of the others.
 pub(crate) fn plan(seed: u64, nemeses: &[Nemesis], n_nodes: usize, length_ms: u64) -> Vec<ScheduledFault> {
     let mut schedule = Vec::new();
     for nemesis in nemeses {
@@ -57,7 +58,8 @@ pub(crate) fn plan(seed: u64, nemeses: &[Nemesis], n_nodes: usize, length_ms: u6
     schedule
 }
 
-/// Every kind of fault that a nemesis makes on five nodes: those of a day, in which the rarest comes hundreds of times.
+/// Returns every kind of fault that a nemesis injects on five nodes. It samples a day's schedule, in which
+/// the rarest kind occurs hundreds of times.
 pub(crate) fn kinds(nemesis: Nemesis) -> BTreeSet<String> {
     plan(0, &[nemesis], 5, 86_400_000).iter().map(|entry| entry.blow.kind(5)).collect()
 }
@@ -102,7 +104,7 @@ fn choose_fault(rng: &mut ChaCha8Rng, nemesis: Nemesis, n_nodes: usize) -> Clust
             let corrupt = NodeFault::Corrupt(rng.random_range(1..200));
             let node_faults =
                 [NodeFault::Drain, NodeFault::Remove, NodeFault::Lose, NodeFault::Misjudge, corrupt];
-            // One at a time: a majority that is lost with its disks is lost for good.
+            // Target only one node, because a majority that loses its disks cannot recover.
             let node = FaultTarget::Nodes(vec![rng.random_range(0..n_nodes)]);
             ClusterFault::Harm(node, node_faults.choose(rng).expect("there are harms").clone())
         }
@@ -126,7 +128,8 @@ fn weather(rng: &mut ChaCha8Rng) -> LinkConditions {
     }
 }
 
-/// What providers do, as crates/fake-provider knows it. They never say less than they bill: who believed that would be no worse than his provider.
+/// Chooses a provider fault in the format of crates/fake-provider. The provider never reports less usage than
+/// it bills, because a gateway could not detect that.
 fn provider(rng: &mut ChaCha8Rng, n_nodes: usize) -> ClusterFault {
     let lie = json!({"prompt_tokens": 400, "completion_tokens": 100});
     let faults = [
@@ -147,7 +150,7 @@ fn provider(rng: &mut ChaCha8Rng, n_nodes: usize) -> ClusterFault {
     ClusterFault::Misbehave { kind: kind.to_owned(), changes }
 }
 
-/// The leader, one node, a minority, a majority, or all.
+/// Chooses the leader, one node, a minority, a majority or all nodes.
 fn target(rng: &mut ChaCha8Rng, n_nodes: usize) -> FaultTarget {
     let minority = n_nodes.saturating_sub(1) / 2;
     let counts = [0, 1, 1, minority, minority + 1, n_nodes];

@@ -1,4 +1,4 @@
-//! What can be done to one node and its machine, and how it is undone.
+//! Injects and heals the faults of a single node: on its process, disk, clock and membership.
 
 use crate::admin_client::RETRY_TIMEOUT;
 use crate::history::event_values::Effect;
@@ -14,58 +14,58 @@ use std::fs;
 use std::future::pending;
 use std::time::Duration;
 
-/// A clock that moves does so as often as this.
+/// The interval between updates of a strobing or drifting clock.
 const CLOCK_STEP: Duration = Duration::from_millis(200);
-/// Long enough for an election, short enough to drain again.
+/// The deadline for one try to remove a node. It allows for an election, but leaves time to drain again.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// What still runs on a node that is drained is cut off then.
+/// The time after which a draining node cuts off its remaining requests.
 const DRAIN_MS: u64 = 1_000;
 const HOUR_MS: i64 = 3_600_000;
 
-/// One harm.
+/// A fault on one node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum NodeFault {
-    /// `kill -9`.
+    /// Sends SIGKILL.
     Kill,
-    /// SIGTERM, and a start.
+    /// Sends SIGTERM, after which the supervisor restarts the node.
     Restart,
-    /// The same, and it comes back as another release; healed, as the first one.
+    /// Restarts the node on the next release. Healing restarts it on the original one.
     Upgrade,
-    /// SIGSTOP.
+    /// Sends SIGSTOP.
     Pause,
-    /// Its disk or its clock suffers this, as tests/support/bad_machine.cpp has it.
+    /// Applies disk or clock settings through tests/support/bad_machine.cpp.
     Suffer(HostFaults),
-    /// Its clock is ahead by so many milliseconds, and right, in turn.
+    /// Alternates the clock between this offset in milliseconds and the correct time.
     Strobe(i64),
-    /// Its clock gains so many milliseconds a second.
+    /// Makes the clock gain this many milliseconds per second.
     Drift(i64),
-    /// No byte is left on its disk.
+    /// Fills the disk.
     Fill,
-    /// Its power fails, and what was not synced is lost.
+    /// Cuts the power, so that unsynced writes are lost.
     CutPower,
-    /// It is drained.
+    /// Drains the node.
     Drain,
-    /// It is drained and removed; healed, another one comes under its name.
+    /// Drains and removes the node. Healing joins a new node under its name.
     Remove,
-    /// Its machine burns; healed, another one takes its place.
+    /// Destroys the host. Healing replaces it with a new node.
     Lose,
-    /// An operator takes it for dead, and says so, while it serves.
+    /// Declares the node's sessions dead while it still serves.
     Misjudge,
-    /// So many bits on its disk are others, and it is started; healed, another one takes its place.
+    /// Flips this many bits on the disk and restarts the node. Healing replaces it with a new node.
     Corrupt(usize),
 }
 
-/// What came of a blow that was struck.
+/// The result of injecting a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Injection {
-    /// There was nothing to strike: no session to declare dead, no leader to move, no link to cut. It is not counted.
+    /// There was no session to declare dead, no leader to move or no link to cut. The fault is not counted.
     NoTarget,
     Applied,
 }
 
 impl NodeFault {
-    /// As tables call it; nothing if it is all that its nemesis does.
+    /// Returns the fault's name for reports, or `None` if its nemesis has only one kind of fault.
     pub(super) fn kind(&self) -> Option<&'static str> {
         Some(match self {
             Self::Kill | Self::Restart | Self::Upgrade | Self::Pause | Self::CutPower => return None,
@@ -88,7 +88,7 @@ impl NodeFault {
         })
     }
 
-    /// What it means for a node.
+    /// Returns the effect on the node.
     pub(crate) fn effect(&self) -> Effect {
         match self {
             Self::Strobe(_) | Self::Drift(_) => Effect::Hindered,
@@ -103,10 +103,10 @@ impl NodeFault {
         }
     }
 
-    /// Does it.
+    /// Injects the fault.
     ///
     /// # Errors
-    /// This machine cannot do that, or the cluster does not.
+    /// Fails if this machine or the cluster cannot carry it out.
     pub(crate) async fn inject(&self, env: &Environment, fault: u64, node: &Node) -> Result<Injection> {
         match self {
             Self::Kill | Self::Lose => node.process.kill(fault).await,
@@ -119,7 +119,8 @@ impl NodeFault {
             Self::Suffer(faults) => node.injector.inject(fault, faults.clone())?,
             Self::Fill => node.disk.fill()?,
             Self::CutPower => {
-                // Its processor has no power either: nobody may hear of a write that raced with the cut.
+                // Pause the process first. The shutdown ioctl is not instantaneous, and can lose a write
+                // whose fsync returns meanwhile. The node must not acknowledge such a write.
                 node.process.pause(fault);
                 node.disk.cut_power().await?;
                 node.process.kill(fault).await;
@@ -131,7 +132,7 @@ impl NodeFault {
                 return Ok(if n_dead == 0 { Injection::NoTarget } else { Injection::Applied });
             }
             Self::Remove => {
-                // Again and again: whoever is started between the two is back at work.
+                // Retry both steps, because a node that restarts between them is no longer drained.
                 let removed = || async {
                     drain(env, node).await?;
                     change_within(REMOVE_TIMEOUT, (env, node), "remove", json!({})).await
@@ -149,10 +150,10 @@ impl NodeFault {
         Ok(Injection::Applied)
     }
 
-    /// What goes on until it is healed; it never ends by itself.
+    /// Keeps a clock strobing or drifting until the future is dropped. It never completes successfully.
     ///
     /// # Errors
-    /// No memory is left for the clocks.
+    /// Fails if the clock cannot be updated.
     pub(crate) async fn sustain(&self, fault: u64, node: &Node) -> Result<()> {
         let (Self::Strobe(ms) | Self::Drift(ms)) = self else { return pending().await };
         let mut elapsed = Duration::ZERO;
@@ -169,10 +170,10 @@ impl NodeFault {
         }
     }
 
-    /// Undoes it, also if only a part was done.
+    /// Heals the fault, even if it was only partly injected.
     ///
     /// # Errors
-    /// Something cannot be mended: the run is over.
+    /// Fails if the node ever ignored SIGTERM, or cannot be repaired.
     pub(crate) async fn heal(&self, env: &Environment, fault: u64, node: &Node) -> Result<()> {
         ensure!(node.process.always_stopped(), "{} was told to stop, and did not", node.name);
         match self {
@@ -222,7 +223,7 @@ async fn change_within(
 
 async fn drain(env: &Environment, node: &Node) -> Result<()> {
     let path = format!("/nodes/{}", node.name);
-    // Again and again: whoever is started meanwhile is back at work.
+    // Repeat the drain, because a node that restarts meanwhile serves again.
     let drained = || async {
         change(env, node, "drain", json!({"deadline_ms": DRAIN_MS})).await?;
         env.admin.expect_field(&path, "/standing/state", "drained").await
@@ -230,7 +231,8 @@ async fn drain(env: &Environment, node: &Node) -> Result<()> {
     eventually(RETRY_TIMEOUT, "a node that has drained", drained).await
 }
 
-/// An empty machine joins under the name of the one that is gone. Returns when all vote again: no majority is ever lost for good.
+/// Joins the host with an empty disk under its old name. Waits until the voters are in place again, so that
+/// the next fault cannot destroy a majority.
 async fn rejoin(env: &Environment, fault: u64, node: &Node) -> Result<()> {
     node.disk.reformat().await?;
     let token = env.admin.retry(RETRY_TIMEOUT, Method::POST, "/tokens", &json!({})).await?;

@@ -1,4 +1,4 @@
-//! Ways to cut a cluster's network: from a shape to the links that are cut.
+//! The shapes of network partitions, and the links that each one cuts.
 
 use crate::hosts::link_faults::Link;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -6,26 +6,26 @@ use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The names of the usual ones are those that Jepsen gave them.
+/// The shape of a partition. The common ones have Jepsen's names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Shape {
-    /// A minority, and a majority that goes on.
+    /// A minority is separated from the majority.
     Halves,
-    /// One node hears nobody, and nobody hears it.
+    /// One node is isolated in both directions.
     Alone,
-    /// Each hears its neighbours, so that every node sees a majority and no two see the same.
+    /// Each node reaches only its two neighbours. With five nodes, each sees a different majority.
     Ring,
-    /// Two halves, and one node that hears both.
+    /// Two halves are separated, but one node reaches both.
     Bridge,
-    /// One half hears the other, which does not hear it.
+    /// The minority receives from the majority but cannot send to it.
     OneWay,
-    /// Some links, each way by itself.
+    /// Random links are cut, each direction independently.
     Some,
 }
 
 impl Shape {
-    /// As tables call it.
+    /// Returns the shape's name for reports.
     pub(super) const fn kind(self) -> &'static str {
         match self {
             Self::Halves => "halves",
@@ -41,7 +41,7 @@ impl Shape {
 const SHAPES: [Shape; 6] =
     [Shape::Halves, Shape::Alone, Shape::Ring, Shape::Bridge, Shape::OneWay, Shape::Some];
 
-/// Draws a shape, and where it cuts.
+/// Chooses a random shape and the links that it cuts.
 pub(super) fn choose(rng: &mut impl Rng, n_nodes: usize) -> (Shape, Vec<Link>) {
     let mut nodes: Vec<usize> = (0..n_nodes).collect();
     nodes.shuffle(rng);
@@ -50,23 +50,23 @@ pub(super) fn choose(rng: &mut impl Rng, n_nodes: usize) -> (Shape, Vec<Link>) {
         Shape::Some => all(n_nodes).into_iter().filter(|_| rng.random_bool(0.3)).collect(),
         Shape::Halves | Shape::Alone | Shape::Ring | Shape::Bridge | Shape::OneWay => cut(shape, &nodes),
     };
-    // A ring of three is whole, and lots may choose nothing.
+    // A ring of three cuts nothing, and the random shape may select no link.
     if links.is_empty() { (Shape::Alone, cut(Shape::Alone, &nodes)) } else { (shape, links) }
 }
 
-/// One node and all others, each way.
+/// Returns the links between `node` and all others, in both directions.
 pub(super) fn alone(node: usize, n_nodes: usize) -> Vec<Link> {
     let others = (0..n_nodes).filter(|other| *other != node);
     others.flat_map(|other| [(node, other), (other, node)]).collect()
 }
 
-/// All links between nodes.
+/// Returns all links between nodes.
 pub(super) fn all(n_nodes: usize) -> Vec<Link> {
     let pairs = (0..n_nodes).flat_map(|from| (0..n_nodes).map(move |to| (from, to)));
     pairs.filter(|(from, to)| from != to).collect()
 }
 
-/// The links that a shape cuts, of nodes in some order.
+/// Returns the links that `shape` cuts. The order of `nodes` assigns their roles.
 fn cut(shape: Shape, nodes: &[usize]) -> Vec<Link> {
     let (minority, last) = (nodes.len().saturating_sub(1) / 2, nodes.len().saturating_sub(1));
     let is_cut = |from: usize, to: usize| match shape {
@@ -87,7 +87,7 @@ mod tests {
     use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;
 
-    /// Whom each of five nodes hears, itself included.
+    /// Returns for each of five nodes the number of nodes that can reach it, including itself.
     fn reachable(shape: Shape) -> Vec<usize> {
         let links = cut(shape, &[0, 1, 2, 3, 4]);
         (0..5).map(|node| 5 - links.iter().filter(|(_, to)| *to == node).count()).collect()

@@ -1,4 +1,5 @@
-//! The page: verdicts first, then what broke a promise or may have, and what was around it, then the plots, and how to do it again.
+//! Renders `report.html`: the verdicts, the events around each proven or suspected violation, the plots, and
+//! the command to repeat the run.
 
 use super::Summary;
 use super::svg_plots::{self, escaped};
@@ -8,12 +9,12 @@ use crate::history::{Event, History, Process, operations};
 use std::collections::BTreeSet;
 
 const STYLE: &str = include_str!("style.css");
-/// So many events before and after the one that shows it.
+/// The number of events to show before and after the main evidence.
 const AROUND: usize = 12;
-/// Longer values are cut: the history has them.
+/// The length at which values are truncated. The history has them in full.
 const VALUE_MAX: usize = 300;
 
-/// All of it. It refers to nothing outside itself.
+/// Renders the whole page, which refers to no external resource.
 pub(super) fn page(summary: &Summary<'_>, history: &History, timeline: &Timeline) -> String {
     let plan = summary.plan;
     let faults = if plan.nemeses.is_empty() { "nothing".to_owned() } else { plan.nemeses.join(", ") };
@@ -58,7 +59,7 @@ fn findings(findings: &[Finding]) -> String {
     format!("<table><tr><th>verdict<th>check<th>finding<th>measured{rows}</table>\n")
 }
 
-/// The operations that show a violation, or what may be one, what happened around the first of them, and what was broken then.
+/// Renders a finding's evidence, the events around its first operation, and the faults that were active then.
 fn context(finding: &Finding, history: &History, timeline: &Timeline) -> String {
     let events = history.events();
     let Some(first) = finding.evidence.first().copied().filter(|first| *first < events.len()) else {

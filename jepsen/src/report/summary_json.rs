@@ -4,7 +4,7 @@ use crate::checkers::{Finding, Verdict};
 use crate::history::event_values::Plan;
 use serde::Serialize;
 
-/// One run in a few numbers, for tables.
+/// The verdict, plan and findings of one run.
 #[derive(Debug, Serialize)]
 pub(super) struct Summary<'a> {
     pub(super) verdict: Verdict,

@@ -1,20 +1,22 @@
-//! The plots, as SVG in the page. All have one axis of time, so that one can look straight up from a slow answer to the fault above it.
+//! Draws the report's plots as inline SVG. They share one time axis, so that a slow response lines up with
+//! the fault above it.
 
 use super::timeline::{Completion, Point, Timeline};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
 const WIDTH: f64 = 1_000.0;
-/// Room for names at the left.
+/// The width of the labels on the left.
 const LEFT: f64 = 90.0;
 const LANE: f64 = 18.0;
-/// More points than this are thinned out evenly: nobody sees the difference, and the page stays small.
+/// The most points of one colour in a path. More are thinned out evenly, which looks the same and keeps the
+/// page small.
 const POINTS_MAX: usize = 6_000;
-/// What a plot is high, without its axis.
+/// The height of a plot without its axis.
 const HEIGHT: f64 = 160.0;
 const SLOWEST: f64 = 4.0;
 
-/// Draws in seconds.
+/// The time axis, in seconds.
 struct Axis {
     end: f64,
 }
@@ -24,7 +26,7 @@ impl Axis {
         LEFT + (WIDTH - LEFT - 10.0) * time / self.end.max(0.001)
     }
 
-    /// Lines and numbers, about ten.
+    /// Draws about ten labelled grid lines.
     fn ticks(&self, height: f64) -> String {
         let steps = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0, 3_600.0];
         let step = steps.into_iter().find(|step| self.end / step <= 12.0).unwrap_or(7_200.0);
@@ -42,7 +44,7 @@ impl Axis {
         text
     }
 
-    /// Grey where anything was broken.
+    /// Shades the intervals in which a fault was active.
     fn shades(&self, timeline: &Timeline, height: f64) -> String {
         let mut text = String::new();
         for band in &timeline.faults {
@@ -53,7 +55,7 @@ impl Axis {
     }
 }
 
-/// A lane for each nemesis and each node: when it was struck, and how requests to it ended.
+/// Draws a lane for each nemesis and each node, with its faults and the outcomes of its operations.
 pub(super) fn timeline(timeline: &Timeline) -> String {
     let axis = Axis { end: timeline.end };
     let mut nemeses: Vec<&str> = timeline.faults.iter().map(|band| band.fault.nemesis.as_str()).collect();
@@ -97,10 +99,10 @@ pub(super) fn timeline(timeline: &Timeline) -> String {
     svg(height, &text)
 }
 
-/// How long operations took, by a scale on which each line is ten times the one below.
+/// Plots the latency of each operation on a logarithmic scale.
 pub(super) fn latency(timeline: &Timeline) -> String {
     let axis = Axis { end: timeline.end };
-    // From a millisecond to ten seconds.
+    // The scale runs from 1 ms to 10 s.
     let y = |took: f64| HEIGHT * (1.0 - (took.max(0.001).log10() + 3.0) / SLOWEST).clamp(0.0, 1.0);
     let mut text = axis.shades(timeline, HEIGHT) + &axis.ticks(HEIGHT);
     for (took, name) in [(0.001, "1 ms"), (0.01, "10 ms"), (0.1, "100 ms"), (1.0, "1 s"), (10.0, "10 s")] {
@@ -110,7 +112,7 @@ pub(super) fn latency(timeline: &Timeline) -> String {
     svg(HEIGHT, &text)
 }
 
-/// Which part of those that began in each second was answered.
+/// Plots the share of each second's operations that were answered.
 pub(super) fn availability(timeline: &Timeline) -> String {
     let axis = Axis { end: timeline.end };
     let mut seconds: BTreeMap<u64, (f64, f64)> = BTreeMap::new();
@@ -141,7 +143,8 @@ pub(super) fn availability(timeline: &Timeline) -> String {
     svg(HEIGHT, &text)
 }
 
-/// Dots, one path for each way to end: short lines with round ends are the smallest dots there are.
+/// Draws dots, with one path per outcome. A zero-length line with round caps is the shortest way to write a
+/// dot.
 fn points<'s>(shown: impl Iterator<Item = &'s Point>, position: impl Fn(&Point) -> (f64, f64)) -> String {
     let shown: Vec<&Point> = shown.collect();
     let mut text = String::new();
@@ -170,11 +173,11 @@ fn level(y: f64, name: &str) -> String {
 }
 
 fn svg(height: f64, content: &str) -> String {
-    // Half a line above for names, one below for the time.
+    // Leave half a line above for the labels, and one line below for the time axis.
     format!("<svg viewBox=\"0 -8 {WIDTH} {:.0}\" role=img>{content}</svg>", height + 28.0)
 }
 
-/// Text as a page may have it.
+/// Escapes text for HTML.
 pub(super) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -1,18 +1,19 @@
-//! What a reader wants to see of a history: how each operation ended and how long it took, and what was broken meanwhile.
+//! Extracts the data for the plots from a history: each operation's outcome and latency, and each fault's
+//! interval.
 
 use crate::history::event_values::{Effect, Fault};
 use crate::history::{History, Kind, Process, operations};
 
-/// All of it, in seconds.
+/// The operations and faults of a run. All times are in seconds.
 #[derive(Debug, Default)]
 pub(super) struct Timeline {
     pub(super) operations: Vec<Point>,
     pub(super) faults: Vec<FaultBand>,
-    /// When the last thing happened.
+    /// The time of the last event.
     pub(super) end: f64,
 }
 
-/// One operation of a client.
+/// One client operation.
 #[derive(Debug)]
 pub(super) struct Point {
     pub(super) node: String,
@@ -21,17 +22,17 @@ pub(super) struct Point {
     pub(super) completion: Completion,
 }
 
-/// What it came to, as a reader sees it.
+/// An operation's outcome, as the plots colour it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Completion {
     Done,
-    /// Its budget had too little: an answer as good as any.
+    /// A budget denied the request, which counts as an answer.
     Denied,
     Refused,
     Unknown,
 }
 
-/// One fault.
+/// A fault and its interval.
 #[derive(Debug)]
 pub(super) struct FaultBand {
     pub(super) fault: Fault,
@@ -40,10 +41,10 @@ pub(super) struct FaultBand {
 }
 
 impl Completion {
-    /// In the order in which they are drawn, the worst last.
+    /// The drawing order, with the worst outcome on top.
     pub(super) const ALL: [Self; 4] = [Self::Done, Self::Denied, Self::Refused, Self::Unknown];
 
-    /// As the page's styles call it.
+    /// Returns the CSS class.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Done => "done",
@@ -53,7 +54,7 @@ impl Completion {
         }
     }
 
-    /// Whether the node did what it is there for.
+    /// Returns whether the node served the operation or a budget denied it.
     pub(super) const fn is_answer(self) -> bool {
         matches!(self, Self::Done | Self::Denied)
     }
@@ -87,7 +88,8 @@ impl Timeline {
         timeline
     }
 
-    /// A fault lasts from when its making begins until it is surely healed.
+    /// Applies a nemesis's operation. A fault lasts from the invocation of `break` to the completion of
+    /// `heal`.
     fn add_fault(&mut self, f: &str, value: &serde_json::Value, (began, until): (f64, f64)) {
         let Ok(fault) = serde_json::from_value::<Fault>(value.clone()) else { return };
         match f {
@@ -100,7 +102,7 @@ impl Timeline {
         }
     }
 
-    /// Everybody who was asked or struck, in the order of names.
+    /// Returns every node that received an operation or a fault, sorted by name.
     pub(super) fn nodes(&self) -> Vec<&str> {
         let called = self.operations.iter().map(|point| point.node.as_str());
         let targeted = self.faults.iter().flat_map(|band| band.fault.nodes.iter().map(String::as_str));
@@ -112,12 +114,12 @@ impl Timeline {
 }
 
 impl FaultBand {
-    /// Whether it strikes a node, and not the network as a whole.
+    /// Returns whether the fault names `node` explicitly.
     pub(super) fn targets(&self, node: &str) -> bool {
         self.fault.nodes.iter().any(|targeted| targeted == node)
     }
 
-    /// For readers: who suffers what.
+    /// Returns a caption with the nemesis, targets, effect and interval.
     pub(super) fn label(&self) -> String {
         let targets =
             if self.fault.nodes.is_empty() { "all".to_owned() } else { self.fault.nodes.join(", ") };
@@ -133,7 +135,7 @@ impl FaultBand {
     }
 }
 
-/// Of the history's clock.
+/// Converts a time on the history's clock to seconds.
 pub(super) fn seconds(time: u64) -> f64 {
     time as f64 / 1e9
 }

@@ -1,4 +1,4 @@
-//! Budgets of a workload: made, changed and explained, and noted.
+//! The operations that workloads share to create budgets, change their limits and read their balances.
 
 use super::Client;
 use crate::admin_client::{Admin, outcome};
@@ -9,17 +9,17 @@ use anyhow::Result;
 use hyper::Method;
 use serde_json::{Value, json};
 
-/// A budget that is there.
+/// A budget and its id in the cluster.
 #[derive(Clone, Debug)]
 pub(super) struct CreatedBudget {
     pub(super) id: u64,
     pub(super) spec: Budget,
 }
 
-/// Makes one for a subject.
+/// Creates a budget for `subject` and records it in the history.
 ///
 /// # Errors
-/// Says why not.
+/// Fails if the cluster rejects the budget or the history cannot be written.
 pub(super) async fn create_budget(
     admin: &Admin,
     recorder: &Recorder,
@@ -39,7 +39,7 @@ pub(super) async fn create_budget(
     Ok(CreatedBudget { id: created["id"].as_u64().unwrap_or_default(), spec })
 }
 
-/// A budget for ever.
+/// Describes a budget that never resets.
 pub(super) fn lifetime(budget: &str, unit: Unit, limit: u64, part_of: Option<&str>) -> Budget {
     Budget {
         budget: budget.to_owned(),
@@ -51,10 +51,10 @@ pub(super) fn lifetime(budget: &str, unit: Unit, limit: u64, part_of: Option<&st
 }
 
 impl Client {
-    /// Sets a limit.
+    /// Changes a budget's limit through `node`.
     ///
     /// # Errors
-    /// The history cannot be written.
+    /// Fails if the history cannot be written.
     pub(super) async fn change_limit(
         &mut self,
         node: usize,
@@ -70,16 +70,16 @@ impl Client {
         .await
     }
 
-    /// What is spent of a budget as one node knows it; noted nowhere.
+    /// Returns a budget's spend as one node knows it locally. The read is not recorded.
     pub(super) async fn spent(&self, node: usize, budget: &CreatedBudget) -> Option<u64> {
         let path = format!("/budgets/{}?consistency=local", budget.id);
         self.env.admin.send(node, Method::GET, &path, None).await.ok()?.json()["used"].as_u64()
     }
 
-    /// Reads the ledger's books of a budget, and its records, at the first node that has them.
+    /// Reads a budget's balance and reconciliation from the first node that returns the balance.
     ///
     /// # Errors
-    /// The history cannot be written.
+    /// Fails if the history cannot be written.
     pub(super) async fn explain_anywhere(&mut self, budget: &CreatedBudget) -> Result<()> {
         for node in 0..self.env.nodes.len() {
             if self.read_balance(node, budget, true).await? == Kind::Ok {
@@ -89,10 +89,10 @@ impl Client {
         Ok(())
     }
 
-    /// Reads the ledger's books of a budget.
+    /// Reads a budget's balance from `node`.
     ///
     /// # Errors
-    /// The history cannot be written.
+    /// Fails if the history cannot be written.
     pub(super) async fn explain(&mut self, node: usize, budget: &CreatedBudget) -> Result<Kind> {
         self.read_balance(node, budget, false).await
     }

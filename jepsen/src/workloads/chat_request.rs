@@ -1,4 +1,4 @@
-//! A request to a model, and what is certain of its outcome.
+//! Sends chat requests for the workloads, and classifies their outcomes as `ok`, `fail` or `info`.
 
 use super::Client;
 use crate::history::Kind;
@@ -15,21 +15,21 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// The route that all workloads ask for.
+/// The route that all workloads use.
 const ROUTE: &str = "chat";
-/// What a model's `prompt_overhead` adds for one message, if nobody says otherwise.
+/// The tokens that a model's default `prompt_overhead` adds for one message.
 const OVERHEAD: usize = 16;
-/// Longer than a node lets requests wait for budgets and for a provider that is well.
+/// The client's timeout. It is longer than a node's wait for budgets and for a healthy provider.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// How long an attempt lasts at most.
+/// The longest duration of an attempt.
 pub(crate) const ATTEMPT_MAX_MS: u64 = 10_000;
-/// How long a repeat waits for the end of the first request with its idempotency key.
+/// The time for which a repeated request waits for the first one with its idempotency key.
 const JOIN_MS: u64 = 3_000;
-/// Errors of the gateway that say that nothing was sent to a provider, unless another attempt was before.
+/// The gateway errors that mean that nothing was sent to a provider, unless an earlier attempt was.
 const UNSENT_CODES: [&str; 5] =
     ["not_fresh", "not_ready", "quota_unavailable", "idempotency_unavailable", "idempotency_full"];
 
-/// An API key of the workload.
+/// An API key that a workload created.
 #[derive(Clone, Debug)]
 pub(crate) struct Key {
     pub(crate) name: String,
@@ -37,16 +37,16 @@ pub(crate) struct Key {
     pub(crate) secret: String,
 }
 
-/// What a request asks for.
+/// The size and timing of a chat request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestShape {
     pub(crate) prompt_bytes: usize,
     pub(crate) output_tokens_max: usize,
-    /// How long the provider shall take.
+    /// The latency that the provider is asked to add.
     pub(crate) takes_ms: u64,
-    /// How long the client waits before it hangs up.
+    /// The time after which the client hangs up.
     pub(crate) timeout: Duration,
-    /// Whether the answer comes in pieces.
+    /// Whether the response is streamed.
     pub(crate) streams: bool,
 }
 
@@ -65,21 +65,22 @@ impl RequestShape {
         json!({"model": ROUTE, "messages": messages, "max_tokens": self.output_tokens_max, "stream": self.streams})
     }
 
-    /// The tokens that a node reserves for it, exactly: what a provider tells beyond them is overrun. A prompt has no more than bytes.
+    /// Returns exactly the number of tokens that a node reserves, assuming at most one prompt token per byte.
+    /// Any usage that the provider reports beyond this is overrun.
     pub(crate) fn tokens(self) -> u64 {
         (self.body().to_string().len() + OVERHEAD + self.output_tokens_max) as u64
     }
 }
 
-/// One request.
+/// A chat request, and the facts about it that the checkers need.
 #[derive(Debug)]
 pub(crate) struct ChatRequest<'a> {
     pub(crate) key: &'a Key,
     pub(crate) shape: RequestShape,
-    /// What it needs of each budget of its path.
+    /// The amount that the request reserves from each of its budgets.
     pub(crate) needs: Vec<(String, u64)>,
     pub(crate) idempotency: Option<String>,
-    /// Whether a grant at that node covers it for certain.
+    /// Whether a grant on the node certainly covers the request.
     pub(crate) covered: bool,
 }
 
@@ -90,10 +91,10 @@ impl<'a> ChatRequest<'a> {
     }
 }
 
-/// Makes the route, with the provider of the stage behind it.
+/// Creates the route, with the fake provider as its target.
 ///
 /// # Errors
-/// Says why not.
+/// Fails if the cluster rejects the configuration.
 pub(crate) async fn create_route(env: &Environment) -> Result<()> {
     let timeouts =
         json!({"connect_ms": 1_000, "first_byte_ms": 5_000, "idle_ms": 5_000, "total_ms": ATTEMPT_MAX_MS});
@@ -111,10 +112,10 @@ pub(crate) async fn create_route(env: &Environment) -> Result<()> {
     Ok(())
 }
 
-/// Makes an API key, whose requests spend the budgets of its owner.
+/// Creates an API key. Its requests also spend the budgets of the owner in `fields`, if there is one.
 ///
 /// # Errors
-/// Says why not.
+/// Fails if the cluster rejects the key.
 pub(crate) async fn create_key(env: &Environment, name: &str, mut fields: Value) -> Result<Key> {
     fields["label"] = json!(name);
     let created = env.admin.create("/keys", &fields).await?;
@@ -123,10 +124,10 @@ pub(crate) async fn create_key(env: &Environment, name: &str, mut fields: Value)
 }
 
 impl Client {
-    /// Asks the model with a key that nothing limits, to see whether the node serves.
+    /// Sends a chat request with a key that has no budget, to see whether the node serves.
     ///
     /// # Errors
-    /// The history cannot be written.
+    /// Fails if the history cannot be written.
     pub(crate) async fn probe(&mut self, node: usize, key: &Key) -> Result<()> {
         self.chat(node, ChatRequest::new(key, Vec::new())).await.map(drop)
     }
@@ -140,17 +141,17 @@ impl Client {
         self.chat(node, chat).await.map(drop)
     }
 
-    /// Asks the model at a node.
+    /// Sends a chat request to `node` and records it.
     ///
     /// # Errors
-    /// The history cannot be written.
+    /// Fails if the request cannot be built or the history cannot be written.
     pub(crate) async fn chat(&mut self, node: usize, chat: ChatRequest<'_>) -> Result<Kind> {
         let id = self.fresh_name();
         let url = format!("{}/v1/chat/completions", self.env.nodes[node].client_url);
         let mut request = request(Method::POST, &url, &chat.key.secret, Some(&chat.shape.body()))?;
         let headers = request.headers_mut();
         headers.insert("x-request-id", HeaderValue::from_str(&id)?);
-        // As many as it may have at all: such an answer is never cut.
+        // Set the minimum to the maximum, so that the node never shortens the response to fit a budget.
         headers.insert("x-quorate-min-tokens", HeaderValue::from(chat.shape.output_tokens_max));
         if let Some(name) = &chat.idempotency {
             headers.insert("idempotency-key", HeaderValue::from_str(name)?);
@@ -168,7 +169,7 @@ impl Client {
         self.perform("request", node, input, async move {
             let reply = env.http.send(request, timeout).await;
             let (kind, response) = (outcome(&reply), parse_response(id, &reply));
-            // Who is told that nobody knows the key has not learnt whether a provider would be asked.
+            // A rejected key does not show whether the node would have served the request.
             if !leaves && !response.is_unknown_key() {
                 let serves = kind == Kind::Ok || kind == Kind::Fail && response.is_expected_rejection();
                 env.nodes[node].serves.store(serves, Ordering::Relaxed);
@@ -179,25 +180,27 @@ impl Client {
     }
 }
 
-/// What is certain.
+/// Classifies a reply. Only a rejection or a failed connection counts as `fail`.
 fn outcome(reply: &Result<Reply, SendError>) -> Kind {
     let reply = match reply {
         Ok(reply) => reply,
         Err(SendError::Unsent) => return Kind::Fail,
         Err(SendError::Unknown) => return Kind::Info,
     };
-    // An attempt that may be billed came before the refusal. (A budget that is spent says the same of itself.)
+    // On a 503, this header means that an earlier attempt may have been billed. A 429 for an exhausted budget
+    // sets it too.
     let is_charged = reply.headers.get("x-should-retry").is_some_and(|header| header == "false");
     match (reply.status.as_u16(), reply.code()) {
         (200, _) if is_complete(reply) => Kind::Ok,
-        // 409: whatever became of the first request with its idempotency key, nothing was sent for this one.
+        // After a 409, nothing was sent for this request, regardless of the first one with its idempotency
+        // key.
         (401 | 403 | 409 | 429, _) => Kind::Fail,
         (503, Some(code)) if UNSENT_CODES.contains(&code.as_str()) && !is_charged => Kind::Fail,
         _ => Kind::Info,
     }
 }
 
-/// A stream says so when it is at its end.
+/// Returns whether the response is complete. A stream must end with `[DONE]`.
 fn is_complete(reply: &Reply) -> bool {
     let kind = reply.headers.get("content-type").map(HeaderValue::as_bytes).unwrap_or_default();
     !kind.starts_with(b"text/event-stream") || reply.body.trim_ascii_end().ends_with(b"data: [DONE]")
@@ -213,7 +216,7 @@ fn parse_response(id: String, reply: &Result<Reply, SendError>) -> Response {
     Response { id, status: Some(reply.status.as_u16()), code, in_doubt, digest }
 }
 
-/// What the message of a denial says that dead nodes hold.
+/// Parses the amount that a denial's message attributes to dead or unresponsive nodes.
 fn in_doubt(body: &Value) -> u64 {
     let message = body.pointer("/error/message").and_then(Value::as_str).unwrap_or_default();
     // The second text is the previous release's wording.

@@ -1,4 +1,4 @@
-//! One client: it does one thing at a time, and notes it.
+//! A workload client, which performs one operation at a time and records it in the history.
 
 use crate::history::{Kind, Process};
 use crate::history_recorder::Actor;
@@ -10,14 +10,14 @@ use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Somebody who asks.
+/// One client, with its own stream of random numbers.
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) env: Arc<Environment>,
     pub(crate) rng: ChaCha8Rng,
-    /// Which of the workload's clients it is: it stays the same.
+    /// The client's fixed number within the workload.
     pub(crate) number: u64,
-    /// Who it is in the history: somebody new after each operation of which nobody can tell what came of it.
+    /// The client's process number in the history. It changes after each operation with an unknown outcome.
     process: u64,
     n_clients: u64,
     n_operations: u64,
@@ -26,35 +26,35 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) fn new(env: Arc<Environment>, number: u64, n_clients: u64) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(env.seed);
-        // Streams from 2^32 on: nemeses and wires have others.
+        // Clients use the streams from 2^32 up, because the nemeses and the switch use lower ones.
         rng.set_stream((1 << 32) + number);
         Self { env, rng, number, process: number, n_clients, n_operations: 0 }
     }
 
-    /// Others who begin now, to do something at the same time.
+    /// Creates `count` additional clients for concurrent operations.
     pub(crate) fn others(&self, count: u64) -> Vec<Self> {
-        // Nobody has had these numbers: whoever takes another's place is one of the first million turns.
+        // These numbers are unused unless a client has changed its process number a million times.
         let first = self.n_clients * 1_000_000;
         (first..first + count)
             .map(|number| Self::new(Arc::clone(&self.env), number, self.n_clients))
             .collect()
     }
 
-    /// A name that no other operation of the run has.
+    /// Returns an id that is unique within the run.
     pub(crate) fn fresh_name(&mut self) -> String {
         self.n_operations += 1;
         format!("{}-{}", self.number, self.n_operations)
     }
 
-    /// The place of some node.
+    /// Returns the index of a random node.
     pub(crate) fn any_node(&mut self) -> usize {
         self.rng.random_range(0..self.env.nodes.len())
     }
 
-    /// Does something at a node, and notes its beginning and what came of it.
+    /// Runs `action` as operation `f` on a node, and records its invocation and completion.
     ///
     /// # Errors
-    /// The history cannot be written.
+    /// Fails if the history cannot be written.
     pub(crate) async fn perform<A: Serialize>(
         &mut self,
         f: &str,
@@ -73,12 +73,12 @@ impl Client {
         Ok(kind)
     }
 
-    /// Does nothing for a while that is drawn, of this length on average.
+    /// Sleeps for a random time with this average.
     pub(crate) async fn pause(&mut self, average: Duration) {
         tokio::time::sleep(average.mul_f64(self.rng.random_range(0.0..2.0))).await;
     }
 
-    /// How far the run is.
+    /// Returns the run's current phase.
     pub(crate) fn phase(&self) -> Phase {
         *self.env.phase.borrow()
     }

@@ -1,4 +1,6 @@
-//! What grants cover is served, quorum or not: at each node a key of its own, which may do without a quorum and has plenty.
+//! The `grants` workload: requests that grants cover must be served, with or without a quorum.
+//!
+//! Each node gets its own `grant_only` key with an ample budget.
 
 use super::budget_operations::{CreatedBudget, create_budget, lifetime};
 use super::chat_request::{ChatRequest, Key, create_key, create_route};
@@ -15,12 +17,13 @@ use std::time::Duration;
 
 const LIMIT: u64 = 1_000_000;
 const PAUSE: Duration = Duration::from_millis(60);
-/// A node that has served so many in a row holds more than the next one needs: nobody else spends that budget.
+/// The streak of served requests after which a node certainly holds a grant for the next one. No other node
+/// spends that budget.
 const SERVED_MIN: u64 = 5;
-/// How often the books are read instead: what they say of the dead must stay as it is.
+/// The share of steps that read a balance, so that the fencing checker can watch dead sessions.
 const READ_SHARE: f64 = 0.05;
 
-/// One for each node.
+/// The key and budget of one node.
 #[derive(Debug)]
 struct Covered {
     key: Key,
@@ -28,14 +31,14 @@ struct Covered {
     served_in_a_row: AtomicU64,
 }
 
-/// What was made.
+/// The workload's state, with one entry per node.
 #[derive(Debug)]
 pub(crate) struct Grants(Vec<Covered>);
 
 impl Workload for Grants {
     const CHECKS: &'static [Check] =
         &[Check::Coverage, Check::Availability, Check::Conservation, Check::Recovery];
-    /// At least one for each node.
+    /// At least one client for each node.
     const CLIENTS: u64 = 7;
 
     async fn prepare(env: &Environment) -> Result<Self> {

@@ -1,4 +1,5 @@
-//! Requests that are repeated under one idempotency key, by several clients, at several nodes, at once and later.
+//! The `idempotency` workload: several clients repeat an idempotency key on different nodes, both
+//! concurrently and later.
 
 use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
 use super::{Client, Workload};
@@ -10,11 +11,11 @@ use serde_json::json;
 use std::time::Duration;
 
 const PAUSE: Duration = Duration::from_millis(60);
-/// A new name begins as often as this, and is used for so many times as long.
+/// The interval between new idempotency keys. Each key is in regular use for [`NAMES`] intervals.
 const NAME_NS: u64 = 150_000_000;
 const NAMES: u64 = 12;
 
-/// The API key of all requests.
+/// The workload's state, which is the API key of all requests.
 #[derive(Debug)]
 pub(crate) struct Idempotency(Key);
 
@@ -29,7 +30,7 @@ impl Workload for Idempotency {
 
     async fn step(&self, client: &mut Client) -> Result<()> {
         client.pause(PAUSE).await;
-        // Some come back long after the answer.
+        // Some requests repeat a key long after its first response.
         let age = if client.rng.random_bool(0.2) { client.rng.random_range(0..NAMES * 8) } else { 0 };
         let now = client.env.recorder.clock().now() / NAME_NS;
         let name = (now + client.rng.random_range(0..NAMES)).saturating_sub(age);

@@ -1,4 +1,4 @@
-//! The set of API keys: made, listed and read one by one at all nodes.
+//! The `keys` workload: clients create, list and look up API keys on all nodes.
 
 use super::chat_request::{Key, create_key, create_route};
 use super::{Client, Workload};
@@ -16,17 +16,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 const PAUSE: Duration = Duration::from_millis(60);
-/// Of so many that were made last one is read.
+/// The number of newest keys from which a lookup chooses.
 const LATEST: usize = 10;
 
-/// What was made.
+/// The workload's state.
 #[derive(Debug)]
 pub(crate) struct Keys {
-    /// The next number that a key is called.
+    /// The number in the next key's label.
     next: AtomicU64,
-    /// Those of which it is certain that they were made: their numbers, and what the cluster calls them.
+    /// The keys that were certainly created, each as its number and its id in the cluster.
     created: Mutex<Vec<(Element, u64)>>,
-    /// Whether nodes serve is seen by its requests.
+    /// The key for the chat requests that show whether nodes serve.
     probe_key: Key,
 }
 
@@ -79,7 +79,7 @@ impl Keys {
         Ok(())
     }
 
-    /// Reads one by itself, of the latest as a rule: a node that lags behind does not know it yet.
+    /// Looks up one of the newest keys, which a lagging node is most likely to miss.
     async fn find(&self, client: &mut Client, node: usize) -> Result<()> {
         let age = client.rng.random_range(0..LATEST);
         let wanted = self.created.lock().iter().rev().nth(age).copied();
@@ -108,7 +108,7 @@ async fn list(client: &mut Client, node: usize) -> Result<()> {
     Ok(())
 }
 
-/// Keys that others made have labels that are no numbers.
+/// Parses the numbers in a list of keys. Other keys, such as the probe key, have no numeric label.
 fn elements(response: &Value) -> Elements {
     let items = response["items"].as_array().into_iter().flatten();
     items.filter_map(|key| key["label"].as_str()?.parse().ok()).collect()

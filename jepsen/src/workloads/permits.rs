@@ -1,5 +1,8 @@
-//! More requests than there are permits, all the time: providers see how many run at once. In the end, when nobody else asks, as many as there are permits
-//! run side by side for longer than anybody waits for one: if one was lost on the way, somebody is denied.
+//! The `permits` workload: clients constantly send more requests than there are permits, and the bill shows
+//! how many ran at once.
+//!
+//! At the end, one long request per permit runs concurrently, for longer than a request may queue. If a
+//! permit has leaked, one of them is denied.
 
 use super::budget_operations::{CreatedBudget, create_budget, lifetime};
 use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
@@ -16,10 +19,10 @@ use std::time::Duration;
 const BUDGET: &str = "permits";
 const LIMIT: u64 = 4;
 const PAUSE: Duration = Duration::from_millis(20);
-/// Longer than `limits.budget_wait_ms`.
+/// The duration of the final requests. It is longer than `limits.budget_wait_ms`.
 const LONG_MS: u64 = 3_500;
 
-/// The key whose requests need permits.
+/// The workload's state: one key and its permit budget.
 #[derive(Debug)]
 pub(crate) struct Permits {
     key: Key,

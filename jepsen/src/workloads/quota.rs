@@ -1,5 +1,7 @@
-//! Budgets that are spent to the last unit: of two teams and their organisation, whose limits are raised again and again; and of keys by themselves, one after
-//! the other, whose limits stay.
+//! The `quota` workload: clients spend budgets down to the last unit.
+//!
+//! The limits of two teams and their organisation are raised whenever they run low. Standalone keys with
+//! fixed limits are used one after the other.
 
 use super::budget_operations::{CreatedBudget, create_budget, lifetime};
 use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
@@ -16,28 +18,30 @@ use std::time::Duration;
 
 const ORGANISATION: &str = "org:acme";
 const TEAMS: [&str; 2] = ["search", "maps"];
-/// In requests: what a team has at first, and what it gets whenever the limit is raised. The organisation has less than its teams together.
+/// A team's initial request limit, and the size of each raise. The organisation gets less than its teams
+/// together.
 const TEAM_STEP: u64 = 12;
 const ORGANISATION_STEP: u64 = 18;
-/// Tokens of the first team, which asks for some hundred each time.
+/// The same step for the first team's token budget. Each request reserves a few hundred tokens.
 const TOKENS_STEP: u64 = 1_000;
 const RAISE_EVERY: Duration = Duration::from_secs(2);
-/// What keys by themselves have, for ever, and for how long each is the one that is used.
+/// The lifetime limit of each standalone key, and the time for which each one is in use.
 const KEY_LIMIT: u64 = 15;
 const KEY_TIME_NS: u64 = 4_000_000_000;
 const KEYS: usize = 16;
-/// When all is healed nobody shall be denied for want of a raise.
+/// The number of steps in each raise after the faults are healed, so that the raised budgets no longer deny
+/// requests.
 const HEALED_STEPS: u64 = 50;
-/// The share of requests whose clients hang up before the answer, mostly.
+/// The share of requests with a timeout so short that the client usually hangs up.
 const HANG_UPS: f64 = 0.03;
-/// The share of those whose answers come in pieces.
+/// The share of streamed requests.
 const STREAMS: f64 = 0.3;
-/// Between two requests of one client.
+/// The average pause between two requests of one client.
 const PAUSE: Duration = Duration::from_millis(80);
-/// The last client raises limits.
+/// The number of the client that raises limits, which is the last one.
 const RAISER: u64 = 8;
 
-/// What was made.
+/// The workload's state.
 #[derive(Debug)]
 pub(crate) struct Quota {
     teams: Vec<Key>,
@@ -47,7 +51,7 @@ pub(crate) struct Quota {
     began: u64,
 }
 
-/// A budget that is raised, by so much each time.
+/// A budget whose limit grows by `step` at each raise.
 #[derive(Debug)]
 struct Raised {
     budget: CreatedBudget,
@@ -141,7 +145,8 @@ impl Workload for Quota {
 }
 
 impl Quota {
-    /// Raises limits of which little is left, so that all are spent again and again however fast this machine is.
+    /// Raises the limits that are nearly used up, so that budgets run out repeatedly on a machine of any
+    /// speed.
     async fn raise(&self, client: &mut Client) -> Result<()> {
         tokio::time::sleep(RAISE_EVERY).await;
         for raised in &self.raised {

@@ -1,4 +1,7 @@
-//! Rates: a bucket out of which requests leak, and a budget that begins anew each minute.
+//! The `rates` workload: clients exceed a leaky bucket and a budget that resets each minute.
+//!
+//! The workload is not combined with clock faults in a soak, because refills and windows follow the leader's
+//! clock.
 
 use super::budget_operations::{CreatedBudget, create_budget};
 use super::chat_request::{ChatRequest, Key, create_key, create_route};
@@ -12,14 +15,15 @@ use serde_json::json;
 use std::time::Duration;
 
 const PAUSE: Duration = Duration::from_millis(40);
-/// Less than clients ask for.
+/// The span and limit of each budget. Both limits are below the clients' demand.
 const BUCKET: (Span, u64) = (Span::BucketMs(1_000), 3);
 const WINDOW: (Span, u64) = (Span::WindowMs(60_000), 15);
 
-/// So much is left of a window before its budget is made: clients come to spend some of it, and go on for longer.
+/// The time left in the window when the budgets are created. Clients can then spend in that window and
+/// continue into the next.
 const WINDOW_LEFT_MS: std::ops::Range<u64> = 7_000..15_000;
 
-/// Keys with a budget each.
+/// The workload's state: two keys with one budget each.
 #[derive(Debug)]
 pub(crate) struct Rates(Vec<(Key, CreatedBudget)>);
 

@@ -1,4 +1,6 @@
-//! Registers with compare-and-set: descriptions of organisations, which hold numbers, read and changed at all nodes.
+//! The `registers` workload: clients read, write and compare-and-set registers on all nodes.
+//!
+//! A register is an organisation whose description holds a number.
 
 use super::chat_request::{Key, create_key, create_route};
 use super::{Client, Workload};
@@ -16,18 +18,19 @@ use serde_json::{Value, json};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-/// Each is used for a while, and then the next: the search for an order is short for each.
+/// The number of registers. Clients use each for [`TIME_NS`] and then move on, which keeps each
+/// linearizability search short.
 const REGISTERS: u64 = 64;
 const TIME_NS: u64 = 2_000_000_000;
 const PAUSE: Duration = Duration::from_millis(40);
 
-/// What was made.
+/// The workload's state.
 #[derive(Debug)]
 pub(crate) struct Registers {
     began: u64,
-    /// No number is written twice: a change that was lost is seen.
+    /// The next value to write. No value is written twice, so a lost write is visible.
     next: AtomicI64,
-    /// Whether nodes serve is seen by its requests.
+    /// The key for the chat requests that show whether nodes serve.
     probe_key: Key,
 }
 
@@ -38,7 +41,8 @@ impl Workload for Registers {
 
     async fn prepare(env: &Environment) -> Result<Self> {
         create_route(env).await?;
-        // As a client, whose operations Jepsen's checkers take for certain: the one that reads last of all.
+        // Record the initial writes as a client, because Jepsen's checkers trust only clients' operations.
+        // The same client performs the final reads.
         let actor = Actor { process: Process::Client(Self::CLIENTS), node: Some(env.nodes[0].name.clone()) };
         for register in 0..REGISTERS {
             let (name, first) = (name(register), i64::try_from(register)?);
@@ -84,13 +88,13 @@ fn path(register: &str) -> String {
     format!("/organisations/{register}")
 }
 
-/// The number, and its revision.
+/// Parses a register's value and revision from a successful reply.
 fn parse_register(reply: &Result<Reply, SendError>) -> Option<(i64, u64)> {
     let object = reply.as_ref().ok().filter(|reply| reply.status.is_success())?.json();
     Some((object["description"].as_str()?.parse().ok()?, object["revision"].as_u64()?))
 }
 
-/// What a read says. That there is no such register is an answer, too: whoever wrote it before has lost something.
+/// Classifies the reply to a read. "Not found" is a successful read, because it reveals a lost write.
 fn read_outcome(reply: &Result<Reply, SendError>) -> (Kind, Option<i64>) {
     match (parse_register(reply), reply) {
         (Some((number, _)), _) => (Kind::Ok, Some(number)),
@@ -123,7 +127,8 @@ impl Registers {
         Ok(())
     }
 
-    /// Reads, and writes on condition that nothing was written since: the API compares revisions, and every number has another one.
+    /// Reads a register, then writes it on condition that its revision is unchanged. Each value has its own
+    /// revision, so this is a compare-and-set of the value.
     async fn swap(&self, client: &mut Client, node: usize, register: String) -> Result<()> {
         let admin = client.env.admin.clone();
         let Some((expected, revision)) =

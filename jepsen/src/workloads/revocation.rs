@@ -1,4 +1,5 @@
-//! Keys are revoked one after the other while everybody uses them, and is turned away by them, at all nodes.
+//! The `revocation` workload: keys are revoked one after the other, while clients keep using them on all
+//! nodes.
 
 use super::chat_request::{ChatRequest, Key, create_key, create_route};
 use super::{Client, Workload};
@@ -13,18 +14,19 @@ use serde_json::json;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// One is revoked about every second, and the last ones never.
+/// The number of keys. About one is revoked per second, and the last few never are.
 const KEYS: usize = 120;
 const PAUSE: Duration = Duration::from_millis(60);
 const REVOKE_EVERY: Duration = Duration::from_millis(800);
-/// The last clients revoke: a call waits for nodes that are cut off.
+/// The number of clients that send requests. Two more revoke keys, because a revocation blocks while nodes
+/// are cut off.
 const USERS: u64 = 8;
 
-/// What was made.
+/// The workload's state.
 #[derive(Debug)]
 pub(crate) struct Revocation {
     keys: Vec<Key>,
-    /// How many somebody has begun to revoke.
+    /// The number of keys whose revocation has started.
     revoked: AtomicUsize,
 }
 
@@ -47,7 +49,7 @@ impl Workload for Revocation {
             return self.revoke(client).await;
         }
         client.pause(PAUSE).await;
-        // Those that are just being revoked, those that were, and the next ones.
+        // Choose among the keys that were just revoked, are being revoked, or are next.
         let revoked = self.revoked.load(Ordering::Relaxed);
         let number = (revoked + client.rng.random_range(0..5)).saturating_sub(3).min(KEYS - 1);
         client.chat_anywhere(ChatRequest::new(&self.keys[number], Vec::new())).await
@@ -60,7 +62,7 @@ impl Workload for Revocation {
 
 impl Revocation {
     async fn revoke(&self, client: &mut Client) -> Result<()> {
-        // However long a storm lasts, some are left to show that keys can be revoked after it.
+        // Keep some keys back during the faults, to show afterwards that revocation still works.
         let spared = if client.phase() == Phase::Injecting { 40 } else { 10 };
         let next = |revoked| (revoked < KEYS - spared).then_some(revoked + 1);
         let Ok(number) = self.revoked.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next) else {

@@ -1,4 +1,6 @@
-//! Teams of one organisation, between which limits are moved, as money between accounts of a bank: whatever moves, the teams' books are those of the whole.
+//! The `teams` workload: limits move between the teams of one organisation, like money in Jepsen's bank test.
+//!
+//! The teams' spend must still add up to the organisation's.
 
 use super::budget_operations::{CreatedBudget, create_budget, lifetime};
 use super::chat_request::{ChatRequest, Key, create_key, create_route};
@@ -15,15 +17,16 @@ use std::time::Duration;
 
 const ORGANISATION: &str = "org:bank";
 const TEAMS: usize = 5;
-/// In requests: more than the organisation has, so that either can be spent first.
+/// Each team's request limit. Together the teams have more than the organisation, so either level can run out
+/// first.
 const TEAM_LIMIT: u64 = 50;
 const ORGANISATION_LIMIT: u64 = 180;
 const PAUSE: Duration = Duration::from_millis(80);
 const MOVE_EVERY: Duration = Duration::from_millis(500);
-/// The last client moves limits, and reads books.
+/// The number of the client that moves limits and reads balances, which is the last one.
 const MOVER: u64 = 8;
 
-/// What was made.
+/// The workload's state.
 #[derive(Debug)]
 pub(crate) struct Teams {
     keys: Vec<Key>,
@@ -74,7 +77,7 @@ impl Workload for Teams {
 }
 
 impl Teams {
-    /// Takes something from one team, and gives it to another once it is certain that it was taken.
+    /// Lowers one team's limit, and raises another's once the first change has certainly succeeded.
     async fn transfer(&self, client: &mut Client) -> Result<()> {
         let (from, to) = (client.rng.random_range(0..TEAMS), client.rng.random_range(0..TEAMS));
         let moved = client.rng.random_range(1..20);

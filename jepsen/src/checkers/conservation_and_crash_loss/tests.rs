@@ -1,4 +1,4 @@
-//! Histories in which the books do not say what was billed, or say so for a good reason.
+//! Tests the conservation and crash-loss checkers on histories whose balances differ from the bills.
 
 use super::super::test_history::TestHistory;
 use super::*;
@@ -8,7 +8,7 @@ use crate::nemeses::cluster_fault::ClusterFault;
 use expect_test::{Expect, expect};
 use serde_json::json;
 
-/// Two requests are billed 30 and 20; `lost` may have cost anything up to 10.
+/// Returns a history in which two requests are billed 30 and 20 of a budget of 100.
 fn base() -> TestHistory {
     let mut history = TestHistory::new();
     history.budget("a", Unit::Tokens, Span::Lifetime, 100);
@@ -126,7 +126,7 @@ fn a_crash_costs_what_lay_below_the_watermark() {
             (balance.crash_charged, balance.in_doubt) = (charged, in_doubt);
         })
     };
-    // One of 40 at a time, and four of them ahead.
+    // The bound is one reservation of 40 in flight, plus four more.
     lost(&crashed(200, 0), &expect!["Valid: 1 crashes cost 1 budgets at most 200 each"]);
     lost(&crashed(201, 0), &expect!["Invalid: G4: 201 of a charged for crashes; the bound is 200"]);
     lost(&crashed(0, 1), &expect!["Invalid: G4: 1 of a in doubt, but every disk came back"]);

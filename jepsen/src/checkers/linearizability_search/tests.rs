@@ -1,4 +1,5 @@
-//! The search, the sweeps over intervals and a checker that others wrote must agree about thousands of small histories, good and bad.
+//! Compares the search, the interval sweeps and the `stateright` checker on thousands of small valid and
+//! invalid histories.
 
 use super::super::linearizable_budgets::{self, Admission};
 use super::super::linearizable_registers::{self, Access};
@@ -16,10 +17,11 @@ const HISTORIES: u64 = 4_000;
 const STEPS: u64 = 1_000_000;
 const LIMIT: u64 = 6;
 
-/// An operation of a thread. At no instant does more than one thing happen.
+/// An operation and its thread. No two threads share an instant.
 type Threaded<O> = (u64, Timed<O>);
 
-/// Up to nine operations of three threads, the last one of each perhaps without an end. `generate` draws what is done, in the order in which it takes effect.
+/// Generates up to nine operations on three threads. Each thread's last one may never complete. `generate` is
+/// called in the order in which the operations take effect.
 fn history<O>(random: &mut ChaCha8Rng, mut generate: impl FnMut(&mut ChaCha8Rng) -> O) -> Vec<Threaded<O>> {
     let mut spans = Vec::new();
     for thread in 0..3 {
@@ -39,7 +41,7 @@ fn history<O>(random: &mut ChaCha8Rng, mut generate: impl FnMut(&mut ChaCha8Rng)
     let unclear = random.random_bool(0.3);
     let timed = spans.into_iter().map(|(_, thread, began, ended)| {
         let is_last = lasts[thread as usize] == ended;
-        // Threads never share an instant.
+        // Scale the times so that threads never share an instant.
         let (began, ended) =
             (began * 3 + thread, if unclear && is_last { u64::MAX } else { ended * 3 + thread });
         (thread, Timed { operation: generate(random), began, ended })
@@ -47,7 +49,7 @@ fn history<O>(random: &mut ChaCha8Rng, mut generate: impl FnMut(&mut ChaCha8Rng)
     timed.collect()
 }
 
-/// What the other checker says: operations without an end stay in flight.
+/// Returns the verdict of `stateright`. Operations that never completed stay in flight.
 fn is_explained<S>(object: S, history: &[Threaded<S::Op>], output: impl Fn(&S::Op) -> S::Ret) -> bool
 where
     S: SequentialSpec + Clone,
@@ -58,7 +60,7 @@ where
     for (thread, timed) in history {
         steps.push((timed.began, 1, *thread, &timed.operation));
         if timed.ended < u64::MAX {
-            // A thread's next operation may begin when the one before ends.
+            // A thread's next operation may begin at the instant when the previous one ends.
             steps.push((timed.ended, 0, *thread, &timed.operation));
         }
     }
@@ -85,7 +87,7 @@ fn is_ordered<O: Clone + SearchOperation, S: Clone + Eq + Hash>(
     found == SearchResult::Found
 }
 
-/// A model of ours as the other checker wants it: whether what was seen can be so is what it returns.
+/// An adapter from our step functions to `stateright`. An operation returns whether it was possible.
 #[derive(Clone)]
 struct Model<S, O>(S, fn(&S, &O) -> Option<S>);
 
@@ -101,7 +103,7 @@ impl<S: Clone, O> SequentialSpec for Model<S, O> {
     }
 }
 
-/// Both verdicts must be there in numbers, or the comparison says little.
+/// Asserts that both verdicts were common, since the comparison would otherwise prove little.
 fn assert_mixed(n_good: u64) {
     assert!((HISTORIES / 10..HISTORIES * 9 / 10).contains(&n_good), "{n_good} good histories");
 }
@@ -116,7 +118,7 @@ fn the_search_and_another_checker_agree_about_registers() {
             let number = random.random_range(0..3);
             let access = match random.random_range(0..4) {
                 0 => Access::Write(number),
-                // Most see what is there, so that many histories are good.
+                // Most operations see the current value, so that many histories are valid.
                 1 if random.random_bool(0.2) => Access::Swap { expected: number, new: 1 },
                 1 => has.map_or(Access::Read(None), |expected| Access::Swap { expected, new: number }),
                 _ if random.random_bool(0.1) => Access::Read(Some(number)),
@@ -131,7 +133,7 @@ fn the_search_and_another_checker_agree_about_registers() {
             is_explained(Model(None, linearizable_registers::step), &history, |_| true),
             "{history:?}"
         );
-        // What others saw of unclear writes says as much.
+        // Resolving the unknown writes must not change the verdict.
         let mut settled: Vec<_> =
             history.iter().map(|(thread, timed)| (timed.clone(), *thread as usize)).collect();
         linearizable_registers::settle(&mut settled);
@@ -146,7 +148,7 @@ fn spend(spent: &u64, admission: &Admission) -> Option<u64> {
     linearizable_budgets::step(*spent, *admission, LIMIT, 0)
 }
 
-/// Requests that are let in or denied as a counter would do it, but for a few.
+/// Generates the decisions of a correct counter, with occasional wrong ones.
 fn admissions(random: &mut ChaCha8Rng) -> Vec<Threaded<Admission>> {
     let (mut spent, error_rate) = (0, if random.random_bool(0.5) { 0.3 } else { 0.0 });
     history(random, |random| {
@@ -171,7 +173,7 @@ fn the_search_and_another_checker_agree_about_budgets() {
     assert_mixed(n_good);
 }
 
-/// The same history for the checks that sweep over intervals.
+/// Converts a history for the checkers that sweep over intervals.
 fn to_history(history: &[Threaded<Admission>]) -> TestHistory {
     let mut builder = TestHistory::new();
     builder.budget("a", Unit::Tokens, Span::Lifetime, LIMIT);
@@ -179,7 +181,7 @@ fn to_history(history: &[Threaded<Admission>]) -> TestHistory {
         let id = format!("r{number}");
         let when = timed.began..timed.ended.min(9_999);
         match timed.operation {
-            // Whoever was let in was so before it reached the provider.
+            // An admitted request was admitted before it reached the provider.
             Admission::Admitted(amount) if timed.ended < u64::MAX => {
                 builder.bill(&id, when.end..when.end, amount);
                 builder.request(&id, when, &[("a", amount)], (Kind::Ok, Response::default()));
@@ -197,7 +199,7 @@ fn the_sweep_of_bills_finds_all_that_the_search_finds_and_no_more() {
     let mut random = ChaCha8Rng::seed_from_u64(3);
     let mut n_good = 0;
     for _ in 0..HISTORIES {
-        // Denials are the other sweep's.
+        // The other sweep checks denials.
         let history: Vec<_> = admissions(&mut random)
             .into_iter()
             .map(|(thread, timed)| {
@@ -228,7 +230,7 @@ fn the_sweeps_accept_every_history_that_the_search_accepts() {
         n_found += u64::from(!good && !is_over && is_false);
     }
     assert_mixed(n_good);
-    // The rest needs an order, which a sweep does not look for.
+    // Finding the rest requires an order, which a sweep does not search for.
     assert!(n_found * 10 > n_false * 8, "{n_found} of {n_false} found");
 }
 
@@ -289,7 +291,7 @@ fn a_search_gives_up_after_so_many_steps() {
 #[test]
 fn the_search_handles_thousands_of_operations() {
     let counted = |wrong: u64| {
-        // Ten at a time, each with one before and one after it.
+        // Each operation overlaps the ten before it and the ten after it.
         let admission = |number: u64| {
             let fits = number < 1_000 && number != wrong;
             let operation = if fits { Admission::Admitted(1) } else { Admission::Denied(1) };

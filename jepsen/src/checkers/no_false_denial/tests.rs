@@ -1,4 +1,4 @@
-//! Histories in which somebody is denied what was there, or what was not.
+//! Tests the checker on histories with justified and false denials.
 
 use super::super::test_history::TestHistory;
 use super::*;
@@ -10,7 +10,8 @@ fn check(history: &TestHistory, expected: &Expect) {
     expected.assert_eq(&history.result(Check::NoFalseDenial));
 }
 
-/// Of 100 so many are spent, and 40 more reserved from 50 to 90, when somebody who needs 30 is denied.
+/// Returns a history in which a request for 30 is denied during `when`. Of a limit of 100, `spent` is spent,
+/// and another 40 are reserved from 50 to 90 ms.
 fn denied(spent: u64, when: std::ops::Range<u64>) -> TestHistory {
     let mut history = TestHistory::new();
     history.budget("a", Unit::Tokens, Span::Lifetime, 100);
@@ -101,7 +102,7 @@ fn an_amount_in_doubt_needs_an_unresponsive_or_dead_node() {
         &denied(4_200..4_300, "budget_held"),
         &expect!["Unknown: r3 got budget_held, perhaps due to a fault (a: 1 needed, 999 left)"],
     );
-    // Nobody was declared dead.
+    // No session was declared dead.
     let lie = denied(2_500..2_600, "budget_in_doubt");
     check(&lie, &expect!["Invalid: G2: r3 wrongly got budget_in_doubt (a: 1 needed, 999 left)"]);
     expect!["Invalid: a is not linearizable: r3 was denied"].assert_eq(&lie.result(Check::Budgets));
@@ -122,7 +123,7 @@ fn a_fault_that_costs_nothing_excuses_no_denial() {
         &denied_after("leader", Effect::Hindered),
         &expect!["Invalid: G2: r3 wrongly got rate_limit_exceeded (a: 1 needed, 3 left)"],
     );
-    // What a crash cost leaks for a while.
+    // A crash's cost takes some time to leak out of the bucket.
     check(
         &denied_after("kill", Effect::Crashed),
         &expect!["Unknown: r3 got rate_limit_exceeded, perhaps due to a fault (a: 1 needed, 3 left)"],
@@ -164,7 +165,7 @@ fn requests_that_the_ledger_did_not_charge_explain_no_denial() {
         history.lost(&format!("r{number}"), number..number + 5, &[("a", 1)]);
     }
     history.rejected("denied", 60_000..60_100, &[("a", 1)], "credit_balance_exhausted");
-    // Without the books nobody knows what they cost.
+    // Without a final balance, the cost of the lost requests is unknown.
     check(&history, &expect!["Valid: 1 denials, all justified"]);
     history.explain("a", 90_000..90_001, 0, |_| ());
     check(
@@ -183,7 +184,7 @@ fn a_provider_that_is_slow_takes_no_permits_away() {
     check(&history, &expect!["Invalid: G2: denied wrongly got budget_held (a: 1 needed, 4 left)"]);
 }
 
-/// One node of five stands still, or most do, while what others spent of a bucket should leak.
+/// Pauses either one node of five or a majority, while another node's spend should leak out of a bucket.
 #[test]
 fn a_bucket_refills_while_a_minority_is_paused() {
     let denied_beside = |still: &[&str]| {
