@@ -83,12 +83,8 @@ impl World {
 
     async fn kill(self: &Arc<Self>, target: FaultTarget, kind: CrashKind, span: Duration) {
         let Some(index) = self.resolve_target(target) else { return };
-        if self.leader() == Some(index) {
-            self.reach(Reached::LeaderCrashed);
-        }
-        if kind == CrashKind::Vanished {
-            self.reach(Reached::Vanished);
-        }
+        self.reach_if(self.leader() == Some(index), Reached::LeaderCrashed);
+        self.reach_if(kind == CrashKind::Vanished, Reached::Vanished);
         self.crash_and_restart((index, kind), span).await;
     }
 
@@ -96,7 +92,7 @@ impl World {
     async fn crash_and_restart(self: &Arc<Self>, (index, kind): (usize, CrashKind), span: Duration) {
         self.crash(index, kind);
         tokio::time::sleep(span).await;
-        if !self.machines[index].state.lock().is_out {
+        if !self.state(index).is_out {
             self.boot(index);
         }
     }
@@ -212,7 +208,7 @@ impl World {
         self.crash(index, CrashKind::Killed);
         self.checker.lock().lost.insert(node_id(index));
         let newer = self.machines[index].storage.swap_image(copy);
-        self.machines[index].state.lock().newer_disk = Some(newer);
+        self.state(index).newer_disk = Some(newer);
         self.story.tell(|| format!("node {} has an old copy of all its files", index + 1));
         self.boot(index);
     }
@@ -249,9 +245,7 @@ impl World {
 
     fn jump(&self, target: FaultTarget, by_ms: i64) {
         let Some(index) = self.resolve_target(target) else { return };
-        if by_ms < 0 {
-            self.reach(Reached::ClockJumpedBack);
-        }
+        self.reach_if(by_ms < 0, Reached::ClockJumpedBack);
         self.machines[index].clock.jump(by_ms);
     }
 
@@ -273,7 +267,7 @@ impl World {
 
     async fn join(self: &Arc<Self>) {
         let index = self.plan.nodes;
-        self.machines[index].state.lock().is_out = false;
+        self.state(index).is_out = false;
         self.boot(index);
         while self.alive(index).is_none() {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -310,17 +304,13 @@ impl World {
         if self.is_healed.load(Ordering::Relaxed) {
             return;
         }
-        if self.leader() == Some(index) {
-            self.reach(Reached::LeaderRemoved);
-        }
+        self.reach_if(self.leader() == Some(index), Reached::LeaderRemoved);
         // Whether it comes about or not: it is not started again, and nobody waits for it at the end.
-        self.machines[index].state.lock().is_out = true;
+        self.state(index).is_out = true;
         self.checker.lock().lost.insert(node);
         let removed = replica.propose_membership(removal, OPERATOR_TIMEOUT).await;
         self.story.tell(|| format!("node {} removed after {} ms: {removed:?}", index + 1, millis(self.at())));
-        if removed == Ok(Outcome::Done) {
-            self.reach(Reached::Removed);
-        }
+        self.reach_if(removed == Ok(Outcome::Done), Reached::Removed);
         if self.rng.per_mille(600) {
             self.expire(index).await;
         }

@@ -282,9 +282,7 @@ impl World {
             if was.is_some_and(|(window, waiting)| window != is_now.0 && waiting > 0) {
                 self.reach(Reached::RolledWithLine);
             }
-            if is_in_debt(budget) && account.line_length() > 0 {
-                self.reach(Reached::WaitedForDebt);
-            }
+            self.reach_if(is_in_debt(budget) && account.line_length() > 0, Reached::WaitedForDebt);
             if let Some(central) = account.central() {
                 self.cover_round(&ledger, central);
             }
@@ -310,23 +308,17 @@ impl World {
 
     fn cover_round(&self, ledger: &Ledger, central: &Central) {
         self.reach(Reached::CentralMode);
-        if self.network.is_cut() {
-            self.reach(Reached::CentralModeWhileCut);
-        }
+        self.reach_if(self.network.is_cut(), Reached::CentralModeWhileCut);
         if !central.is_under_way() {
             return;
         }
-        if central.round() != central.since() {
-            self.reach(Reached::LaterRound);
-        }
+        self.reach_if(central.round() != central.since(), Reached::LaterRound);
         let is_partitioned = |node: NodeId| {
             let index = usize::try_from(node.get() - 1).unwrap_or(usize::MAX);
             self.network.reachable_peers(index, self.plan.nodes) + 1 < self.plan.nodes
         };
         let mut asked = central.unanswered().filter_map(|session| ledger.session(session));
-        if asked.any(|session| is_partitioned(session.node)) {
-            self.reach(Reached::RecallUnanswered);
-        }
+        self.reach_if(asked.any(|session| is_partitioned(session.node)), Reached::RecallUnanswered);
     }
 
     async fn wait_for(&self, state: impl Fn() -> bool) -> bool {

@@ -39,12 +39,12 @@ const JOIN_PAUSE: Duration = Duration::from_millis(500);
 impl World {
     /// Starts what is on a machine.
     pub(crate) fn boot(self: &Arc<Self>, index: usize) {
-        if self.machines[index].state.lock().process.is_some() {
+        if self.state(index).process.is_some() {
             return;
         }
         self.network.on_boot(index);
         let process = Arc::new(Process::new(index, self.network.clone()));
-        self.machines[index].state.lock().process = Some(process.clone());
+        self.state(index).process = Some(process.clone());
         self.story.tell(|| format!("node {} starts", index + 1));
         let (world, own) = (self.clone(), process.clone());
         process.spawn(async move { world.run_node(own).await });
@@ -96,7 +96,7 @@ impl World {
         process.spawn(ticker);
         process.spawn(self.clone().check_applied(alive.clone()));
         self.story.tell(|| format!("node {} serves as {}", process.node + 1, alive.replica.node()));
-        let mut state = self.machines[process.node].state.lock();
+        let mut state = self.state(process.node);
         if state.process.as_ref().is_some_and(|current| Arc::ptr_eq(current, &process)) {
             state.alive = Some(alive);
         }
@@ -178,23 +178,23 @@ impl World {
 
     /// Whether an old copy of all its files is on a machine, and nobody has let its node in yet.
     fn is_copy(&self, index: usize) -> bool {
-        self.machines[index].state.lock().newer_disk.is_some()
+        self.state(index).newer_disk.is_some()
     }
 
     /// From now on its files are those of the node.
     async fn adopt_copy(self: Arc<Self>, alive: Arc<LiveNode>) {
         alive.replica.takes_part().await;
-        if self.machines[alive.process.node].state.lock().newer_disk.take().is_some() {
+        if self.state(alive.process.node).newer_disk.take().is_some() {
             self.reach(Reached::OldCopyLetIn);
         }
     }
 
     /// As an operator does who is told that it was an old copy.
     fn put_newer_back(self: &Arc<Self>, index: usize, copy_boot: BootId) {
-        let Some(newer) = self.machines[index].state.lock().newer_disk.take() else { return };
+        let Some(newer) = self.state(index).newer_disk.take() else { return };
         self.crash(index, CrashKind::Killed);
         let copy = self.machines[index].storage.swap_image(newer);
-        self.machines[index].state.lock().refused_copy = Some((copy_boot, copy));
+        self.state(index).refused_copy = Some((copy_boot, copy));
         self.boot(index);
     }
 
@@ -202,8 +202,7 @@ impl World {
     ///
     /// The copy's request can be delayed at a paused leader. Once it commits, the copy is the node's directory.
     fn has_registered_refused_copy(&self, alive: &LiveNode) -> bool {
-        let copy_boot =
-            self.machines[alive.process.node].state.lock().refused_copy.as_ref().map(|(boot, _)| *boot);
+        let copy_boot = self.state(alive.process.node).refused_copy.as_ref().map(|(boot, _)| *boot);
         let registered = |other: Arc<LiveNode>| {
             other.replica.state().membership.read().get(alive.replica.node()).map(|it| it.boot)
         };
@@ -212,10 +211,10 @@ impl World {
 
     /// Starts the refused copy again, in place of the newer files.
     fn put_copy_back(self: &Arc<Self>, index: usize) {
-        let Some((_, copy)) = self.machines[index].state.lock().refused_copy.take() else { return };
+        let Some((_, copy)) = self.state(index).refused_copy.take() else { return };
         self.crash(index, CrashKind::Killed);
         let newer = self.machines[index].storage.swap_image(copy);
-        self.machines[index].state.lock().newer_disk = Some(newer);
+        self.state(index).newer_disk = Some(newer);
         self.boot(index);
     }
 
@@ -232,9 +231,7 @@ impl World {
             let holding = account.and_then(|account| account.holding(mark.session));
             holding.is_some_and(|holding| mark.spent_bound.saturating_add(holding.returned) > holding.granted)
         };
-        if marks.iter().any(is_above) {
-            self.reach(Reached::Clamped);
-        }
+        self.reach_if(marks.iter().any(is_above), Reached::Clamped);
     }
 
     async fn run_raft(self: Arc<Self>, alive: Arc<LiveNode>, runner: Runner) {
@@ -245,7 +242,7 @@ impl World {
             Ok(()) => {}
             Err(error) if !alive.process.is_alive() => drop(error),
             Err(RunError::Expelled(Refusal::Card(Mismatch::Removed(_))))
-                if self.machines[alive.process.node].state.lock().is_out => {}
+                if self.state(alive.process.node).is_out => {}
             Err(RunError::Expelled(Refusal::Card(
                 Mismatch::RolledBack(_) | Mismatch::LostEntries(_) | Mismatch::Cloned(_),
             ))) if self.is_copy(alive.process.node) => {
@@ -260,7 +257,7 @@ impl World {
                 self.spawn(async move { world.put_copy_back(index) });
             }
             // openraft may end before anybody has told it.
-            Err(RunError::Raft(_)) if self.machines[alive.process.node].state.lock().is_out => {}
+            Err(RunError::Raft(_)) if self.state(alive.process.node).is_out => {}
             Err(error) => self.violate("run", format!("node {node}: {error}")),
         }
     }
@@ -300,15 +297,11 @@ impl World {
             if now > installed {
                 installed = now;
                 self.reach(Reached::SnapshotInstalled);
-                if self.holds_grants(index) {
-                    self.reach(Reached::SnapshotInstalledWithGrant);
-                }
+                self.reach_if(self.holds_grants(index), Reached::SnapshotInstalledWithGrant);
             }
             let open = alive.funds.wallet().map(|wallet| wallet.session());
             if open.is_some() && open != session {
-                if session.is_some() {
-                    self.reach(Reached::SessionReopened);
-                }
+                self.reach_if(session.is_some(), Reached::SessionReopened);
                 session = open;
             }
             self.note_revocations(&alive);
@@ -333,7 +326,7 @@ impl World {
     /// Stops a node in order, as SIGTERM does, and starts it again after a while.
     pub(crate) async fn drain(self: Arc<Self>, index: usize, pause: Duration) {
         let Some(alive) = self.alive(index) else { return };
-        if std::mem::replace(&mut self.machines[index].state.lock().drains, true) {
+        if std::mem::replace(&mut self.state(index).drains, true) {
             return;
         }
         self.story.tell(|| format!("node {} drains", index + 1));
@@ -354,7 +347,7 @@ impl World {
         self.crash(index, CrashKind::Killed);
         self.reach(Reached::Drained);
         tokio::time::sleep(pause).await;
-        if !self.machines[index].state.lock().is_out {
+        if !self.state(index).is_out {
             self.boot(index);
         }
     }

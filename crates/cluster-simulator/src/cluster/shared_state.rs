@@ -11,7 +11,7 @@ use crate::simulated_host::faulty_network::{CrashKind, SimNetwork};
 use crate::simulated_host::node_process::Process;
 use crate::simulated_time::now;
 use crate::story_and_digest::Story;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use quorate_consensus::{Journal, Replica, Role};
 use quorate_domain::{BootId, BudgetId, Clock, LogTime, NodeId, WindowId};
 use quorate_gateway::Funds;
@@ -120,6 +120,16 @@ impl World {
         self.checker.lock().reach(state);
     }
 
+    pub(crate) fn reach_if(&self, condition: bool, state: Reached) {
+        if condition {
+            self.reach(state);
+        }
+    }
+
+    pub(crate) fn state(&self, index: usize) -> MutexGuard<'_, MachineState> {
+        self.machines[index].state.lock()
+    }
+
     pub(crate) fn violate(&self, id: &str, what: String) {
         self.story.tell(|| format!("BROKEN {id}: {what}"));
         self.checker.lock().violate(id, what);
@@ -135,7 +145,7 @@ impl World {
 
     /// The node that serves at a place.
     pub(crate) fn alive(&self, index: usize) -> Option<Arc<LiveNode>> {
-        self.machines[index].state.lock().alive.clone()
+        self.state(index).alive.clone()
     }
 
     /// All that serve.
@@ -243,14 +253,10 @@ impl World {
 
     /// Ends what is on a machine.
     pub(crate) fn crash(&self, index: usize, kind: CrashKind) {
-        let process = self.machines[index].state.lock().process.clone();
+        let process = self.state(index).process.clone();
         let Some(process) = process.filter(|process| process.is_alive()) else { return };
-        if self.holds_grants(index) {
-            self.reach(Reached::CrashedWithGrant);
-        }
-        if self.has_overspent(index) {
-            self.reach(Reached::DiedOverspent);
-        }
+        self.reach_if(self.holds_grants(index), Reached::CrashedWithGrant);
+        self.reach_if(self.has_overspent(index), Reached::DiedOverspent);
         self.story.tell(|| format!("node {} {kind:?}", index + 1));
         // The dead process's reservations are dropped later, and must not reach what the next one reads.
         let left = std::mem::take(&mut *self.machines[index].memory.lock()).load();
@@ -259,7 +265,7 @@ impl World {
         }
         process.end(kind);
         self.machines[index].storage.crash();
-        let mut state = self.machines[index].state.lock();
+        let mut state = self.state(index);
         (state.alive, state.process, state.drains) = (None, None, false);
     }
 }

@@ -132,7 +132,7 @@ impl World {
             let due = start + Duration::from_millis(request.at_ms);
             tokio::time::sleep(due.saturating_sub(self.at())).await;
             let Some(alive) = self.alive(request.node) else { continue };
-            if self.machines[request.node].state.lock().drains {
+            if self.state(request.node).drains {
                 continue;
             }
             let (world, text) = (self.clone(), texts[request.key].clone());
@@ -263,9 +263,7 @@ impl World {
         if 2 * (self.network.reachable_peers(index, self.plan.nodes) + 1) <= self.plan.nodes {
             self.reach(Reached::MinoritySpent);
         }
-        if self.is_fenced(&sent_holdings) {
-            self.reach(Reached::SpentWhenFenced);
-        }
+        self.reach_if(self.is_fenced(&sent_holdings), Reached::SpentWhenFenced);
         self.sample_unreserved();
         self.machines[index].storage.trigger.on_provider_request();
         self.story.tell(|| format!("request {number} is sent by node {}: {bound}", index + 1));
@@ -371,9 +369,7 @@ impl World {
         let is_over = |((budget, window, _), _): &(HoldingKey, u64)| {
             ledger.budget(*budget).is_some_and(|found| found.current().window().id > *window)
         };
-        if holdings.iter().any(is_over) {
-            self.reach(Reached::BilledLate);
-        }
+        self.reach_if(holdings.iter().any(is_over), Reached::BilledLate);
     }
 
     /// Nothing is reserved of a window that has not begun (I15). Says what log time it is.

@@ -85,9 +85,7 @@ impl World {
         let overspend = PendingOverspend::new(self, alive, amounts.collect());
         let reservation = alive.queue.overspend(payer, need).await?;
         let overspend = overspend.without_granted(&reservation);
-        if !overspend.is_empty() {
-            self.reach(Reached::Overspent);
-        }
+        self.reach_if(!overspend.is_empty(), Reached::Overspent);
         Ok((reservation, overspend))
     }
 }

@@ -40,6 +40,13 @@ impl<S: Reachable> Coverage<S> {
         self.reach_times(state, 1);
     }
 
+    /// Counts one occurrence of `state` if `condition` holds.
+    pub(crate) fn reach_if(&mut self, condition: bool, state: S) {
+        if condition {
+            self.reach(state);
+        }
+    }
+
     /// A state was reached so many times more.
     pub fn reach_times(&mut self, state: S, times: u64) {
         *self.0.entry(state).or_default() += times;

@@ -39,9 +39,7 @@ impl World {
             |budget, session, queued: &Place| self.is_unsatisfiable(budget, session, queued);
         let fairness_check = fairness.check(&self.log.ledger, &command, &is_unsatisfiable);
         self.fairness = fairness;
-        if fairness_check == Ok(Skipped::Unsatisfiable) {
-            self.coverage.reach(Reached::PassedOver);
-        }
+        self.coverage.reach_if(fairness_check == Ok(Skipped::Unsatisfiable), Reached::PassedOver);
         if let Err(violation) = effects_check.and(fairness_check.map(|_| ())) {
             self.violation.get_or_insert(violation);
         }

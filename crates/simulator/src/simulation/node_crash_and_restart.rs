@@ -61,9 +61,7 @@ impl World {
             let begun = disk.begun().filter(|_| written < batch.len()).unwrap_or(marks.begun);
             disk.write(begun, &batch[..written]);
         }
-        if (1..batch.len()).contains(&written) {
-            self.coverage.reach(Reached::TornJournal);
-        }
+        self.coverage.reach_if((1..batch.len()).contains(&written), Reached::TornJournal);
     }
 
     /// What was in memory is gone. Providers go on with what they have begun.
@@ -137,9 +135,7 @@ impl World {
                 );
                 self.violation.get_or_insert(Violation { id: "G4".to_owned(), what });
             }
-            if !unproven.is_zero() {
-                self.coverage.reach(Reached::CrashWithTally);
-            }
+            self.coverage.reach_if(!unproven.is_zero(), Reached::CrashWithTally);
         }
     }
 }

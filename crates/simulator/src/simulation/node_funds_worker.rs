@@ -87,9 +87,7 @@ impl World {
         if marks.is_empty() {
             return;
         }
-        if wallet.has_line() {
-            self.coverage.reach(Reached::WaitedForJournal);
-        }
+        self.coverage.reach_if(wallet.has_line(), Reached::WaitedForJournal);
         self.nodes[index].writing = Some(marks);
         let (boot, delay) = (self.nodes[index].boot, self.rng.random_range(1..=self.plan.timing.sync_us));
         self.after(delay, Event::JournalSynced { node: index, boot });
@@ -119,9 +117,7 @@ impl World {
             self.coverage.reach(Reached::AdmittedInLine);
             self.dispatch(number, reservation);
         }
-        if !wallet.held_in_line().is_empty() {
-            self.coverage.reach(Reached::HeldWhileWaiting);
-        }
+        self.coverage.reach_if(!wallet.held_in_line().is_empty(), Reached::HeldWhileWaiting);
     }
 
     fn follow_replica(&mut self, index: usize, wallet: &Wallet) -> bool {
@@ -134,9 +130,7 @@ impl World {
             let holding = shown.filter(|it| it.is_central()).and_then(|it| it.holding(wallet.session()));
             holding.is_some_and(|it| it.served.keys().any(|id| !node.queued.contains_key(id)))
         });
-        if has_orphan_grant {
-            self.coverage.reach(Reached::GrantedToNobody);
-        }
+        self.coverage.reach_if(has_orphan_grant, Reached::GrantedToNobody);
         is_urgent
     }
 
@@ -272,9 +266,7 @@ impl World {
             let holding = account.and_then(|it| it.holding(session?));
             holding.is_some_and(|it| it.granted > known(*budget, *window))
         };
-        if holds.into_iter().flatten().any(is_unknown_grant) {
-            self.coverage.reach(Reached::SnapshotMidGrant);
-        }
+        self.coverage.reach_if(holds.into_iter().flatten().any(is_unknown_grant), Reached::SnapshotMidGrant);
         self.run_worker(index);
     }
 

@@ -64,9 +64,7 @@ impl World {
         node.calls_sent += 1;
         let (boot, number) = (node.boot, node.calls_sent);
         node.call = Some((number, call));
-        if node.drops_outbound != node.drops_inbound {
-            self.coverage.reach(Reached::CutOffOneWay);
-        }
+        self.coverage.reach_if(node.drops_outbound != node.drops_inbound, Reached::CutOffOneWay);
         self.after(CALL_TIMEOUT_US, Event::TimedOut { node: index, boot, call: number });
         if !self.transmit(index, number, command) {
             self.cover_lost_message(command);

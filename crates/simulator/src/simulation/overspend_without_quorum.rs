@@ -34,9 +34,7 @@ impl World {
         // Until it is sent.
         self.requests[number].state = State::Failed;
         self.nodes[index].overdrawn.uncovered.push((number, reservation));
-        if !self.requests[number].overdrawn.is_empty() {
-            self.coverage.reach(Reached::Overspent);
-        }
+        self.coverage.reach_if(!self.requests[number].overdrawn.is_empty(), Reached::Overspent);
         self.dispatch_covered(index);
     }
 

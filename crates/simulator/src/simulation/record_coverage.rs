@@ -40,9 +40,7 @@ impl World {
     /// A message does not arrive: whether it was an answer to a round.
     pub(crate) fn cover_lost_message(&mut self, command: &Command) {
         let Command::Sync(sync) = command else { return };
-        if sync.reports.iter().any(|report| report.heard.is_some()) {
-            self.coverage.reach(Reached::AnswerLost);
-        }
+        self.coverage.reach_if(sync.reports.iter().any(|report| report.heard.is_some()), Reached::AnswerLost);
     }
 
     /// The leader is gone: whether a round is under way, which the next one must go on with.
@@ -60,9 +58,7 @@ impl World {
             Answer::Holds { view, .. } => view.window.id.start() > self.log.ledger.time(),
             Answer::WindowOver { .. } | Answer::UnknownBudget { .. } => false,
         };
-        if answers.iter().any(is_ahead) {
-            self.coverage.reach(Reached::GrantedAhead);
-        }
+        self.coverage.reach_if(answers.iter().any(is_ahead), Reached::GrantedAhead);
     }
 
     /// Whether too little was unreserved for a request in line at an instant since it came, but for what dead and silent
@@ -103,9 +99,7 @@ impl World {
                 spent > it.limit()
             })
         };
-        if before.iter().any(|(id, _)| is_in_debt(id)) {
-            self.coverage.reach(Reached::WaitedForDebt);
-        }
+        self.coverage.reach_if(before.iter().any(|(id, _)| is_in_debt(id)), Reached::WaitedForDebt);
     }
 
     /// Before an entry: whether it comes too late, or ends a life.
@@ -155,9 +149,7 @@ impl World {
                 if let Err(broken) = self.oracle.check_marks(marks) {
                     self.violation.get_or_insert(broken);
                 }
-                if marks.iter().any(is_clamped) {
-                    self.coverage.reach(Reached::Clamped);
-                }
+                self.coverage.reach_if(marks.iter().any(is_clamped), Reached::Clamped);
                 self.coverage.reach(Reached::CrashWithJournal);
             }
             Command::Tick

@@ -161,9 +161,7 @@ impl World {
     /// The provider has done its work, whatever became of the node.
     pub(crate) fn on_bill(&mut self, number: usize) {
         let plan = self.plan.requests[number].clone();
-        if plan.actual.is_none() {
-            self.coverage.reach(Reached::UsageMissing);
-        }
+        self.coverage.reach_if(plan.actual.is_none(), Reached::UsageMissing);
         for (key, amount) in self.requests[number].holdings.clone() {
             let budget = &self.plan.budgets[budget_index(key.0)];
             let spent = charged(budget.unit, self.billed_tokens(number));
@@ -178,9 +176,7 @@ impl World {
             let reserved = self.requests[number].reserved.get(&key.0).copied().unwrap_or_default();
             self.rates.billed(key.0, reserved, (within, beyond));
             let current = self.log.ledger.budget(key.0).map(|budget| budget.current().window().id);
-            if current.is_some_and(|current| current != key.1) {
-                self.coverage.reach(Reached::SettledLate);
-            }
+            self.coverage.reach_if(current.is_some_and(|current| current != key.1), Reached::SettledLate);
         }
         let actual = self.billed_tokens(number);
         self.billed_overspend(number, actual);
