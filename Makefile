@@ -288,6 +288,12 @@ golden: ## write anew what the golden cases of dialects expect; read what change
 	UPDATE_EXPECT=1 cargo test --quiet --package quorate-dialect
 	git diff --stat crates/dialect/tests/golden
 
+.PHONY: references
+references: gate-binaries .venv/ready ## generate the configuration's schema, and the references for it, the CLI, the admin API and metrics
+	$(GATE_BIN)/quorate config schema > docs/config.schema.json
+	UPDATE_EXPECT=1 QUORATE_BIN=$(GATE_BIN)/quorate QUORATE_FAKE_PROVIDER_BIN=$(GATE_BIN)/quorate-fake-provider \
+	  .venv/bin/python -m pytest --quiet tests/manual/test_reference.py -k generated
+
 .PHONY: fuzz
 fuzz: ## put mistakes into the golden cases, ever new ones (SECONDS=600); prints what breaks as a case
 	QUORATE_FUZZ_SECONDS=$(or $(SECONDS),60) cargo test --profile simulation --package quorate-dialect --test golden mutated
@@ -401,10 +407,10 @@ jepsen: jepsen-ready ## break real clusters on machines of their own, and judge 
 	$(JEPSEN) round --seed $(SEED) --seconds 12 $(JEPSEN_HOW)
 
 .PHONY: jepsen-soak
-jepsen-soak: jepsen-ready ## the same for HOURS=2, each workload with each nemesis, on from where the last soak ended; writes the table of docs/jepsen.md
+jepsen-soak: jepsen-ready ## the same for HOURS=2, each workload with each nemesis, on from where the last soak ended; writes docs/jepsen-results.md
 	code=0; $(JEPSEN) soak --hours $(HOURS) --runs jepsen/runs.jsonl $(JEPSEN_HOW) || code=$$?; \
 	if [ -f $(TARGET)/jepsen/table.md ]; then \
-	  sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/jepsen/table.md' docs/jepsen.md; fi; exit $$code
+	  sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/jepsen/table.md' docs/jepsen-results.md; fi; exit $$code
 
 .PHONY: jepsen-planted
 jepsen-planted: jepsen-ready ## plant one mistake after the other into the program; a run must find each (long; docs/jepsen.md names them)
@@ -421,14 +427,14 @@ bench-binaries: setup
 	cargo build --release --package quorate-cli --package quorate-bench
 
 .PHONY: bench
-bench: bench-binaries ## measure against nginx, a bare proxy, LiteLLM and the last release (BASELINE=other/quorate); writes docs/performance.md
+bench: bench-binaries ## measure against nginx, a bare proxy, LiteLLM and the last release (BASELINE=other/quorate); writes docs/performance-results.md
 	@$(call install_missing,nginx-light iproute2)
 	@$(if $(filter .released/%,$(BASELINE)),$(MAKE) --no-print-directory .released/ready)
 	ulimit -n hard; $(if $(LITELLM),$(LOOPBACK_ONLY)) $(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate \
 	  $(if $(BASELINE),--baseline $(abspath $(BASELINE))) $(if $(LITELLM),--litellm $(LITELLM)) \
 	  $(if $(filter --only --body --keys-max,$(BENCH_ARGS)),,--report $(TARGET)/bench.md --plots docs) $(BENCH_ARGS)
 	@$(if $(filter --only --body --keys-max,$(BENCH_ARGS)),,\
-	  sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/bench.md' docs/performance.md)
+	  sed -i -e '5r $(TARGET)/bench.md' -e '6,$$d' docs/performance-results.md)
 
 .PHONY: instructions
 instructions: bench-binaries ## count a node's instructions per request with callgrind; fails at 5 % over tests/bench/instructions.json

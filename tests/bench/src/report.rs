@@ -1,4 +1,4 @@
-//! The tables of docs/performance.md: medians over the rounds, ratios within each round.
+//! The tables of docs/performance-results.md: medians over the rounds, ratios within each round.
 
 use crate::admission::AdmissionTimes;
 use crate::agreement::{Point, Scheduling};

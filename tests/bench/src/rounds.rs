@@ -68,12 +68,13 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
         }
         // Saved after each part, so that an interrupted run keeps what it has measured.
         if let Some(path) = &plan.report {
-            fs::write(path, format!("{run}{}{sections}", goals.table()))?;
+            fs::write(path, format!("{run}{sections}"))?;
         }
     }
     if plan.report.is_none() {
-        println!("{run}{}{sections}", goals.table());
+        println!("{run}{sections}");
     }
+    println!("{}", goals.table());
     ensure!(failed.is_empty(), "these parts failed: {}", failed.join(", "));
     Ok(())
 }
