@@ -128,7 +128,8 @@ def fleet(reader):
             machine.process.kill()
 
 
-@runs("docs/cluster.md", 13)
+@runs("docs/cluster.md", 11)
+@runs("docs/upgrade.md", 2)
 def test_a_cluster_is_founded_drained_upgraded_and_repaired(reader, fleet):
     # The nodes begin as the previous release, which knows two levels.
     _, second, third = fleet.found("gw", QUORATE_LEVELS="1-2")
@@ -141,12 +142,14 @@ def test_a_cluster_is_founded_drained_upgraded_and_repaired(reader, fleet):
 
     for machine in fleet.machines:
         del machine.environment["QUORATE_LEVELS"]
+    reader.open("docs/upgrade.md")
     reader.run("rolling-restart", typing=YES)
     assert sorted(fleet.restarted) == ["gw-1", "gw-2", "gw-3"]
     eventually(lambda: fleet.admin.get("/upgrade")["state"] == "can_finalize", WAIT_S, "an offer to finalize")
     reader.run("quorate upgrade finalize")
     eventually(lambda: fleet.admin.get("/upgrade")["level"] == 3, WAIT_S, "the next level")
 
+    reader.open("docs/cluster.md")
     old_id = fleet.id_of(second)
     _, budget, session = fleet.lose_with_a_grant(second)
     reader.run("quorate node replace", typing=YES)
