@@ -11,6 +11,7 @@ const DECLARED: &[(&str, Form)] = &[
     ("crates/gateway/src/error/code.rs", Form::Arms { of: "impl ErrorCode" }),
     ("crates/dialect/src/wire/request_error.rs", Form::Arms { of: "fn code(" }),
     ("crates/gateway-admin/src/error.rs", Form::AfterStatus),
+    ("crates/gateway/src/request/attempt_summary.rs", Form::Constants),
 ];
 
 /// Where answers are real: tests of whole nodes, and those of the admin API's router.
@@ -26,6 +27,8 @@ enum Form {
     },
     /// `StatusCode::…, "code"`.
     AfterStatus,
+    /// `const NAME: &str = "code"`.
+    Constants,
 }
 
 /// The pages of `docs/errors`: name and text.
@@ -88,6 +91,7 @@ fn codes(source: &Source, form: Form) -> Vec<String> {
             let Some(block) = source.block(of) else { return Vec::new() };
             source.text[block].split("=>").skip(1).collect()
         }
+        Form::Constants => source.text.split(": &str =").skip(1).collect(),
         Form::AfterStatus => {
             let after_status = source.text.split("StatusCode::").skip(1);
             after_status.filter_map(|rest| rest.split_once(',').map(|(_, rest)| rest)).collect()
