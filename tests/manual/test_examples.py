@@ -57,17 +57,20 @@ def test_the_readme_starts_a_local_cluster_and_a_gateway(reader):
 
 
 @with_nodes
-@runs("docs/quickstart.md", 3)
+@runs("docs/quickstart.md", 5)
 def test_the_quick_start_spends_a_budget(reader):
-    assert "gpt-4o-mini" in reader.run("quorate dev")
+    reader.run("quorate dev")
     nodes = json.loads((reader.home / "ready.json").read_text())["nodes"]
     assert len(nodes) == 3
+    (response,) = documents(reader.run("--label first"))
+    assert response["choices"]
+    assert "/console/" in reader.run("quorate console")
     day = reader.sh("date -u +%F")
-    first, second, third = documents(reader.run("quorate key create"))
+    first, second, third = documents(reader.run("quorate team create"))
     assert first["choices"] and second["choices"]
     # Midnight resets the budget.
     if reader.sh("date -u +%F") == day:
-        assert third["error"]["code"] == "credit_balance_exhausted"
+        assert third["error"]["code"] == "project_spend_limit_exceeded"
     reader.run("kill")
     assert not any(is_alive(node["pid"]) for node in nodes)
 
