@@ -157,13 +157,15 @@ async fn handle(
         }
         ("POST", "/v1/files") => call.store_file(&body),
         ("POST", "/v1/batches") => call.batch(&body).await.unwrap_or_else(|error| *error),
-        (method, path) => {
-            let stored = shared.stored.handle(method, path, head.uri.query().unwrap_or_default());
-            let not_found =
-                || http_reply::error(StatusCode::NOT_FOUND, "unknown_url", &format!("no such path: {path}"));
-            stored.unwrap_or_else(not_found)
-        }
+        (method, path) => stored_object(shared, method, path, head.uri.query().unwrap_or_default()),
     }
+}
+
+/// Handles a request for stored objects, and responds to any other path with a 404.
+fn stored_object(shared: &Shared, method: &str, path: &str, query: &str) -> Reply {
+    let not_found =
+        || http_reply::error(StatusCode::NOT_FOUND, "unknown_url", &format!("no such path: {path}"));
+    shared.stored.handle(method, path, query).unwrap_or_else(not_found)
 }
 
 /// Converts an error response to Cohere's, Gemini's or Bedrock's format if the path is one of theirs.
