@@ -168,14 +168,9 @@ impl Cluster {
     fn raise(&mut self, by: u64) {
         self.limit += by;
         let subject = Subject::User("ann".parse().unwrap());
-        let spec = BudgetSpec {
-            subject,
-            unit: Unit::Tokens,
-            kind: self.kind.clone(),
-            limit: Amount::new(self.limit),
-            auto_resolve: AutoResolve::Never,
-            reserve: Reserve::Bound,
-        };
+        let (unit, kind, limit) = (Unit::Tokens, self.kind.clone(), Amount::new(self.limit));
+        let (auto_resolve, reserve) = (AutoResolve::Never, Reserve::Bound);
+        let spec = BudgetSpec { subject, unit, kind, limit, auto_resolve, reserve };
         self.apply(Command::PutBudget(PutBudget { spec, expected: Expected::Any }));
     }
 

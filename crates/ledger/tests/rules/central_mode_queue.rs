@@ -68,21 +68,14 @@ fn a_last_call_goes_first() {
 #[test]
 fn only_the_reports_of_a_stale_message_are_applied() {
     let (mut fixture, [a, b]) = spent_out();
-    let old = fixture.next_sequence(a);
+    let old = fixture.message(a);
     fixture.send(b, urgent(&[last_call(1, 10)]));
     fixture.send(a, queued(&[entry(7, 10)]));
     let ack = Some(RecallAck { round: fixture.round(), granted: Amount::new(100) });
     assert!(fixture.account().awaits_ack(a));
     let report = SpendingReport { heard: ack, ..fixture.spent(30, 5) };
     let asks = vec![queued(&[entry(8, 1), entry(9, 1)])];
-    fixture.apply(Command::Sync(Sync {
-        session: a,
-        sequence: old,
-        generation: 0,
-        reports: vec![report],
-        asks,
-        overspent: vec![],
-    }));
+    fixture.apply(Command::Sync(Sync { reports: vec![report], asks, ..old }));
     assert_eq!(fixture.balances(), (30, 65, 5));
     assert!(fixture.account().awaits_ack(a), "something may have been granted since it answered");
     assert_eq!(fixture.account().queue_len(), 2);
@@ -103,10 +96,8 @@ fn a_served_request_that_is_mentioned_again_is_not_granted_twice() {
 #[test]
 fn a_repeated_message_asks_for_nothing_twice() {
     let (mut fixture, [a]) = Fixture::with_sessions(1_000);
-    let sequence = fixture.next_sequence(a);
     let asks = vec![GrantRequest { want: Amount::new(300), ..queued(&[entry(1, 10)]) }];
-    let sync =
-        Command::Sync(Sync { session: a, sequence, generation: 0, reports: vec![], asks, overspent: vec![] });
+    let sync = Command::Sync(Sync { asks, ..fixture.message(a) });
     let first = granted(&answer(fixture.apply(sync.clone())));
     assert_eq!(granted(&answer(fixture.apply(sync))), first);
 }

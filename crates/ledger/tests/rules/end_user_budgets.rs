@@ -2,7 +2,7 @@
 
 use crate::ledger_fixture::*;
 use quorate_domain::{
-    Amount, BudgetId, EndUserId, LogTime, Name, Period, Refill, SessionId, Subject, Unit, WindowId,
+    BudgetId, EndUserId, LogTime, Name, Period, Refill, SessionId, Subject, Unit, WindowId,
 };
 use quorate_ledger::*;
 
@@ -23,18 +23,7 @@ fn of(name: &str) -> Subject {
 }
 
 fn put(subject: Subject, kind: Kind, limit: u64, expected: Expected) -> PutBudget {
-    let (unit, limit) = (Unit::Tokens, Amount::new(limit));
-    PutBudget {
-        spec: BudgetSpec {
-            subject,
-            unit,
-            kind,
-            limit,
-            auto_resolve: AutoResolve::Never,
-            reserve: Reserve::Bound,
-        },
-        expected,
-    }
+    PutBudget { spec: spec(subject, Unit::Tokens, kind, limit), expected }
 }
 
 /// A template of ten for so many end users, and two sessions.

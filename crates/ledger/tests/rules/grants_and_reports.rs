@@ -1,19 +1,8 @@
 //! Grants, reports, restarts and windows.
 
 use crate::ledger_fixture::*;
-use quorate_domain::{Amount, Period, SessionId, WindowId};
+use quorate_domain::{Amount, Period, WindowId};
 use quorate_ledger::*;
-
-fn mark(session: SessionId, spent_bound: u64, settled: u64) -> Watermark {
-    Watermark {
-        session,
-        budget: BUDGET,
-        window: WindowId::LIFETIME,
-        spent_bound: Amount::new(spent_bound),
-        settled: Amount::new(settled),
-        overrun: Amount::ZERO,
-    }
-}
 
 fn journal(mark: Watermark) -> Evidence {
     Evidence::Intact { generation: 2, marks: vec![mark] }
@@ -173,11 +162,7 @@ fn a_lost_or_rolled_back_journal_leaves_its_grants_in_doubt_until_they_are_resol
         let (_, short) =
             fixture.ledger.availability(BUDGET, Amount::new(50), WaitLimit::default(), None).unwrap();
         assert_eq!((short.held, short.in_doubt), (Amount::ZERO, Amount::new(50)));
-        let resolve = |session, spent| {
-            let (actor, reason) = ("ann".to_owned(), "bill checked".to_owned());
-            let (budget, window, spent) = (BUDGET, WindowId::LIFETIME, Amount::new(spent));
-            Command::Resolve(Resolve { session, budget, window, spent, actor, reason })
-        };
+        let resolve = |session, spent| resolve(session, WindowId::LIFETIME, spent);
         assert_eq!(fixture.apply(resolve(b, 0)), Outcome::Rejected(Rejection::SessionAlive(b)));
         for spent in [9, 61] {
             let (least, most) = (Amount::new(10), Amount::new(60));
@@ -254,8 +239,7 @@ fn a_report_shows_the_current_window_even_before_its_first_grant() {
     let mut fixture = Fixture::with_budget(100, Kind::Fixed(Period::Minute));
     let a = fixture.open(1, 1, fresh());
     fixture.ask(a, 80, 80);
-    fixture.at = 60_000;
-    fixture.apply(Command::Tick);
+    fixture.tick(60_000);
     assert_eq!(fixture.balances(), (0, 0, 100));
 }
 

@@ -26,8 +26,7 @@ fn rule(fixture: &mut Fixture, auto_resolve: AutoResolve) {
 
 /// What a leader does: lets time pass and proposes what is due. How much there was.
 fn resolve_due(fixture: &mut Fixture, at: u64) -> usize {
-    fixture.at = at;
-    fixture.apply(Command::Tick);
+    fixture.tick(at);
     let due: Vec<_> = fixture.ledger.due_resolutions().collect();
     for resolve in &due {
         assert_eq!(fixture.apply(Command::Resolve(resolve.clone())), Outcome::Done);
@@ -96,9 +95,7 @@ fn by_the_dangerous_rule_what_was_not_reported_comes_back() {
 
 /// What the journal of the dead session's node says when the node is back.
 fn journal(session: SessionId, overrun: u64) -> Evidence {
-    let settled = Amount::new(30);
-    let (budget, window, overrun) = (BUDGET, WindowId::LIFETIME, Amount::new(overrun));
-    let mark = Watermark { session, budget, window, spent_bound: settled, settled, overrun };
+    let mark = Watermark { overrun: Amount::new(overrun), ..mark(session, 30, 30) };
     Evidence::Intact { generation: 1, marks: vec![mark] }
 }
 
@@ -154,9 +151,7 @@ fn unproven_holdings_are_forgotten_with_their_budget_or_window() {
     fixture.ask(a, 60, 60);
     fixture.apply(Command::ExpireSession { session: a });
     let window = fixture.account().window().id;
-    let (actor, reason) = ("ann".to_owned(), "why".to_owned());
-    let spent = Amount::new(60);
-    fixture.apply(Command::Resolve(Resolve { session: a, budget: BUDGET, window, spent, actor, reason }));
+    fixture.apply(resolve(a, window, 60));
     let mark = Watermark { window, ..marks[0] };
     assert!(fixture.ledger.may_learn_from(NodeId::new(1), &mark));
     let b = fixture.open(2, 1, fresh());
@@ -216,14 +211,11 @@ fn doubt_of_a_window_counts_for_nothing_once_the_window_is_over() {
     fixture.ask(a, 60, 60);
     fixture.apply(Command::ExpireSession { session: a });
     assert_eq!(fixture.ledger.doubts().count(), 1);
-    fixture.at = HOUR_MS;
-    fixture.apply(Command::Tick);
+    fixture.tick(HOUR_MS);
     assert_eq!((fixture.ledger.doubts().count(), fixture.balances()), (0, (0, 0, 100)));
     let [over] = &fixture.ledger.earlier_reports(BUDGET)[..] else { panic!("the window before is shown") };
     assert_eq!((over.in_doubt.get(), over.spent_at_most.get()), (60, 60));
-    let (actor, reason) = ("ann".to_owned(), "late".to_owned());
-    let (budget, window, spent) = (BUDGET, WindowId::beginning(LogTime::from_millis(0)), Amount::new(60));
-    let late = Command::Resolve(Resolve { session: a, budget, window, spent, actor, reason });
+    let late = resolve(a, WindowId::beginning(LogTime::from_millis(0)), 60);
     assert_eq!(fixture.apply(late), Outcome::Rejected(Rejection::NothingHeld(a)));
 }
 

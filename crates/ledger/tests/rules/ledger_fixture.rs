@@ -48,16 +48,14 @@ impl Fixture {
         outcome
     }
 
+    pub(crate) fn tick(&mut self, at: u64) {
+        self.at = at;
+        self.apply(Command::Tick);
+    }
+
     pub(crate) fn put(&mut self, limit: u64, kind: Kind, expected: Expected) -> Outcome {
         let subject = Subject::Team("search".parse().unwrap());
-        let spec = BudgetSpec {
-            subject,
-            unit: self.unit,
-            kind,
-            limit: Amount::new(limit),
-            auto_resolve: AutoResolve::Never,
-            reserve: Reserve::Bound,
-        };
+        let spec = spec(subject, self.unit, kind, limit);
         self.apply(Command::PutBudget(PutBudget { spec, expected }))
     }
 
@@ -82,10 +80,11 @@ impl Fixture {
 
     // What sessions say.
 
-    pub(crate) fn next_sequence(&mut self, session: SessionId) -> u64 {
+    pub(crate) fn message(&mut self, session: SessionId) -> Sync {
         let sequence = self.sequences.entry(session).or_default();
         *sequence += 1;
-        *sequence
+        let (sequence, generation) = (*sequence, self.journal);
+        Sync { session, sequence, generation, reports: vec![], asks: vec![], overspent: vec![] }
     }
 
     pub(crate) fn sync(
@@ -94,15 +93,8 @@ impl Fixture {
         reports: Vec<SpendingReport>,
         asks: Vec<GrantRequest>,
     ) -> Outcome {
-        let sequence = self.next_sequence(session);
-        self.apply(Command::Sync(Sync {
-            session,
-            sequence,
-            generation: self.journal,
-            reports,
-            asks,
-            overspent: vec![],
-        }))
+        let message = Sync { reports, asks, ..self.message(session) };
+        self.apply(Command::Sync(message))
     }
 
     pub(crate) fn send(&mut self, session: SessionId, ask: GrantRequest) -> GrantResponse {
@@ -180,6 +172,21 @@ impl Fixture {
         let from = from.map(|proves_from| QueuePosition { window, proves_from, session, id });
         self.ledger.availability(BUDGET, Amount::new(need), WaitLimit::default(), from).unwrap().0
     }
+}
+
+pub(crate) fn spec(subject: Subject, unit: Unit, kind: Kind, limit: u64) -> BudgetSpec {
+    let (limit, auto_resolve) = (Amount::new(limit), AutoResolve::Never);
+    BudgetSpec { subject, unit, kind, limit, auto_resolve, reserve: Reserve::Bound }
+}
+
+pub(crate) fn mark(session: SessionId, spent_bound: u64, settled: u64) -> Watermark {
+    let (window, spent_bound, settled) = (WindowId::LIFETIME, Amount::new(spent_bound), Amount::new(settled));
+    Watermark { session, budget: BUDGET, window, spent_bound, settled, overrun: Amount::ZERO }
+}
+
+pub(crate) fn resolve(session: SessionId, window: WindowId, spent: u64) -> Command {
+    let (actor, reason) = ("ann".to_owned(), "bill checked".to_owned());
+    Command::Resolve(Resolve { session, budget: BUDGET, window, spent: Amount::new(spent), actor, reason })
 }
 
 pub(crate) fn fresh() -> Evidence {

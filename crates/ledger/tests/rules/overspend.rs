@@ -9,16 +9,8 @@ fn reported(total: u64) -> Overspent {
 }
 
 fn report_overspend(fixture: &mut Fixture, session: SessionId, total: u64) -> Outcome {
-    let sequence = fixture.next_sequence(session);
-    let overspent = vec![reported(total)];
-    fixture.apply(Command::Sync(Sync {
-        session,
-        sequence,
-        generation: 0,
-        reports: vec![],
-        asks: vec![],
-        overspent,
-    }))
+    let message = Sync { overspent: vec![reported(total)], ..fixture.message(session) };
+    fixture.apply(Command::Sync(message))
 }
 
 fn overspend(fixture: &Fixture) -> u64 {
@@ -87,11 +79,9 @@ fn overspend_of_a_rate_limit_refills_like_other_spending() {
     let free =
         |fixture: &Fixture| fixture.ledger.budget(BUDGET).unwrap().free_at(fixture.ledger.time()).get();
     assert_eq!(free(&fixture), 0);
-    fixture.at = 31_000;
-    fixture.apply(Command::Tick);
+    fixture.tick(31_000);
     assert_eq!(free(&fixture), 0, "only the excess of thirty has refilled");
-    fixture.at = 41_000;
-    fixture.apply(Command::Tick);
+    fixture.tick(41_000);
     assert_eq!(free(&fixture), 10);
 }
 

@@ -15,20 +15,15 @@ fn free(fixture: &Fixture) -> u64 {
     fixture.ledger.budget(BUDGET).unwrap().free_at(fixture.ledger.time()).get()
 }
 
-fn tick(fixture: &mut Fixture, at: u64) {
-    fixture.at = at;
-    fixture.apply(Command::Tick);
-}
-
 #[test]
 fn spending_refills_at_the_rate_and_outstanding_grants_do_not() {
     let (mut fixture, [a, _]) = bucket();
     fixture.ask(a, 40, 40);
     fixture.report(a, 10, 0);
-    tick(&mut fixture, 4_000);
+    fixture.tick(4_000);
     assert_eq!(free(&fixture), 20 + 3, "three seconds passed since the report");
     assert_eq!(fixture.balances(), (7, 30, 23));
-    tick(&mut fixture, 60_000);
+    fixture.tick(60_000);
     assert_eq!(
         (free(&fixture), fixture.balances()),
         (30, (0, 30, 30)),
@@ -43,7 +38,7 @@ fn spending_refills_only_after_it_is_reported() {
     fixture.at = 30_000;
     fixture.report(a, 60, 0);
     assert_eq!(free(&fixture), 0, "half a minute has passed, but before the report");
-    tick(&mut fixture, 31_000);
+    fixture.tick(31_000);
     assert_eq!(free(&fixture), 1);
 }
 
@@ -101,15 +96,15 @@ fn a_new_limit_changes_the_capacity_but_not_the_past_refill() {
     let (mut fixture, [a, _]) = bucket();
     fixture.ask(a, 60, 60);
     fixture.report(a, 60, 0);
-    tick(&mut fixture, 11_000);
+    fixture.tick(11_000);
     let set = |fixture: &mut Fixture, limit| fixture.put(limit, Kind::Bucket(Refill::Minute), Expected::Any);
     set(&mut fixture, 120);
     assert_eq!(free(&fixture), 10 + 60);
     set(&mut fixture, 30);
     assert_eq!((free(&fixture), fixture.ledger.report(BUDGET).unwrap().excess.get()), (0, 20));
-    tick(&mut fixture, 51_000);
+    fixture.tick(51_000);
     assert_eq!(free(&fixture), 0, "at half a unit a second, only the excess has refilled");
-    tick(&mut fixture, 111_000);
+    fixture.tick(111_000);
     assert_eq!((free(&fixture), fixture.balances()), (30, (0, 0, 30)));
 }
 
@@ -120,23 +115,16 @@ fn a_grant_lasts_half_a_refill_period_and_doubt_ends_after_a_whole_one() {
     assert_eq!(valid_for, Span::from_millis(30_000));
     fixture.at = 2_000;
     fixture.apply(Command::ExpireSession { session: a });
-    tick(&mut fixture, 61_999);
+    fixture.tick(61_999);
     assert_eq!(fixture.ledger.due_resolutions().count(), 0);
-    let manual = Resolve {
-        session: a,
-        budget: BUDGET,
-        window: WindowId::LIFETIME,
-        spent: Amount::new(40),
-        actor: "ann".to_owned(),
-        reason: "it is gone".to_owned(),
-    };
+    let manual = resolve(a, WindowId::LIFETIME, 40);
     let early = Outcome::Rejected(Rejection::MaySpendYet { session: a, left_ms: 1 });
-    assert_eq!(fixture.apply(Command::Resolve(manual)), early);
-    tick(&mut fixture, 62_000);
+    assert_eq!(fixture.apply(manual), early);
+    fixture.tick(62_000);
     let due: Vec<_> = fixture.ledger.due_resolutions().collect();
     due.into_iter().for_each(|resolve| assert_eq!(fixture.apply(Command::Resolve(resolve)), Outcome::Done));
     assert_eq!((fixture.balances(), fixture.ledger.doubts().count()), ((40, 0, 20), 0));
-    tick(&mut fixture, 102_000);
+    fixture.tick(102_000);
     assert_eq!(fixture.balances(), (0, 0, 60));
 }
 
@@ -161,9 +149,9 @@ fn overrun_refills_too() {
     let report = SpendingReport { overrun: Amount::new(30), ..fixture.spent(60, 0) };
     fixture.sync(a, vec![report], vec![]);
     assert_eq!(fixture.ledger.report(BUDGET).unwrap().excess.get(), 30);
-    tick(&mut fixture, 41_000);
+    fixture.tick(41_000);
     assert_eq!(free(&fixture), 10);
-    tick(&mut fixture, 91_000);
+    fixture.tick(91_000);
     let report = fixture.ledger.report(BUDGET).unwrap();
     assert_eq!((report.used, report.overrun, report.free.get()), (Amount::ZERO, Amount::ZERO, 60));
     assert_eq!(report.leaked.get(), 90);
@@ -189,9 +177,9 @@ fn usage_above_an_estimate_is_reported_as_debt_and_not_as_overrun() {
         [report.used, report.overrun, report.free, report.debt()].map(Amount::get)
     };
     assert_eq!(shown(&fixture), [90, 0, 0, 30]);
-    tick(&mut fixture, 11_000);
+    fixture.tick(11_000);
     assert_eq!(shown(&fixture), [80, 0, 0, 20], "it is never forgiven, and refills like other spending");
-    tick(&mut fixture, 41_000);
+    fixture.tick(41_000);
     assert_eq!(shown(&fixture), [50, 0, 10, 0]);
     fixture.ask(SessionId::new(1), 5, 5);
     assert_eq!(shown(&fixture), [50, 0, 5, 0], "what is held is not used");

@@ -21,6 +21,13 @@ fn three_holders() -> (Fixture, [SessionId; 3]) {
     (fixture, [a, b, c])
 }
 
+/// Returns [`three_holders`] after two rounds, so that every holder knows of the recall.
+fn three_aware_holders() -> (Fixture, [SessionId; 3]) {
+    let (mut fixture, [a, b, c]) = three_holders();
+    [a, b, a, b].into_iter().for_each(|session| fixture.acknowledge(session, 10, 0));
+    (fixture, [a, b, c])
+}
+
 #[test]
 fn a_round_awaits_every_session_with_an_outstanding_grant() {
     let (mut fixture, [a, b, c]) = three_holders();
@@ -56,11 +63,7 @@ fn a_round_proves_nothing_about_a_session_that_had_not_acknowledged_the_recall_b
 
 #[test]
 fn one_round_is_enough_once_all_sessions_know_of_the_recall() {
-    let (mut fixture, [a, b, c]) = three_holders();
-    for _ in 0..2 {
-        fixture.acknowledge(a, 10, 0);
-        fixture.acknowledge(b, 10, 0);
-    }
+    let (mut fixture, [a, b, c]) = three_aware_holders();
     assert!(!fixture.account().is_round_under_way());
     let from = proves_from(&fixture.send(c, urgent(&[last_call(3, 30)])));
     fixture.acknowledge(a, 10, 0);
@@ -155,11 +158,7 @@ fn a_session_that_dies_is_not_waited_for() {
 
 #[test]
 fn a_session_that_dies_during_a_round_is_doubtful_in_that_round_only() {
-    let (mut fixture, [a, b, c]) = three_holders();
-    for _ in 0..2 {
-        fixture.acknowledge(a, 10, 0);
-        fixture.acknowledge(b, 10, 0);
-    }
+    let (mut fixture, [a, b, c]) = three_aware_holders();
     let from = proves_from(&fixture.send(c, urgent(&[last_call(3, 30)])));
     assert_eq!(fixture.round(), from);
     fixture.acknowledge(a, 10, 0);
@@ -189,11 +188,7 @@ fn a_session_that_dies_during_a_round_is_doubtful_in_that_round_only() {
 
 #[test]
 fn a_denied_request_is_served_from_returns_if_the_next_round_is_inconclusive() {
-    let (mut fixture, [a, b, c]) = three_holders();
-    for _ in 0..2 {
-        fixture.acknowledge(a, 10, 0);
-        fixture.acknowledge(b, 10, 0);
-    }
+    let (mut fixture, [a, b, c]) = three_aware_holders();
     fixture.send(c, urgent(&[last_call(3, 30)]));
     fixture.acknowledge(a, 10, 0);
     fixture.acknowledge(b, 10, 0);
@@ -212,11 +207,7 @@ fn a_denied_request_is_served_from_returns_if_the_next_round_is_inconclusive() {
 
 #[test]
 fn a_session_that_dies_after_its_answer_leaves_no_doubt() {
-    let (mut fixture, [a, b, c]) = three_holders();
-    for _ in 0..2 {
-        fixture.acknowledge(a, 10, 0);
-        fixture.acknowledge(b, 10, 0);
-    }
+    let (mut fixture, [a, b, c]) = three_aware_holders();
     let from = proves_from(&fixture.send(c, urgent(&[last_call(3, 30)])));
     fixture.acknowledge(a, 10, 0);
     fixture.apply(Command::ExpireSession { session: a });
@@ -227,11 +218,7 @@ fn a_session_that_dies_after_its_answer_leaves_no_doubt() {
 
 #[test]
 fn a_crash_settlement_raises_the_round_total_and_stays_doubtful() {
-    let (mut fixture, [a, b, c]) = three_holders();
-    for _ in 0..2 {
-        fixture.acknowledge(a, 10, 0);
-        fixture.acknowledge(b, 10, 0);
-    }
+    let (mut fixture, [a, b, c]) = three_aware_holders();
     let from = proves_from(&fixture.send(c, urgent(&[last_call(3, 30)])));
     fixture.acknowledge(a, 10, 0);
     fixture.open(2, 2, Evidence::Intact { generation: 2, marks: vec![] });
@@ -328,20 +315,13 @@ fn earlier_requests_reduce_the_remainder_unless_they_are_too_large() {
 
 #[test]
 fn a_round_that_counted_on_doubt_shows_nothing_once_the_doubt_was_taken_as_spent() {
-    let (mut fixture, [a, b, c]) = three_holders();
-    for _ in 0..2 {
-        fixture.acknowledge(a, 10, 0);
-        fixture.acknowledge(b, 10, 0);
-    }
+    let (mut fixture, [a, b, c]) = three_aware_holders();
     fixture.apply(Command::ExpireSession { session: b });
     let from = proves_from(&fixture.send(c, urgent(&[last_call(3, 30)])));
     fixture.acknowledge(a, 10, 0);
     let lost = Amount::new(30);
     assert_eq!(fixture.availability(30, Some(from)), Availability::Held { doubtful: Amount::ZERO, lost });
-    let (actor, reason) = ("ann".to_owned(), "the bill says so".to_owned());
-    let window = fixture.account().window().id;
-    let (budget, spent) = (BUDGET, Amount::new(40));
-    fixture.apply(Command::Resolve(Resolve { session: b, budget, window, spent, actor, reason }));
+    fixture.apply(resolve(b, fixture.account().window().id, 40));
     assert_eq!(
         fixture.availability(30, Some(from)),
         Availability::Open,

@@ -84,21 +84,9 @@ fn a_proof_is_about_the_window_it_was_collected_in() {
     }
     let another = quorate_domain::WindowId::beginning(quorate_domain::LogTime::from_millis(60_000));
     let of = |window| {
-        fixture
-            .ledger
-            .availability(
-                BUDGET,
-                Amount::new(30),
-                WaitLimit::default(),
-                Some(QueuePosition {
-                    window,
-                    proves_from: from,
-                    session: SessionId::new(9),
-                    id: PlaceId::new(1),
-                }),
-            )
-            .unwrap()
-            .0
+        let (session, id) = (SessionId::new(9), PlaceId::new(1));
+        let position = Some(QueuePosition { window, proves_from: from, session, id });
+        fixture.ledger.availability(BUDGET, Amount::new(30), WaitLimit::default(), position).unwrap().0
     };
     assert_eq!(of(quorate_domain::WindowId::LIFETIME), held(0));
     assert_eq!(of(another), Availability::Open);

@@ -7,11 +7,6 @@ use quorate_domain::{
 };
 use quorate_ledger::*;
 
-fn mark(session: SessionId, spent_bound: u64) -> Watermark {
-    let (budget, window, spent_bound) = (BUDGET, WindowId::LIFETIME, Amount::new(spent_bound));
-    Watermark { session, budget, window, spent_bound, settled: Amount::ZERO, overrun: Amount::ZERO }
-}
-
 fn journal(generation: u64, marks: Vec<Watermark>) -> Evidence {
     Evidence::Intact { generation, marks }
 }
@@ -31,12 +26,12 @@ fn an_opening_made_before_the_nodes_latest_session_is_refused_and_changes_nothin
     let (mut fixture, [a]) = Fixture::with_sessions(100);
     fixture.ask(a, 60, 60);
     let stale = [
-        fixture.opening(1, 2, journal(2, vec![mark(a, 10)])),
+        fixture.opening(1, 2, journal(2, vec![mark(a, 10, 0)])),
         // Of a generation that was not seen yet, so that nothing but `previous` tells that it is old.
-        fixture.opening(1, 2, journal(9, vec![mark(a, 10)])),
+        fixture.opening(1, 2, journal(9, vec![mark(a, 10, 0)])),
         fixture.opening(1, 2, Evidence::Old(vec![])),
     ];
-    let latest = fixture.open(1, 3, journal(3, vec![mark(a, 10)]));
+    let latest = fixture.open(1, 3, journal(3, vec![mark(a, 10, 0)]));
     assert_eq!(granted(&fixture.ask(latest, 40, 40)), 40);
     for open in stale {
         let before = fixture.ledger.clone();
@@ -76,7 +71,7 @@ fn the_latest_session_of_a_node_is_its_own_and_not_another_nodes() {
 #[test]
 fn permits_of_a_dead_session_all_come_back_whatever_its_journal_says() {
     let (mut fixture, a) = holder_of_permits();
-    fixture.open(1, 2, journal(2, vec![mark(a, 25)]));
+    fixture.open(1, 2, journal(2, vec![mark(a, 25, 0)]));
     assert_eq!(fixture.balances(), (0, 0, 100));
     assert_eq!(fixture.ledger.report(BUDGET).unwrap().crash_charged, Amount::ZERO);
 }
@@ -86,10 +81,7 @@ fn permits_in_doubt_all_come_back_when_the_doubt_is_resolved() {
     let (mut fixture, a) = holder_of_permits();
     fixture.apply(Command::ExpireSession { session: a });
     assert_eq!(fixture.balances(), (0, 30, 70), "whether it runs still is not known");
-    let (actor, reason) = ("ann".to_owned(), "the machine is gone".to_owned());
-    let (budget, window, spent) = (BUDGET, WindowId::LIFETIME, Amount::new(30));
-    let resolve = Resolve { session: a, budget, window, spent, actor, reason };
-    assert_eq!(fixture.apply(Command::Resolve(resolve)), Outcome::Done);
+    assert_eq!(fixture.apply(resolve(a, WindowId::LIFETIME, 30)), Outcome::Done);
     assert_eq!(fixture.balances(), (0, 0, 100));
 }
 
@@ -108,7 +100,7 @@ fn permits_in_doubt_come_back_when_the_next_process_of_the_node_opens_a_session(
 #[test]
 fn permits_that_the_same_process_may_still_use_stay_in_doubt_and_the_others_come_back() {
     let (mut fixture, a) = holder_of_permits();
-    fixture.open(1, 1, journal(2, vec![mark(a, 10)]));
+    fixture.open(1, 1, journal(2, vec![mark(a, 10, 0)]));
     assert_eq!(fixture.balances(), (0, 10, 90), "I11: ten may be in use");
     assert_eq!(fixture.ledger.session(a).unwrap().state, SessionState::InDoubt);
     fixture.open(1, 2, journal(3, vec![]));
@@ -116,7 +108,7 @@ fn permits_that_the_same_process_may_still_use_stay_in_doubt_and_the_others_come
     assert!(fixture.ledger.session(a).is_none());
 
     let (mut fixture, a) = holder_of_permits();
-    fixture.open(1, 1, journal(2, vec![mark(a, 0)]));
+    fixture.open(1, 1, journal(2, vec![mark(a, 0, 0)]));
     assert_eq!(fixture.balances(), (0, 0, 100), "the process says that all are free");
 }
 
@@ -126,14 +118,7 @@ fn watermarks_can_be_uploaded_in_parts_but_only_by_the_opening_process() {
         let mut fixture = Fixture::with_budget(100, Kind::Lifetime);
         let a = fixture.open(1, 1, fresh());
         fixture.ask(a, 10, 60);
-        let mark = Watermark {
-            session: a,
-            budget: BUDGET,
-            window: fixture.account().window().id,
-            spent_bound: Amount::new(7),
-            settled: Amount::new(7),
-            overrun: Amount::ZERO,
-        };
+        let mark = mark(a, 7, 7);
         let (node, boot) = (NodeId::new(1), BootId::new(uploader));
         let upload = Command::TellMarks(UploadWatermarks { node, boot, marks: vec![mark] });
         // Twice: an answer may be lost.

@@ -11,8 +11,7 @@ fn increase(fixture: &mut Fixture, amount: u64, until: u64) {
 }
 
 fn limit_at(fixture: &mut Fixture, at: u64) -> u64 {
-    fixture.at = at;
-    fixture.apply(Command::Tick);
+    fixture.tick(at);
     fixture.ledger.budget(BUDGET).unwrap().spec().limit.get()
 }
 

@@ -2,8 +2,8 @@
 
 use crate::ledger_fixture::*;
 use quorate_domain::{
-    Amount, BudgetId, Calendar, LogTime, Offsets, Period, Subject, TimeZone, Unit, UtcOffset, Weekday,
-    Window, WindowId, ZoneName,
+    BudgetId, Calendar, LogTime, Offsets, Period, Subject, TimeZone, Unit, UtcOffset, Weekday, Window,
+    WindowId, ZoneName,
 };
 use quorate_ledger::*;
 
@@ -136,15 +136,7 @@ fn midnight_changes_none_of_a_hundred_thousand_budgets_until_a_grant_is_requeste
     let a = fixture.open(1, 1, fresh());
     for user in 0..100_000_u64 {
         let subject = Subject::User(format!("user-{user}").parse().unwrap());
-        let (limit, auto_resolve) = (Amount::new(100), AutoResolve::Never);
-        let spec = BudgetSpec {
-            subject,
-            unit: Unit::Tokens,
-            kind: daily(),
-            limit,
-            auto_resolve,
-            reserve: Reserve::Bound,
-        };
+        let spec = spec(subject, Unit::Tokens, daily(), 100);
         let put = Command::PutBudget(PutBudget { spec, expected: Expected::Absent });
         fixture.ledger.apply(LogTime::from_millis(fixture.at), put);
     }
