@@ -50,7 +50,7 @@ const RECALLED: u64 = 1 << 63;
 pub struct Account {
     budget: BudgetId,
     window: Window,
-    pub(crate) session_state: Arc<SessionState>,
+    pub(crate) shared: Arc<SessionState>,
     /// W − (U + I): what the hot path may take; or [`RECALLED`]. The only number that requests compete for.
     headroom: CachePadded<AtomicU64>,
     in_flight: CachePadded<AtomicU64>,
@@ -72,7 +72,7 @@ pub struct Account {
 }
 
 /// What only the slow path touches.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Balances {
     /// Of the view that was taken in last.
     version: u64,
@@ -133,11 +133,11 @@ pub(crate) enum ViewChange {
 }
 
 impl Account {
-    pub(crate) fn new(budget: BudgetId, window: Window, session_state: &Arc<SessionState>) -> Self {
+    pub(crate) fn new(budget: BudgetId, window: Window, shared: &Arc<SessionState>) -> Self {
         Self {
             budget,
             window,
-            session_state: Arc::clone(session_state),
+            shared: Arc::clone(shared),
             headroom: CachePadded::default(),
             in_flight: CachePadded::default(),
             used: AtomicU64::default(),
@@ -150,25 +150,16 @@ impl Account {
             is_flush_claimed: AtomicBool::default(),
             is_active: AtomicBool::default(),
             balances: Mutex::new(Balances {
-                version: 0,
-                granted: Amount::ZERO,
-                returned: Amount::ZERO,
-                watermark: Amount::ZERO,
-                durable: Amount::ZERO,
-                durable_overrun: Amount::ZERO,
-                marked_overrun: Amount::ZERO,
-                recall: None,
-                reported: Statement::default(),
-                acknowledged: None,
                 watermark_sizer: SliceSizer::new(WATERMARK_SHORT, WATERMARK_LONG),
                 grant_sizer: SliceSizer::new(GRANT_SHORT, GRANT_LONG),
+                ..Balances::default()
             }),
         }
     }
 
     /// The account of the window after that of `earlier`, with what is known of how the budget is spent.
     pub(crate) fn following(earlier: &Self, window: Window) -> Self {
-        let account = Self::new(earlier.budget, window, &earlier.session_state);
+        let account = Self::new(earlier.budget, window, &earlier.shared);
         account.inherit_activity(earlier);
         {
             let (mut balances, known) = (account.balances.lock(), earlier.balances.lock());

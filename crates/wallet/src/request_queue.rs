@@ -179,8 +179,7 @@ impl RequestQueue {
     }
 
     pub(crate) fn get(&self, id: PlaceId) -> Option<&QueuedRequest> {
-        let index = self.requests.binary_search_by_key(&id, |request| request.id).ok()?;
-        self.requests.get(index)
+        self.requests.get(self.requests.binary_search_by_key(&id, |request| request.id).ok()?)
     }
 
     pub(crate) fn waits_at(&self, id: PlaceId, budget: BudgetId) -> bool {

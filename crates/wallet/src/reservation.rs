@@ -31,19 +31,15 @@ impl Part {
     }
 
     /// Ends it with this charge. What was more than was reserved.
-    fn settle(&self, spent: Amount) -> Option<AccountOverrun> {
+    fn settle(&self, spent: Amount) -> Option<Excess> {
         let upto = self.account.settle(self.amount, spent)?;
-        Some(AccountOverrun {
-            account: Arc::clone(&self.account),
-            by: spent.saturating_sub(self.amount),
-            upto,
-        })
+        Some(Excess { account: Arc::clone(&self.account), by: spent.saturating_sub(self.amount), upto })
     }
 }
 
 /// What was charged to an account beyond a reservation.
 #[derive(Debug)]
-pub(crate) struct AccountOverrun {
+pub(crate) struct Excess {
     pub(crate) account: Arc<Account>,
     pub(crate) by: Amount,
     /// What the account had of it with that. Others may add to it before the journal is written, which is theirs to wait for.
@@ -56,7 +52,7 @@ pub(crate) struct AccountOverrun {
 #[derive(Debug)]
 #[must_use = "overrun that is not made durable is lost with the node"]
 pub struct Overrun {
-    pub(crate) accounts: Vec<AccountOverrun>,
+    pub(crate) accounts: Vec<Excess>,
     pub(crate) overspent: Vec<Entry>,
 }
 
@@ -100,12 +96,10 @@ impl Reservation {
     /// Writes its accounts to the tally. Permits are left out, because those of a dead process all return.
     pub(crate) fn update_tally(&self) {
         // Joined reservations can belong to two sessions.
-        for parts in self
-            .parts
-            .chunk_by(|one, other| Arc::ptr_eq(&one.account.session_state, &other.account.session_state))
+        for parts in self.parts.chunk_by(|one, other| Arc::ptr_eq(&one.account.shared, &other.account.shared))
         {
             let counted = parts.iter().filter(|part| part.unit != Unit::Permits);
-            parts[0].account.session_state.tally.update(counted.map(|part| part.account.tally_line()));
+            parts[0].account.shared.tally.update(counted.map(|part| part.account.tally_line()));
         }
     }
 

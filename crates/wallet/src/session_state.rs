@@ -24,11 +24,11 @@ pub(crate) struct SessionState {
 
 impl SessionState {
     pub(crate) fn drain(&self) {
-        self.advance_to(Stage::Draining);
+        self.stage.fetch_max(Stage::Draining as u8, Ordering::AcqRel);
     }
 
     pub(crate) fn fence(&self) {
-        self.advance_to(Stage::Fenced);
+        self.stage.fetch_max(Stage::Fenced as u8, Ordering::AcqRel);
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -37,9 +37,5 @@ impl SessionState {
 
     pub(crate) fn is_fenced(&self) -> bool {
         self.stage.load(Ordering::Acquire) == Stage::Fenced as u8
-    }
-
-    fn advance_to(&self, stage: Stage) {
-        self.stage.fetch_max(stage as u8, Ordering::AcqRel);
     }
 }

@@ -29,7 +29,7 @@ const SHARDS: usize = 16;
 #[derive(Debug)]
 pub struct Wallet {
     session: SessionId,
-    session_state: Arc<SessionState>,
+    shared: Arc<SessionState>,
     shards: Vec<RwLock<HashMap<BudgetId, Slot>>>,
     queue: Mutex<RequestQueue>,
     sync_state: Mutex<SyncState>,
@@ -88,7 +88,7 @@ impl Wallet {
     pub fn overdrawing(session: SessionId, overdrafts: Arc<Overdrafts>) -> Self {
         Self {
             session,
-            session_state: Arc::default(),
+            shared: Arc::default(),
             shards: (0..SHARDS).map(|_| RwLock::default()).collect(),
             queue: Mutex::default(),
             sync_state: Mutex::default(),
@@ -121,24 +121,24 @@ impl Wallet {
     /// The session is over for the ledger: nothing more is reserved, reported or journalled in its name. Reservations under way
     /// still settle.
     pub fn fence(&self) {
-        self.session_state.fence();
+        self.shared.fence();
     }
 
     /// Whether the session is over for the ledger.
     #[must_use]
     pub fn is_fenced(&self) -> bool {
-        self.session_state.is_fenced()
+        self.shared.is_fenced()
     }
 
     /// The node leaves: nothing more is reserved. What is under way settles, and is journalled and reported.
     pub fn drain(&self) {
-        self.session_state.drain();
+        self.shared.drain();
     }
 
     /// Whether anything can be reserved in the session's name.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.session_state.is_open()
+        self.shared.is_open()
     }
 
     /// The budget is gone: nothing more can be reserved of it, and what the journal holds of it proves nothing more.
@@ -208,7 +208,7 @@ impl Wallet {
     pub(crate) fn open(&self, budget: BudgetId, window: Window) -> Arc<Account> {
         self.retire(budget);
         self.skip_next(budget, window.id);
-        let account = Arc::new(Account::new(budget, window, &self.session_state));
+        let account = Arc::new(Account::new(budget, window, &self.shared));
         account.set_waiting(self.queue.lock().count_at(budget));
         self.shard(budget).write().entry(budget).or_default().open = Some(Arc::clone(&account));
         account
@@ -232,8 +232,7 @@ impl Wallet {
     pub(crate) fn retired_account(&self, budget: BudgetId, window: Window) -> Arc<Account> {
         self.account_of(budget, window.id).unwrap_or_else(|| {
             let finished = self.finished.lock().remove(&(budget, window.id));
-            let account =
-                finished.unwrap_or_else(|| Arc::new(Account::new(budget, window, &self.session_state)));
+            let account = finished.unwrap_or_else(|| Arc::new(Account::new(budget, window, &self.shared)));
             self.add_retired(&account);
             account
         })

@@ -86,14 +86,9 @@ impl Fixture {
     /// A limit below what is granted begins central mode; with a limit that leaves room, the next ask ends it.
     fn limit(&mut self, limit: u64) {
         let subject = Subject::Team("search".parse().unwrap());
-        let spec = BudgetSpec {
-            subject,
-            unit: Unit::Tokens,
-            kind: Kind::Lifetime,
-            limit: Amount::new(limit),
-            auto_resolve: AutoResolve::Never,
-            reserve: Reserve::Bound,
-        };
+        let (unit, kind, limit) = (Unit::Tokens, Kind::Lifetime, Amount::new(limit));
+        let (auto_resolve, reserve) = (AutoResolve::Never, Reserve::Bound);
+        let spec = BudgetSpec { subject, unit, kind, limit, auto_resolve, reserve };
         self.apply(Command::PutBudget(PutBudget { spec, expected: Expected::Any }));
     }
 
@@ -219,22 +214,13 @@ fn openings_and_closings(fixture: &mut Fixture) -> Vec<Ledger> {
         snapshots.push(fixture.ledger.clone());
         fixture.limit(LIMIT);
         let want = fixture.holding().granted.saturating_add(Amount::new(200));
-        let place = Place {
-            id: PlaceId::new(u64::MAX),
-            need: Amount::new(1),
-            most: Amount::new(1),
-            is_last_call: false,
-        };
+        let one = Amount::new(1);
+        let place = Place { id: PlaceId::new(u64::MAX), need: one, most: one, is_last_call: false };
         let (budget, window, places, urgency) = (CHARGE.budget, None, vec![place], Urgency::CanWait);
         let asks = vec![Ask { budget, window, places, want, urgency }];
-        fixture.apply(Command::Sync(Sync {
-            session: fixture.session,
-            sequence,
-            generation: 0,
-            reports: vec![],
-            asks,
-            overspent: vec![],
-        }));
+        let session = fixture.session;
+        let sync = Sync { session, sequence, generation: 0, reports: vec![], asks, overspent: vec![] };
+        fixture.apply(Command::Sync(sync));
         assert!(fixture.round().is_none());
         snapshots.push(fixture.ledger.clone());
     }

@@ -7,7 +7,7 @@ use quorate_domain::{Amount, MonoTime};
 use std::time::Duration;
 
 /// The size of the slices of one account.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SliceSizer {
     size: Amount,
     last: Option<MonoTime>,

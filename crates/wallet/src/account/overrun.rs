@@ -24,7 +24,7 @@ impl Account {
     /// says it. With the book at hand, as [`Account::mark`]: it is the one or the other.
     pub(crate) fn is_overrun_orphaned(&self, upto: Amount) -> bool {
         let balances = self.balances.lock();
-        self.session_state.is_fenced() && balances.marked_overrun.max(balances.reported.overrun) < upto
+        self.shared.is_fenced() && balances.marked_overrun.max(balances.reported.overrun) < upto
     }
 
     pub(super) fn overrun(&self) -> Amount {

@@ -69,7 +69,7 @@ impl Account {
     /// and what it does not hold is told in another way.
     pub(crate) fn mark(self: &Arc<Self>, spent_bound: Amount) -> Option<WatermarkWrite> {
         let mut balances = self.balances.lock();
-        if self.session_state.is_fenced() {
+        if self.shared.is_fenced() {
             return None;
         }
         let settled = Amount::new(self.used.load(Ordering::Acquire));

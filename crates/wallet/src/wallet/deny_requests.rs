@@ -3,8 +3,8 @@
 
 use crate::request_queue::QueuedRequest;
 use crate::{Cause, Refusal, Wallet};
-use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId};
-use quorate_ledger::{Ledger, Prospect, Standing};
+use quorate_domain::{Amount, MonoTime, PlaceId};
+use quorate_ledger::{Budget, Ledger, Prospect, Standing};
 use std::time::Duration;
 
 /// How long after its last call a request waits for proof, before it is told that the ledger is out of reach.
@@ -73,7 +73,7 @@ impl Wallet {
         }
         let prospect = ledger.prospect(budget, need, request.wait_limit(ahead, now), self.position(request));
         let Some((prospect, shortage)) = prospect else { return out_of_time(request, now) };
-        let known_from = known_from(request, prospect, ledger, budget);
+        let known_from = known_from(request, prospect, ledger.budget(budget));
         let is_known = as_of.is_some_and(|as_of| known_from.is_some_and(|from| from <= as_of));
         let denied =
             |cause, doubtful| Verdict::Reject(Refusal::Denied { budget, need, shortage, cause, doubtful });
@@ -105,13 +105,8 @@ pub(crate) fn is_servable(ledger: &Ledger, now: MonoTime) -> impl Fn(&QueuedRequ
 
 /// From when on a replica that was not behind shows an instant after the request came; `None` while that is not known. A bucket
 /// leaks by log time, which stands still while nothing is agreed on: there, from when an entry came after the request.
-fn known_from(
-    request: &QueuedRequest,
-    prospect: Prospect,
-    ledger: &Ledger,
-    budget: BudgetId,
-) -> Option<MonoTime> {
-    let is_rate_limit = ledger.budget(budget).is_some_and(|budget| budget.spec().kind.refill().is_some());
+fn known_from(request: &QueuedRequest, prospect: Prospect, budget: Option<&Budget>) -> Option<MonoTime> {
+    let is_rate_limit = budget.is_some_and(|budget| budget.spec().kind.refill().is_some());
     let uses_log_time = is_rate_limit && prospect != Prospect::TooBig;
     if uses_log_time { request.synced_at } else { Some(request.since) }
 }

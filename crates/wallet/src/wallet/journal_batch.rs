@@ -1,7 +1,7 @@
 //! Lines of the journal: how far accounts may be spent before the next ones, and which windows have begun. The flusher's part
 //! of the wallet.
 
-use crate::reservation::AccountOverrun;
+use crate::reservation::Excess;
 use crate::{Account, Overrun, TallyStore, Wallet, WatermarkWrite};
 use quorate_domain::{Amount, BootId, BudgetId, MonoTime, WindowId};
 use quorate_ledger::{Begun, Mark};
@@ -68,12 +68,12 @@ impl Wallet {
 
     /// Starts the session's tally, in place of the store's content. Call it before the first reservation.
     pub fn start_tally(&self, store: Arc<dyn TallyStore>, boot: BootId) {
-        self.session_state.tally.start(store, self.session(), boot);
+        self.shared.tally.start(store, self.session(), boot);
     }
 
     /// Deletes the session's tally, so that the store is free for the next session.
     pub fn discard_tally(&self) {
-        self.session_state.tally.discard();
+        self.shared.tally.discard();
     }
 
     /// The journal holds these marks now.
@@ -87,7 +87,7 @@ impl Wallet {
     /// Has the next marks hold an overrun. What can be told in the name of a session no more that is over is owed: told as overspent. How
     /// much of which budgets that is.
     pub fn record_or_owe(&self, overrun: &mut Overrun) -> Vec<(BudgetId, Amount)> {
-        let is_orphaned = |beyond: &mut AccountOverrun| beyond.account.is_overrun_orphaned(beyond.upto);
+        let is_orphaned = |beyond: &mut Excess| beyond.account.is_overrun_orphaned(beyond.upto);
         let owed = overrun.accounts.extract_if(.., is_orphaned);
         let owed: Vec<_> = owed.map(|beyond| (beyond.account.budget(), beyond.by)).collect();
         overrun.overspent.extend(owed.iter().map(|(budget, by)| self.overdrafts().owe(*budget, *by)));
@@ -100,7 +100,7 @@ impl Wallet {
     #[must_use]
     pub fn settled_windows(&self) -> Vec<(BudgetId, WindowId)> {
         let windows: Vec<_> = std::iter::from_fn(|| self.forgettable.pop()).collect();
-        self.session_state.tally.forget(&windows);
+        self.shared.tally.forget(&windows);
         windows
     }
 

@@ -93,7 +93,8 @@ impl Wallet {
             let Some(found) = ledger.budget(*budget) else { continue };
             let Some(stored) = found.account(*window) else { continue };
             let view = View::of(stored, self.session());
-            let known = self.account_of(*budget, *window).or_else(|| self.finished_account(*budget, *window));
+            let finished = || self.finished.lock().get(&(*budget, *window)).cloned();
+            let known = self.account_of(*budget, *window).or_else(finished);
             let known = known.map(|account| account.granted());
             if view.granted > known.unwrap_or_default() {
                 if found.next().is_some_and(|next| next.window().id == *window) {
@@ -126,10 +127,6 @@ impl Wallet {
         }
         scan.after = session.holds.range((from, Bound::Unbounded)).nth(SCAN_BATCH - 1).copied();
         Some((from, scan.after.map_or(Bound::Unbounded, Bound::Included)))
-    }
-
-    fn finished_account(&self, budget: BudgetId, window: WindowId) -> Option<Arc<Account>> {
-        self.finished.lock().get(&(budget, window)).cloned()
     }
 
     fn adopt(&self, budget: BudgetId, view: &View, is_open: bool, now: MonoTime) {

@@ -106,7 +106,7 @@ impl Wallet {
         let slot = shard.entry(budget).or_default();
         let account = Arc::new(match &slot.open {
             Some(open) => Account::following(open, view.window),
-            None => Account::new(budget, view.window, &self.session_state),
+            None => Account::new(budget, view.window, &self.shared),
         });
         let earlier = slot.next.replace(Arc::clone(&account));
         drop(shard);

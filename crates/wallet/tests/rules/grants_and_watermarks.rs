@@ -68,7 +68,7 @@ fn requested(wallet: &Wallet, now: MonoTime) -> (Vec<u64>, u64) {
 fn nothing_is_spent_before_the_journal_holds_a_watermark_above_it() {
     let wallet = wallet();
     grant(&wallet, TEAM, 100);
-    assert_eq!(wallet.reserve(&[TEAM], cost(10), at(1)).unwrap_err(), ReserveError::Short(TEAM.budget));
+    assert_short(&wallet, 10, at(1));
     assert_eq!(flush(&wallet, at(1)), 1);
     let _none = wallet.reserve(&[TEAM], cost(10), at(2)).unwrap().settle(&cost(4));
     assert_eq!(free(&wallet, TEAM), 96);
@@ -159,7 +159,7 @@ fn requests_are_served_in_order_and_none_overtakes_the_queue() {
     let small = wallet.queue([TEAM].into(), cost(10), at(0), LATER);
     grant(&wallet, TEAM, 50);
     assert!(serve(&wallet, at(1)).is_empty());
-    assert_eq!(wallet.reserve(&[TEAM], cost(1), at(1)).unwrap_err(), ReserveError::Short(TEAM.budget));
+    assert_short(&wallet, 1, at(1));
     grant(&wallet, TEAM, 100);
     let served = serve(&wallet, at(2));
     assert_eq!(ids(&served), [large, small]);

@@ -48,7 +48,7 @@ fn next_minute(cluster: &mut Cluster, now: u64) {
 }
 
 #[test]
-fn a_grant_whose_answer_was_lost_is_found_in_the_open_window_and_can_be_spent() {
+fn a_grant_with_a_lost_response_is_found_and_can_be_spent() {
     let mut cluster = cluster();
     lose_response(&mut cluster, SEARCH_MS + 1);
     let granted = granted(&cluster);
@@ -62,7 +62,7 @@ fn a_grant_whose_answer_was_lost_is_found_in_the_open_window_and_can_be_spent() 
 }
 
 #[test]
-fn a_grant_whose_answer_was_lost_in_a_window_that_is_over_is_found_and_returned() {
+fn a_grant_with_a_lost_response_in_an_ended_window_is_found_and_returned() {
     let mut cluster = cluster();
     let _within = cluster.run(&[TEAM], 10, at(SEARCH_MS + 1)).settle(&cost(7));
     let first = cluster.ledger_account(TEAM).window().id;

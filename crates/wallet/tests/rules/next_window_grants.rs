@@ -84,10 +84,7 @@ fn an_advance_grant_is_not_spent_before_one_journal_write_records_the_window_sta
     let mut cluster = granted_ahead();
     assert!(!cluster.wallet.needs_flush());
     let now = log_reaches_next(&mut cluster);
-    assert_eq!(
-        cluster.wallet.reserve(&[TEAM], cost(10), now).map(|_| ()),
-        Err(ReserveError::Short(TEAM.budget))
-    );
+    assert_short(&cluster.wallet, 10, now);
     assert!(cluster.wallet.needs_flush());
     let marks = cluster.wallet.marks(now);
     assert_eq!((marks.lines.len(), marks.is_empty(), marks.begun.upto), (0, false, NEXT.start()));

@@ -16,8 +16,7 @@ fn cluster_with_grant() -> (Cluster, Reservation) {
 /// The same, and another session has begun central mode by taking all that was in the pool.
 fn closed() -> (Cluster, Reservation) {
     let (mut cluster, reservation) = cluster_with_grant();
-    let pool = cluster.pool(TEAM);
-    cluster.other_asks(TEAM, pool);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
     assert!(cluster.follow(at(2)));
     cluster.sync(at(2)).unwrap();
     (cluster, reservation)
@@ -26,8 +25,7 @@ fn closed() -> (Cluster, Reservation) {
 /// A closed account of which nothing is in flight, and the pool is empty.
 fn drained() -> Cluster {
     let (mut cluster, reservation) = closed();
-    let pool = cluster.pool(TEAM);
-    cluster.other_asks(TEAM, pool);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
     drop(reservation);
     cluster.follow(at(3));
     cluster.sync(at(3)).unwrap();
@@ -53,15 +51,11 @@ fn a_recalled_account_reserves_nothing_and_returns_its_unused_grant_at_once() {
     cluster.run_again();
     let free = cluster.free(TEAM);
     cluster.wallet.reserve(&[TEAM], cost(10), at(1)).unwrap().cancel();
-    let pool = cluster.pool(TEAM);
-    cluster.other_asks(TEAM, pool);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
     assert!(cluster.follow(at(2)), "a sync is due");
     assert!(cluster.account(TEAM).is_recalled() && reservation.is_recalled());
     assert_eq!((cluster.free(TEAM), cluster.returned(TEAM)), (0, free));
-    assert_eq!(
-        cluster.wallet.reserve(&[TEAM], cost(1), at(2)).unwrap_err(),
-        ReserveError::Short(TEAM.budget)
-    );
+    assert_short(&cluster.wallet, 1, at(2));
     let sent = cluster.sync(at(2)).unwrap();
     assert_eq!(sent.reports[0].returned, Amount::new(free));
     assert_eq!(cluster.pool(TEAM), free);
@@ -69,10 +63,9 @@ fn a_recalled_account_reserves_nothing_and_returns_its_unused_grant_at_once() {
 }
 
 #[test]
-fn a_recalled_budget_answers_the_round_and_keeps_what_is_reserved() {
+fn a_recalled_account_acknowledges_the_round_and_keeps_its_reservations() {
     let (mut cluster, reservation) = cluster_with_grant();
-    let pool = cluster.pool(TEAM);
-    cluster.other_asks(TEAM, pool);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
     cluster.follow(at(2));
     let round = cluster.ledger_account(TEAM).round().unwrap();
     let ack = cluster.sync(at(2)).unwrap().reports[0].heard.unwrap();
@@ -155,8 +148,7 @@ fn a_grant_for_a_request_that_has_left_is_returned() {
 fn an_older_view_changes_nothing() {
     let (mut cluster, reservation) = cluster_with_grant();
     let before = cluster.ledger.clone();
-    let pool = cluster.pool(TEAM);
-    cluster.other_asks(TEAM, pool);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
     cluster.follow(at(2));
     let closed = (cluster.account(TEAM).granted(), cluster.account(TEAM).statement());
     cluster.wallet.follow(&before, at(3));
@@ -216,31 +208,26 @@ fn a_request_that_was_granted_room_just_before_central_mode_began_asks_for_it_ag
     let mut cluster = Cluster::new(1_000, 100_000, Kind::Lifetime);
     let id = one_waits(&mut cluster, 10);
     assert!(cluster.free(TEAM) >= 10);
-    let pool = cluster.pool(TEAM);
-    cluster.other_asks(TEAM, pool);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
     cluster.follow(at(5));
     assert_eq!(cluster.free(TEAM), 0, "it was part of a grant, which any request could spend");
     let sent = cluster.sync(at(5)).unwrap();
-    let listed: Vec<_> = sent.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
-    assert_eq!(listed, [id], "a recall voids the requests made in grant mode");
+    assert_eq!(listed(&sent), [id.get()], "a recall voids the requests made in grant mode");
 }
 
 #[test]
-fn a_request_whose_answer_comes_after_central_mode_was_seen_to_begin_asks_again() {
+fn a_request_is_resent_if_a_recall_begins_before_its_response_arrives() {
     let (mut cluster, reservation) = cluster_with_grant();
     cluster.limit(TEAM, 100_000);
     let id = cluster.queue(&[TEAM], cluster.free(TEAM) + 1, at(1));
     let message = cluster.wallet.next_sync(&cluster.ledger, true, at(1)).unwrap();
     let answers = cluster.deliver(&message);
     assert!(!cluster.ledger_account(TEAM).is_central() && message.sync.asks[0].places[0].id == id);
-    let pool = cluster.pool(TEAM);
-    cluster.other_asks(TEAM, pool);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
     cluster.follow(at(2));
     cluster.wallet.apply_sync_response(&message, &answers, at(1), at(3));
     assert!(cluster.account(TEAM).is_recalled());
-    let sent = cluster.sync(at(4)).unwrap();
-    let listed: Vec<_> = sent.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
-    assert_eq!(listed, [id]);
+    assert_eq!(listed(&cluster.sync(at(4)).unwrap()), [id.get()]);
     drop(reservation);
 }
 
@@ -260,14 +247,10 @@ fn a_designated_grant_does_not_carry_over_to_the_next_recall() {
     cluster.limit(TEAM, 100);
     assert!(since(&cluster) > first);
     cluster.follow(at(6));
-    assert_eq!(
-        (cluster.returned(TEAM), cluster.wallet.awaited_budget(id)),
-        (returned + 30, Some(TEAM.budget))
-    );
+    assert_eq!(cluster.returned(TEAM), returned + 30);
+    assert_eq!(cluster.wallet.awaited_budget(id), Some(TEAM.budget));
     assert!(serve(&cluster.wallet, at(6)).is_empty());
-    let sent = cluster.sync(at(6)).unwrap();
-    let listed: Vec<_> = sent.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
-    assert_eq!(listed, [id]);
+    assert_eq!(listed(&cluster.sync(at(6)).unwrap()), [id.get()]);
 }
 
 #[test]
@@ -275,25 +258,17 @@ fn the_queue_holds_its_partial_reservations_and_designated_grants() {
     let mut cluster = Cluster::new(1_000, 100, Kind::Lifetime);
     cluster.other_asks(KEY, 60);
     let id = cluster.queue(&[TEAM, KEY], 5, at(1));
-    assert_eq!(
-        (cluster.wallet.awaited_budget(id), cluster.wallet.held_by_queue()),
-        (Some(TEAM.budget), vec![])
-    );
+    let state = |cluster: &Cluster| (cluster.wallet.awaited_budget(id), cluster.wallet.held_by_queue());
+    assert_eq!(state(&cluster), (Some(TEAM.budget), vec![]));
     cluster.sync(at(1)).unwrap();
     assert!(serve(&cluster.wallet, at(1)).is_empty());
     let taken = (TEAM.budget, cluster.account(TEAM).window().id, Amount::new(5));
-    assert_eq!(
-        (cluster.wallet.awaited_budget(id), cluster.wallet.held_by_queue()),
-        (Some(KEY.budget), vec![taken])
-    );
+    assert_eq!(state(&cluster), (Some(KEY.budget), vec![taken]));
     cluster.sync(at(2)).unwrap();
     cluster.other_reports(KEY, 0, 60);
     cluster.follow(at(3));
     let granted = (KEY.budget, cluster.account(KEY).window().id, Amount::new(50));
-    assert_eq!(
-        (cluster.wallet.awaited_budget(id), cluster.wallet.held_by_queue()),
-        (None, vec![taken, granted])
-    );
+    assert_eq!(state(&cluster), (None, vec![taken, granted]));
     assert_eq!(ids(&serve(&cluster.wallet, at(3))), [id]);
     assert!(cluster.wallet.held_by_queue().is_empty());
 }

@@ -2,17 +2,13 @@
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
-use quorate_ledger::{Command, Expected, Kind, PLACES_MAX, Sync, Urgency};
+use quorate_ledger::{Command, Expected, Kind, PLACES_MAX, Urgency};
 
 /// A budget of a hundred, all of which the other session has.
 fn spent_out() -> Cluster {
     let mut cluster = Cluster::new(100, 100_000, Kind::Lifetime);
     cluster.other_asks(TEAM, 100);
     cluster
-}
-
-fn listed(sent: &Sync) -> Vec<u64> {
-    sent.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id.get()).collect()
 }
 
 #[test]
@@ -90,8 +86,7 @@ fn a_report_is_resent_only_until_it_is_confirmed() {
 fn a_recall_acknowledgement_is_resent_until_it_is_confirmed() {
     let mut cluster = Cluster::new(1_000, 100_000, Kind::Lifetime);
     let reservation = cluster.run(&[TEAM], 10, at(1));
-    let pool = cluster.pool(TEAM);
-    cluster.other_asks(TEAM, pool);
+    cluster.other_asks(TEAM, cluster.pool(TEAM));
     assert!(cluster.follow(at(2)));
     let message = cluster.wallet.next_sync(&cluster.ledger, true, at(2)).unwrap();
     assert!(message.sync.reports[0].heard.is_some());

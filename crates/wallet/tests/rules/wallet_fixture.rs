@@ -4,7 +4,7 @@ use quorate_domain::{
     Amount, BootId, BudgetId, LogTime, MonoTime, NanoUsd, NodeId, PlaceId, SessionId, Subject, Tokens, Unit,
 };
 use quorate_ledger::*;
-use quorate_wallet::{Charge, Cost, Reservation, SyncMessage, Wallet};
+use quorate_wallet::{Charge, Cost, Reservation, ReserveError, SyncMessage, Wallet};
 use std::sync::Arc;
 
 pub(crate) const TEAM: Charge =
@@ -33,6 +33,15 @@ pub(crate) fn flush(wallet: &Wallet, now: MonoTime) -> usize {
 pub(crate) fn serve(wallet: &Wallet, now: MonoTime) -> Vec<(PlaceId, Reservation)> {
     flush(wallet, now);
     wallet.serve(now)
+}
+
+pub(crate) fn listed(sent: &Sync) -> Vec<u64> {
+    sent.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id.get()).collect()
+}
+
+#[track_caller]
+pub(crate) fn assert_short(wallet: &Wallet, tokens: u64, now: MonoTime) {
+    assert_eq!(wallet.reserve(&[TEAM], cost(tokens), now).unwrap_err(), ReserveError::Short(TEAM.budget));
 }
 
 pub(crate) fn ids(served: &[(PlaceId, Reservation)]) -> Vec<PlaceId> {
@@ -80,14 +89,9 @@ impl Cluster {
             Unit::Tokens => Subject::Team("search".parse().unwrap()),
             Unit::NanoUsd | Unit::Requests | Unit::Permits => Subject::User("ann".parse().unwrap()),
         };
-        let spec = BudgetSpec {
-            subject,
-            unit: charge.unit,
-            kind: self.kind.clone(),
-            limit: Amount::new(limit),
-            auto_resolve: AutoResolve::Never,
-            reserve: Reserve::Bound,
-        };
+        let (unit, kind, limit) = (charge.unit, self.kind.clone(), Amount::new(limit));
+        let (auto_resolve, reserve) = (AutoResolve::Never, Reserve::Bound);
+        let spec = BudgetSpec { subject, unit, kind, limit, auto_resolve, reserve };
         let put = PutBudget { spec, expected: Expected::Any };
         assert!(
             matches!(self.apply(Command::PutBudget(put)), Outcome::BudgetStored { budget, .. } if budget == charge.budget)
@@ -142,15 +146,8 @@ impl Cluster {
     fn other_syncs(&mut self, reports: Vec<SpendingReport>, asks: Vec<Ask>) {
         self.other_sequence += 1;
         let (session, sequence) = (self.other, self.other_sequence);
-        let outcome = self.apply(Command::Sync(Sync {
-            session,
-            sequence,
-            generation: 0,
-            reports,
-            asks,
-            overspent: vec![],
-        }));
-        assert!(matches!(outcome, Outcome::Synced { .. }));
+        let sync = Sync { session, sequence, generation: 0, reports, asks, overspent: vec![] };
+        assert!(matches!(self.apply(Command::Sync(sync)), Outcome::Synced { .. }));
     }
 
     /// The other session has a request that needs so much, and no other.

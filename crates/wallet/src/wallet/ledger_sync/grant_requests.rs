@@ -77,13 +77,8 @@ impl QueueRequester<'_> {
             Some(account) => account.grant_target(waiting, self.now),
             None => waiting.saturating_mul(GRANT_REQUESTS_MIN),
         };
-        Some(Ask {
-            budget,
-            window: account.map(|account| account.window().id),
-            places: entries,
-            want,
-            urgency,
-        })
+        let window = account.map(|account| account.window().id);
+        Some(Ask { budget, window, places: entries, want, urgency })
     }
 
     fn bucket(&self, budget: BudgetId) -> Option<&Budget> {
@@ -177,16 +172,12 @@ impl QueueRequester<'_> {
         if self.is_overdue(state, budget, round) {
             return Urgency::Overdue(round);
         }
-        let is_covered = |entry: &Place| {
+        let covers = |entry: &Place| {
             let proves_from = self.queue.get(entry.id).and_then(|request| request.proves_from);
             proves_from.is_some_and(|(_, from)| from <= round)
         };
         // Whom this round says nothing about, the next one does.
-        if account.is_round_called() || last_calls.any(is_covered) {
-            Urgency::CanWait
-        } else {
-            Urgency::Proof
-        }
+        if account.is_round_called() || last_calls.any(covers) { Urgency::CanWait } else { Urgency::Proof }
     }
 
     /// Whether somebody has waited in vain for what this round shows, or for the next one to begin.
