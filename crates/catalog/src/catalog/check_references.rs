@@ -1,8 +1,12 @@
 //! Checks that references between objects resolve, that each user and key is in at most one organisation, and
 //! that an admin key remains.
 
-use super::generic_table_and_undo::UndoRecord;
-use crate::{ApiKey, Catalog, KeySpec, ObjectId, Owner, Rejection};
+use super::generic_table_and_undo::{Spec, UndoRecord};
+use crate::versioned_object::Table;
+use crate::{
+    ApiKey, Catalog, GuardrailSpec, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Owner, Rejection,
+    RouteSpec, TeamSpec, UserSpec,
+};
 use quorate_domain::{KeyId, Name};
 
 impl Catalog {
@@ -108,23 +112,13 @@ impl Catalog {
                 Vec::new()
             }
             ObjectId::Organisation(name) => {
-                self.organisations.get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
+                references_in(&self.organisations, name, OrganisationSpec::references)
             }
-            ObjectId::Guardrail(name) => {
-                self.guardrails().get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
-            }
-            ObjectId::Model(name) => {
-                self.models.get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
-            }
-            ObjectId::Route(name) => {
-                self.routes.get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
-            }
-            ObjectId::Team(name) => {
-                self.teams.get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
-            }
-            ObjectId::User(name) => {
-                self.users.get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
-            }
+            ObjectId::Guardrail(name) => references_in(self.guardrails(), name, GuardrailSpec::references),
+            ObjectId::Model(name) => references_in(&self.models, name, ModelSpec::references),
+            ObjectId::Route(name) => references_in(&self.routes, name, RouteSpec::references),
+            ObjectId::Team(name) => references_in(&self.teams, name, TeamSpec::references),
+            ObjectId::User(name) => references_in(&self.users, name, UserSpec::references),
             ObjectId::Key(id) => {
                 self.keys.get(id).map_or_else(Vec::new, |key| self.key_references(key).collect())
             }
@@ -163,25 +157,14 @@ impl Catalog {
     }
 
     fn search_referrers_of<'a>(&'a self, id: &'a ObjectId) -> impl Iterator<Item = ObjectId> + 'a {
-        let refers_to_id =
-            move |mut named: Box<dyn Iterator<Item = ObjectId> + 'a>| named.any(|one| one == *id);
-        let models = self.models.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
-        let routes = self.routes.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
-        let teams = self.teams.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
-        let users = self.users.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
-        let organisations =
-            self.organisations.iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
-        let guardrails =
-            self.guardrails().iter().filter(move |(_, o)| refers_to_id(Box::new(o.spec.references())));
-        let keys = self.keys.iter().filter(move |(_, key)| refers_to_id(self.key_references(key)));
-        models
-            .map(|(name, _)| ObjectId::Model(name.clone()))
-            .chain(routes.map(|(name, _)| ObjectId::Route(name.clone())))
-            .chain(teams.map(|(name, _)| ObjectId::Team(name.clone())))
-            .chain(users.map(|(name, _)| ObjectId::User(name.clone())))
+        let keys = self.keys.iter().filter(move |(_, key)| self.key_references(key).any(|it| it == *id));
+        referrers_in(&self.models, id, ModelSpec::references)
+            .chain(referrers_in(&self.routes, id, RouteSpec::references))
+            .chain(referrers_in(&self.teams, id, TeamSpec::references))
+            .chain(referrers_in(&self.users, id, UserSpec::references))
             .chain(keys.map(|(id, _)| ObjectId::Key(*id)))
-            .chain(organisations.map(|(name, _)| ObjectId::Organisation(name.clone())))
-            .chain(guardrails.map(|(name, _)| ObjectId::Guardrail(name.clone())))
+            .chain(referrers_in(&self.organisations, id, OrganisationSpec::references))
+            .chain(referrers_in(self.guardrails(), id, GuardrailSpec::references))
     }
 
     /// Checks that all owners of a user or key lead to the same organisation (invariant C2).
@@ -214,4 +197,22 @@ impl Catalog {
             None => Ok(()),
         }
     }
+}
+
+/// Returns the references of the object with this name, or none if it does not exist.
+fn references_in<'a, S, I>(table: &'a Table<S>, name: &Name, references: fn(&'a S) -> I) -> Vec<ObjectId>
+where
+    I: Iterator<Item = ObjectId>,
+{
+    table.get(name).map_or_else(Vec::new, |object| references(&object.spec).collect())
+}
+
+/// Returns the objects of a table that refer to `id`.
+fn referrers_in<'a, S: Spec, I: Iterator<Item = ObjectId> + 'a>(
+    table: &'a Table<S>,
+    id: &'a ObjectId,
+    references: fn(&'a S) -> I,
+) -> impl Iterator<Item = ObjectId> + 'a {
+    let referrers = table.iter().filter(move |(_, object)| references(&object.spec).any(|it| it == *id));
+    referrers.map(|(name, _)| S::id(name.clone()))
 }

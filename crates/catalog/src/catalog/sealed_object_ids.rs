@@ -41,6 +41,8 @@ const SEPARATOR: &str = "__";
 const DOMAIN: &[u8] = b"deposit";
 
 impl StoredObjectKind {
+    const ALL: [Self; 4] = [Self::Response, Self::Requests, Self::File, Self::Batch];
+
     /// Returns the prefix of sealed ids. It imitates the provider's own, because some clients check it.
     const fn prefix(self) -> &'static str {
         match self {
@@ -72,13 +74,7 @@ impl Catalog {
     /// Verifies and decodes a sealed id. Returns `None` unless this cluster sealed it for the key's owner.
     #[must_use]
     pub fn unseal(&self, sealed: &str, key: &ApiKey) -> Option<StoredObjectRef> {
-        let kinds = [
-            StoredObjectKind::Response,
-            StoredObjectKind::Requests,
-            StoredObjectKind::File,
-            StoredObjectKind::Batch,
-        ];
-        kinds.into_iter().find_map(|kind| {
+        StoredObjectKind::ALL.into_iter().find_map(|kind| {
             let (_mac, rest) = sealed.strip_prefix(kind.prefix())?.split_at_checked(MAC_DIGITS)?;
             let (provider, id) = rest.strip_prefix(SEPARATOR)?.split_once(SEPARATOR)?;
             let object = StoredObjectRef {
@@ -200,13 +196,6 @@ mod tests {
     use proptest::prelude::*;
     use quorate_domain::KeyId;
 
-    const KINDS: [StoredObjectKind; 4] = [
-        StoredObjectKind::Response,
-        StoredObjectKind::File,
-        StoredObjectKind::Requests,
-        StoredObjectKind::Batch,
-    ];
-
     fn stored_object(kind: StoredObjectKind, id: &str) -> StoredObjectRef {
         StoredObjectRef { kind, provider: "eu/openai".parse().unwrap(), id: id.to_owned() }
     }
@@ -242,7 +231,7 @@ mod tests {
             KeySpec::default(),
             owned_by(None, None, Some("ann")),
         ]);
-        for kind in KINDS {
+        for kind in StoredObjectKind::ALL {
             let object = stored_object(kind, "id_1");
             let sealed = catalog.seal(&object, &one).unwrap();
             assert_eq!(catalog.unseal(&sealed, &other), Some(object));

@@ -1,5 +1,6 @@
 //! A provider's base URL: http or https, without user information, query or fragment.
 
+use crate::value::string_conversions::string_conversions;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -82,19 +83,7 @@ fn is_port_suffix(text: &str) -> bool {
         || text.strip_prefix(':').and_then(|port| port.parse::<u16>().ok()).is_some_and(|port| port > 0)
 }
 
-impl TryFrom<String> for BaseUrl {
-    type Error = BaseUrlError;
-
-    fn try_from(text: String) -> Result<Self, BaseUrlError> {
-        Self::parse(&text)
-    }
-}
-
-impl From<BaseUrl> for String {
-    fn from(url: BaseUrl) -> Self {
-        url.0.as_ref().to_owned()
-    }
-}
+string_conversions!(BaseUrl, BaseUrlError);
 
 impl fmt::Display for BaseUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -4,6 +4,7 @@
 //! environment.
 
 use crate::Text;
+use crate::value::string_conversions::string_conversions;
 use quorate_domain::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -99,19 +100,7 @@ impl AwsName {
     }
 }
 
-impl TryFrom<String> for AwsName {
-    type Error = AwsNameError;
-
-    fn try_from(text: String) -> Result<Self, AwsNameError> {
-        Self::parse(&text)
-    }
-}
-
-impl From<AwsName> for String {
-    fn from(name: AwsName) -> Self {
-        name.0.as_ref().to_owned()
-    }
-}
+string_conversions!(AwsName, AwsNameError);
 
 impl fmt::Debug for AwsName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,5 +1,6 @@
 //! The path of a field in a request body, such as `metadata.team`.
 
+use crate::value::string_conversions::string_conversions;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -45,19 +46,7 @@ impl FieldPath {
     }
 }
 
-impl TryFrom<String> for FieldPath {
-    type Error = FieldPathError;
-
-    fn try_from(text: String) -> Result<Self, FieldPathError> {
-        Self::parse(&text)
-    }
-}
-
-impl From<FieldPath> for String {
-    fn from(path: FieldPath) -> Self {
-        path.0.as_ref().to_owned()
-    }
-}
+string_conversions!(FieldPath, FieldPathError);
 
 #[cfg(test)]
 mod tests {

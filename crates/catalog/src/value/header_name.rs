@@ -1,6 +1,7 @@
 //! Validated header names: extra headers for a provider, and request headers that a route's conditions may
 //! test.
 
+use crate::value::string_conversions::string_conversions;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
@@ -132,19 +133,7 @@ impl From<PublicHeader> for String {
     }
 }
 
-impl TryFrom<String> for HeaderName {
-    type Error = HeaderNameError;
-
-    fn try_from(text: String) -> Result<Self, HeaderNameError> {
-        Self::parse(&text)
-    }
-}
-
-impl From<HeaderName> for String {
-    fn from(name: HeaderName) -> Self {
-        name.0.as_ref().to_owned()
-    }
-}
+string_conversions!(HeaderName, HeaderNameError);
 
 impl fmt::Debug for HeaderName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

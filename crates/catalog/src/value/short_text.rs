@@ -1,5 +1,6 @@
 //! A short single-line text, such as a label, a description or an upstream model name.
 
+use crate::value::string_conversions::string_conversions;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Borrow;
@@ -52,19 +53,7 @@ impl Borrow<str> for Text {
     }
 }
 
-impl TryFrom<String> for Text {
-    type Error = TextError;
-
-    fn try_from(text: String) -> Result<Self, TextError> {
-        Self::parse(&text)
-    }
-}
-
-impl From<Text> for String {
-    fn from(text: Text) -> Self {
-        text.0.as_ref().to_owned()
-    }
-}
+string_conversions!(Text, TextError);
 
 impl fmt::Display for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
