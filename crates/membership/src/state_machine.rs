@@ -1,9 +1,10 @@
 //! The membership itself: one table, changed by commands alone.
 
-use crate::model::command::{Admission, Command, Founding, Introduction, Outcome};
+use crate::model::command::{Admission, Command, Founding, NodeStarted, Outcome};
 use crate::{
-    Authority, AutopilotSettings, Ballot, By, Certificate, Events, Fence, MOVED, Named, NodeRecord, Profile,
-    Rejection, Root, RootId, Standing, StorageId, Successor, TokenId, Tokens, What,
+    Authority, AutopilotSettings, Certificate, Eligibility, EventKind, Events, Fence, NodeLabel, NodeRecord,
+    NodeState, Profile, Rejection, Requester, Root, RootId, STARTS_PER_MOVE, StorageId, Successor, TokenId,
+    Tokens,
 };
 use quorate_domain::{BootId, ClusterId, LogTime, Name, NodeId};
 use serde::{Deserialize, Serialize};
@@ -90,13 +91,13 @@ impl Membership {
     }
 
     /// All ids that were ever given, also to nodes that have left.
-    pub fn ever(&self) -> impl Iterator<Item = NodeId> + use<> {
+    pub fn issued_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.last_id).map(NodeId::new)
     }
 
     /// Nodes that belonged to the cluster at that time or later and left without having said that they had drained. One that runs still, cut off
     /// from all others, does not know that it left. Not those of which somebody has said that they are off.
-    pub fn left_unheard(&self, since: LogTime) -> impl Iterator<Item = NodeId> {
+    pub fn removed_undrained(&self, since: LogTime) -> impl Iterator<Item = NodeId> {
         self.unheard.iter().filter(move |(_, left)| **left >= since).map(|(node, _)| *node)
     }
 
@@ -167,19 +168,21 @@ impl Membership {
                 Ok(node) => return Outcome::Admitted(node),
                 Err(rejection) => Err(rejection),
             },
-            Command::Introduce(introduction) => self.introduce(at, introduction),
+            Command::Introduce(started) => self.register_start(at, started),
             Command::CreateToken(new) => self.tokens.create(at, new),
             Command::WithdrawToken { token } => self.tokens.withdraw(token),
             Command::Certify { node, certificate } => self.certify(node, certificate),
             Command::Trust { node, root } => self.trust(node, root),
             Command::Rotate { root } => self.rotate(root),
-            Command::Raise { from, to, actor, reason } => self.raise((at, By { actor, reason }), from, to),
-            Command::Change(order) => self.order(at, order),
-            Command::Report { node, boot, report } => self.report(at, (node, boot), report),
+            Command::Raise { from, to, actor, reason } => {
+                self.raise((at, Requester { actor, reason }), from, to)
+            }
+            Command::Change(order) => self.apply_change(at, order),
+            Command::Report { node, boot, report } => self.apply_drain_report(at, (node, boot), report),
             Command::Recover(recovery) => self.recover(at, recovery),
             Command::Refound(founding) => return self.refound(at, founding),
         };
-        self.advance();
+        self.advance_rotation();
         done.map_or_else(Outcome::Rejected, |()| Outcome::Done)
     }
 
@@ -191,12 +194,12 @@ impl Membership {
         self.cluster = Some(cluster);
         self.level = profile.levels.max;
         self.authority = Some(Authority::new(root));
-        let node = self.enter(at, (storage, None), profile);
+        let node = self.insert_node(at, (storage, None), profile);
         if let Some(record) = self.nodes.get_mut(&node) {
             (record.starts, record.boot) = (starts, boot);
         }
         self.voters.insert(node);
-        self.note_own(at, node, What::Founded);
+        self.record_node_event(at, node, EventKind::Founded);
         Outcome::Founded(cluster)
     }
 
@@ -207,7 +210,7 @@ impl Membership {
         if self.retired.contains(&admission.storage) {
             return Err(Rejection::Removed);
         }
-        if !admission.profile.levels.know(self.level) {
+        if !admission.profile.levels.supports(self.level) {
             return Err(Rejection::Level { level: self.level });
         }
         let is_known = |(_, record): &(&NodeId, &NodeRecord)| record.storage == admission.storage;
@@ -215,17 +218,17 @@ impl Membership {
             return self.admit_again(at, node, admission);
         }
         let Admission { token, storage, profile, key: _ } = admission;
-        let old = self.place_for(&profile);
-        self.check_fresh(old, &profile)?;
+        let old = self.node_replaced_by(&profile);
+        self.check_name_and_address(old, &profile)?;
         self.tokens.spend(at, token)?;
-        Ok(self.settle(at, (storage, token), profile, old))
+        Ok(self.add_joiner(at, (storage, token), profile, old))
     }
 
     /// Answers who asks with the storage of a member. A token gives nobody the place of a node that exists: one that has started must
     /// have the key that it had last, and gets a certificate for that key and nothing else.
     fn admit_again(&mut self, at: LogTime, node: NodeId, again: Admission) -> Result<NodeId, Rejection> {
         let Admission { token, storage: _, profile, key } = again;
-        let named = self.check_name(Some(node), profile.name.as_ref());
+        let name_check = self.check_name(Some(node), profile.name.as_ref());
         let record = self.nodes.get_mut(&node).ok_or(Rejection::Unknown(node))?;
         if record.certificate.is_some_and(|certificate| certificate.key == key) {
             return self.tokens.check(at, token).map(|()| node);
@@ -233,7 +236,7 @@ impl Membership {
         if record.starts > 0 {
             return Err(Rejection::OtherKey(node));
         }
-        named?;
+        name_check?;
         // Its first answer was lost. The token that let it in has paid for that.
         if record.token == Some(token) {
             self.tokens.check(at, token)?;
@@ -241,12 +244,12 @@ impl Membership {
             self.tokens.spend(at, token)?;
             record.token = Some(token);
         }
-        self.note_profile(node, profile);
+        self.update_profile(node, profile);
         Ok(node)
     }
 
     /// Enters a newcomer, in the place of another if it comes for that.
-    fn settle(
+    fn add_joiner(
         &mut self,
         at: LogTime,
         (storage, token): (StorageId, TokenId),
@@ -254,48 +257,49 @@ impl Membership {
         old: Option<NodeId>,
     ) -> NodeId {
         self.revision += 1;
-        let before = old.and_then(|old| self.named(old));
+        let before = old.and_then(|old| self.label(old));
         // The name goes over at once: whoever asks for it means the machine that works.
         if let Some(old) = old {
-            let number = self.numbered(old);
+            let number = self.default_name(old);
             let namesake =
                 self.nodes.get_mut(&old).filter(|record| profile.name.as_ref() == Some(&record.name));
             namesake.into_iter().for_each(|record| record.name = number.clone());
         }
-        let node = self.enter(at, (storage, Some(token)), profile);
+        let node = self.insert_node(at, (storage, Some(token)), profile);
         if let Some(record) = self.nodes.get_mut(&node) {
             record.replaces = old;
         }
         match before {
-            Some(before) => self.note_own(at, node, |node| What::AdmittedFor(node, before)),
-            None => self.note_own(at, node, What::Admitted),
+            Some(before) => self.record_node_event(at, node, |node| EventKind::AdmittedFor(node, before)),
+            None => self.record_node_event(at, node, EventKind::Admitted),
         }
         node
     }
 
     /// The member whose place this newcomer comes for: one that is to be replaced, and that nobody replaces yet.
-    fn place_for(&self, profile: &Profile) -> Option<NodeId> {
+    fn node_replaced_by(&self, profile: &Profile) -> Option<NodeId> {
         let is_free = |old: NodeId| self.successor(old).is_none();
-        let places = || self.nodes.iter().filter(|(id, record)| record.replaced.is_some() && is_free(**id));
+        let replaceable =
+            || self.nodes.iter().filter(|(id, record)| record.replaced.is_some() && is_free(**id));
         let is_same = |record: &NodeRecord| {
             profile.name.as_ref() == Some(&record.name) || profile.peer_address == record.profile.peer_address
         };
-        let namesake = places().find(|(_, record)| is_same(record));
-        let is_anyones =
-            |record: &NodeRecord| record.replaced.is_some_and(|place| place.by == Successor::Anyone);
-        let any = || places().find(|(_, record)| is_anyones(record));
+        let namesake = replaceable().find(|(_, record)| is_same(record));
+        let accepts_anyone =
+            |record: &NodeRecord| record.replaced.is_some_and(|mark| mark.by == Successor::Anyone);
+        let any = || replaceable().find(|(_, record)| accepts_anyone(record));
         namesake.or_else(any).map(|(id, _)| *id)
     }
 
     /// A fresh directory under the name or at the address of a member was wiped: that member's place is not given away in silence.
-    fn check_fresh(&self, old: Option<NodeId>, profile: &Profile) -> Result<(), Rejection> {
+    fn check_name_and_address(&self, old: Option<NodeId>, profile: &Profile) -> Result<(), Rejection> {
         self.check_name(old, profile.name.as_ref())?;
         let is_there = |record: &NodeRecord| record.profile.peer_address == profile.peer_address;
         let taken = self.nodes.iter().find(|(id, record)| Some(**id) != old && is_there(record));
         taken.map_or(Ok(()), |(id, _)| Err(Rejection::AddressTaken(*id)))
     }
 
-    fn enter(
+    fn insert_node(
         &mut self,
         since: LogTime,
         (storage, token): (StorageId, Option<TokenId>),
@@ -313,8 +317,8 @@ impl Membership {
             boot: BootId::default(),
             certificate: None,
             trusts: None,
-            standing: Standing::Serving,
-            ballot: Ballot::Free,
+            standing: NodeState::Serving,
+            ballot: Eligibility::Free,
             replaced: None,
             replaces: None,
         };
@@ -322,8 +326,8 @@ impl Membership {
         id
     }
 
-    fn introduce(&mut self, at: LogTime, introduction: Introduction) -> Result<(), Rejection> {
-        let Introduction { node, storage, starts, boot, profile } = introduction;
+    fn register_start(&mut self, at: LogTime, started: NodeStarted) -> Result<(), Rejection> {
+        let NodeStarted { node, storage, starts, boot, profile } = started;
         if self.is_gone(node) {
             return Err(Rejection::Removed);
         }
@@ -338,21 +342,21 @@ impl Membership {
             return Err(Rejection::Cloned);
         }
         let (is_new_start, was_serving) = (starts > record.starts, record.standing.is_serving());
-        let was_moved = starts / MOVED > record.starts / MOVED;
-        self.note_profile(node, profile);
+        let was_moved = starts / STARTS_PER_MOVE > record.starts / STARTS_PER_MOVE;
+        self.update_profile(node, profile);
         if let Some(record) = self.nodes.get_mut(&node) {
             (record.starts, record.boot) = (starts, boot);
             if is_new_start {
-                record.standing = Standing::Serving;
+                record.standing = NodeState::Serving;
             }
         }
         if was_moved {
             self.revision += 1;
-            self.note_own(at, node, What::Moved);
+            self.record_node_event(at, node, EventKind::Moved);
         }
         if is_new_start && !was_serving {
             self.revision += 1;
-            self.note_own(at, node, What::Restarted);
+            self.record_node_event(at, node, EventKind::Restarted);
         }
         Ok(())
     }
@@ -365,7 +369,7 @@ impl Membership {
 
     /// Notes what a node says of itself. The name of another member stays with that one, and this one is called what it was: id and storage
     /// say who it is, and a file that was copied to all nodes must stop none.
-    fn note_profile(&mut self, id: NodeId, profile: Profile) {
+    fn update_profile(&mut self, id: NodeId, profile: Profile) {
         let is_free = self.check_name(Some(id), profile.name.as_ref()).is_ok();
         let name = is_free.then(|| self.name_of(id, &profile));
         if let Some(record) = self.nodes.get_mut(&id) {
@@ -390,7 +394,7 @@ impl Membership {
         self.authority.as_mut().ok_or(Rejection::NotFounded)?.begin(root)
     }
 
-    fn raise(&mut self, (at, by): (LogTime, By), from: u32, to: u32) -> Result<(), Rejection> {
+    fn raise(&mut self, (at, by): (LogTime, Requester), from: u32, to: u32) -> Result<(), Rejection> {
         let level = self.level;
         // The same command again: its first answer was lost.
         if to == level && from < level {
@@ -402,49 +406,49 @@ impl Membership {
         if to != level + 1 {
             return Err(Rejection::LevelSkipped { level, to });
         }
-        let unfit = self.nodes.iter().find(|(_, record)| !record.profile.levels.know(to));
+        let unfit = self.nodes.iter().find(|(_, record)| !record.profile.levels.supports(to));
         if let Some((node, record)) = unfit {
             let (node, release) = (*node, record.profile.release.clone());
             return Err(Rejection::LevelUnknown { node, release, to });
         }
         self.level = to;
         self.revision += 1;
-        self.events.note(at, by, What::Raised { from, to });
+        self.events.record(at, by, EventKind::Raised { from, to });
         Ok(())
     }
 
     /// Notes what a node did by itself.
-    fn note_own(&mut self, at: LogTime, node: NodeId, what: impl FnOnce(Named) -> What) {
-        let Some(named) = self.named(node) else { return };
-        let by = By { actor: named.name.to_string(), reason: None };
-        self.events.note(at, by, what(named));
+    fn record_node_event(&mut self, at: LogTime, node: NodeId, kind: impl FnOnce(NodeLabel) -> EventKind) {
+        let Some(label) = self.label(node) else { return };
+        let by = Requester { actor: label.name.to_string(), reason: None };
+        self.events.record(at, by, kind(label));
     }
 
-    fn named(&self, node: NodeId) -> Option<Named> {
-        self.nodes.get(&node).map(|record| Named { id: node, name: record.name.clone() })
+    fn label(&self, node: NodeId) -> Option<NodeLabel> {
+        self.nodes.get(&node).map(|record| NodeLabel { id: node, name: record.name.clone() })
     }
 
     /// What people call the node: what it says, or its number.
     fn name_of(&self, id: NodeId, profile: &Profile) -> Name {
-        profile.name.clone().unwrap_or_else(|| self.numbered(id))
+        profile.name.clone().unwrap_or_else(|| self.default_name(id))
     }
 
     /// `node-2`, or `node-2-2` if another member is called that: no two have one name.
-    fn numbered(&self, id: NodeId) -> Name {
+    fn default_name(&self, id: NodeId) -> Name {
         let more = (2_u64..).map(|number| format!("node-{id}-{number}"));
         let names = std::iter::once(format!("node-{id}")).chain(more);
-        let mut names = names.map(|name| name.parse().expect("words and numbers are a name"));
+        let mut names = names.map(|name| name.parse().expect("`node-` and digits form a valid name"));
         names
             .find(|name| self.check_name(Some(id), Some(name)).is_ok())
             .expect("there are fewer members than numbers")
     }
 
-    fn advance(&mut self) {
+    fn advance_rotation(&mut self) {
         let Some(authority) = &mut self.authority else { return };
         let was_rotating = authority.next().is_some();
         authority.advance(self.nodes.values());
         if was_rotating && authority.next().is_none() {
-            self.tokens.keep_those_of(authority.signer().id());
+            self.tokens.retain_for_root(authority.signer().id());
         }
     }
 }

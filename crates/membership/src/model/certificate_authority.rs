@@ -27,7 +27,7 @@ impl Root {
 
 /// A root that an operator brings: of an authority of their own, with its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BroughtRoot {
+pub struct ImportedRoot {
     /// The certificate, in PEM. Only the first counts if others follow it.
     pub certificate: String,
     /// The key, in PEM.
@@ -40,7 +40,7 @@ pub const AUTHORITY_LEFT_MIN: Span = Span::from_millis(30 * 86_400_000);
 
 /// Why a root that was brought cannot be one of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unsuitable {
+pub enum RootImportError {
     /// Something else, or damaged.
     #[error("the certificate is not a valid PEM certificate")]
     Certificate,
@@ -77,12 +77,12 @@ pub enum Unsuitable {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Authority {
     current: Root,
-    next: Option<Next>,
+    next: Option<PendingRoot>,
 }
 
 /// A root that comes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Next {
+pub struct PendingRoot {
     /// The root.
     pub root: Root,
     /// How far it is.
@@ -107,8 +107,8 @@ impl Authority {
     #[must_use]
     pub fn signer(&self) -> &Root {
         match &self.next {
-            Some(Next { root, phase: Phase::Signing }) => root,
-            Some(Next { phase: Phase::Trusting, .. }) | None => &self.current,
+            Some(PendingRoot { root, phase: Phase::Signing }) => root,
+            Some(PendingRoot { phase: Phase::Trusting, .. }) | None => &self.current,
         }
     }
 
@@ -125,7 +125,7 @@ impl Authority {
 
     /// The root that comes, while it does.
     #[must_use]
-    pub const fn next(&self) -> Option<&Next> {
+    pub const fn next(&self) -> Option<&PendingRoot> {
         self.next.as_ref()
     }
 
@@ -137,14 +137,14 @@ impl Authority {
         if self.next.is_some() {
             return Err(Rejection::RotationUnderWay);
         }
-        self.next = Some(Next { root, phase: Phase::Trusting });
+        self.next = Some(PendingRoot { root, phase: Phase::Trusting });
         Ok(())
     }
 
     /// Whether a change to another root waits for this node.
     #[must_use]
     pub fn awaits(&self, node: &NodeRecord) -> bool {
-        let Some(Next { root, phase }) = &self.next else { return false };
+        let Some(PendingRoot { root, phase }) = &self.next else { return false };
         let id = root.id();
         match phase {
             Phase::Trusting => node.trusts != Some(id),
@@ -154,10 +154,10 @@ impl Authority {
 
     /// Takes the next step if the last node is there.
     pub(crate) fn advance<'a>(&mut self, mut nodes: impl Iterator<Item = &'a NodeRecord>) {
-        let awaits_somebody = nodes.any(|node| self.awaits(node));
-        let Some(next) = self.next.take_if(|_| !awaits_somebody) else { return };
+        let is_waiting = nodes.any(|node| self.awaits(node));
+        let Some(next) = self.next.take_if(|_| !is_waiting) else { return };
         match next.phase {
-            Phase::Trusting => self.next = Some(Next { phase: Phase::Signing, ..next }),
+            Phase::Trusting => self.next = Some(PendingRoot { phase: Phase::Signing, ..next }),
             Phase::Signing => self.current = next.root,
         }
     }

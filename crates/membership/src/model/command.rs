@@ -3,7 +3,8 @@
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
 use crate::{
-    Certificate, NewToken, Order, PlanId, Profile, Rejection, Report, Root, RootId, StorageId, TokenId,
+    Certificate, ConditionalChange, NewToken, PlanId, Profile, Rejection, Report, Root, RootId, StorageId,
+    TokenId,
 };
 use quorate_domain::{BootId, ClusterId, NodeId};
 use serde::{Deserialize, Serialize};
@@ -16,7 +17,7 @@ pub enum Command {
     /// Gives a fresh node an id. The same storage is given the same one, if it is that node which asks.
     Admit(Admission),
     /// A node says that it started, or that it listens elsewhere now.
-    Introduce(Introduction),
+    Introduce(NodeStarted),
     /// Makes a join token.
     CreateToken(NewToken),
     /// Takes a join token back.
@@ -55,7 +56,7 @@ pub enum Command {
         reason: Option<String>,
     },
     /// A change by an operator or by the autopilot. Retried as an operation with an id: its compare-and-set succeeds once.
-    Change(Order),
+    Change(ConditionalChange),
     /// A node says how far its drain is.
     Report {
         /// The node.
@@ -154,7 +155,7 @@ pub struct Admission {
 
 /// A member that started, or moved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Introduction {
+pub struct NodeStarted {
     /// The member.
     pub node: NodeId,
     /// Its storage.

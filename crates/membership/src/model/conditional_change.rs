@@ -2,18 +2,18 @@
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
-use crate::{AutopilotSettings, By};
+use crate::{AutopilotSettings, Requester};
 use quorate_domain::{NodeId, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// A change, made if the membership is still what it was planned for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Order {
+pub struct ConditionalChange {
     /// The revision it was planned at.
     pub expected: u64,
     /// Who asks for it, and why.
-    pub by: By,
+    pub by: Requester,
     /// What.
     pub change: Change,
 }

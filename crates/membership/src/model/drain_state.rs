@@ -6,14 +6,14 @@ use std::fmt;
 
 /// Who asks for a change, and why.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct By {
+pub struct Requester {
     /// Who.
     pub actor: String,
     /// Why, if they say so.
     pub reason: Option<String>,
 }
 
-impl fmt::Display for By {
+impl fmt::Display for Requester {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.reason {
             Some(reason) => write!(f, "by {} \"{reason}\"", self.actor),
@@ -27,7 +27,7 @@ pub const DRAIN_WITHIN: Span = Span::from_millis(10 * 60_000);
 
 /// What a node is for. Each start of its process begins with serving: a drain is over when the process is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Standing {
+pub enum NodeState {
     /// It serves requests.
     #[default]
     Serving,
@@ -38,7 +38,7 @@ pub enum Standing {
         /// Since when.
         since: LogTime,
         /// Who drained it.
-        by: By,
+        by: Requester,
         /// How many requests still ran at the deadline, and were cut off.
         cut: u64,
     },
@@ -52,7 +52,7 @@ pub struct Drain {
     /// When requests that still run are cut off; `None`: after as long as the node gives them when it is told to stop.
     pub deadline: Option<LogTime>,
     /// Who asked for it.
-    pub by: By,
+    pub by: Requester,
     /// How far it is.
     pub progress: Progress,
 }
@@ -87,10 +87,10 @@ pub enum Report {
     Drained,
 }
 
-impl Standing {
+impl NodeState {
     /// Its name.
     #[must_use]
-    pub const fn word(&self) -> &'static str {
+    pub const fn as_str(&self) -> &'static str {
         match self {
             Self::Serving => "serving",
             Self::Draining(_) => "draining",
@@ -105,7 +105,7 @@ impl Standing {
     }
 
     /// Draining by what somebody asks now. A drain that is under way, or over, stays as it is: asking twice changes nothing.
-    pub(crate) fn drained_by(self, at: LogTime, by: By, within: Option<Span>) -> Self {
+    pub(crate) fn begin_drain(self, at: LogTime, by: Requester, within: Option<Span>) -> Self {
         match self {
             Self::Serving => {
                 let deadline = within.map(|within| at.plus(within));
@@ -116,7 +116,7 @@ impl Standing {
     }
 
     /// What it is after the node's report. Whoever does not drain any more was told otherwise meanwhile.
-    pub(crate) fn reported(self, at: LogTime, report: Report) -> Self {
+    pub(crate) fn after_report(self, at: LogTime, report: Report) -> Self {
         match (self, report) {
             (Self::Draining(drain), Report::Progress(progress)) => {
                 Self::Draining(Drain { progress, ..drain })

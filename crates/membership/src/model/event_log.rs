@@ -1,6 +1,6 @@
 //! The latest changes to the membership, as part of the state: what an operator reads who comes to a cluster at night.
 
-use crate::{AutopilotSettings, By};
+use crate::{AutopilotSettings, Requester};
 use quorate_domain::{LogTime, Name, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
@@ -19,32 +19,32 @@ pub struct Event {
     /// When.
     pub at: LogTime,
     /// Who asked for it, and why; a node by its own doing: its name.
-    pub by: By,
+    pub by: Requester,
     /// What.
-    pub what: What,
+    pub what: EventKind,
 }
 
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum What {
+pub enum EventKind {
     /// The cluster began with this node.
-    Founded(Named),
+    Founded(NodeLabel),
     /// A node came.
-    Admitted(Named),
+    Admitted(NodeLabel),
     /// A node came to take the place of another.
-    AdmittedFor(Named, Named),
+    AdmittedFor(NodeLabel, NodeLabel),
     /// A node started anew, and serves again.
-    Restarted(Named),
+    Restarted(NodeLabel),
     /// A node is to be drained.
-    Draining(Named),
+    Draining(NodeLabel),
     /// It serves again.
-    Undrained(Named),
+    Undrained(NodeLabel),
     /// It holds nothing any more.
-    Drained(Named),
+    Drained(NodeLabel),
     /// A node left for good.
-    Removed(Named),
+    Removed(NodeLabel),
     /// A node is to be replaced.
-    ToBeReplaced(Named),
+    ToBeReplaced(NodeLabel),
     /// Seats went to these.
     Seated {
         /// Who voted.
@@ -53,13 +53,13 @@ pub enum What {
         after: BTreeSet<NodeId>,
     },
     /// A node gets no vote until it is promoted.
-    KeptOut(Named),
+    KeptOut(NodeLabel),
     /// A node may have a vote again.
-    LetIn(Named),
+    LetIn(NodeLabel),
     /// The autopilot goes by other settings.
     Autopilot(AutopilotSettings),
     /// The cluster had lost its quorum for good, and goes on from the copy of this node, in this lineage.
-    Recovered(Named, u32),
+    Recovered(NodeLabel, u32),
     /// What is written is of another level.
     Raised {
         /// What it was.
@@ -68,18 +68,18 @@ pub enum What {
         to: u32,
     },
     /// The first node is to leave the lead to the second.
-    HandedOver(Named, Named),
+    HandedOver(NodeLabel, NodeLabel),
     /// A node is not to be replaced any more.
-    Stays(Named),
+    Stays(NodeLabel),
     /// A node goes on with a directory that was copied or moved; no other copy of it is let in.
-    Moved(Named),
+    Moved(NodeLabel),
     /// Somebody has seen to it that a node which was removed runs nowhere any more.
     ConfirmedOff(NodeId),
 }
 
 /// A node, as it was called then.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Named {
+pub struct NodeLabel {
     /// Its id.
     pub id: NodeId,
     /// Its name.
@@ -100,31 +100,31 @@ impl Events {
         self.latest.iter()
     }
 
-    pub(crate) fn note(&mut self, at: LogTime, by: By, what: What) {
+    pub(crate) fn record(&mut self, at: LogTime, by: Requester, what: EventKind) {
         self.count += 1;
         let event = Event { number: self.count, at, by, what };
-        self.bytes += event.words();
+        self.bytes += event.text_bytes();
         self.latest.push_back(event);
         while self.latest.len() > EVENTS_MAX || self.bytes > BYTES_MAX {
             let Some(oldest) = self.latest.pop_front() else { break };
-            self.bytes -= oldest.words();
+            self.bytes -= oldest.text_bytes();
         }
     }
 }
 
 impl Event {
-    fn words(&self) -> usize {
+    fn text_bytes(&self) -> usize {
         self.by.actor.len() + self.by.reason.as_ref().map_or(0, String::len)
     }
 }
 
-impl fmt::Display for Named {
+impl fmt::Display for NodeLabel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (node {})", self.name, self.id)
     }
 }
 
-impl fmt::Display for What {
+impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Founded(node) => write!(f, "{node} founded the cluster"),
@@ -164,21 +164,21 @@ pub(crate) fn ids(nodes: &BTreeSet<NodeId>) -> String {
 mod tests {
     use super::*;
 
-    fn note(events: &mut Events, reason: &str) {
-        let by = By { actor: "ann".to_owned(), reason: Some(reason.to_owned()) };
-        let named = Named { id: NodeId::new(1), name: "n1".parse().unwrap() };
-        events.note(LogTime::from_millis(1), by, What::Draining(named));
+    fn record(events: &mut Events, reason: &str) {
+        let by = Requester { actor: "ann".to_owned(), reason: Some(reason.to_owned()) };
+        let label = NodeLabel { id: NodeId::new(1), name: "n1".parse().unwrap() };
+        events.record(LogTime::from_millis(1), by, EventKind::Draining(label));
     }
 
     #[test]
-    fn the_oldest_make_room_by_number_and_by_what_people_wrote() {
+    fn the_oldest_events_are_evicted_by_count_and_by_size() {
         let mut events = Events::default();
-        (0..EVENTS_MAX + 5).for_each(|_| note(&mut events, "why"));
+        (0..EVENTS_MAX + 5).for_each(|_| record(&mut events, "why"));
         assert_eq!((events.iter().count(), events.iter().next().unwrap().number), (EVENTS_MAX, 6));
-        (0..100).for_each(|_| note(&mut events, &"x".repeat(10_000)));
+        (0..100).for_each(|_| record(&mut events, &"x".repeat(10_000)));
         let kept = events.iter().count();
         assert!(kept * 10_003 <= BYTES_MAX && kept >= 25, "{kept}");
-        assert_eq!(events.bytes, events.iter().map(Event::words).sum::<usize>());
+        assert_eq!(events.bytes, events.iter().map(Event::text_bytes).sum::<usize>());
         assert_eq!(events.iter().next_back().unwrap().number, EVENTS_MAX as u64 + 105);
     }
 }

@@ -174,7 +174,7 @@ impl Tokens {
 
     /// Takes back all that do not name this root. Whoever has the key of another could pose as the cluster to their bearers, and
     /// use the secrets that it is shown.
-    pub(crate) fn keep_those_of(&mut self, root: RootId) {
+    pub(crate) fn retain_for_root(&mut self, root: RootId) {
         self.0.retain(|_, token| token.root == root);
     }
 
@@ -236,14 +236,14 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_read_as_it_was_written_and_never_shown() {
+    fn a_token_round_trips_and_debug_hides_its_secret() {
         let text = token().expose();
         assert_eq!(JoinToken::parse(&format!(" {text}\n")), Ok(token()));
         assert!(!format!("{:?}", token()).contains("9, 9"));
     }
 
     #[test]
-    fn what_is_wrong_with_a_token_is_named_without_showing_it() {
+    fn a_parse_error_names_the_invalid_part() {
         let text = token().expose();
         let failed = |text: &str| JoinToken::parse(text).unwrap_err();
         assert_eq!(failed("qk_0123"), TokenError::Foreign);
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_lets_in_so_many_until_its_time() {
+    fn a_token_admits_a_limited_number_of_nodes_until_it_expires() {
         let at = LogTime::from_millis;
         let mut tokens = Tokens::default();
         let new = |id, until| NewToken {
@@ -274,7 +274,11 @@ mod tests {
         tokens.spend(at(1), TokenId::new(3)).unwrap();
         tokens.create(at(1), new(3, 10)).unwrap();
         tokens.spend(at(9), TokenId::new(3)).unwrap();
-        assert_eq!(tokens.spend(at(9), TokenId::new(3)), Err(Rejection::TokenUsedUp), "M5: two came by it");
+        assert_eq!(
+            tokens.spend(at(9), TokenId::new(3)),
+            Err(Rejection::TokenUsedUp),
+            "M5: both uses are spent"
+        );
         assert_eq!(tokens.spend(at(10), TokenId::new(3)), Err(Rejection::TokenExpired));
         tokens.create(at(10), new(4, 20)).unwrap();
         assert_eq!(tokens.spend(at(10), TokenId::new(3)), Err(Rejection::TokenUnknown), "it made room");

@@ -29,7 +29,7 @@ impl fmt::Display for Unfit {
 /// How full the file system is under the data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Fill {
+pub enum DiskPressure {
     /// There is room.
     #[default]
     Ample,
@@ -47,5 +47,5 @@ pub struct DiskUse {
     /// In thousandths.
     pub used_permille: u16,
     /// What follows from it.
-    pub fill: Fill,
+    pub fill: DiskPressure,
 }

@@ -1,18 +1,18 @@
 //! One node: what it says of itself, and what the cluster knows of it.
 
-use crate::{RootId, Standing, StorageId, Successor, TokenId};
+use crate::{NodeState, RootId, StorageId, Successor, TokenId};
 use quorate_domain::{BootId, LogTime, Name, NodeId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A start of a directory that was copied or moved counts for so many: what it was copied from never catches up with it, however often it is started.
-pub const MOVED: u64 = 1 << 32;
+pub const STARTS_PER_MOVE: u64 = 1 << 32;
 
-/// Whether a directory that counts so many starts is older than the one with the `known` count. What it has [moved](MOVED) since is no start that it lived through.
+/// Whether a directory that counts so many starts is older than the one with the `known` count. What it has [moved](crate::STARTS_PER_MOVE) since is no start that it lived through.
 #[must_use]
 pub const fn is_rolled_back(starts: u64, known: u64) -> bool {
-    let moves = (starts / MOVED).saturating_sub(known / MOVED);
-    starts - moves * MOVED < known
+    let moves = (starts / STARTS_PER_MOVE).saturating_sub(known / STARTS_PER_MOVE);
+    starts - moves * STARTS_PER_MOVE < known
 }
 
 /// The levels of stored formats that a program can read and write (docs/adr/0025-levels.md).
@@ -30,7 +30,7 @@ impl Levels {
 
     /// Whether a cluster of that level can be served.
     #[must_use]
-    pub const fn know(self, level: u32) -> bool {
+    pub const fn supports(self, level: u32) -> bool {
         self.min <= level && level <= self.max
     }
 }
@@ -82,7 +82,7 @@ pub struct Certificate {
 
 /// Whether a node may have a vote.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Ballot {
+pub enum Eligibility {
     /// It may.
     #[default]
     Free,
@@ -112,9 +112,9 @@ pub struct NodeRecord {
     /// The newest root that it said it trusts.
     pub trusts: Option<RootId>,
     /// What it is for.
-    pub standing: Standing,
+    pub standing: NodeState,
     /// Whether it may vote.
-    pub ballot: Ballot,
+    pub ballot: Eligibility,
     /// That it is to be replaced, if it is.
     pub replaced: Option<Replacement>,
     /// Whose place it takes once it is caught up.

@@ -2,10 +2,11 @@
 //! the revision it was made at.
 
 use crate::model::event_log::ids;
-use crate::policy::{leader_choice, voter_selection};
+use crate::policy::leader_choice;
+use crate::policy::voter_selection::{best_learner, make_odd, may_vote, weakest_voter};
 use crate::{
-    AutopilotSettings, Ballot, By, CAUGHT_UP, Change, Check, HandOver, Membership, NodeRecord, Order,
-    Rejection, Sight, Successor, Verdict,
+    AutopilotSettings, CAUGHT_UP_LAG, Change, Check, ConditionalChange, Eligibility, HandOver, LeaderView,
+    Membership, NodeRecord, Rejection, Requester, Successor, Verdict,
 };
 use quorate_domain::{LogTime, NodeId, Span};
 use serde::Serialize;
@@ -13,7 +14,7 @@ use std::collections::BTreeSet;
 
 /// What an operator asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum PlanRequest {
     /// That a node leaves its work.
     Drain(NodeId, Option<Span>),
     /// That it takes work again.
@@ -65,7 +66,7 @@ pub struct Plan {
     pub checks: Vec<Check>,
 }
 
-/// How many more voters may fail at the same time, by [`Strength::tolerance`](crate::Strength::tolerance).
+/// How many more voters may fail at the same time, by [`VoterCount::tolerance`](crate::VoterCount::tolerance).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Tolerance {
     /// Now.
@@ -81,18 +82,18 @@ impl Plan {
     ///
     /// # Errors
     /// When there is no such node.
-    pub fn of(table: &Membership, sight: &Sight, ask: &Ask) -> Result<Self, Rejection> {
-        let mut draft = Draft { table, sight, checks: Vec::new(), leaving: None };
+    pub fn of(table: &Membership, view: &LeaderView, request: &PlanRequest) -> Result<Self, Rejection> {
+        let mut draft = Draft { table, view, checks: Vec::new(), leaving: None };
         let before = table.voters().clone();
-        let (change, after) = draft.choose(ask)?;
+        let (change, after) = draft.choose(request)?;
         if change.is_some() {
-            draft.judge(ask, &before, &after);
+            draft.run_checks(request, &before, &after);
         }
-        let [now, then] = [&before, &after].map(|voters| sight.strength(table, voters));
+        let [now, then] = [&before, &after].map(|voters| view.count_voters(table, voters));
         let tolerance = Tolerance {
             before: now.tolerance(),
             during: now.tolerance().min(then.tolerance()),
-            after: draft.left(&after).tolerance(),
+            after: draft.count_after(&after).tolerance(),
         };
         let hand_over = if let Some(Change::HandOver(hand_over)) = &change { Some(*hand_over) } else { None };
         Ok(Self {
@@ -110,9 +111,9 @@ impl Plan {
 
     /// What applies it, and nothing else; `None` if it is so already.
     #[must_use]
-    pub fn order(&self, by: By) -> Option<Order> {
+    pub fn to_change(&self, by: Requester) -> Option<ConditionalChange> {
         let change = self.change.clone()?;
-        Some(Order { expected: self.revision, by, change })
+        Some(ConditionalChange { expected: self.revision, by, change })
     }
 
     /// Why it must not be done, if so.
@@ -124,7 +125,7 @@ impl Plan {
 
 struct Draft<'a> {
     table: &'a Membership,
-    sight: &'a Sight,
+    view: &'a LeaderView,
     checks: Vec<Check>,
     /// The node that will be stopped, though it keeps its vote.
     leaving: Option<NodeId>,
@@ -132,59 +133,59 @@ struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     /// What would change, and who would vote then. Nothing if it is so already.
-    fn choose(&mut self, ask: &Ask) -> Result<(Option<Change>, BTreeSet<NodeId>), Rejection> {
+    fn choose(&mut self, request: &PlanRequest) -> Result<(Option<Change>, BTreeSet<NodeId>), Rejection> {
         let same = self.table.voters().clone();
-        Ok(match *ask {
-            Ask::Drain(node, within) => {
+        Ok(match *request {
+            PlanRequest::Drain(node, within) => {
                 let record = self.member(node)?;
                 self.leaving = Some(node);
                 (record.standing.is_serving().then_some(Change::Drain { node, within }), same)
             }
-            Ask::Undrain(node) => {
+            PlanRequest::Undrain(node) => {
                 let record = self.member(node)?;
                 ((!record.standing.is_serving()).then_some(Change::Undrain { node }), same)
             }
-            Ask::Replace(node, successor) => {
+            PlanRequest::Replace(node, successor) => {
                 let record = self.member(node)?;
                 let is_new = record.replaced.map(|mark| mark.by) != Some(successor);
                 (is_new.then_some(Change::Replace { node, successor }), same)
             }
-            Ask::Stay(node) => {
+            PlanRequest::Stay(node) => {
                 let record = self.member(node)?;
                 (record.replaced.is_some().then_some(Change::Stay { node }), same)
             }
-            Ask::ConfirmOff(node) => {
+            PlanRequest::ConfirmOff(node) => {
                 if !self.table.is_gone(node) {
                     let name = &self.member(node)?.name;
                     self.refuse(format!(
                         "{name} is still a member: only a removed node can be confirmed off"
                     ));
                 }
-                let may_run = self.table.left_unheard(LogTime::default()).any(|gone| gone == node);
+                let may_run = self.table.removed_undrained(LogTime::default()).any(|gone| gone == node);
                 (may_run.then_some(Change::ConfirmOff { node }), same)
             }
-            Ask::Remove(node) => {
+            PlanRequest::Remove(node) => {
                 self.member(node)?;
-                let voters = self.without(node);
+                let voters = self.voters_without(node);
                 (Some(Change::Remove { node, voters: voters.clone() }), voters)
             }
-            Ask::Demote(node) => {
+            PlanRequest::Demote(node) => {
                 let record = self.member(node)?;
-                let is_out = record.ballot == Ballot::KeptOut && !same.contains(&node);
-                let voters = self.without(node);
+                let is_out = record.ballot == Eligibility::KeptOut && !same.contains(&node);
+                let voters = self.voters_without(node);
                 ((!is_out).then(|| Change::Demote { node, voters: voters.clone() }), voters)
             }
-            Ask::Promote(node, instead) => {
+            PlanRequest::Promote(node, instead) => {
                 let record = self.member(node)?;
-                let is_in = record.ballot == Ballot::Free && same.contains(&node);
-                let voters = self.with(node, instead)?;
+                let is_in = record.ballot == Eligibility::Free && same.contains(&node);
+                let voters = self.voters_with(node, instead)?;
                 ((!is_in).then(|| Change::Promote { node, voters: voters.clone() }), voters)
             }
-            Ask::Autopilot(settings) => {
+            PlanRequest::Autopilot(settings) => {
                 ((settings != *self.table.autopilot()).then_some(Change::Autopilot(settings)), same)
             }
-            Ask::Lead { from, to } => {
-                let (change, checks) = leader_choice::plan(self.table, self.sight, (from, to))?;
+            PlanRequest::Lead { from, to } => {
+                let (change, checks) = leader_choice::plan(self.table, self.view, (from, to))?;
                 self.checks.extend(checks);
                 (change, same)
             }
@@ -192,27 +193,25 @@ impl<'a> Draft<'a> {
     }
 
     /// The voters without this one: a learner that is caught up takes its seat, or there are fewer, an odd number.
-    fn without(&mut self, node: NodeId) -> BTreeSet<NodeId> {
+    fn voters_without(&mut self, node: NodeId) -> BTreeSet<NodeId> {
         let mut voters = self.table.voters().clone();
         if !voters.remove(&node) {
             return voters;
         }
-        let can_vote = |id, record: &NodeRecord| {
-            id != node && voter_selection::may_vote(record) && self.is_caught_up(id)
-        };
-        if let Some(heir) = voter_selection::best(self.table, &voters, can_vote) {
-            voters.insert(heir);
-            self.fine(format!("{} is caught up and becomes a voter in its place", self.name(heir)));
+        let can_vote = |id, record: &NodeRecord| id != node && may_vote(record) && self.is_caught_up(id);
+        if let Some(promoted) = best_learner(self.table, &voters, can_vote) {
+            voters.insert(promoted);
+            self.fine(format!("{} is caught up and becomes a voter in its place", self.name(promoted)));
         }
-        voter_selection::odd(self.table, self.sight, voters.clone()).unwrap_or(voters)
+        make_odd(self.table, self.view, voters.clone()).unwrap_or(voters)
     }
 
-    fn with(&mut self, node: NodeId, instead: Option<NodeId>) -> Result<BTreeSet<NodeId>, Rejection> {
+    fn voters_with(&mut self, node: NodeId, instead: Option<NodeId>) -> Result<BTreeSet<NodeId>, Rejection> {
         let mut voters = self.table.voters().clone();
         if !voters.insert(node) {
             return Ok(voters);
         }
-        let gives = match instead {
+        let demoted = match instead {
             Some(instead) => {
                 let name = &self.member(instead)?.name;
                 if !voters.contains(&instead) || instead == node {
@@ -223,15 +222,13 @@ impl<'a> Draft<'a> {
             None if voters.len().is_multiple_of(2) => self.weakest_beside(node),
             None => None,
         };
-        if let Some(gives) = gives {
-            voters.remove(&gives);
-            self.fine(format!("{} becomes a learner, to keep the number of voters odd", self.name(gives)));
+        if let Some(demoted) = demoted {
+            voters.remove(&demoted);
+            self.fine(format!("{} becomes a learner, to keep the number of voters odd", self.name(demoted)));
         }
         // The only voter leads, and keeps its seat.
-        let can_vote = |id, record: &NodeRecord| voter_selection::may_vote(record) && self.is_caught_up(id);
-        if let Some(third) =
-            voter_selection::best(self.table, &voters, can_vote).filter(|_| voters.len() == 2)
-        {
+        let can_vote = |id, record: &NodeRecord| may_vote(record) && self.is_caught_up(id);
+        if let Some(third) = best_learner(self.table, &voters, can_vote).filter(|_| voters.len() == 2) {
             voters.insert(third);
             self.fine(format!("{} also becomes a voter, to keep the number of voters odd", self.name(third)));
         }
@@ -244,12 +241,12 @@ impl<'a> Draft<'a> {
     fn weakest_beside(&self, node: NodeId) -> Option<NodeId> {
         let mut others = self.table.voters().clone();
         others.remove(&node);
-        voter_selection::weakest(self.table, self.sight, &others)
+        weakest_voter(self.table, self.view, &others)
     }
 
     fn is_caught_up(&self, node: NodeId) -> bool {
-        let seen = self.sight.nodes.get(&node);
-        seen.is_some_and(|seen| seen.is_reachable() && seen.lag.is_some_and(|lag| lag < CAUGHT_UP))
+        let peer = self.view.nodes.get(&node);
+        peer.is_some_and(|peer| peer.is_reachable() && peer.lag.is_some_and(|lag| lag < CAUGHT_UP_LAG))
     }
 
     fn member(&self, node: NodeId) -> Result<&'a NodeRecord, Rejection> {

@@ -1,10 +1,10 @@
 //! How many more voters may fail. Plans, the autopilot, probes, metrics and commands look from different places, and all count by this.
 
-use crate::{Membership, Standing};
+use crate::{Membership, NodeState};
 use quorate_domain::{NodeId, Span};
 
 /// Of whom nothing was heard for so long is not counted on: a few elections.
-pub const SILENT: Span = Span::from_millis(5_000);
+pub const UNREACHABLE_AFTER: Span = Span::from_millis(5_000);
 
 /// Whether a voter can be counted on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub enum Presence {
 
 /// Counted voters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Strength {
+pub struct VoterCount {
     /// All.
     pub voters: usize,
     /// Those that can be reached.
@@ -35,14 +35,14 @@ impl Presence {
     pub fn of(table: &Membership, node: NodeId, reaches: impl Fn(NodeId) -> bool) -> Self {
         match table.get(node).map(|record| &record.standing) {
             _ if !reaches(node) => Self::Missing,
-            Some(Standing::Serving) => Self::Staying,
+            Some(NodeState::Serving) => Self::Staying,
             None if !table.is_gone(node) => Self::Staying,
-            Some(Standing::Draining(_) | Standing::Drained { .. }) | None => Self::Leaving,
+            Some(NodeState::Draining(_) | NodeState::Drained { .. }) | None => Self::Leaving,
         }
     }
 }
 
-impl Strength {
+impl VoterCount {
     /// How many must agree.
     #[must_use]
     pub const fn quorum(self) -> usize {
@@ -57,7 +57,7 @@ impl Strength {
 
     /// What counts, for people; `found` says how it was looked: "heard", "answer".
     #[must_use]
-    pub fn sentence(self, found: &str) -> String {
+    pub fn describe(self, found: &str) -> String {
         let leaving = match self.reachable - self.staying {
             0 => String::new(),
             leaving => format!(", {leaving} of them about to be stopped"),
@@ -74,7 +74,7 @@ impl Strength {
     }
 }
 
-impl FromIterator<Presence> for Strength {
+impl FromIterator<Presence> for VoterCount {
     fn from_iter<T: IntoIterator<Item = Presence>>(voters: T) -> Self {
         voters.into_iter().fold(Self::default(), |counted, voter| Self {
             voters: counted.voters + 1,
@@ -90,18 +90,18 @@ mod tests {
     use super::*;
 
     fn of(voters: &[Presence]) -> (bool, i64) {
-        let strength: Strength = voters.iter().copied().collect();
-        (strength.has_quorum(), strength.tolerance())
+        let count: VoterCount = voters.iter().copied().collect();
+        (count.has_quorum(), count.tolerance())
     }
 
     #[test]
-    fn a_founder_that_the_table_does_not_have_yet_stays() {
+    fn a_founder_that_is_not_in_the_table_yet_counts_as_staying() {
         let founder = Presence::of(&Membership::default(), NodeId::new(1), |_| true);
         assert_eq!(founder, Staying);
     }
 
     #[test]
-    fn who_is_about_to_be_stopped_agrees_still_and_is_not_counted_on() {
+    fn a_leaving_voter_counts_for_the_quorum_but_not_for_the_tolerance() {
         assert_eq!(of(&[Staying]), (true, 0));
         assert_eq!(of(&[Staying, Staying, Staying]), (true, 1));
         assert_eq!(of(&[Staying, Staying, Leaving]), (true, 0));

@@ -1,12 +1,12 @@
 //! Who should lead next. There is one rule for whoever leaves the lead, whatever the reason: it goes to a voter against whom less speaks,
 //! so it never goes to and fro.
 
-use crate::{CAUGHT_UP, Change, Check, HandOver, Membership, Rejection, Seen, Sight, Verdict};
+use crate::{CAUGHT_UP_LAG, Change, Check, HandOver, LeaderView, Membership, NodeView, Rejection, Verdict};
 use quorate_domain::{NodeId, Span};
 use std::fmt;
 
 /// Who was not heard of for so long, a few heartbeats, may have died, though it lacks nothing yet.
-const JUST_NOW: Span = Span::from_millis(1_500);
+const RECENT_CONTACT: Span = Span::from_millis(1_500);
 
 /// What speaks against a node in the lead, from the least to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,30 +25,30 @@ pub enum Objection {
 
 /// What speaks against a node, the most serious of it.
 #[must_use]
-pub fn objection(table: &Membership, sight: &Sight, node: NodeId) -> Option<Objection> {
-    let has_seat = sight.voters.contains(&node) && table.voters().contains(&node);
-    if !sight.reaches(node) {
+pub fn objection(table: &Membership, view: &LeaderView, node: NodeId) -> Option<Objection> {
+    let is_voter = view.voters.contains(&node) && table.voters().contains(&node);
+    if !view.reaches(node) {
         Some(Objection::Gone)
-    } else if !has_seat {
+    } else if !is_voter {
         Some(Objection::Unseated)
     } else if !table.get(node).is_some_and(|record| record.standing.is_serving()) {
         Some(Objection::Leaving)
     } else {
-        sight.unfit.get(&node).map(|_| Objection::Unfit)
+        view.unfit.get(&node).map(|_| Objection::Unfit)
     }
 }
 
 /// Who should lead instead of `leader`, against whom `reason` speaks: of the voters against whom less does the best one, the nearest to the
 /// end of the log.
 #[must_use]
-pub fn heir(table: &Membership, sight: &Sight, leader: NodeId, reason: Objection) -> Option<NodeId> {
-    let others = sight.voters.iter().copied().filter(|voter| *voter != leader);
-    let judged = others.map(|voter| (objection(table, sight, voter), voter));
-    let better = judged.filter(|(objection, _)| *objection < Some(reason));
+pub fn next_leader(table: &Membership, view: &LeaderView, from: NodeId, reason: Objection) -> Option<NodeId> {
+    let others = view.voters.iter().copied().filter(|voter| *voter != from);
+    let ranked = others.map(|voter| (objection(table, view, voter), voter));
+    let better = ranked.filter(|(objection, _)| *objection < Some(reason));
     let nearest = better.min_by_key(|(objection, voter)| {
-        let seen = sight.nodes.get(voter);
-        let is_heard = seen.is_some_and(|seen| seen.silent < JUST_NOW);
-        (*objection, !is_heard, lag(seen), *voter)
+        let peer = view.nodes.get(voter);
+        let is_recent = peer.is_some_and(|peer| peer.silent < RECENT_CONTACT);
+        (*objection, !is_recent, lag(peer), *voter)
     });
     nearest.map(|(_, voter)| voter)
 }
@@ -56,10 +56,10 @@ pub fn heir(table: &Membership, sight: &Sight, leader: NodeId, reason: Objection
 /// What a hand-over would change, and what was looked at; nothing changes if the right one leads already. `from` is who was seen to lead.
 pub(crate) fn plan(
     table: &Membership,
-    sight: &Sight,
+    view: &LeaderView,
     (from, to): (Option<NodeId>, Option<NodeId>),
 ) -> Result<(Option<Change>, Vec<Check>), Rejection> {
-    let leader = sight.leader;
+    let leader = view.leader;
     if let Some(unknown) = to.filter(|to| table.get(*to).is_none()) {
         return Err(Rejection::Unknown(unknown));
     }
@@ -69,37 +69,39 @@ pub(crate) fn plan(
     if to == Some(leader) {
         return Ok((None, Vec::new()));
     }
-    let Some(to) = to.or_else(|| heir(table, sight, leader, Objection::Unwanted)) else {
-        return Ok((None, nobody(table, sight)));
+    let Some(to) = to.or_else(|| next_leader(table, view, leader, Objection::Unwanted)) else {
+        return Ok((None, check_other_voters(table, view)));
     };
     let change = Change::HandOver(HandOver { from: leader, to });
-    Ok((Some(change), vec![check(table, sight, to)]))
+    Ok((Some(change), vec![check(table, view, to)]))
 }
 
 /// Why none of the other voters can lead.
-fn nobody(table: &Membership, sight: &Sight) -> Vec<Check> {
-    let others = sight.voters.iter().copied().filter(|voter| *voter != sight.leader);
-    let checks: Vec<Check> = others.map(|voter| check(table, sight, voter)).collect();
+fn check_other_voters(table: &Membership, view: &LeaderView) -> Vec<Check> {
+    let others = view.voters.iter().copied().filter(|voter| *voter != view.leader);
+    let checks: Vec<Check> = others.map(|voter| check(table, view, voter)).collect();
     let alone = || vec![Check { verdict: Verdict::Refused, text: "there is no other voter".to_owned() }];
     if checks.is_empty() { alone() } else { checks }
 }
 
-fn check(table: &Membership, sight: &Sight, node: NodeId) -> Check {
+fn check(table: &Membership, view: &LeaderView, node: NodeId) -> Check {
     let name = table.get(node).map_or_else(|| format!("node {node}"), |record| record.name.to_string());
-    let (verdict, text) = match (objection(table, sight, node), lag(sight.nodes.get(&node))) {
+    let (verdict, text) = match (objection(table, view, node), lag(view.nodes.get(&node))) {
         (Some(objection), _) => {
-            let unfit = sight.unfit.get(&node).filter(|_| objection == Objection::Unfit);
+            let unfit = view.unfit.get(&node).filter(|_| objection == Objection::Unfit);
             let why = unfit.map_or_else(|| objection.to_string(), ToString::to_string);
             (Verdict::Refused, format!("{name} cannot lead: {why}"))
         }
-        (None, 0..CAUGHT_UP) => (Verdict::Fine, format!("{name} is a voter, is serving and is caught up")),
+        (None, 0..CAUGHT_UP_LAG) => {
+            (Verdict::Fine, format!("{name} is a voter, is serving and is caught up"))
+        }
         (None, _) => (Verdict::Warned, format!("{name} is not caught up: writes will wait until it is")),
     };
     Check { verdict, text }
 }
 
-fn lag(seen: Option<&Seen>) -> u64 {
-    seen.and_then(|seen| seen.lag).unwrap_or(u64::MAX)
+fn lag(peer: Option<&NodeView>) -> u64 {
+    peer.and_then(|peer| peer.lag).unwrap_or(u64::MAX)
 }
 
 impl fmt::Display for Objection {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// What a member shows of itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Card {
+pub struct PeerIdentity {
     /// Its cluster.
     pub cluster: ClusterId,
     /// The lineage of it that the node knows.
@@ -15,7 +15,7 @@ pub struct Card {
     pub node: NodeId,
     /// Its data directory.
     pub storage: StorageId,
-    /// How often that was started, this time included; more if it was [moved](MOVED).
+    /// How often that was started, this time included; more if it was [moved](crate::STARTS_PER_MOVE).
     pub starts: u64,
     /// This start.
     pub boot: BootId,
@@ -31,7 +31,7 @@ pub struct Card {
 
 /// Why a card is not believed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Mismatch {
+pub enum IdentityMismatch {
     /// It is of another cluster.
     #[error("it belongs to cluster {actual:016x}, not to {expected:016x}", actual = actual.get(), expected = expected.get())]
     Cluster {
@@ -88,38 +88,38 @@ pub enum Mismatch {
 ///
 /// # Errors
 /// What does not fit.
-pub fn judge(
-    card: &Card,
+pub fn verify_peer(
+    identity: &PeerIdentity,
     own: ClusterId,
     members: &Membership,
     (is_gone, on_disk): (bool, Option<u64>),
-) -> Result<(), Mismatch> {
-    let node = card.node;
-    if card.cluster != own {
-        return Err(Mismatch::Cluster { expected: card.cluster, actual: own });
+) -> Result<(), IdentityMismatch> {
+    let node = identity.node;
+    if identity.cluster != own {
+        return Err(IdentityMismatch::Cluster { expected: identity.cluster, actual: own });
     }
-    if card.lineage < members.lineage() {
-        return Err(Mismatch::Lineage { expected: card.lineage, actual: members.lineage() });
+    if identity.lineage < members.lineage() {
+        return Err(IdentityMismatch::Lineage { expected: identity.lineage, actual: members.lineage() });
     }
     if is_gone {
-        return Err(Mismatch::Removed(node));
+        return Err(IdentityMismatch::Removed(node));
     }
-    if !card.levels.know(members.level()) {
-        return Err(Mismatch::Level { level: members.level(), known: card.levels });
+    if !identity.levels.supports(members.level()) {
+        return Err(IdentityMismatch::Level { level: members.level(), known: identity.levels });
     }
-    let lacks_entries = on_disk.is_some_and(|known| card.last_log < known);
+    let lacks_entries = on_disk.is_some_and(|known| identity.last_log < known);
     let Some(record) = members.get(node) else { return Ok(()) };
-    if record.storage != card.storage {
-        return Err(Mismatch::OtherStorage { node, storage: record.storage });
+    if record.storage != identity.storage {
+        return Err(IdentityMismatch::OtherStorage { node, storage: record.storage });
     }
-    if is_rolled_back(card.starts, record.starts) {
-        return Err(Mismatch::RolledBack(node));
+    if is_rolled_back(identity.starts, record.starts) {
+        return Err(IdentityMismatch::RolledBack(node));
     }
     if lacks_entries {
-        return Err(Mismatch::LostEntries(node));
+        return Err(IdentityMismatch::LostEntries(node));
     }
-    if card.starts == record.starts && card.boot != record.boot {
-        return Err(Mismatch::Cloned(node));
+    if identity.starts == record.starts && identity.boot != record.boot {
+        return Err(IdentityMismatch::Cloned(node));
     }
     Ok(())
 }
@@ -127,47 +127,50 @@ pub fn judge(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::MOVED;
-    use crate::state_machine::tests::{card, founded};
+    use crate::STARTS_PER_MOVE;
+    use crate::state_machine::tests::{founded, identity};
 
     const CLUSTER: ClusterId = ClusterId::new(9);
 
-    fn judged(change: impl FnOnce(&mut Card)) -> Result<(), Mismatch> {
-        let mut card = card();
-        change(&mut card);
-        judge(&card, CLUSTER, &founded(), (false, Some(100)))
+    fn verified(change: impl FnOnce(&mut PeerIdentity)) -> Result<(), IdentityMismatch> {
+        let mut peer = identity();
+        change(&mut peer);
+        verify_peer(&peer, CLUSTER, &founded(), (false, Some(100)))
     }
 
     #[test]
-    fn a_member_as_it_is_and_after_a_restart_is_believed() {
-        assert_eq!(judged(|_| ()), Ok(()));
-        assert_eq!(judged(|card| (card.starts, card.boot) = (2, BootId::new(40))), Ok(()));
-        assert_eq!(judged(|card| (card.starts, card.boot) = (1 + MOVED, BootId::new(40))), Ok(()));
-        assert_eq!(judged(|card| card.last_log = 101), Ok(()));
-        assert_eq!(judged(|card| card.lineage = 2), Ok(()), "whoever judges is the one that is behind");
-        assert_eq!(judged(|card| card.node = NodeId::new(2)), Ok(()), "this replica may lag behind");
+    fn a_member_is_accepted_before_and_after_a_restart() {
+        assert_eq!(verified(|_| ()), Ok(()));
+        assert_eq!(verified(|peer| (peer.starts, peer.boot) = (2, BootId::new(40))), Ok(()));
+        assert_eq!(
+            verified(|peer| (peer.starts, peer.boot) = (1 + STARTS_PER_MOVE, BootId::new(40))),
+            Ok(())
+        );
+        assert_eq!(verified(|peer| peer.last_log = 101), Ok(()));
+        assert_eq!(verified(|peer| peer.lineage = 2), Ok(()), "this replica is behind");
+        assert_eq!(verified(|peer| peer.node = NodeId::new(2)), Ok(()), "this replica may lag behind");
     }
 
     #[test]
-    fn each_way_of_not_being_who_one_was_has_its_name() {
+    fn each_identity_mismatch_has_its_own_error() {
         let (node, cluster) = (NodeId::new(1), ClusterId::new(8));
-        let expected = Mismatch::Cluster { expected: cluster, actual: CLUSTER };
-        assert_eq!(judged(|card| card.cluster = cluster), Err(expected));
-        let lineage = Mismatch::Lineage { expected: 0, actual: 1 };
-        assert_eq!(judged(|card| card.lineage = 0), Err(lineage));
+        let expected = IdentityMismatch::Cluster { expected: cluster, actual: CLUSTER };
+        assert_eq!(verified(|peer| peer.cluster = cluster), Err(expected));
+        let lineage = IdentityMismatch::Lineage { expected: 0, actual: 1 };
+        assert_eq!(verified(|peer| peer.lineage = 0), Err(lineage));
         let storage = StorageId::new(100);
-        let other = Mismatch::OtherStorage { node, storage };
-        assert_eq!(judged(|card| card.storage = StorageId::new(6)), Err(other));
-        assert_eq!(judged(|card| card.boot = BootId::new(31)), Err(Mismatch::Cloned(node)));
-        assert_eq!(judged(|card| card.starts = 0), Err(Mismatch::RolledBack(node)));
-        assert_eq!(judged(|card| card.starts = MOVED), Err(Mismatch::RolledBack(node)));
-        assert_eq!(judged(|card| card.last_log = 99), Err(Mismatch::LostEntries(node)));
+        let other = IdentityMismatch::OtherStorage { node, storage };
+        assert_eq!(verified(|peer| peer.storage = StorageId::new(6)), Err(other));
+        assert_eq!(verified(|peer| peer.boot = BootId::new(31)), Err(IdentityMismatch::Cloned(node)));
+        assert_eq!(verified(|peer| peer.starts = 0), Err(IdentityMismatch::RolledBack(node)));
+        assert_eq!(verified(|peer| peer.starts = STARTS_PER_MOVE), Err(IdentityMismatch::RolledBack(node)));
+        assert_eq!(verified(|peer| peer.last_log = 99), Err(IdentityMismatch::LostEntries(node)));
         let known = Levels { min: 1, max: 1 };
         assert_eq!(
-            judged(|card| card.levels = known),
-            Err(Mismatch::Level { level: Levels::OURS.max, known })
+            verified(|peer| peer.levels = known),
+            Err(IdentityMismatch::Level { level: Levels::OURS.max, known })
         );
-        let gone = judge(&card(), CLUSTER, &founded(), (true, None));
-        assert_eq!(gone, Err(Mismatch::Removed(node)));
+        let gone = verify_peer(&identity(), CLUSTER, &founded(), (true, None));
+        assert_eq!(gone, Err(IdentityMismatch::Removed(node)));
     }
 }

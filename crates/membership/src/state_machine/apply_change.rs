@@ -2,91 +2,95 @@
 
 use super::Membership;
 use crate::{
-    Ballot, By, Change, HandOver, Named, NodeRecord, Order, Rejection, Replacement, Report, Standing,
-    Successor, VOTERS_MAX, What,
+    Change, ConditionalChange, Eligibility, EventKind, HandOver, NodeLabel, NodeRecord, NodeState, Rejection,
+    Replacement, Report, Requester, Successor, VOTERS_MAX,
 };
 use quorate_domain::{BootId, LogTime, NodeId};
 use std::collections::BTreeSet;
 
 impl Membership {
-    pub(super) fn order(&mut self, at: LogTime, order: Order) -> Result<(), Rejection> {
-        let Order { expected, by, change } = order;
+    pub(super) fn apply_change(&mut self, at: LogTime, change: ConditionalChange) -> Result<(), Rejection> {
+        let ConditionalChange { expected, by, change } = change;
         let revision = self.revision;
         if expected != revision {
             return Err(Rejection::Conflict { expected, revision });
         }
         match change {
             Change::Drain { node, within } => {
-                let named = self.member(node)?;
+                let label = self.member_label(node)?;
                 let was_serving = self.is_serving(node);
-                self.stand(node, |standing| standing.drained_by(at, by.clone(), within));
-                self.note_if(was_serving, (at, by), What::Draining(named));
+                self.update_state(node, |state| state.begin_drain(at, by.clone(), within));
+                self.record_if(was_serving, (at, by), EventKind::Draining(label));
             }
             Change::Undrain { node } => {
-                let named = self.member(node)?;
+                let label = self.member_label(node)?;
                 let was_serving = self.is_serving(node);
-                self.stand(node, |_| Standing::Serving);
-                self.note_if(!was_serving, (at, by), What::Undrained(named));
+                self.update_state(node, |_| NodeState::Serving);
+                self.record_if(!was_serving, (at, by), EventKind::Undrained(label));
             }
             Change::Remove { node, voters } => self.remove((at, by), node, voters)?,
-            Change::Replace { node, successor } => self.mark((at, by), node, Some(successor))?,
-            Change::Stay { node } => self.mark((at, by), node, None)?,
+            Change::Replace { node, successor } => self.set_replacement((at, by), node, Some(successor))?,
+            Change::Stay { node } => self.set_replacement((at, by), node, None)?,
             Change::ConfirmOff { node } => {
-                let was_unheard = self.unheard.remove(&node).is_some();
-                self.note_if(was_unheard, (at, by), What::ConfirmedOff(node));
+                let was_listed = self.unheard.remove(&node).is_some();
+                self.record_if(was_listed, (at, by), EventKind::ConfirmedOff(node));
             }
             Change::Seat { voters } => {
                 self.check_voters(&voters, None)?;
-                self.seat((at, by), voters);
+                self.set_voters((at, by), voters);
             }
-            Change::Promote { node, voters } => self.let_vote((at, by), node, voters, Ballot::Free)?,
-            Change::Demote { node, voters } => self.let_vote((at, by), node, voters, Ballot::KeptOut)?,
+            Change::Promote { node, voters } => {
+                self.set_eligibility((at, by), node, voters, Eligibility::Free)?;
+            }
+            Change::Demote { node, voters } => {
+                self.set_eligibility((at, by), node, voters, Eligibility::KeptOut)?;
+            }
             Change::Autopilot(settings) => {
                 let is_new = self.autopilot != settings;
                 self.autopilot = settings;
-                self.note_if(is_new, (at, by), What::Autopilot(settings));
+                self.record_if(is_new, (at, by), EventKind::Autopilot(settings));
             }
             Change::HandOver(HandOver { from, to }) => {
-                let what = What::HandedOver(self.member(from)?, self.member(to)?);
-                self.note_if(true, (at, by), what);
+                let kind = EventKind::HandedOver(self.member_label(from)?, self.member_label(to)?);
+                self.record_if(true, (at, by), kind);
             }
         }
         Ok(())
     }
 
     /// What a node says of its drain. A report of an earlier start says nothing of this one.
-    pub(super) fn report(
+    pub(super) fn apply_drain_report(
         &mut self,
         at: LogTime,
         (node, boot): (NodeId, BootId),
         report: Report,
     ) -> Result<(), Rejection> {
-        let named = self.member(node)?;
+        let label = self.member_label(node)?;
         if self.get(node).is_none_or(|record| record.boot != boot) {
             return Ok(());
         }
         let was_draining =
-            self.get(node).is_some_and(|record| matches!(record.standing, Standing::Draining(_)));
-        self.stand(node, |standing| standing.reported(at, report));
+            self.get(node).is_some_and(|record| matches!(record.standing, NodeState::Draining(_)));
+        self.update_state(node, |state| state.after_report(at, report));
         if was_draining && report == Report::Drained {
             self.revision += 1;
-            self.note_own(at, node, |_| What::Drained(named));
+            self.record_node_event(at, node, |_| EventKind::Drained(label));
         }
         Ok(())
     }
 
     fn remove(
         &mut self,
-        when: (LogTime, By),
+        when: (LogTime, Requester),
         node: NodeId,
         voters: BTreeSet<NodeId>,
     ) -> Result<(), Rejection> {
-        let named = self.member(node)?;
+        let label = self.member_label(node)?;
         self.check_voters(&voters, Some(node))?;
         let gone = self.nodes.remove(&node);
         self.retired.extend(gone.as_ref().map(|record| record.storage));
         // Also a newcomer that has not said yet that it started: it lets requests in before.
-        let may_run = |record: &NodeRecord| !matches!(record.standing, Standing::Drained { .. });
+        let may_run = |record: &NodeRecord| !matches!(record.standing, NodeState::Drained { .. });
         if gone.as_ref().is_some_and(may_run) {
             self.unheard.insert(node, when.0);
         }
@@ -94,19 +98,19 @@ impl Membership {
         let next = gone.and_then(|record| record.replaces);
         let waiting = self.nodes.values_mut().filter(|record| record.replaces == Some(node));
         waiting.for_each(|record| record.replaces = next);
-        self.seat(when.clone(), voters);
-        self.note_if(true, when, What::Removed(named));
+        self.set_voters(when.clone(), voters);
+        self.record_if(true, when, EventKind::Removed(label));
         Ok(())
     }
 
     /// Says who is to take a node's place; `None`: nobody.
-    fn mark(
+    fn set_replacement(
         &mut self,
-        (at, by): (LogTime, By),
+        (at, by): (LogTime, Requester),
         node: NodeId,
         successor: Option<Successor>,
     ) -> Result<(), Rejection> {
-        let named = self.member(node)?;
+        let label = self.member_label(node)?;
         let before = self.get(node).and_then(|record| record.replaced);
         if before.map(|replacement| replacement.by) == successor {
             return Ok(());
@@ -114,27 +118,27 @@ impl Membership {
         if let Some(record) = self.nodes.get_mut(&node) {
             record.replaced = successor.map(|by| Replacement { by, since: at });
         }
-        let what = if successor.is_some() { What::ToBeReplaced(named) } else { What::Stays(named) };
-        self.note_if(true, (at, by), what);
+        let kind = if successor.is_some() { EventKind::ToBeReplaced(label) } else { EventKind::Stays(label) };
+        self.record_if(true, (at, by), kind);
         Ok(())
     }
 
-    fn let_vote(
+    fn set_eligibility(
         &mut self,
-        when: (LogTime, By),
+        when: (LogTime, Requester),
         node: NodeId,
         voters: BTreeSet<NodeId>,
-        ballot: Ballot,
+        ballot: Eligibility,
     ) -> Result<(), Rejection> {
-        let named = self.member(node)?;
+        let label = self.member_label(node)?;
         self.check_voters(&voters, None)?;
         let before = self.nodes.get_mut(&node).map(|record| std::mem::replace(&mut record.ballot, ballot));
-        let what = match ballot {
-            Ballot::Free => What::LetIn(named),
-            Ballot::KeptOut => What::KeptOut(named),
+        let kind = match ballot {
+            Eligibility::Free => EventKind::LetIn(label),
+            Eligibility::KeptOut => EventKind::KeptOut(label),
         };
-        self.note_if(before != Some(ballot), when.clone(), what);
-        self.seat(when, voters);
+        self.record_if(before != Some(ballot), when.clone(), kind);
+        self.set_voters(when, voters);
         Ok(())
     }
 
@@ -145,30 +149,30 @@ impl Membership {
         if fits { Ok(()) } else { Err(Rejection::Voters(number(voters.len()), number(VOTERS_MAX))) }
     }
 
-    fn seat(&mut self, when: (LogTime, By), voters: BTreeSet<NodeId>) {
+    fn set_voters(&mut self, when: (LogTime, Requester), voters: BTreeSet<NodeId>) {
         let before = std::mem::replace(&mut self.voters, voters.clone());
-        self.note_if(before != voters, when, What::Seated { before, after: voters });
+        self.record_if(before != voters, when, EventKind::Seated { before, after: voters });
     }
 
-    fn member(&self, node: NodeId) -> Result<Named, Rejection> {
-        self.named(node).ok_or(Rejection::Unknown(node))
+    fn member_label(&self, node: NodeId) -> Result<NodeLabel, Rejection> {
+        self.label(node).ok_or(Rejection::Unknown(node))
     }
 
     fn is_serving(&self, node: NodeId) -> bool {
         self.get(node).is_some_and(|record| record.standing.is_serving())
     }
 
-    fn stand(&mut self, node: NodeId, change: impl FnOnce(Standing) -> Standing) {
+    fn update_state(&mut self, node: NodeId, change: impl FnOnce(NodeState) -> NodeState) {
         if let Some(record) = self.nodes.get_mut(&node) {
             record.standing = change(std::mem::take(&mut record.standing));
         }
     }
 
     /// What changed nothing is no event, and leaves plans true.
-    fn note_if(&mut self, changed: bool, (at, by): (LogTime, By), what: What) {
+    fn record_if(&mut self, changed: bool, (at, by): (LogTime, Requester), kind: EventKind) {
         if changed {
             self.revision += 1;
-            self.events.note(at, by, what);
+            self.events.record(at, by, kind);
         }
     }
 }

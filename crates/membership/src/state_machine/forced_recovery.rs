@@ -2,12 +2,13 @@
 
 use super::{FIRST_LINEAGE, Membership};
 use crate::{
-    Ballot, Fence, Fenced, Founding, NodeRecord, Outcome, Recovery, Rejection, Standing, Tokens, What,
+    Eligibility, EventKind, Fence, Fenced, Founding, NodeRecord, NodeState, Outcome, Recovery, Rejection,
+    Tokens,
 };
 use quorate_domain::{LogTime, NodeId};
 
 /// So many ids are given to nobody: those that were given after the copy was made are among them.
-const IDS_LEFT_OUT: u64 = 100;
+const IDS_SKIPPED: u64 = 100;
 
 impl Membership {
     /// Leaves everybody behind but one, who serves and votes.
@@ -17,16 +18,16 @@ impl Membership {
             return Ok(());
         }
         let record = self.nodes.get_mut(&keeper).ok_or(Rejection::Unknown(keeper))?;
-        (record.standing, record.ballot) = (Standing::Serving, Ballot::Free);
+        (record.standing, record.ballot) = (NodeState::Serving, Eligibility::Free);
         (record.replaced, record.replaces) = (None, None);
         self.lineage += 1;
         self.fence.plan = Some(plan);
         let lineage = self.lineage;
-        for (id, record) in self.leave_behind(at, Some(keeper)) {
+        for (id, record) in self.remove_others(at, Some(keeper)) {
             let address = record.profile.peer_address;
             self.fence.nodes.insert(id, Fenced { storage: record.storage, address, lineage });
         }
-        self.note_own(at, keeper, |named| What::Recovered(named, lineage));
+        self.record_node_event(at, keeper, |label| EventKind::Recovered(label, lineage));
         Ok(())
     }
 
@@ -35,7 +36,7 @@ impl Membership {
         if self.cluster == Some(founding.cluster) {
             return Outcome::Founded(founding.cluster);
         }
-        self.leave_behind(at, None);
+        self.remove_others(at, None);
         self.unheard.clear();
         (self.cluster, self.lineage, self.fence) = (None, FIRST_LINEAGE, Fence::default());
         let level = self.level;
@@ -45,23 +46,23 @@ impl Membership {
     }
 
     /// Takes the others out of the table for good. Tokens go too: one that was withdrawn or used up since would let somebody in.
-    fn leave_behind(&mut self, at: LogTime, keeper: Option<NodeId>) -> Vec<(NodeId, NodeRecord)> {
+    fn remove_others(&mut self, at: LogTime, keeper: Option<NodeId>) -> Vec<(NodeId, NodeRecord)> {
         let left: Vec<_> = self.nodes.extract_if(.., |id, _| Some(*id) != keeper).collect();
         self.retired.extend(left.iter().map(|(_, record)| record.storage));
         self.unheard.extend(left.iter().map(|(node, _)| (*node, at)));
         self.tokens = Tokens::default();
         self.voters = keeper.into_iter().collect();
         self.revision += 1;
-        self.last_id += IDS_LEFT_OUT;
+        self.last_id += IDS_SKIPPED;
         left
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{NOW, admit, card, founded, root};
+    use super::super::tests::{NOW, admit, founded, identity, root};
     use super::*;
-    use crate::{Card, Command, Mismatch, PlanId, StorageId, judge};
+    use crate::{Command, IdentityMismatch, PeerIdentity, PlanId, StorageId, verify_peer};
     use quorate_domain::{BootId, ClusterId};
     use std::collections::BTreeSet;
 
@@ -82,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_left_behind_is_fenced_and_never_comes_back() {
+    fn nodes_excluded_by_a_recovery_are_fenced_and_cannot_rejoin() {
         let mut members = three();
         assert_eq!(recover(&mut members, 7), Outcome::Done);
         assert_eq!((members.lineage(), ids(&members)), (2, vec![2]));
@@ -91,9 +92,9 @@ mod tests {
         assert_eq!(fenced, [(1, 2), (3, 2)]);
         assert_eq!(admit(&mut members, 300), Outcome::Rejected(Rejection::Removed));
         assert_eq!(admit(&mut members, 400), Outcome::Rejected(Rejection::TokenUnknown), "tokens are gone");
-        let card = Card { node: NodeId::new(3), storage: StorageId::new(300), ..card() };
-        let judged = judge(&card, ClusterId::new(9), &members, (true, None));
-        assert_eq!(judged, Err(Mismatch::Lineage { expected: 1, actual: 2 }));
+        let identity = PeerIdentity { node: NodeId::new(3), storage: StorageId::new(300), ..identity() };
+        let result = verify_peer(&identity, ClusterId::new(9), &members, (true, None));
+        assert_eq!(result, Err(IdentityMismatch::Lineage { expected: 1, actual: 2 }));
     }
 
     #[test]
@@ -108,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_no_member_cannot_be_the_one_to_go_on() {
+    fn a_recovery_from_an_unknown_node_is_rejected() {
         let mut members = founded();
         let before = members.clone();
         assert_eq!(recover(&mut members, 7), Outcome::Rejected(Rejection::Unknown(NodeId::new(2))));

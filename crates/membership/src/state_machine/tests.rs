@@ -1,7 +1,7 @@
 //! What the table takes, and what it refuses.
 
 use super::*;
-use crate::{Card, Change, Levels, NewToken, Order, Phase, Progress, Report};
+use crate::{Change, ConditionalChange, Levels, NewToken, PeerIdentity, Phase, Progress, Report};
 use quorate_domain::Secret;
 
 pub(super) const NOW: LogTime = LogTime::from_millis(1_000);
@@ -50,8 +50,8 @@ pub(crate) fn founded() -> Membership {
 }
 
 /// Returns the identity that the founder of [`founded`] presents.
-pub(crate) fn card() -> Card {
-    Card {
+pub(crate) fn identity() -> PeerIdentity {
+    PeerIdentity {
         cluster: ClusterId::new(9),
         lineage: 1,
         node: NodeId::new(1),
@@ -82,15 +82,15 @@ pub(super) fn admit(members: &mut Membership, storage: u64) -> Outcome {
 fn introduce(members: &mut Membership, node: u64, storage: u64, (starts, boot): (u64, u64)) -> Outcome {
     let (node, storage, boot) = (NodeId::new(node), StorageId::new(storage), BootId::new(boot));
     let profile = members.get(node).map_or_else(|| profile(None), |record| record.profile.clone());
-    members.apply(NOW, Command::Introduce(Introduction { node, storage, starts, boot, profile }))
+    members.apply(NOW, Command::Introduce(NodeStarted { node, storage, starts, boot, profile }))
 }
 
-fn by(reason: &str) -> By {
-    By { actor: "ann".to_owned(), reason: Some(reason.to_owned()) }
+fn by(reason: &str) -> Requester {
+    Requester { actor: "ann".to_owned(), reason: Some(reason.to_owned()) }
 }
 
 fn change(members: &mut Membership, change: Change) -> Outcome {
-    let order = Order { expected: members.revision(), by: by("why"), change };
+    let order = ConditionalChange { expected: members.revision(), by: by("why"), change };
     members.apply(NOW, Command::Change(order))
 }
 
@@ -100,7 +100,11 @@ fn remove(members: &mut Membership, node: u64) -> Outcome {
     change(members, Change::Remove { node, voters })
 }
 
-fn told(members: &Membership) -> Vec<String> {
+fn count_events(members: &Membership, part: &str) -> usize {
+    event_texts(members).iter().filter(|text| text.contains(part)).count()
+}
+
+fn event_texts(members: &Membership) -> Vec<String> {
     members.events().iter().map(|event| event.what.to_string()).collect()
 }
 
@@ -114,12 +118,12 @@ fn a_storage_is_given_one_id_and_a_removed_one_never_comes_back() {
     assert_eq!(admit(&mut members, 200), Outcome::Rejected(Rejection::Removed), "M2: its node has left");
     assert_eq!(introduce(&mut members, 2, 200, (1, 1)), Outcome::Rejected(Rejection::Removed));
     assert_eq!(admit(&mut members, 300), Outcome::Admitted(NodeId::new(3)));
-    assert_eq!(members.ever().collect::<Vec<_>>(), [1, 2, 3].map(NodeId::new));
+    assert_eq!(members.issued_ids().collect::<Vec<_>>(), [1, 2, 3].map(NodeId::new));
     assert!(members.is_gone(NodeId::new(2)) && !members.is_gone(NodeId::new(4)));
 }
 
 #[test]
-fn nobody_is_admitted_before_the_cluster_is_founded() {
+fn no_node_is_admitted_before_the_cluster_is_founded() {
     assert_eq!(admit(&mut Membership::default(), 1), Outcome::Rejected(Rejection::NotFounded));
 }
 
@@ -136,7 +140,7 @@ fn a_retry_costs_no_use_of_the_token() {
 }
 
 #[test]
-fn a_lost_answer_may_be_asked_for_with_another_token_which_costs_a_use_of_that() {
+fn a_retry_with_another_token_costs_a_use_of_that_token() {
     let mut members = founded();
     admit(&mut members, 200);
     let (token, digest, until, root) = (TokenId::new(2), [2; 32], LogTime::from_millis(2_000), root(1).id());
@@ -151,7 +155,7 @@ fn a_lost_answer_may_be_asked_for_with_another_token_which_costs_a_use_of_that()
 }
 
 #[test]
-fn a_token_gives_nobody_the_place_of_a_node_that_has_started_but_that_node() {
+fn readmitting_a_started_node_requires_its_key() {
     let mut members = founded();
     admit(&mut members, 200);
     introduce(&mut members, 2, 200, (1, 7));
@@ -166,13 +170,13 @@ fn a_token_gives_nobody_the_place_of_a_node_that_has_started_but_that_node() {
     let before = members.clone();
     let elsewhere = admission(1, 200, profile_at(Some("other"), 66));
     assert_eq!(members.apply(NOW, elsewhere.clone()), Outcome::Admitted(node));
-    assert_eq!(members, before, "whoever knows the public half of its key moves nobody");
+    assert_eq!(members, before, "the public key alone must not change the record");
     members.apply(NOW, Command::WithdrawToken { token: TokenId::new(1) });
     assert_eq!(members.apply(NOW, elsewhere), Outcome::Rejected(Rejection::TokenUnknown));
 }
 
 #[test]
-fn a_name_is_that_of_one_member_alone() {
+fn member_names_are_unique() {
     let mut members = founded();
     assert_eq!(
         admit_as(&mut members, 200, Some("first")),
@@ -181,13 +185,13 @@ fn a_name_is_that_of_one_member_alone() {
     assert_eq!(admit_as(&mut members, 200, Some("second")), Outcome::Admitted(NodeId::new(2)));
     let (node, storage, boot) = (NodeId::new(2), StorageId::new(200), BootId::new(7));
     let profile = profile_at(Some("first"), 200);
-    let renamed = Command::Introduce(Introduction { node, storage, starts: 1, boot, profile });
+    let renamed = Command::Introduce(NodeStarted { node, storage, starts: 1, boot, profile });
     assert_eq!(members.apply(NOW, renamed), Outcome::Done, "it goes on");
     assert_eq!(members.get(node).unwrap().name.as_str(), "second");
 }
 
 #[test]
-fn no_two_members_have_one_name_though_one_is_called_by_its_number() {
+fn a_default_name_avoids_the_names_in_use() {
     let mut members = founded();
     assert_eq!(admit_as(&mut members, 200, Some("node-3")), Outcome::Admitted(NodeId::new(2)));
     assert_eq!(admit_as(&mut members, 300, None), Outcome::Admitted(NodeId::new(3)));
@@ -213,7 +217,7 @@ fn run_levels(members: &mut Membership, node: u64, (starts, max): (u64, u32)) ->
     let mut profile = members.get(node).unwrap().profile.clone();
     profile.levels = Levels { min: 1, max };
     let storage = members.get(node).unwrap().storage;
-    members.apply(NOW, Command::Introduce(Introduction { node, storage, starts, boot, profile }))
+    members.apply(NOW, Command::Introduce(NodeStarted { node, storage, starts, boot, profile }))
 }
 
 #[test]
@@ -233,45 +237,38 @@ fn the_level_rises_one_by_one_once_every_member_knows_the_next() {
     assert_eq!(raise(&mut members, level, next), Outcome::Done);
     assert_eq!(raise(&mut members, level, next), Outcome::Done);
     assert_eq!(members.level(), next);
-    assert_eq!(
-        told(&members).iter().filter(|what| **what == format!("format level {level} → {next}")).count(),
-        1
-    );
+    assert_eq!(count_events(&members, &format!("format level {level} → {next}")), 1);
 }
 
 #[test]
-fn who_left_without_having_drained_may_not_know_it() {
+fn a_node_removed_without_a_drain_is_listed_until_confirmed_off() {
     let mut members = founded();
     admit(&mut members, 200);
     admit(&mut members, 300);
-    let unheard = |members: &Membership, since| members.left_unheard(since).collect::<Vec<_>>();
+    let undrained = |members: &Membership, since| members.removed_undrained(since).collect::<Vec<_>>();
     admit(&mut members, 400);
     assert_eq!(remove(&mut members, 4), Outcome::Done);
-    assert_eq!(unheard(&members, NOW), [NodeId::new(4)], "it may have started just now");
+    assert_eq!(undrained(&members, NOW), [NodeId::new(4)], "it may be running");
     change(&mut members, Change::ConfirmOff { node: NodeId::new(4) });
     assert_eq!(introduce(&mut members, 2, 200, (1, 7)), Outcome::Done);
     assert_eq!(introduce(&mut members, 3, 300, (1, 8)), Outcome::Done);
     assert_eq!(remove(&mut members, 2), Outcome::Done);
-    assert_eq!(unheard(&members, NOW), [NodeId::new(2)]);
-    assert_eq!(unheard(&members, LogTime::from_millis(NOW.millis() + 1)), []);
+    assert_eq!(undrained(&members, NOW), [NodeId::new(2)]);
+    assert_eq!(undrained(&members, LogTime::from_millis(NOW.millis() + 1)), []);
     change(&mut members, Change::Drain { node: NodeId::new(3), within: None });
     let (node, boot) = (NodeId::new(3), members.get(NodeId::new(3)).unwrap().boot);
     members.apply(NOW, Command::Report { node, boot, report: Report::Drained });
     assert_eq!(remove(&mut members, 3), Outcome::Done);
-    assert_eq!(unheard(&members, NOW), [NodeId::new(2)], "it worked on nothing any more");
+    assert_eq!(undrained(&members, NOW), [NodeId::new(2)], "node 3 had drained");
     for _ in ["once", "and again"] {
         assert_eq!(change(&mut members, Change::ConfirmOff { node: NodeId::new(2) }), Outcome::Done);
     }
-    assert_eq!(unheard(&members, NOW), []);
-    assert_eq!(
-        told(&members).iter().filter(|what| what.contains("confirmed to be off")).count(),
-        2,
-        "once of each"
-    );
+    assert_eq!(undrained(&members, NOW), []);
+    assert_eq!(count_events(&members, "confirmed to be off"), 2, "one event per node");
 }
 
 #[test]
-fn a_copy_and_an_old_copy_of_a_directory_are_told_from_a_restart() {
+fn cloned_and_rolled_back_directories_are_distinguished_from_a_restart() {
     let mut members = founded();
     admit(&mut members, 200);
     assert_eq!(introduce(&mut members, 2, 200, (1, 7)), Outcome::Done);
@@ -280,11 +277,11 @@ fn a_copy_and_an_old_copy_of_a_directory_are_told_from_a_restart() {
     assert_eq!(introduce(&mut members, 2, 200, (2, 9)), Outcome::Rejected(Rejection::Cloned));
     let old = Rejection::RolledBack { starts: 1, known: 2 };
     assert_eq!(introduce(&mut members, 2, 200, (1, 9)), Outcome::Rejected(old));
-    let old = Rejection::RolledBack { starts: 1 + 2 * MOVED, known: 2 };
-    let of_before = introduce(&mut members, 2, 200, (1 + 2 * MOVED, 9));
-    assert_eq!(of_before, Outcome::Rejected(old), "moved, and of before the latest start");
-    assert_eq!(introduce(&mut members, 2, 200, (2 + MOVED, 9)), Outcome::Done);
-    assert!(told(&members).iter().any(|what| what.contains("copied or moved")));
+    let old = Rejection::RolledBack { starts: 1 + 2 * STARTS_PER_MOVE, known: 2 };
+    let of_before = introduce(&mut members, 2, 200, (1 + 2 * STARTS_PER_MOVE, 9));
+    assert_eq!(of_before, Outcome::Rejected(old), "a moved copy from before the latest start");
+    assert_eq!(introduce(&mut members, 2, 200, (2 + STARTS_PER_MOVE, 9)), Outcome::Done);
+    assert!(event_texts(&members).iter().any(|what| what.contains("copied or moved")));
     let other = Rejection::OtherStorage { node: NodeId::new(2), storage: StorageId::new(200) };
     assert_eq!(introduce(&mut members, 2, 201, (3, 9)), Outcome::Rejected(other));
     let unknown = Rejection::Unknown(NodeId::new(3));
@@ -301,7 +298,7 @@ fn trust(members: &mut Membership, node: u64, root: &Root) {
 }
 
 #[test]
-fn a_root_is_replaced_step_by_step_when_the_last_node_is_there() {
+fn a_root_rotation_advances_when_every_node_has_finished_the_phase() {
     let (mut members, old, new) = (founded(), root(1), root(2));
     admit(&mut members, 200);
     admit(&mut members, 300);
@@ -309,27 +306,27 @@ fn a_root_is_replaced_step_by_step_when_the_last_node_is_there() {
     assert_eq!(members.apply(NOW, Command::Rotate { root: new.clone() }), Outcome::Done);
     let another = members.apply(NOW, Command::Rotate { root: root(3) });
     assert_eq!(another, Outcome::Rejected(Rejection::RotationUnderWay));
-    let seen = |members: &Membership| {
+    let rotation = |members: &Membership| {
         let authority = members.authority().unwrap();
         (authority.signer().id(), authority.trusted().count(), authority.next().map(|next| next.phase))
     };
     trust(&mut members, 1, &new);
     trust(&mut members, 2, &new);
-    assert_eq!(seen(&members), (old.id(), 2, Some(Phase::Trusting)));
+    assert_eq!(rotation(&members), (old.id(), 2, Some(Phase::Trusting)));
     trust(&mut members, 3, &new);
-    assert_eq!(seen(&members), (new.id(), 2, Some(Phase::Signing)));
+    assert_eq!(rotation(&members), (new.id(), 2, Some(Phase::Signing)));
     certify(&mut members, 1, &new);
     certify(&mut members, 2, &new);
-    assert_eq!(seen(&members), (new.id(), 2, Some(Phase::Signing)));
+    assert_eq!(rotation(&members), (new.id(), 2, Some(Phase::Signing)));
     // The one that is silent is removed: nobody waits for it.
     remove(&mut members, 3);
-    assert_eq!(seen(&members), (new.id(), 1, None));
+    assert_eq!(rotation(&members), (new.id(), 1, None));
     assert_eq!(members.apply(NOW, Command::Rotate { root: new.clone() }), Outcome::Done);
-    assert_eq!(seen(&members), (new.id(), 1, None));
+    assert_eq!(rotation(&members), (new.id(), 1, None));
 }
 
 #[test]
-fn a_token_dies_with_the_newest_root_that_it_names() {
+fn a_token_is_withdrawn_with_the_newest_root_that_it_pins() {
     let (mut members, new) = (founded(), root(2));
     members.apply(NOW, Command::Rotate { root: new.clone() });
     let (token, digest, until) = (TokenId::new(2), [2; 32], LogTime::from_millis(2_000));
@@ -337,18 +334,18 @@ fn a_token_dies_with_the_newest_root_that_it_names() {
     members.apply(NOW, Command::CreateToken(meanwhile));
     let left = |members: &Membership| members.tokens().iter().map(|(id, _)| id).collect::<Vec<_>>();
     trust(&mut members, 1, &new);
-    assert_eq!(left(&members), [TokenId::new(1), token], "both let nodes in while both roots are trusted");
+    assert_eq!(left(&members), [TokenId::new(1), token], "both are valid while both roots are trusted");
     certify(&mut members, 1, &new);
     assert_eq!(left(&members), [token]);
 }
 
 #[test]
-fn what_was_planned_for_another_state_is_refused_and_what_changes_nothing_leaves_plans_true() {
+fn a_stale_plan_is_rejected_and_a_no_op_keeps_the_revision() {
     let mut members = founded();
     let (node, stale) = (NodeId::new(1), members.revision());
     admit(&mut members, 200);
     let drain = Change::Drain { node, within: None };
-    let order = Order { expected: stale, by: by("late"), change: drain.clone() };
+    let order = ConditionalChange { expected: stale, by: by("late"), change: drain.clone() };
     let conflict = Rejection::Conflict { expected: stale, revision: members.revision() };
     assert_eq!(members.apply(NOW, Command::Change(order)), Outcome::Rejected(conflict));
     assert_eq!(change(&mut members, drain.clone()), Outcome::Done);
@@ -358,7 +355,7 @@ fn what_was_planned_for_another_state_is_refused_and_what_changes_nothing_leaves
 }
 
 #[test]
-fn a_drain_goes_on_as_the_node_reports_and_ends_with_its_process() {
+fn a_drain_follows_the_nodes_reports_and_ends_at_a_restart() {
     let mut members = founded();
     admit(&mut members, 200);
     introduce(&mut members, 2, 200, (1, 7));
@@ -368,25 +365,25 @@ fn a_drain_goes_on_as_the_node_reports_and_ends_with_its_process() {
         members.get(node).unwrap().standing.clone()
     };
     let unready = Report::Progress(Progress::Unready);
-    assert_eq!(report(&mut members, 7, unready), Standing::Serving, "nobody asked it to");
+    assert_eq!(report(&mut members, 7, unready), NodeState::Serving, "no drain was requested");
     change(&mut members, Change::Drain { node, within: None });
     assert!(
-        matches!(report(&mut members, 6, unready), Standing::Draining(drain) if drain.progress == Progress::Asked)
+        matches!(report(&mut members, 6, unready), NodeState::Draining(drain) if drain.progress == Progress::Asked)
     );
     assert!(
-        matches!(report(&mut members, 7, unready), Standing::Draining(drain) if drain.progress == Progress::Unready)
+        matches!(report(&mut members, 7, unready), NodeState::Draining(drain) if drain.progress == Progress::Unready)
     );
-    let drained = Standing::Drained { since: NOW, by: by("why"), cut: 0 };
+    let drained = NodeState::Drained { since: NOW, by: by("why"), cut: 0 };
     assert_eq!(report(&mut members, 7, Report::Drained), drained);
     introduce(&mut members, 2, 200, (1, 7));
     assert_eq!(members.get(node).unwrap().standing, drained, "it moved, and did not start again");
     introduce(&mut members, 2, 200, (2, 8));
-    assert_eq!(members.get(node).unwrap().standing, Standing::Serving);
+    assert_eq!(members.get(node).unwrap().standing, NodeState::Serving);
     change(&mut members, Change::Drain { node, within: None });
     change(&mut members, Change::Undrain { node });
-    assert_eq!(report(&mut members, 8, Report::Drained), Standing::Serving);
+    assert_eq!(report(&mut members, 8, Report::Drained), NodeState::Serving);
     let name = "node-2 (node 2)";
-    let since_admission = &told(&members)[2..];
+    let since_admission = &event_texts(&members)[2..];
     let expected = [
         "was asked to drain",
         "is drained",
@@ -398,7 +395,7 @@ fn a_drain_goes_on_as_the_node_reports_and_ends_with_its_process() {
 }
 
 #[test]
-fn a_wiped_directory_gets_its_place_back_only_by_replacement() {
+fn a_wiped_node_rejoins_only_as_a_replacement() {
     let mut members = founded();
     assert_eq!(admit_as(&mut members, 200, Some("second")), Outcome::Admitted(NodeId::new(2)));
     let again = |members: &mut Membership, storage, name: Option<&str>| {
@@ -414,21 +411,21 @@ fn a_wiped_directory_gets_its_place_back_only_by_replacement() {
     assert_eq!((record.name.as_str(), record.replaces), ("second", Some(old)));
     assert_eq!(members.get(old).unwrap().name.as_str(), "node-2");
     let other = again(&mut members, 202, Some("second"));
-    assert_eq!(other, Outcome::Rejected(Rejection::NameTaken(new)), "a place is given once");
+    assert_eq!(other, Outcome::Rejected(Rejection::NameTaken(new)), "a node is replaced only once");
     // The old one is not as dead as it was thought to be, and calls itself what it always did.
     let (storage, boot) = (StorageId::new(200), BootId::new(5));
     let profile = Profile { release: "1.1.0".to_owned(), ..profile_at(Some("second"), 200) };
-    let introduction = Introduction { node: old, storage, starts: 1, boot, profile: profile.clone() };
+    let introduction = NodeStarted { node: old, storage, starts: 1, boot, profile: profile.clone() };
     assert_eq!(members.apply(NOW, Command::Introduce(introduction)), Outcome::Done);
     let record = members.get(old).unwrap();
-    assert_eq!((record.name.as_str(), &record.profile), ("node-2", &profile), "it need not say so again");
+    assert_eq!((record.name.as_str(), &record.profile), ("node-2", &profile), "the profile is stored");
     assert_eq!(remove(&mut members, 2), Outcome::Done);
     assert_eq!(members.get(new).unwrap().replaces, None);
-    assert!(told(&members).contains(&"second (node 3) joined to replace second (node 2)".to_owned()));
+    assert!(event_texts(&members).contains(&"second (node 3) joined to replace second (node 2)".to_owned()));
 }
 
 #[test]
-fn a_place_for_anyone_goes_to_the_next_that_comes() {
+fn a_replacement_by_anyone_goes_to_the_next_joiner() {
     let mut members = founded();
     admit(&mut members, 200);
     change(&mut members, Change::Replace { node: NodeId::new(2), successor: Successor::Anyone });
@@ -439,7 +436,7 @@ fn a_place_for_anyone_goes_to_the_next_that_comes() {
 }
 
 #[test]
-fn seats_go_to_members_alone_and_to_seven_at_most() {
+fn voters_are_members_and_at_most_seven() {
     let mut members = founded();
     let voters = |ids: std::ops::RangeInclusive<u64>| ids.map(NodeId::new).collect::<BTreeSet<_>>();
     for (wanted, count) in [(voters(1..=2), 2), (BTreeSet::new(), 0)] {
@@ -452,6 +449,6 @@ fn seats_go_to_members_alone_and_to_seven_at_most() {
     assert_eq!(change(&mut members, stays), Outcome::Rejected(Rejection::Voters(2, 7)));
     assert_eq!(change(&mut members, Change::Seat { voters: voters(1..=2) }), Outcome::Done);
     assert_eq!(change(&mut members, Change::Demote { node, voters: voters(1..=1) }), Outcome::Done);
-    assert_eq!(members.get(node).unwrap().ballot, Ballot::KeptOut);
+    assert_eq!(members.get(node).unwrap().ballot, Eligibility::KeptOut);
     assert_eq!(members.voters(), &voters(1..=1));
 }

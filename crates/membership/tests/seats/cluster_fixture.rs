@@ -2,18 +2,18 @@
 
 use quorate_domain::{BootId, ClusterId, LogTime, NodeId, Secret, Span};
 use quorate_membership::{
-    Admission, Ask, AutopilotSettings, By, CAUGHT_UP, Change, Command, Founding, Introduction, Levels,
-    Membership, NewToken, Order, Outcome, Plan, Profile, Rejection, Report, Root, Seen, Sight, StorageId,
-    Strength, TokenId, Wish, wish,
+    Admission, AutopilotAction, AutopilotSettings, CAUGHT_UP_LAG, Change, Command, ConditionalChange,
+    Founding, LeaderView, Levels, Membership, NewToken, NodeStarted, NodeView, Outcome, Plan, PlanRequest,
+    Profile, Rejection, Report, Requester, Root, StorageId, TokenId, VoterCount, autopilot_action,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) const NOW: LogTime = LogTime::from_millis(1_000);
 const HOUR: u64 = 3_600_000;
 
-pub(crate) struct Town {
+pub(crate) struct Cluster {
     pub(crate) table: Membership,
-    pub(crate) sight: Sight,
+    pub(crate) view: LeaderView,
 }
 
 pub(crate) fn id(node: u64) -> NodeId {
@@ -35,7 +35,7 @@ fn profile(storage: u64, zone: Option<&str>) -> Profile {
     }
 }
 
-impl Town {
+impl Cluster {
     /// Node 1 alone.
     pub(crate) fn new() -> Self {
         let root = Root { certificate: vec![1], key: Secret::new(vec![1; 32]), since: NOW, until: NOW };
@@ -46,51 +46,51 @@ impl Town {
         let (token, until, actor) = (TokenId::new(1), LogTime::from_millis(u64::MAX), "ann".to_owned());
         let new = NewToken { token, digest: [0; 32], until, uses: 999, actor, root: trusted };
         table.apply(NOW, Command::CreateToken(new));
-        let mut sight =
-            Sight { leader: id(1), voters: set([1]), nodes: BTreeMap::new(), unfit: BTreeMap::new() };
-        sight.nodes.insert(id(1), well());
-        Self { table, sight }
+        let mut view =
+            LeaderView { leader: id(1), voters: set([1]), nodes: BTreeMap::new(), unfit: BTreeMap::new() };
+        view.nodes.insert(id(1), healthy());
+        Self { table, view }
     }
 
     /// So many nodes, of which the first so many vote.
     pub(crate) fn of(nodes: u64, voters: u64) -> Self {
-        let mut town = Self::new();
-        (2..=nodes).for_each(|_| town.admit(None));
-        town.seat((1..=voters).map(id).collect());
-        town
+        let mut cluster = Self::new();
+        (2..=nodes).for_each(|_| cluster.admit(None));
+        cluster.set_voters((1..=voters).map(id).collect());
+        cluster
     }
 
     /// The next node comes, is caught up and well.
     pub(crate) fn admit(&mut self, zone: Option<&str>) {
-        let storage = self.table.ever().count() as u64 + 1;
+        let storage = self.table.issued_ids().count() as u64 + 1;
         let (token, profile) = (TokenId::new(1), profile(storage, zone));
         let admission = Admission { token, storage: StorageId::new(storage), profile, key: [0; 32] };
         let Outcome::Admitted(node) = self.table.apply(NOW, Command::Admit(admission)) else { return };
-        self.sight.nodes.insert(node, well());
+        self.view.nodes.insert(node, healthy());
     }
 
     /// Its process has started, and serves.
     pub(crate) fn start(&mut self, node: u64) {
         let record = self.table.get(id(node)).unwrap();
         let (storage, profile, starts) = (record.storage, record.profile.clone(), record.starts + 1);
-        let told = Introduction { node: id(node), storage, starts, boot: BootId::new(starts), profile };
-        assert_eq!(self.table.apply(NOW, Command::Introduce(told)), Outcome::Done);
+        let started = NodeStarted { node: id(node), storage, starts, boot: BootId::new(starts), profile };
+        assert_eq!(self.table.apply(NOW, Command::Introduce(started)), Outcome::Done);
     }
 
     pub(crate) fn change(&mut self, change: Change) -> Outcome {
-        let by = By { actor: "ann".to_owned(), reason: None };
-        let order = Order { expected: self.table.revision(), by, change };
+        let by = Requester { actor: "ann".to_owned(), reason: None };
+        let order = ConditionalChange { expected: self.table.revision(), by, change };
         self.table.apply(NOW, Command::Change(order))
     }
 
     /// Raft's membership has followed the table.
-    pub(crate) fn follow(&mut self) {
-        self.sight.voters = self.table.voters().clone();
+    pub(crate) fn sync_raft_voters(&mut self) {
+        self.view.voters = self.table.voters().clone();
     }
 
-    pub(crate) fn seat(&mut self, voters: BTreeSet<NodeId>) {
+    pub(crate) fn set_voters(&mut self, voters: BTreeSet<NodeId>) {
         assert_eq!(self.change(Change::Seat { voters }), Outcome::Done);
-        self.follow();
+        self.sync_raft_voters();
     }
 
     pub(crate) fn set_autopilot(&mut self, change: impl FnOnce(&mut AutopilotSettings)) {
@@ -101,12 +101,12 @@ impl Town {
 
     pub(crate) fn silence(&mut self, node: u64, hours: u64) {
         let silent = Span::from_millis(hours * HOUR);
-        self.sight.nodes.insert(id(node), Seen { lag: Some(9_999), silent, caught_up: None });
+        self.view.nodes.insert(id(node), NodeView { lag: Some(9_999), silent, caught_up: None });
     }
 
     pub(crate) fn mark_catching_up(&mut self, node: u64) {
-        let seen = Seen { lag: Some(CAUGHT_UP), silent: Span::default(), caught_up: None };
-        self.sight.nodes.insert(id(node), seen);
+        let peer = NodeView { lag: Some(CAUGHT_UP_LAG), silent: Span::default(), caught_up: None };
+        self.view.nodes.insert(id(node), peer);
     }
 
     /// What the node itself does when it is drained, and says in the end.
@@ -120,40 +120,40 @@ impl Town {
         self.finish_drain(node);
     }
 
-    pub(crate) fn strength(&self) -> Strength {
-        self.sight.strength(&self.table, self.table.voters())
+    pub(crate) fn count_voters(&self) -> VoterCount {
+        self.view.count_voters(&self.table, self.table.voters())
     }
 
-    pub(crate) fn wish(&self) -> Option<Wish> {
-        self.wish_after(0)
+    pub(crate) fn action(&self) -> Option<AutopilotAction> {
+        self.action_after(0)
     }
 
     /// What is wished for so long after everything was asked.
-    pub(crate) fn wish_after(&self, millis: u64) -> Option<Wish> {
-        wish(&self.table, &self.sight, NOW.plus(Span::from_millis(millis)))
+    pub(crate) fn action_after(&self, millis: u64) -> Option<AutopilotAction> {
+        autopilot_action(&self.table, &self.view, NOW.plus(Span::from_millis(millis)))
     }
 
     /// Does what the autopilot wishes for, until it wishes for nothing; says which voters there were on the way.
-    pub(crate) fn fly(&mut self) -> Vec<BTreeSet<NodeId>> {
-        let mut seen = Vec::new();
-        while let Some(Wish { change, .. }) = self.wish() {
+    pub(crate) fn run_autopilot(&mut self) -> Vec<BTreeSet<NodeId>> {
+        let mut history = Vec::new();
+        while let Some(AutopilotAction { change, .. }) = self.action() {
             assert_eq!(self.change(change), Outcome::Done);
-            self.follow();
-            seen.push(self.table.voters().clone());
-            assert!(seen.len() < 20, "the autopilot comes to rest: {seen:?}");
+            self.sync_raft_voters();
+            history.push(self.table.voters().clone());
+            assert!(history.len() < 20, "the autopilot must converge: {history:?}");
         }
-        seen
+        history
     }
 
-    pub(crate) fn plan(&self, ask: &Ask) -> Result<Plan, Rejection> {
-        Plan::of(&self.table, &self.sight, ask)
+    pub(crate) fn plan(&self, request: &PlanRequest) -> Result<Plan, Rejection> {
+        Plan::of(&self.table, &self.view, request)
     }
 }
 
-pub(crate) fn refusals(town: &Town, ask: &Ask) -> Vec<String> {
-    town.plan(ask).unwrap().refusals().map(str::to_owned).collect()
+pub(crate) fn refusals(cluster: &Cluster, request: &PlanRequest) -> Vec<String> {
+    cluster.plan(request).unwrap().refusals().map(str::to_owned).collect()
 }
 
-fn well() -> Seen {
-    Seen { lag: Some(0), silent: Span::default(), caught_up: Some(Span::from_millis(10_000)) }
+fn healthy() -> NodeView {
+    NodeView { lag: Some(0), silent: Span::default(), caught_up: Some(Span::from_millis(10_000)) }
 }

@@ -1,52 +1,50 @@
 //! What is looked at before a change: who goes on serving, and whether enough voters are left to agree on anything.
 
-use super::{Ask, Draft};
-use crate::{Presence, Standing, Strength};
+use super::{Draft, PlanRequest};
+use crate::policy::voter_selection::Voters;
+use crate::{NodeState, Presence, VoterCount};
 use quorate_domain::NodeId;
-use std::collections::BTreeSet;
-
-type Voters = BTreeSet<NodeId>;
 
 impl Draft<'_> {
-    pub(super) fn judge(&mut self, ask: &Ask, before: &Voters, after: &Voters) {
-        match ask {
+    pub(super) fn run_checks(&mut self, request: &PlanRequest, before: &Voters, after: &Voters) {
+        match request {
             // These take nobody's vote and stop nobody.
-            Ask::Undrain(_) | Ask::Autopilot(_) | Ask::Lead { .. } => return,
-            Ask::Replace(node, _) => return self.judge_replacement(*node),
-            Ask::Stay(node) => return self.judge_stay(*node),
-            Ask::ConfirmOff(node) => {
+            PlanRequest::Undrain(_) | PlanRequest::Autopilot(_) | PlanRequest::Lead { .. } => return,
+            PlanRequest::Replace(node, _) => return self.check_replacement(*node),
+            PlanRequest::Stay(node) => return self.check_stay(*node),
+            PlanRequest::ConfirmOff(node) => {
                 return self.warn(format!(
                     "key revocations will no longer list node {node}: if it is still running, it keeps \
                      serving revoked keys that work without a quorum"
                 ));
             }
-            Ask::Remove(node) => self.judge_removal(*node),
-            Ask::Drain(node, _) => self.judge_drain(*node),
-            Ask::Promote(..) | Ask::Demote(_) => {}
+            PlanRequest::Remove(node) => self.check_removal(*node),
+            PlanRequest::Drain(node, _) => self.check_drain(*node),
+            PlanRequest::Promote(..) | PlanRequest::Demote(_) => {}
         }
-        if self.sight.voters != *before {
+        if self.view.voters != *before {
             self.refuse("another change of voters is under way; wait for it".to_owned());
         }
-        let (now, left) = (self.sight.strength(self.table, before), self.left(after));
-        let objection = nobody_is_left(left)
+        let (now, left) = (self.view.count_voters(self.table, before), self.count_after(after));
+        let objection = no_voter_remains(left)
             .or_else(|| number_is_even(before, after))
-            .or_else(|| nobody_can_agree(now))
-            .or_else(|| self.last_spare_is_taken(ask, before, (now, left)))
+            .or_else(|| quorum_is_missing(now))
+            .or_else(|| self.last_spare_is_taken(request, before, (now, left)))
             .or_else(|| self.quorum_would_end(now, left));
         match objection {
             Some(text) => self.refuse(text),
-            None => self.tell_what_is_left(after, (now, left)),
+            None => self.report_tolerance(after, (now, left)),
         }
     }
 
     /// Nothing that is planned uses up the last spare voter while others are away: they may be gone for good, or about to be stopped.
     fn last_spare_is_taken(
         &self,
-        ask: &Ask,
+        request: &PlanRequest,
         before: &Voters,
-        (now, left): (Strength, Strength),
+        (now, left): (VoterCount, VoterCount),
     ) -> Option<String> {
-        let node = subject(ask).filter(|node| before.contains(node))?;
+        let node = subject(request).filter(|node| before.contains(node))?;
         let is_away = |voter: &NodeId| self.presence(*voter) != Presence::Staying;
         let away: Voters = before.iter().filter(|voter| **voter != node && is_away(voter)).copied().collect();
         if is_away(&node) || away.is_empty() || left.tolerance() >= 1 {
@@ -65,19 +63,19 @@ impl Draft<'_> {
     }
 
     /// A drain is taken back more easily than a vote: of the only voter it is a warning.
-    fn quorum_would_end(&self, now: Strength, left: Strength) -> Option<String> {
+    fn quorum_would_end(&self, now: VoterCount, left: VoterCount) -> Option<String> {
         let is_worse = left.tolerance() < now.tolerance().min(0) && self.leaving.is_none();
         (!left.has_quorum() || is_worse).then(|| {
-            let Strength { voters, staying, .. } = left;
+            let VoterCount { voters, staying, .. } = left;
             format!("only {staying} of {voters} voters would be available, and {} are needed", left.quorum())
         })
     }
 
-    fn tell_what_is_left(&mut self, after: &Voters, (now, left): (Strength, Strength)) {
-        let Strength { voters, staying, .. } = left;
+    fn report_tolerance(&mut self, after: &Voters, (now, left): (VoterCount, VoterCount)) {
+        let VoterCount { voters, staying, .. } = left;
         let (needed, tolerance) = (left.quorum(), left.tolerance());
         if tolerance < 0 {
-            let is_away = |voter: &&NodeId| self.presence_left(**voter) != Presence::Staying;
+            let is_away = |voter: &&NodeId| self.presence_after(**voter) != Presence::Staying;
             let away: Voters = after.iter().filter(is_away).copied().collect();
             self.warn(format!("there is no quorum while {} is stopped", self.names(&away)));
         } else if tolerance < 1 && now.tolerance() > 0 {
@@ -94,15 +92,15 @@ impl Draft<'_> {
         }
     }
 
-    fn judge_removal(&mut self, node: NodeId) {
+    fn check_removal(&mut self, node: NodeId) {
         let Some(record) = self.table.get(node) else { return };
         let name = &record.name;
-        match (&record.standing, self.sight.reaches(node)) {
-            (Standing::Drained { .. }, _) => self.fine(format!("{name} is drained")),
-            (Standing::Serving | Standing::Draining(_), true) => {
+        match (&record.standing, self.view.reaches(node)) {
+            (NodeState::Drained { .. }, _) => self.fine(format!("{name} is drained")),
+            (NodeState::Serving | NodeState::Draining(_), true) => {
                 self.refuse(format!("{name} has not drained: quorate node drain {name}"));
             }
-            (Standing::Serving | Standing::Draining(_), false) => {
+            (NodeState::Serving | NodeState::Draining(_), false) => {
                 self.warn(format!(
                     "{name} is not reachable and did not drain: its budget grants count as spent until they \
                      are resolved"
@@ -113,38 +111,38 @@ impl Draft<'_> {
                 ));
             }
         }
-        if node == self.sight.leader {
+        if node == self.view.leader {
             self.warn(format!("{name} is the leader; it hands over leadership first"));
         }
         self.warn(format!("its data directory (storage {}) can never be used again", record.storage));
     }
 
-    fn judge_replacement(&mut self, node: NodeId) {
+    fn check_replacement(&mut self, node: NodeId) {
         let Some(record) = self.table.get(node) else { return };
         let name = &record.name;
-        if self.sight.reaches(node) && record.standing.is_serving() {
-            let patience = self.table.autopilot().dead_voter.millis() / 60_000;
+        if self.view.reaches(node) && record.standing.is_serving() {
+            let cancel_after_min = self.table.autopilot().dead_voter.millis() / 60_000;
             self.warn(format!(
                 "{name} is reachable: it serves until its replacement is caught up, and then drains; if no \
-                 node joins within {patience} min, the replacement is cancelled"
+                 node joins within {cancel_after_min} min, the replacement is cancelled"
             ));
-        } else if self.sight.reaches(node) {
-            self.fine(format!("{name} is {}", record.standing.word()));
+        } else if self.view.reaches(node) {
+            self.fine(format!("{name} is {}", record.standing.as_str()));
         } else {
             self.fine(format!("{name} is not reachable"));
         }
         self.fine("the replacement takes over its vote in one change, once it is caught up".to_owned());
     }
 
-    fn judge_stay(&mut self, node: NodeId) {
+    fn check_stay(&mut self, node: NodeId) {
         if let Some(successor) = self.table.successor(node) {
             let (successor, name) = (self.name(successor), self.name(node));
             self.refuse(format!("{successor} has already joined to replace {name}"));
         }
     }
 
-    fn judge_drain(&mut self, node: NodeId) {
-        if !self.sight.reaches(node) {
+    fn check_drain(&mut self, node: NodeId) {
+        if !self.view.reaches(node) {
             let name = self.name(node);
             self.refuse(format!(
                 "{name} is not reachable, so it cannot drain. If it is gone for good: quorate node replace {name}, or quorate node remove {name}"
@@ -157,24 +155,24 @@ impl Draft<'_> {
             0 => self.refuse(format!("no other node serves: {} first", self.remedy(&others))),
             count => self.fine(format!("{count} other nodes serve")),
         }
-        if node == self.sight.leader {
+        if node == self.view.leader {
             self.fine("it is the leader, and hands over leadership".to_owned());
         }
     }
 
     /// The voters that count when it is done: a node that is drained is going to be stopped.
-    pub(super) fn left(&self, after: &Voters) -> Strength {
-        after.iter().map(|voter| self.presence_left(*voter)).collect()
+    pub(super) fn count_after(&self, after: &Voters) -> VoterCount {
+        after.iter().map(|voter| self.presence_after(*voter)).collect()
     }
 
-    fn presence_left(&self, voter: NodeId) -> Presence {
+    fn presence_after(&self, voter: NodeId) -> Presence {
         let presence = self.presence(voter);
         let is_to_leave = presence == Presence::Staying && self.leaving == Some(voter);
         if is_to_leave { Presence::Leaving } else { presence }
     }
 
     fn presence(&self, node: NodeId) -> Presence {
-        Presence::of(self.table, node, |node| self.sight.reaches(node))
+        Presence::of(self.table, node, |node| self.view.reaches(node))
     }
 
     /// What brings nodes back that are away.
@@ -187,12 +185,12 @@ impl Draft<'_> {
     }
 }
 
-fn nobody_is_left(left: Strength) -> Option<String> {
+fn no_voter_remains(left: VoterCount) -> Option<String> {
     (left.voters == 0).then(|| "it is the only voter, and no other node can take over its vote".to_owned())
 }
 
-fn nobody_can_agree(now: Strength) -> Option<String> {
-    let Strength { voters, reachable, .. } = now;
+fn quorum_is_missing(now: VoterCount) -> Option<String> {
+    let VoterCount { voters, reachable, .. } = now;
     let needed = now.quorum();
     (!now.has_quorum()).then(|| {
         format!("{reachable} of {voters} voters are reachable, and {needed} are needed for a quorum")
@@ -207,15 +205,15 @@ fn number_is_even(before: &Voters, after: &Voters) -> Option<String> {
 }
 
 /// The node that would count no more.
-const fn subject(ask: &Ask) -> Option<NodeId> {
-    match ask {
-        Ask::Drain(node, _) | Ask::Remove(node) | Ask::Demote(node) => Some(*node),
-        Ask::Undrain(_)
-        | Ask::Replace(..)
-        | Ask::Stay(_)
-        | Ask::ConfirmOff(_)
-        | Ask::Promote(..)
-        | Ask::Autopilot(_)
-        | Ask::Lead { .. } => None,
+const fn subject(request: &PlanRequest) -> Option<NodeId> {
+    match request {
+        PlanRequest::Drain(node, _) | PlanRequest::Remove(node) | PlanRequest::Demote(node) => Some(*node),
+        PlanRequest::Undrain(_)
+        | PlanRequest::Replace(..)
+        | PlanRequest::Stay(_)
+        | PlanRequest::ConfirmOff(_)
+        | PlanRequest::Promote(..)
+        | PlanRequest::Autopilot(_)
+        | PlanRequest::Lead { .. } => None,
     }
 }
