@@ -1,108 +1,109 @@
-//! The states that matter in a run of the quota protocol.
+//! The protocol states that a campaign must reach.
 
 crate::reachable! {
-    /// A request was admitted from a grant at hand.
+    /// A request was admitted at once, from the node's grants.
     AdmittedLocally,
-    /// A request was admitted after waiting in line.
+    /// A request was admitted after queueing.
     AdmittedInLine,
-    /// A budget went from slices to request by request.
+    /// A budget entered central mode, in which the ledger grants request by request.
     CentralMode,
-    /// And back.
+    /// A budget left central mode.
     BackToSlices,
-    /// A denial by what no return can change.
+    /// A request was denied because the budget is spent, so that no returned grant could help.
     DeniedSpent,
-    /// A denial of what is larger than the budget.
+    /// A request was denied because it is larger than the budget.
     DeniedTooBig,
-    /// A denial proven by a round.
+    /// A request was denied after a round proved that other requests hold the budget.
     DeniedHeld,
-    /// A denial that counts what silent nodes hold as in doubt.
+    /// A denial reported the grants of silent nodes as in doubt.
     DeniedUnanswered,
-    /// A denial where only what dead sessions hold would have been enough.
+    /// A request was denied that only the grants of dead sessions could have covered.
     DeniedInDoubt,
-    /// A round that proved nothing about holders who had not heard of central mode.
+    /// A finished round proved nothing about some holders, such as those that were unaware of central mode.
     FirstRound,
-    /// A second or later round.
+    /// A finished round accounted for every holder, which can take a second round.
     LaterRound,
-    /// An answer to a round that did not know of everything granted.
+    /// A response to a round did not count, because its node was unaware of a grant.
     AnswerDidNotCount,
-    /// An answer to a round did not arrive.
+    /// A response to a round was lost.
     AnswerLost,
-    /// The leader was gone while a round was under way.
+    /// The leader was lost during a round.
     LeaderChangedInRound,
-    /// A request got what it needs by name, and had left.
+    /// The ledger made a grant for a specific request that had already left the queue.
     GrantedToNobody,
-    /// A message of a session arrived after a later one.
+    /// A sync message arrived after a later one of the same session.
     OldMessage,
-    /// A message of a session arrived a second time.
+    /// A sync message arrived twice.
     SameMessage,
-    /// A session was fenced and its node opened another.
+    /// A node learned that its session was fenced.
     Fenced,
-    /// A node's opening of a session arrived when a later life of it had opened one.
+    /// A command to open a session arrived after a later process of the node had opened one.
     StaleOpening,
-    /// A node came back with its journal and something outstanding.
+    /// A node restarted with its journal and with outstanding grants.
     CrashWithJournal,
-    /// A process died with requests in flight, and its tally survived.
+    /// A process crashed with requests in flight, and its tally survived.
     CrashWithTally,
-    /// A node told of its journal in parts.
+    /// A node uploaded its watermarks in more than one command.
     ToldInParts,
-    /// A node came back without its journal and something outstanding.
+    /// A node restarted with outstanding grants but without its journal.
     CrashWithoutJournal,
-    /// A node came back with an old copy of its disk.
+    /// A node restarted with an old copy of its disk.
     DiskRolledBack,
-    /// A node died while it wrote its journal, and a part of that is on the disk.
+    /// A node crashed during a journal write, and only part of the write reached the disk.
     TornJournal,
-    /// The journal's bound was above what may be left of the grant, and was held to it.
+    /// A watermark exceeded the unreturned part of its grant, and the ledger capped it.
     Clamped,
-    /// A request settled after its window was over.
+    /// A request settled after its window had ended.
     SettledLate,
-    /// A window began anew while requests were in line.
+    /// A node asked for a grant for queued requests without naming a window, as it does when a window has
+    /// ended.
     RolledWithLine,
-    /// A node was granted of a window that had not begun.
+    /// A node received a grant for a window that had not begun.
     GrantedAhead,
-    /// And spent of it when it had, before anybody asked for it anew.
+    /// A node spent such a grant once the window had begun, before any node had asked for that window again.
     SpentUnasked,
-    /// A node died with a watermark of a window that had not begun, and came back when it had.
+    /// A node crashed with a watermark for a future window, and restarted after that window had begun.
     DiedBeforeItBegan,
-    /// A node turned to the next window while requests of the one before were under way.
+    /// A node began to spend in the next window while requests of the previous one were in flight.
     TurnedInFlight,
-    /// Something leaked out of a bucket for which requests were in line.
+    /// A rate limit refilled while requests were queued for it.
     LeakedWithLine,
-    /// What a dead session held of a bucket was taken as spent.
+    /// The leader resolved a dead session's share of a rate limit as spent.
     DoubtLeaked,
-    /// A last call that cannot be met was passed over, and one behind it served.
+    /// The ledger skipped a last call that it could not satisfy, and served a later request.
     PassedOver,
-    /// A provider billed beyond the bound.
+    /// A provider billed more than the request's bound.
     Overrun,
-    /// A provider did not say what it bills.
+    /// A provider did not report its usage.
     UsageMissing,
-    /// A request used more than it had reserved by estimate.
+    /// A request used more than the estimate that it had reserved.
     BeyondEstimate,
-    /// Requests were in line for a bucket in debt.
+    /// Requests were queued for a rate limit that was in debt.
     WaitedForDebt,
-    /// A limit was cut below what was granted.
+    /// A limit was lowered below the amount already granted.
     CutBelowGranted,
-    /// A request waited for the journal.
+    /// A journal write began while requests were queued.
     WaitedForJournal,
-    /// A request held one budget while it waited for the next.
+    /// A request held one budget while it queued for the next.
     HeldWhileWaiting,
-    /// A node drained and returned everything.
+    /// A node drained and returned all of its grants.
     Drained,
-    /// A request was granted less than it might cost, and its answer was cut.
+    /// A request obtained less than its bound, so its output limit was lowered.
     CutShort,
-    /// A request was told that the ledger is out of reach.
+    /// A request was rejected because the ledger was unreachable.
     Unavailable,
-    /// A request of a key that may was served on a node that was cut off, beyond what grants covered.
+    /// A partitioned node accepted a request beyond its grants, because the key allows overspending.
     Overspent,
-    /// A node spoke that could be heard and not hear, or hear and not be heard.
+    /// A node called the ledger while it was partitioned in one direction only.
     CutOffOneWay,
     /// The leader's clock jumped.
     ClockJumped,
-    /// A node was granted something that ends by a clock of its own, which runs wrong.
+    /// A node with a drifting clock received a grant that expires by that clock.
     LapsesByAWrongClock,
-    /// A replica was replaced by a snapshot, in which was a grant that its node had not heard of.
+    /// A node installed a snapshot that contained a grant unknown to its wallet.
     SnapshotMidGrant,
-    /// An end user was seen for the first time, and his budget made.
+    /// A new end user's budget was created on first use.
     MetAtFirstSight,
-    /// An end user was told of whom another message had told of already.
+    /// A command to provision an end user arrived after another had already done so.
     MetTwice,
 }

@@ -1,8 +1,19 @@
-//! The deterministic simulation of the quota protocol: real ledgers and wallets, an unreliable everything else, and an
-//! oracle that knows the truth. The same seed gives the same run, event for event.
+//! A deterministic simulation of the quota protocol. The ledger and the wallets are real. The network, disks
+//! and clocks are simulated and unreliable. The same seed gives the same run, event for event.
 //!
-//! Start with [`Plan`] (what happens), then [`run`] (how), then `oracle` (what must hold). Run it with `make sim`.
-//! [`Campaign`], [`Coverage`], [`Shrunk`] and [`FailingRun`] know nothing of the protocol: the simulation of whole clusters has them, too.
+//! Run it with `make sim`. Start reading at [`Plan`], the input of a run, and then at [`run`]. Modules import
+//! only from modules further down this list:
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `protocol_cost` | The table and the figure in `docs/quotas.md` |
+//! | `simulation` | The event loop, the log, and a node that imitates `quorate-gateway-funds` |
+//! | `checkers` | Checks of log entries and queues |
+//! | `model` | The state of nodes, disks and requests, and the event queue |
+//! | `oracles` | True spending, and the checks that compare the ledger with it |
+//! | `plans` | The input of a run, and its generation from a seed |
+//! | `coverage_states` | The states that a campaign must reach |
+//! | `harness` | Campaigns, coverage and shrinking, shared with the cluster simulator |
 
 mod checkers;
 mod coverage_states;

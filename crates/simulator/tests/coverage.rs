@@ -1,4 +1,4 @@
-//! A campaign that misses a state that matters has shown nothing about it, and says so.
+//! A campaign that misses a coverage state must not report success.
 
 use std::process::Command;
 

@@ -1,18 +1,18 @@
-//! Holds each entry of the log against the ledger before it: what an entry must leave as it is (I4), and what a death may
-//! charge at most (I6).
+//! Compares the ledger before and after each log entry: an ended session changes nothing (I4), and a crash is
+//! charged no more than the node held (I6).
 
 use crate::harness::seed_campaign::Violation;
 use quorate_domain::{BudgetId, LogTime, NodeId, WindowId};
 use quorate_ledger::{Account, Command, Ledger, Outcome, Rejection, SessionState};
 use std::collections::BTreeMap;
 
-/// What an entry may do, worked out before it is applied.
+/// The effects that a log entry may have, computed before it is applied.
 pub(crate) enum AllowedEffects {
-    /// Whatever it likes, as far as the other promises go.
+    /// Only the other invariants restrict the entry.
     Unrestricted,
-    /// Nothing: it comes from a session that is over. So the ledger must look then.
+    /// The entry comes from an ended session, so the ledger must afterwards equal this one.
     NoChange(Box<Ledger>),
-    /// It ends a node's lives: so much may be charged for crashes in all.
+    /// The entry ends a node's earlier sessions. Each window's total crash charge may rise to this amount.
     Charges(BTreeMap<(BudgetId, WindowId), u64>),
 }
 
@@ -49,7 +49,7 @@ impl AllowedEffects {
             Self::Unrestricted => {}
             Self::NoChange(untouched) => {
                 if **untouched != *ledger {
-                    return broken("I4", "a session that is over has changed something".to_owned());
+                    return broken("I4", "an ended session changed the ledger".to_owned());
                 }
             }
             Self::Charges(limits) => {
@@ -76,14 +76,14 @@ impl AllowedEffects {
     }
 }
 
-/// Whether a session has ended: nothing that it still says may change anything.
+/// Returns whether a session has ended, so that its messages must have no effect.
 fn has_ended(ledger: &Ledger, session: quorate_domain::SessionId) -> bool {
     ledger.session(session).is_none_or(|record| {
         record.state != SessionState::Live || ledger.latest_session(record.node) != session
     })
 }
 
-/// What was charged for crashes, and what the node's lives have outstanding: no death charges more.
+/// Returns each window's crash charges so far, plus the outstanding grants of the node's sessions.
 fn crash_charge_limits(ledger: &Ledger, node: NodeId) -> BTreeMap<(BudgetId, WindowId), u64> {
     let is_own = |session| ledger.session(session).is_some_and(|record| record.node == node);
     let limit = |account: &Account| {

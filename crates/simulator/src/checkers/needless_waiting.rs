@@ -1,4 +1,4 @@
-//! Nobody waits for long while there is enough for everybody who waits (L2).
+//! Checks that requests do not queue for long while a budget has enough free for all of them (L2).
 
 use crate::harness::seed_campaign::Violation;
 use crate::model::node_state::Node;
@@ -7,11 +7,11 @@ use quorate_domain::BudgetId;
 use quorate_ledger::Ledger;
 use std::collections::BTreeMap;
 
-/// So long the pool may hold enough for everybody who waits, with nothing wrong on the network: some exchanges, a round
-/// that is called off, a write to the journal.
+/// How long requests may queue on a healthy network although the budget could serve them all. It covers a few
+/// ledger calls, a cancelled round and a journal write.
 const ENOUGH_FOR_US: u64 = 1_000_000;
 
-/// Since when each pool has held enough for everybody who waits for it.
+/// The time since which each budget has had enough free for all of its queued requests.
 #[derive(Debug, Default)]
 pub(crate) struct NeedlessWaitChecker(BTreeMap<BudgetId, u64>);
 
@@ -34,7 +34,7 @@ impl NeedlessWaitChecker {
             let since = *self.0.entry(id).or_insert(now);
             if now - since > ENOUGH_FOR_US {
                 let what =
-                    format!("budget {id}: requests wait since {since}, and there is enough for all of them");
+                    format!("budget {id}: requests have queued since {since}, with enough free for all");
                 return Err(Violation { id: "L2".to_owned(), what });
             }
         }

@@ -1,29 +1,32 @@
-//! Watches the line of every budget: nobody is served past who came before, but for a last call, but for nodes that are silent, and but for who cannot be met (L3).
+//! Checks that no request overtakes an earlier one in a budget's queue (L3).
+//!
+//! There are three exceptions. A last call, which is a request whose wait has timed out, goes first. Requests
+//! of silent nodes are skipped. So are last calls that the budget cannot satisfy.
 
 use crate::harness::seed_campaign::Violation;
 use quorate_domain::{BudgetId, PlaceId, SessionId, WindowId};
 use quorate_ledger::{Account, Command, Ledger, Place};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What was seen of each window's line after the latest entry.
+/// Each window's queue as it was after the latest log entry.
 #[derive(Debug, Default)]
 pub(crate) struct FairnessChecker(BTreeMap<(BudgetId, WindowId), ObservedQueue>);
 
 #[derive(Debug, Default)]
 struct ObservedQueue {
-    /// Who stands in line, in the order of their coming.
+    /// The queued requests, in order of arrival.
     waiting: Vec<(SessionId, Place)>,
     served: BTreeSet<(SessionId, PlaceId)>,
-    /// Those who kept a round waiting in vain.
+    /// The sessions that failed to respond to a round.
     silent: BTreeSet<SessionId>,
-    /// Somebody who cannot be met was passed over by the latest entry.
+    /// Whether the latest entry skipped a request that the budget cannot satisfy.
     skipped_unsatisfiable: bool,
 }
 
-/// Of a request in line: whether it is true that it cannot be met.
+/// A test of whether the budget really cannot satisfy a queued request.
 pub(crate) type IsUnsatisfiable<'a> = dyn Fn(BudgetId, SessionId, &Place) -> bool + 'a;
 
-/// Who was passed over rightly.
+/// The kind of request that an entry skipped legitimately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Skipped {
     None,
@@ -31,8 +34,10 @@ pub(crate) enum Skipped {
 }
 
 impl FairnessChecker {
-    /// Compares the lines before an entry with those after it. `is_unsatisfiable` knows of whom it is true, and has been since it
-    /// came, that too little was unreserved for it.
+    /// Compares the queues before a log entry with those after it.
+    ///
+    /// `is_unsatisfiable` returns whether too little was unreserved for a request at some instant since it
+    /// arrived.
     pub(crate) fn check(
         &mut self,
         ledger: &Ledger,
@@ -49,7 +54,7 @@ impl FairnessChecker {
             }
             observed.update(account);
             if let Some((session, queued)) = passed {
-                let what = format!("budget {id}: {queued:?} of session {session} was passed over");
+                let what = format!("budget {id}: {queued:?} of session {session} was overtaken");
                 return Err(Violation { id: "L3".to_owned(), what });
             }
         }
@@ -58,7 +63,7 @@ impl FairnessChecker {
 }
 
 impl ObservedQueue {
-    /// Somebody who came before one who was served by this entry, and waits still.
+    /// Returns a request that is still queued although this entry served a later one.
     fn find_overtaken(
         &mut self,
         account: &Account,
@@ -79,7 +84,7 @@ impl ObservedQueue {
             let is_last_call =
                 known.is_some_and(|at| self.waiting[at].1.is_last_call) || has_last_call(command, id, served);
             let earlier = &self.waiting[..known.unwrap_or(self.waiting.len())];
-            // Who became a last call in this very entry may have done so after the other was served.
+            // A request that became a last call in this entry may have done so after the other was served.
             let is_silent = |session| account.central().is_some_and(|central| central.is_silent(session));
             let mut overtaken = earlier.iter().filter(|(session, queued)| {
                 let stays = waiting.contains_key(&(*session, queued.id));
@@ -116,7 +121,7 @@ fn served(account: &Account) -> BTreeSet<(SessionId, PlaceId)> {
     account.holdings().flat_map(|(session, held)| held.served.keys().map(move |id| (session, *id))).collect()
 }
 
-/// Whether the entry says that this request's patience is over.
+/// Returns whether `command` marks this request as a last call.
 fn has_last_call(command: &Command, budget: BudgetId, (session, id): (SessionId, PlaceId)) -> bool {
     let Command::Sync(sync) = command else {
         return false;

@@ -1,5 +1,5 @@
-//! What a campaign leaves of a seed that breaks a promise: the plan made small, as a list that can be run again, and the story
-//! of that run; in files, and on the screen as far as somebody reads there.
+//! Shrinks the plan of a failing seed, saves the plan and its story to files, and formats an excerpt for the
+//! terminal.
 
 use crate::harness::plan_shrinking::{Shrinkable, Shrunk, shrink};
 use crate::harness::seed_campaign::Violation;
@@ -10,36 +10,36 @@ use std::fmt::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// A campaign takes no longer to make a plan small.
+/// The time that a campaign spends at most on shrinking a failing plan.
 pub const CAMPAIGN_SHRINK_LIMIT: Duration = Duration::from_mins(1);
-/// Of plan and story so many lines are shown.
+/// The number of lines printed of the plan, and of the story.
 const LINES_SHOWN: usize = 60;
 
-/// A run that breaks a promise.
+/// A run that violates an invariant.
 #[derive(Clone, Debug)]
 pub struct FailingRun<P> {
-    /// The program that runs such plans.
+    /// The name of the binary that can replay the plan.
     pub program: &'static str,
-    /// The seed that the plan was drawn from.
+    /// The seed that generated the plan.
     pub seed: u64,
-    /// The plan, made small.
+    /// The shrunk plan.
     pub shrunk: Shrunk<P>,
-    /// What it breaks.
+    /// The violation that the shrunk plan causes.
     pub violation: Violation,
-    /// What happens in it.
+    /// The events of the shrunk plan's run.
     pub story: Vec<String>,
 }
 
-/// Makes a plan small for so long at most. `violation_of` says which promise a plan breaks.
+/// Shrinks `plan` for at most `limit`. `violation_of` returns the id of the invariant that a plan violates.
 ///
 /// # Errors
-/// When this one breaks none.
+/// If `plan` violates no invariant.
 pub fn shrink_within<P: Shrinkable>(
     plan: P,
     limit: Duration,
     mut violation_of: impl FnMut(&P) -> Option<String>,
 ) -> Result<Shrunk<P>, &'static str> {
-    let id = violation_of(&plan).ok_or("this plan breaks no promise")?;
+    let id = violation_of(&plan).ok_or("this plan violates no invariant")?;
     let since = now();
     Ok(shrink(plan, |plan| violation_of(plan).as_ref() == Some(&id), || since.elapsed() < limit))
 }
@@ -50,10 +50,10 @@ fn now() -> Instant {
 }
 
 impl<P: Shrinkable + Serialize> FailingRun<P> {
-    /// Writes plan and story into the folder. Says what there is to read.
+    /// Writes the plan and the story to `folder`, and returns a summary to print.
     ///
     /// # Errors
-    /// When the folder takes no files.
+    /// If the files cannot be written.
     pub fn save(&self, folder: &Path) -> Result<String, Box<dyn Error>> {
         std::fs::create_dir_all(folder)?;
         let file = |extension| folder.join(format!("broken-{}.{extension}", self.seed));
@@ -71,15 +71,15 @@ impl<P: Shrinkable + Serialize> FailingRun<P> {
         let (mut text, mut replay) =
             (String::new(), format!("{} --plan {}", self.program, plan_file.display()));
         let minimality = match self.shrunk {
-            Shrunk::Smallest(_) => "none of its entries can be left out",
+            Shrunk::Smallest(_) => "no entry can be removed",
             Shrunk::CutShort(_) => {
                 replay += " [--shrink]";
-                "cut short: there was no more time to leave out entries"
+                "cut short: time ran out before it was minimal"
             }
         };
         let Violation { id, what } = &self.violation;
-        writeln!(text, "\nseed {}, made small, breaks {id}: {what}", self.seed)?;
-        writeln!(text, "its plan ({minimality}), run again by `{replay}`:")?;
+        writeln!(text, "\nseed {}, after shrinking, violates {id}: {what}", self.seed)?;
+        writeln!(text, "its plan ({minimality}), to replay with `{replay}`:")?;
         let lines: Vec<_> = plan.lines().collect();
         lines.iter().take(LINES_SHOWN).try_for_each(|line| writeln!(text, "  {line}"))?;
         if lines.len() > LINES_SHOWN {
@@ -93,7 +93,7 @@ impl<P: Shrinkable + Serialize> FailingRun<P> {
     }
 }
 
-/// JSON that people read: each field, and each entry of a list of objects, has a line of its own.
+/// Formats a plan as JSON, with one line for each field and for each entry of a list of objects.
 fn format_plan(plan: &Value) -> String {
     let Value::Object(fields) = plan else { return plan.to_string() };
     let entries =
@@ -140,8 +140,8 @@ mod tests {
         let run = failing(Shrunk::Smallest(small.clone()), 2);
         let (output, plan, story) = saved(&run, "small");
         assert_eq!((plan, story.as_str()), (small, "line 0\nline 1\n"));
-        assert!(output.contains("seed 7, made small, breaks G1: 7 of 5"), "{output}");
-        assert!(output.contains("none of its entries can be left out"), "{output}");
+        assert!(output.contains("seed 7, after shrinking, violates G1: 7 of 5"), "{output}");
+        assert!(output.contains("no entry can be removed"), "{output}");
         assert!(output.ends_with("broken-7.txt:\n  line 0\n  line 1\n"), "{output}");
         assert!(!output.contains('…'), "{output}");
     }
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn shrinking_needs_a_violation_and_time() {
         let none = shrink_within(Plan::of(7), CAMPAIGN_SHRINK_LIMIT, |_| None);
-        assert_eq!(none, Err("this plan breaks no promise"));
+        assert_eq!(none, Err("this plan violates no invariant"));
         let violation_of = |_: &Plan| Some("G1".to_owned());
         assert_eq!(
             shrink_within(Plan::of(7), Duration::ZERO, violation_of),

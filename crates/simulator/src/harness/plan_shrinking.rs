@@ -1,27 +1,27 @@
-//! Makes a failing plan small: leaves out parts of its lists as long as the same promise is broken.
+//! Shrinks a failing plan by removing entries from its lists for as long as it still fails.
 
 use std::ops::Range;
 
-/// A plan of which parts can be left out.
+/// A plan with lists whose entries can be removed.
 pub trait Shrinkable: Clone {
-    /// How long each of its lists is. The first is made small first.
+    /// Returns the length of each list, in the order in which the lists are shrunk.
     fn lengths(&self) -> Vec<usize>;
 
-    /// Leaves out a part of one of them.
+    /// Removes the entries `part` from the list with the index `list`.
     fn drop_part(&mut self, list: usize, part: Range<usize>);
 }
 
-/// What became of the attempt.
+/// The result of shrinking a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Shrunk<P> {
-    /// Nothing can be left out by itself.
+    /// A plan from which no single entry can be removed.
     Smallest(P),
-    /// There was no more time: something may be in it that has nothing to do with the matter.
+    /// A plan that may still have irrelevant entries, because time ran out.
     CutShort(P),
 }
 
 impl<P> Shrunk<P> {
-    /// The plan.
+    /// Returns the plan.
     pub const fn plan(&self) -> &P {
         match self {
             Self::Smallest(plan) | Self::CutShort(plan) => plan,
@@ -29,7 +29,8 @@ impl<P> Shrunk<P> {
     }
 }
 
-/// Leaves out of each list half, then ever smaller parts, until nothing can be left out or nobody has `time` for another try.
+/// Removes halves of each list and then ever smaller chunks, until nothing can be removed or time runs out.
+///
 /// Source: Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input" (2002).
 pub(crate) fn shrink<P: Shrinkable>(
     plan: P,
@@ -54,7 +55,7 @@ pub(crate) fn shrink<P: Shrinkable>(
     }
 }
 
-/// Tries each part of this size. Says whether there was time for all of them.
+/// Tries to remove each chunk of `size` entries. Returns `false` if time ran out first.
 fn remove_chunks<P: Shrinkable>(
     plan: &mut P,
     (list, size): (usize, usize),

@@ -1,4 +1,4 @@
-//! Many seeds at once, and what they have shown together. Which simulator runs them is the caller's.
+//! Runs a range of seeds in parallel and combines their results. The caller supplies the simulator.
 
 use crate::harness::state_coverage::{Coverage, Reachable};
 use serde::{Deserialize, Serialize};
@@ -9,41 +9,41 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// One seed in this many is run twice: the same seed must give the same run.
+/// One seed in this many runs twice, to check that runs are deterministic.
 const REPLAY_EVERY: u64 = 100;
-/// The numbers of so many broken seeds are shown.
+/// The number of further failing seeds that the summary lists.
 const SEEDS_SHOWN: usize = 20;
 
-/// A broken promise.
+/// A violated invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
-    /// Its id in docs/INVARIANTS.md, or what it is about.
+    /// The invariant's id in `docs/INVARIANTS.md`, or a word for the kind of failure.
     pub id: String,
-    /// What was found.
+    /// A description of the failure.
     pub what: String,
 }
 
-/// What the run of one seed has shown.
+/// The result of one seed.
 #[derive(Clone, Debug)]
 pub struct Outcome<S: Ord> {
-    /// The first broken promise.
+    /// The first violation.
     pub violation: Option<Violation>,
-    /// The states it reached.
+    /// The states that the run reached.
     pub coverage: Coverage<S>,
-    /// Identifies the run: the same seed gives the same number.
+    /// A hash of the run. The same seed gives the same hash.
     pub trace: u64,
-    /// What happened, in numbers.
+    /// The run's totals.
     pub counts: Counts,
 }
 
-/// What happened in runs, in numbers.
+/// The totals of one or more runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Requests that were sent to a provider.
     pub admitted: u64,
-    /// Requests that were turned away.
+    /// Requests that were denied.
     pub denied: u64,
-    /// Entries of the log.
+    /// Log entries.
     pub entries: u64,
     /// Milliseconds of simulated time.
     pub simulated_ms: u64,
@@ -58,31 +58,31 @@ impl AddAssign for Counts {
     }
 }
 
-/// What to run.
+/// A range of seeds, and the way to run them.
 #[derive(Clone, Copy, Debug)]
 pub struct Campaign {
     /// The first seed.
     pub start: u64,
-    /// How many.
+    /// The number of seeds.
     pub seeds: u64,
-    /// How many at once.
+    /// The number of seeds that run at the same time.
     pub workers: usize,
-    /// Whether the first violation ends it.
+    /// Whether the campaign ends at the first violation.
     pub stops_at_first: bool,
 }
 
-/// What many seeds have shown.
+/// The combined results of a campaign.
 #[derive(Debug)]
 pub struct Findings<S: Ord> {
-    /// Seeds that were run.
+    /// The number of seeds that ran.
     pub seeds: u64,
-    /// Seeds that broke a promise, rising.
+    /// The seeds that violated an invariant, in ascending order.
     pub broken: Vec<(u64, Violation)>,
-    /// Seeds that gave another run the second time.
+    /// The seeds whose second run had a different trace.
     pub unstable: Vec<u64>,
-    /// What was reached.
+    /// The states that any run reached.
     pub coverage: Coverage<S>,
-    /// What happened.
+    /// The totals of all runs.
     pub counts: Counts,
     /// The wrapping sum of all runs' traces. It does not depend on the order in which the runs end.
     pub trace: u64,
@@ -102,22 +102,22 @@ impl<S: Ord> Default for Findings<S> {
     }
 }
 
-/// What is to be said of the program.
+/// The conclusion of a campaign.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict<S> {
-    /// All promises held, and every state was reached.
+    /// All invariants held, and every state was reached.
     Held,
-    /// A promise was broken, or a seed gave two runs.
+    /// An invariant was violated, or a seed was not deterministic.
     Broken,
-    /// States that matter were never reached.
+    /// No invariant was violated, but these states were never reached.
     Unknown(Vec<S>),
 }
 
 impl Campaign {
-    /// Runs the seeds, each by `run`. `on_progress` is called with how many are done.
+    /// Calls `run` for each seed, and then `on_progress` with the number of finished seeds.
     ///
     /// # Panics
-    /// When a run does, which is a bug of the simulator.
+    /// If a run panics, which is a bug in the simulator.
     pub fn run<S: Reachable + Send>(
         &self,
         run: &(dyn Fn(u64) -> Outcome<S> + Sync),
@@ -137,7 +137,7 @@ impl Campaign {
                 if self.stops_at_first && outcome.violation.is_some() {
                     stop.store(true, Ordering::Relaxed);
                 }
-                let mut findings = findings.lock().expect("nobody panics while it adds");
+                let mut findings = findings.lock().expect("no holder of the lock panics");
                 findings.add(seed, outcome, is_stable);
                 on_progress(findings.seeds);
             }
@@ -164,7 +164,7 @@ impl<S: Reachable> Findings<S> {
         }
     }
 
-    /// What is to be said of the program.
+    /// Returns the conclusion that these results allow.
     #[must_use]
     pub fn verdict(&self) -> Verdict<S> {
         if !self.broken.is_empty() || !self.unstable.is_empty() {
@@ -176,10 +176,11 @@ impl<S: Reachable> Findings<S> {
         }
     }
 
-    /// Writes what was found, and says how the program ends by it. The lowest broken seed is for `show`.
+    /// Writes the summary to `out` and returns the exit code. Calls `show` with the lowest failing seed, if
+    /// any.
     ///
     /// # Errors
-    /// Those of `out` and of `show`.
+    /// If `out` or `show` fails.
     pub fn conclude<E: From<io::Error>>(
         &self,
         out: &mut impl Write,

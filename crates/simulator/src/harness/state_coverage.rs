@@ -1,20 +1,21 @@
-//! Which of the states that matter were really reached. A run of many seeds that misses one has shown nothing about it.
+//! Counts how often runs reach each state of interest. A campaign proves nothing about a state that it
+//! misses.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// States that matter: all of them can be named.
+/// An enum of the states that a campaign must reach.
 pub trait Reachable: Copy + Ord + fmt::Debug + 'static {
-    /// All of them.
+    /// Every state.
     const ALL: &'static [Self];
 }
 
-/// The states that matter to one simulator, as `Reached`.
+/// Defines a simulator's `Reached` enum, and implements [`Reachable`] for it.
 #[macro_export]
 macro_rules! reachable {
     ($($(#[$doc:meta])* $state:ident),* $(,)?) => {
-        /// A state that matters.
+        /// A state that a campaign must reach.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
         pub enum Reached { $($(#[$doc])* $state),* }
 
@@ -24,7 +25,7 @@ macro_rules! reachable {
     };
 }
 
-/// How often each state was reached.
+/// The number of times that each state was reached.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage<S: Ord>(BTreeMap<S, u64>);
 
@@ -35,7 +36,7 @@ impl<S: Ord> Default for Coverage<S> {
 }
 
 impl<S: Reachable> Coverage<S> {
-    /// A state was reached once more.
+    /// Counts one occurrence of `state`.
     pub fn reach(&mut self, state: S) {
         self.reach_times(state, 1);
     }
@@ -47,23 +48,23 @@ impl<S: Reachable> Coverage<S> {
         }
     }
 
-    /// A state was reached so many times more.
+    /// Counts `times` occurrences of `state`.
     pub fn reach_times(&mut self, state: S, times: u64) {
         *self.0.entry(state).or_default() += times;
     }
 
-    /// How often a state was reached.
+    /// Returns how often `state` was reached.
     #[must_use]
     pub fn count(&self, state: S) -> u64 {
         self.0.get(&state).copied().unwrap_or(0)
     }
 
-    /// Adds what another run has reached.
+    /// Adds the counts of another run.
     pub fn add(&mut self, other: &Self) {
         other.0.iter().for_each(|(state, count)| self.reach_times(*state, *count));
     }
 
-    /// States that were never reached.
+    /// Returns the states that were never reached.
     #[must_use]
     pub fn missing(&self) -> Vec<S> {
         S::ALL.iter().copied().filter(|state| self.count(*state) == 0).collect()

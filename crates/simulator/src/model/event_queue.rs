@@ -1,4 +1,4 @@
-//! What happens next: events at simulated microseconds, one after the other.
+//! The simulation's events, and the queue that orders them by simulated time in microseconds.
 
 use crate::plans::plan_format::Direction;
 use quorate_ledger::{Command, Outcome};
@@ -13,35 +13,35 @@ pub(crate) enum Event {
     ClientLeaves(usize),
     ProviderBills(usize),
     Fault(usize),
-    /// A fault of this kind is over.
+    /// The end of a crash or a drain. The next three variants end the other faults.
     Restarts(usize),
     Heals(usize, Direction),
     Resumes(usize),
     LeaderBack,
     Tick,
-    /// A node has something to do, or it is time to look.
+    /// A node's worker timer fires.
     WorkerWakes(usize),
-    /// A message of this life of a node reaches the log.
+    /// A command that a node sent during this boot reaches the log.
     Proposed {
         node: usize,
         boot: u64,
         call: u64,
         command: Command,
     },
-    /// The log's answer reaches the node.
+    /// The log's response reaches the node.
     Responded {
         node: usize,
         boot: u64,
         call: u64,
         outcome: Outcome,
     },
-    /// A node's exchange took too long.
+    /// A node's call to the ledger times out.
     TimedOut {
         node: usize,
         boot: u64,
         call: u64,
     },
-    /// A node's write to its journal is done: of what it overspends, or of its accounts.
+    /// A node's write of overspend marks is synced. `JournalSynced` is the same for watermarks.
     OverspentSynced {
         node: usize,
         boot: u64,
@@ -50,13 +50,13 @@ pub(crate) enum Event {
         node: usize,
         boot: u64,
     },
-    /// A node's replica moves.
+    /// A node's replica receives the first `upto` log entries.
     Applies {
         node: usize,
         boot: u64,
         upto: usize,
     },
-    /// A node knows that its replica was not behind.
+    /// A node's read barrier returns, which shows that its replica was up to date.
     Barrier {
         node: usize,
         boot: u64,
@@ -64,13 +64,13 @@ pub(crate) enum Event {
     },
 }
 
-/// All events to come. Of two at the same time the one comes first that was put in first.
+/// The pending events. Events with the same time keep their order of insertion.
 #[derive(Debug, Default)]
 pub(crate) struct EventQueue {
-    /// When, which of those that were put in, and its place.
+    /// The time, sequence number and slot of each event.
     order: BinaryHeap<Reverse<(u64, u64, usize)>>,
     events: Vec<Option<Event>>,
-    /// Places that are free again.
+    /// The slots of `events` that can be reused.
     vacant: Vec<usize>,
     sequence: u64,
 }

@@ -1,15 +1,15 @@
-//! A node's journal on a disk that keeps what was synced and loses what was not.
+//! A node's journal, on a simulated disk that holds only synced writes.
 
 use quorate_domain::{Amount, BudgetId, SessionId, WindowId};
 use quorate_ledger::{Begun, Evidence, Mark};
 use quorate_wallet::OverspendMark;
 use std::collections::{BTreeMap, VecDeque};
 
-/// What is on the disk, and what was on it before: somebody may put an old copy back.
+/// The journal's current content, and earlier versions to which a fault can roll it back.
 #[derive(Debug, Default)]
 pub(crate) struct Disk {
     current: DiskImage,
-    /// As it was before each of the latest writes, the latest last.
+    /// The content before each of the latest writes, oldest first.
     history: VecDeque<DiskImage>,
     is_lost: bool,
 }
@@ -25,7 +25,7 @@ struct DiskImage {
 const COPIES_KEPT: usize = 40;
 
 impl Disk {
-    /// How often it was written to.
+    /// Returns the journal's generation, which each write raises.
     pub(crate) const fn generation(&self) -> u64 {
         self.current.generation
     }
@@ -37,8 +37,8 @@ impl Disk {
         self.history.push_back(self.current.clone());
     }
 
-    /// Somebody puts back a copy that is older than `generation`, if there is one: the latest such or, the larger `older`, one that
-    /// is older still. `false` if there is none.
+    /// Restores a version older than `generation`: the latest such version, or up to `older` versions before
+    /// it. Returns `false` if there is none.
     pub(crate) fn roll_back(&mut self, generation: u64, older: usize) -> bool {
         let old = self.history.iter().take_while(|copy| copy.generation < generation).count();
         let Some(index) = old.checked_sub(1) else { return false };
@@ -47,14 +47,14 @@ impl Disk {
         true
     }
 
-    /// The disk is replaced by an empty one.
+    /// Replaces the disk with an empty one.
     pub(crate) fn lose(&mut self) {
         self.current = DiskImage::default();
         self.history.clear();
         self.is_lost = true;
     }
 
-    /// Written and synced.
+    /// Stores a synced write of watermarks.
     pub(crate) fn write(&mut self, begun: Begun, marks: &[Mark]) {
         self.keep_copy();
         self.current.begun = Some(begun);
@@ -64,14 +64,14 @@ impl Disk {
         }
     }
 
-    /// The same of what is overspent.
+    /// Stores a synced write of overspend marks.
     pub(crate) fn write_overspent(&mut self, marks: &[OverspendMark]) {
         self.keep_copy();
         self.current.generation += 1;
         self.current.overspent.extend(marks.iter().map(|mark| (mark.budget, mark.bound)));
     }
 
-    /// What the node may have overspent at most.
+    /// Returns the upper bound on the node's overspend of each budget.
     pub(crate) fn overspent(&self) -> Vec<(BudgetId, Amount)> {
         self.current.overspent.iter().map(|(budget, bound)| (*budget, *bound)).collect()
     }
@@ -82,7 +82,8 @@ impl Disk {
         }
     }
 
-    /// The ledger has taken the evidence: earlier sessions are closed. A copy that was put back goes on where the ledger is.
+    /// Drops the marks of the sessions before `session`, which the ledger has closed. A rolled-back journal
+    /// continues from the generation that the ledger knows.
     pub(crate) fn accepted(&mut self, session: SessionId, ledger_generation: u64) {
         self.keep_copy();
         self.current.generation = self.current.generation.max(ledger_generation) + 1;
@@ -98,17 +99,17 @@ impl Disk {
         Evidence::Intact { generation: self.current.generation, marks }
     }
 
-    /// Which windows had begun, as far as it says.
+    /// Returns the journal's record of which windows had begun.
     pub(crate) const fn begun(&self) -> Option<Begun> {
         self.current.begun
     }
 
-    /// All that is written of windows, whether it proves anything or not.
+    /// Returns all watermarks, including those of windows that had not begun.
     pub(crate) fn written(&self) -> impl Iterator<Item = &Mark> {
         self.current.marks.values()
     }
 
-    /// What the disk says at most was spent.
+    /// Returns the journal's upper bound on a session's spending in a window.
     pub(crate) fn bound(&self, session: SessionId, budget: BudgetId, window: WindowId) -> Amount {
         let mark =
             self.current.marks.get(&(session, budget, window)).filter(|mark| self.current.proves(mark));

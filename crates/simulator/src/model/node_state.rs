@@ -12,19 +12,19 @@ use quorate_wallet::{Marks, Overdrafts, Overrun, OverspendMark, Reservation, Spe
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A node.
+/// A simulated node: a real wallet, a lagging replica of the ledger, and a journal.
 #[derive(Debug, Default)]
 pub(crate) struct Node {
     pub(crate) index: usize,
     pub(crate) is_up: bool,
-    /// Which life of the node this is: what was meant for an earlier one does not reach it.
+    /// The number of times that the node has started. The node ignores events addressed to an earlier boot.
     pub(crate) boot: u64,
     pub(crate) drops_inbound: bool,
     pub(crate) drops_outbound: bool,
     pub(crate) is_paused: bool,
-    /// When it last went on after it stood still.
+    /// When the node's latest pause ended.
     pub(crate) resumed_at: u64,
-    /// Since when nothing keeps it from the ledger.
+    /// When the node last opened a session, or recovered from a partition or a pause.
     pub(crate) connected_since: u64,
     pub(crate) replica: Ledger,
     pub(crate) applied: usize,
@@ -34,28 +34,28 @@ pub(crate) struct Node {
     pub(crate) writing: Option<Marks>,
     pub(crate) call: Option<(u64, LedgerCall)>,
     pub(crate) calls_sent: u64,
-    /// When the barrier under way was asked for, and the latest that was answered.
+    /// When the pending read barrier was requested. `as_of` is that time for the latest completed one.
     pub(crate) barrier: Option<MonoTime>,
     pub(crate) as_of: Option<MonoTime>,
     pub(crate) queued: BTreeMap<PlaceId, usize>,
-    /// Requests that were billed while the node stood still.
+    /// Requests that were billed while the node was paused, and are not settled yet.
     pub(crate) billed_while_paused: Vec<usize>,
-    /// Overrun that nobody was told of yet, because the journal does not hold it.
+    /// Overruns whose responses are held back until the journal records them.
     pub(crate) pending_overruns: Vec<PendingOverrun>,
     pub(crate) overdrawn: OverspendState,
     pub(crate) wakes_at: Option<u64>,
-    /// It drains, and comes back so long after.
+    /// If the node is draining, how long it will stay down afterwards.
     pub(crate) drain_downtime_us: Option<u64>,
-    /// Its line, as it was when it was looked at last.
+    /// The wallet's queue as of the latest [`Node::snapshot_queue`].
     queue_snapshot: QueueSnapshot,
 }
 
-/// What is seen of a node's line.
+/// The checkers' view of a wallet's queue.
 #[derive(Debug, Default)]
 struct QueueSnapshot {
-    /// What those in it have taken already.
+    /// The amounts that queued requests have already reserved.
     held: Vec<(BudgetId, WindowId, Amount)>,
-    /// The budget that each of them lacks.
+    /// The budget that each queued request is waiting for.
     lacks: BTreeMap<PlaceId, BudgetId>,
 }
 
@@ -68,12 +68,12 @@ impl Node {
         self.wallet.as_ref().map(|wallet| wallet.session())
     }
 
-    /// The requests in its line.
+    /// Returns the numbers of the queued requests.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = usize> {
         self.queued.values().copied()
     }
 
-    /// Takes down what is to be seen of its line, after something has happened to it.
+    /// Refreshes the snapshot of the wallet's queue. Call it after an event has affected the node.
     pub(crate) fn snapshot_queue(&mut self) {
         let wallet = self.wallet.as_ref().filter(|_| self.is_up && !self.queued.is_empty());
         self.queue_snapshot = wallet.map_or_else(QueueSnapshot::default, |wallet| QueueSnapshot {
@@ -82,7 +82,7 @@ impl Node {
         });
     }
 
-    /// What requests in its line need of the ledger, budget by budget.
+    /// Returns, for each queued request, the budget that it is waiting for and the amount that it wants.
     pub(crate) fn needs(&self, plan: &Plan) -> impl Iterator<Item = (BudgetId, u64)> {
         self.queue_snapshot.lacks.iter().map(|(id, budget)| {
             let request = &plan.requests[self.queued[id]];
@@ -94,7 +94,7 @@ impl Node {
         self.wallet.as_ref().is_some_and(|wallet| wallet.has_line())
     }
 
-    /// I2: what is true of this node's spending is below what its journal holds, or known to the ledger.
+    /// Checks that the node's true spending is covered by its journal or known to the ledger (I2).
     pub(crate) fn check(&self, oracle: &SpendingOracle, ledger: &Ledger) -> Result<(), Violation> {
         let Some(wallet) = self.wallet.as_ref().filter(|_| self.is_up) else { return Ok(()) };
         let session = wallet.session();
@@ -102,8 +102,8 @@ impl Node {
             let (budget, window) = (account.budget(), account.window().id);
             let taken = oracle.spending((budget, window, session)).taken();
             let durable = self.disk.bound(session, budget, window).get();
-            // The journal forgets what the ledger knows.
-            // The ledger keeps no window of which it does not know all.
+            // The journal drops marks once the ledger knows the spending. The ledger in turn drops a window
+            // only once it knows all spending in it.
             let Some(shown) = ledger.budget(budget).and_then(|it| it.account(window)) else { continue };
             let known = shown.holding(session).map_or(0, |held| held.used.get());
             if taken > durable.max(known) {
@@ -115,8 +115,9 @@ impl Node {
         Ok(())
     }
 
-    /// What the ledger has granted by name to requests of this node that wait for it still, and what those in line
-    /// have taken of this budget already.
+    /// Returns the amount of `budget` that is set aside for this node's queued requests: the ledger's grants
+    /// to specific requests that still wait for them, plus the amounts that queued requests have already
+    /// reserved.
     pub(crate) fn granted_to_queued(&self, account: &Account, budget: BudgetId) -> u64 {
         let matches =
             |(of, window, _): &&(BudgetId, WindowId, Amount)| (*of, *window) == (budget, account.window().id);
@@ -129,38 +130,38 @@ impl Node {
     }
 }
 
-/// What a node waits for an answer to.
+/// The call to the ledger that a node is waiting for.
 #[derive(Debug)]
 pub(crate) enum LedgerCall {
-    /// Part of the journal; the session is opened with the rest.
+    /// An upload of part of the watermarks. It holds the remainder, which is sent when the session is opened.
     UploadMarks(Vec<Mark>),
     Open,
     Sync(Speech, MonoTime),
     Close,
 }
 
-/// Overrun of a request whose end nobody has heard of yet, because no journal holds it.
+/// A request's overrun that is not journalled yet, so the client has not seen the end of its response.
 #[derive(Debug)]
 pub(crate) struct PendingOverrun {
     pub(crate) overrun: Overrun,
-    /// What is in the books of its session.
+    /// The part that is charged to the request's session.
     pub(crate) booked: Vec<(HoldingKey, u64)>,
-    /// What is told as overspent, since its session is over.
+    /// The part that is reported as overspend, because the session has ended.
     pub(crate) owed: Vec<(BudgetId, u64)>,
 }
 
-/// A node's part in it.
+/// A node's state for requests that overspend.
 #[derive(Debug, Default)]
 pub(crate) struct OverspendState {
-    /// Of this life of the node.
+    /// The overspend record of the current process.
     pub(crate) overdrafts: Option<Arc<Overdrafts>>,
-    /// Requests that may not be sent before the journal holds what they may overspend.
+    /// Requests that must not be sent until the journal covers their overspend.
     pub(crate) uncovered: Vec<(usize, Reservation)>,
     pub(crate) writing: Option<Vec<OverspendMark>>,
 }
 
 impl OverspendState {
-    /// What was foreseen of requests that its node has not sent, and never will.
+    /// Returns the overspend reserved by the requests that are still waiting for the journal.
     pub(crate) fn never_sent(&self, requests: &[Request]) -> impl Iterator<Item = (BudgetId, u64)> {
         let unsent = self.uncovered.iter().flat_map(|(number, _)| &requests[*number].overdrawn);
         unsent.map(|(budget, _, reserved)| (*budget, *reserved))

@@ -1,4 +1,4 @@
-//! A request, as the one who watches everything sees it.
+//! The simulator's record of one request.
 
 use crate::oracles::rate_limit_admissions::ReservationStamp;
 use crate::oracles::true_spending::HoldingKey;
@@ -6,51 +6,51 @@ use quorate_domain::{BudgetId, MonoTime, PlaceId, Unit};
 use quorate_wallet::Reservation;
 use std::collections::BTreeMap;
 
-/// Where a request is in its life.
+/// The stage that a request has reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum State {
-    /// It has not come yet.
+    /// The request has not arrived yet.
     #[default]
     NotArrived,
-    /// It stands in line.
+    /// The request is queued for budget.
     Queued,
-    /// The provider works on it.
+    /// The provider is working on the request.
     Running,
-    /// It was billed.
+    /// The provider has billed the request.
     Billed,
-    /// It was turned away: 429.
+    /// The request was denied with 429.
     Denied,
-    /// It was told that the ledger is out of reach, or its node was gone.
+    /// The ledger was unreachable, or the node could not serve.
     Failed,
-    /// Its client hung up while it waited.
+    /// The client disconnected while the request was queued.
     Disconnected,
 }
 
-/// A request.
+/// The state of one planned request.
 #[derive(Debug, Default)]
 pub(crate) struct Request {
     pub(crate) state: State,
-    /// Its place in its node's line.
+    /// The request's id in its wallet's queue.
     pub(crate) id: PlaceId,
-    /// Until when it may wait, by its node's clock.
+    /// The end of its wait timeout, by its node's clock.
     pub(crate) deadline: MonoTime,
-    /// The life of the node it came to.
+    /// The boot of the node at which it arrived.
     pub(crate) boot: u64,
-    /// What it took, as long as its node lives.
+    /// Its reservation, until it is settled or the node's process ends.
     pub(crate) reservation: Option<Reservation>,
-    /// Its answer was cut to so much.
+    /// Its lowered bound, if it obtained less than it asked for.
     pub(crate) cut_to: Option<u64>,
-    /// Where it took how much.
+    /// The amount that it reserved from each holding.
     pub(crate) holdings: Vec<(HoldingKey, u64)>,
-    /// It goes on without a majority, and without what grants do not cover.
+    /// Whether it runs without a quorum, even on budgets where no grant covers it.
     pub(crate) is_overspending: bool,
-    /// What it may spend without a grant.
+    /// The amounts that it may spend without a grant.
     pub(crate) overdrawn: Vec<(BudgetId, Unit, u64)>,
-    /// When it took it there.
+    /// When it reserved from each budget.
     pub(crate) reserved: BTreeMap<BudgetId, ReservationStamp>,
-    /// Since when it waits for its end user's budget to be made.
+    /// When it began to wait for its end user's budget to be created.
     pub(crate) provisioning_since: Option<u64>,
-    /// The least that was unreserved of each budget of its path since it came.
+    /// The lowest unreserved amount of each of its budgets since it arrived.
     least: BTreeMap<usize, i128>,
 }
 
@@ -64,7 +64,7 @@ impl Request {
         self.least.get(&budget).copied()
     }
 
-    /// Whether it went through a state: whoever is billed has run.
+    /// Returns whether the request is in `state`. A billed request also counts as having run.
     pub(crate) fn was(&self, state: State) -> bool {
         self.state == state || (state == State::Running && self.state == State::Billed)
     }

@@ -3,7 +3,7 @@
 use quorate_wallet::TallyStore;
 use std::sync::{Mutex, MutexGuard};
 
-/// So little that runs rewrite the tally often.
+/// A small value, so that runs rewrite the tally often.
 const SPARE_BYTES: usize = 512;
 
 /// Memory that outlives a process, but not its machine.

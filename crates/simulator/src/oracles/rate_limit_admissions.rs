@@ -1,12 +1,14 @@
-//! What was admitted of every bucket, and when: between any two instants no more than it holds, and what leaks meanwhile (I12). What
-//! requests used beyond what they had reserved comes on top only as far as the ledger had not heard of it when it last granted.
+//! Checks that, in any interval, a rate limit admits at most its capacity plus its refill (I12).
+//!
+//! Usage beyond reservations may exceed that only as far as the ledger did not know of it when it last
+//! granted.
 
 use crate::harness::seed_campaign::Violation;
 use quorate_domain::{Amount, BudgetId, LogTime, SessionId};
 use quorate_ledger::{Budget, Ledger};
 use std::collections::BTreeMap;
 
-/// What was admitted of every bucket.
+/// A record of the admissions of every rate limit.
 #[derive(Debug, Default)]
 pub struct RateLimitOracle {
     buckets: BTreeMap<BudgetId, Bucket>,
@@ -14,29 +16,29 @@ pub struct RateLimitOracle {
 
 #[derive(Debug, Default)]
 struct Bucket {
-    /// The most that it was ever allowed to hold.
+    /// The highest capacity that the bucket has ever had.
     capacity: u64,
-    /// What was billed, by when it was reserved.
+    /// The billed amounts, by the log time of their reservation.
     admitted: BTreeMap<LogTime, Admitted>,
-    /// What was ever granted to each session.
+    /// The total granted to each session.
     granted: BTreeMap<SessionId, Amount>,
-    /// What the ledger knows of all that was used beyond reservations; and what it knew before it last granted.
+    /// The overrun that the ledger knows of now. The next field is the same from before its latest grant.
     known_overrun: u64,
     known_at_last_grant: u64,
 }
 
-/// What was billed of reservations that were made at one log time.
+/// The amounts billed for the reservations that were made at one log time.
 #[derive(Debug)]
 struct Admitted {
     within: u64,
     beyond: u64,
-    /// Not billed, and yet charged beyond reservations.
+    /// The amount charged beyond reservations without being billed.
     assumed: u64,
-    /// The least that the ledger had heard of when it granted what they reserved.
+    /// The least overrun that the ledger knew of when it granted these reservations.
     known_overrun: u64,
 }
 
-/// When a reservation was made, and what the ledger had heard of then: see [`RateLimitOracle::reserved`].
+/// The log time of a reservation, and the overrun that the ledger knew of. See [`RateLimitOracle::reserved`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ReservationStamp {
     at: LogTime,
@@ -44,27 +46,27 @@ pub struct ReservationStamp {
 }
 
 impl RateLimitOracle {
-    /// After an entry of the log, or several: the more at once, the less is held against them.
+    /// Updates the record from the ledger. Calling it less often than after each entry weakens the check.
     pub fn observe(&mut self, ledger: &Ledger) {
         for (id, budget) in ledger.budgets().filter(|(_, budget)| is_bucket(budget)) {
             self.buckets.entry(id).or_default().observe(budget);
         }
     }
 
-    /// Whether a budget is a bucket.
+    /// Returns whether `budget` is a rate limit.
     #[must_use]
     pub fn is_rate_limit(&self, budget: BudgetId) -> bool {
         self.buckets.contains_key(&budget)
     }
 
-    /// Something is reserved of a budget now. Other budgets than buckets do not count.
+    /// Returns the stamp for a reservation made at `at`. It matters only if `budget` is a rate limit.
     #[must_use]
     pub fn reserved(&self, budget: BudgetId, at: LogTime) -> ReservationStamp {
         let known_overrun = self.buckets.get(&budget).map_or(0, |bucket| bucket.known_at_last_grant);
         ReservationStamp { at, known_overrun }
     }
 
-    /// So much was billed of a reservation, and so much beyond it.
+    /// Records the amounts billed within a reservation and beyond it.
     pub fn billed(&mut self, budget: BudgetId, reserved: ReservationStamp, (within, beyond): (u64, u64)) {
         let Some(bucket) = self.buckets.get_mut(&budget) else { return };
         let admitted = bucket.admitted(reserved);
@@ -72,18 +74,18 @@ impl RateLimitOracle {
         admitted.beyond += beyond;
     }
 
-    /// So much beyond a reservation may be told to the ledger that nobody billed: whoever does not hear what a request cost charges
-    /// the most that it can have.
+    /// Records an amount beyond a reservation that the ledger may be charged although no provider billed it.
+    /// A node that does not learn a request's usage charges its whole bound.
     pub fn assumed(&mut self, budget: BudgetId, reserved: ReservationStamp, amount: u64) {
         if let Some(bucket) = self.buckets.get_mut(&budget) {
             bucket.admitted(reserved).assumed += amount;
         }
     }
 
-    /// I12, when everything is over.
+    /// Checks I12 at the end of a run.
     ///
     /// # Errors
-    /// The promise that is broken.
+    /// The violation, if a rate limit admitted too much.
     pub fn check(&self, ledger: &Ledger) -> Result<(), Violation> {
         self.buckets.iter().try_for_each(|(id, bucket)| {
             let refill = ledger.budget(*id).and_then(|budget| budget.spec().kind.refill());
@@ -93,7 +95,7 @@ impl RateLimitOracle {
 }
 
 impl Bucket {
-    /// What was billed of all that was reserved at this log time.
+    /// Returns the record for the reservation's log time.
     fn admitted(&mut self, reserved: ReservationStamp) -> &mut Admitted {
         let empty = Admitted { within: 0, beyond: 0, assumed: 0, known_overrun: reserved.known_overrun };
         let admitted = self.admitted.entry(reserved.at).or_insert(empty);
@@ -109,13 +111,14 @@ impl Bucket {
             is_granted |= holding.granted > before.unwrap_or_default();
         }
         if is_granted {
-            // What the same entry tells may have come after what it grants.
+            // The overrun that this entry reports may have been applied after its grant.
             self.known_at_last_grant = self.known_overrun;
         }
         self.known_overrun = budget.current().overrun().get();
     }
 
-    /// The largest excess over all intervals that end now is what stands in a bucket that leaks at the rate.
+    /// Checks all intervals in one pass. The level of a leaky bucket that drains at the refill rate equals
+    /// the largest excess over all intervals that end at that time.
     fn check(&self, id: BudgetId, refill_ms: u64) -> Result<(), Violation> {
         let scaled = |amount: u64| u128::from(amount) * u128::from(refill_ms);
         let (mut reserved, mut used, mut beyond) = (0_u128, 0_u128, 0_u64);
@@ -130,7 +133,8 @@ impl Bucket {
             let most = [(reserved, self.capacity), (used, self.capacity + unknown_overrun)];
             if let Some((level, most)) = most.into_iter().find(|(level, most)| *level > scaled(*most)) {
                 let excess = level / u128::from(refill_ms);
-                let what = format!("bucket {id}, at {at}: {excess} above what has leaked, of at most {most}");
+                let what =
+                    format!("bucket {id}, at {at}: {excess} admitted above the refill, of at most {most}");
                 return Err(Violation { id: "I12".to_owned(), what });
             }
         }
@@ -146,7 +150,8 @@ fn is_bucket(budget: &Budget) -> bool {
 mod tests {
     use super::*;
 
-    /// Of a bucket of 10 that is refilled in a second: when, how much within reservations and beyond, and what was heard then.
+    /// Checks a bucket of 10 per second. Each tuple holds the time, the amounts billed within and beyond
+    /// reservations, and the overrun that the ledger knew of.
     fn passes(admitted: &[(u64, u64, u64, u64)]) -> bool {
         let mut bucket = Bucket { capacity: 10, ..Bucket::default() };
         for (at_ms, within, beyond, known_overrun) in admitted.iter().copied() {
@@ -164,7 +169,7 @@ mod tests {
         assert!(passes(&[(5_000, 5, 3, 0), (5_100, 5, 0, 0)]));
         assert!(
             !passes(&[(5_000, 5, 3, 0), (5_100, 5, 0, 3)]),
-            "it was heard of, and as much granted as before"
+            "the ledger knew of the overrun, but granted as much as before"
         );
     }
 

@@ -1,20 +1,21 @@
-//! What nodes overspend for keys that may, and what the ledger knows of it: all that was billed, and no more than could be.
+//! Tracks the nodes' true overspend. The ledger must learn of all that was billed, and of no more than was
+//! possible.
 
 use crate::harness::seed_campaign::Violation;
 use quorate_domain::{BudgetId, NodeId};
 use quorate_ledger::Ledger;
 use std::collections::BTreeMap;
 
-/// What is true of one node's overspending of one budget.
+/// The bounds on one node's overspend of one budget.
 #[derive(Clone, Copy, Debug, Default)]
 struct NodeOverspend {
-    /// Billed, as far as it was foreseen.
+    /// The amount that the node must report: each request's bill, up to its reservation.
     least: u64,
-    /// Foreseen or billed, whichever is more.
+    /// The amount that the node may report: the larger of each request's reservation and its bill.
     most: u64,
-    /// Foreseen of requests under way.
+    /// The amount reserved for requests in flight.
     in_flight: u64,
-    /// The part of the most that went beyond grants of sessions.
+    /// The part of `most` that is overrun of requests that had a grant.
     from_sessions: u64,
 }
 
@@ -24,7 +25,7 @@ impl NodeOverspend {
     }
 }
 
-/// What nodes have overspent.
+/// A record of each node's overspend of each budget.
 #[derive(Debug, Default)]
 pub struct OverspendOracle(BTreeMap<(NodeId, BudgetId), NodeOverspend>);
 
@@ -33,41 +34,41 @@ impl OverspendOracle {
         self.0.entry((node, budget)).or_default()
     }
 
-    /// A request is about to spend so much that nobody granted.
+    /// Records that a request is about to spend `amount` without a grant.
     pub fn record_in_flight(&mut self, node: NodeId, budget: BudgetId, amount: u64) {
         self.entry(node, budget).in_flight += amount;
     }
 
-    /// It was not sent.
+    /// Reverts [`Self::record_in_flight`] for a request that was not sent.
     pub fn never_sent(&mut self, node: NodeId, budget: BudgetId, amount: u64) {
         self.entry(node, budget).in_flight -= amount;
     }
 
-    /// Something may be told as overspent, or may not, because a node or its session ended.
+    /// Allows a node to report overrun as overspend, which it may do if its process or its session ends.
     pub fn allow_session_excess(&mut self, node: NodeId, budget: BudgetId, amount: u64) {
         let owed = self.entry(node, budget);
         owed.most += amount;
         owed.from_sessions += amount;
     }
 
-    /// A request was foreseen and not sent, and its node died with that in its journal: it may be told, or may not.
+    /// Allows a node to report the amount of an unsent request, which its journal may hold after a crash.
     pub fn allow_unsent(&mut self, node: NodeId, budget: BudgetId, amount: u64) {
         self.entry(node, budget).most += amount;
     }
 
-    /// A client has heard of the end of the request that it was.
+    /// Requires a node to report `amount`, because the client has seen the end of its response.
     pub fn require_reported(&mut self, node: NodeId, budget: BudgetId, amount: u64) {
         self.entry(node, budget).least += amount;
     }
 
-    /// The most that was overspent of a budget without any session's grants.
+    /// Returns the upper bound on the overspend of `budget` by requests that had no grant.
     #[must_use]
     pub fn without_grants(&self, budget: BudgetId) -> u64 {
         let entries = self.0.iter().filter(|((_, id), _)| *id == budget);
         entries.map(|(_, owed)| owed.most + owed.in_flight - owed.from_sessions).sum()
     }
 
-    /// A provider bills what was foreseen.
+    /// Records the provider's bill for a request that had no grant.
     pub fn billed(&mut self, node: NodeId, budget: BudgetId, (reserved, billed): (u64, u64)) {
         let owed = self.entry(node, budget);
         owed.in_flight -= reserved;
@@ -75,7 +76,7 @@ impl OverspendOracle {
         owed.most += billed.max(reserved);
     }
 
-    /// What is overspent of a budget, or may be by requests under way, and the ledger has not heard of.
+    /// Returns the overspend of `budget` that the ledger does not know of, including requests in flight.
     #[must_use]
     pub fn unreported(&self, budget: BudgetId, ledger: &Ledger) -> u64 {
         self.0
@@ -85,7 +86,7 @@ impl OverspendOracle {
             .sum()
     }
 
-    /// The same of all that a node has overspent.
+    /// Returns the overspend of `node` that the ledger does not know of, over all budgets.
     #[must_use]
     pub fn unreported_by(&self, node: NodeId, ledger: &Ledger) -> u64 {
         self.0
@@ -95,11 +96,11 @@ impl OverspendOracle {
             .sum()
     }
 
-    /// G1 and I6 when all is told: the ledger knows of all that was billed, but by nodes that have lost their disks, and of no
-    /// more than could be.
+    /// Checks G1 and I6 once all nodes have reported. The ledger must know of all billed overspend, except
+    /// that of nodes that lost their disks, and of no more than was possible.
     ///
     /// # Errors
-    /// The promise that is broken.
+    /// The first violation.
     pub fn check(
         &self,
         ledger: &Ledger,
@@ -125,11 +126,12 @@ impl OverspendOracle {
                     return broken("I6");
                 }
             }
-            // What a lifetime budget counts as overspent is what its nodes have told.
+            // A lifetime budget must count exactly the overspend that its nodes have reported.
             let counted: u64 = found.accounts().map(|account| account.overspend().get()).sum();
             let is_lifetime = found.current().window().end.is_none();
             if counted > total_reported || (is_lifetime && counted != total_reported) {
-                let what = format!("budget {budget}: {total_reported} told as overspent, {counted} counted");
+                let what =
+                    format!("budget {budget}: {total_reported} reported as overspend, {counted} counted");
                 return Err(Violation { id: "I1".to_owned(), what });
             }
         }

@@ -1,6 +1,7 @@
-//! The judge: knows the truth of every request, which no node and no ledger sees, and holds the promises against it.
+//! Tracks true spending, which neither a node nor the ledger can see, and checks the invariants against it.
 //!
-//! The truth is what providers bill and what is reserved for requests under way. Nothing here is read from a wallet.
+//! True spending is the providers' bills plus the reservations of requests in flight. The oracle reads
+//! nothing from a wallet.
 
 use crate::harness::seed_campaign::Violation;
 use crate::oracles::true_overspend::OverspendOracle;
@@ -8,19 +9,19 @@ use quorate_domain::{BudgetId, LogTime, NodeId, SessionId, WindowId};
 use quorate_ledger::{Budget, Ledger, Mark, SessionState};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Where a reservation was made.
+/// The budget, window and session of a reservation.
 pub(crate) type HoldingKey = (BudgetId, WindowId, SessionId);
 
-/// What is true of one session's spending in one window.
+/// The true spending of one session, or of all sessions, in one window.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TrueSpending {
     /// Billed within reservations.
     pub(crate) used: u64,
-    /// Reserved for requests under way.
+    /// Reserved for requests in flight.
     pub(crate) in_flight: u64,
     /// Billed beyond reservations.
     pub(crate) overrun: u64,
-    /// The part of it that a client has heard of.
+    /// The part of `overrun` whose responses clients have seen to the end.
     delivered_overrun: u64,
 }
 
@@ -30,27 +31,29 @@ impl TrueSpending {
     }
 }
 
-/// The truth, and what may be spent at most.
+/// A record of true spending, and of the limits that apply to it.
 #[derive(Debug, Default)]
 pub(crate) struct SpendingOracle {
     by_holding: BTreeMap<HoldingKey, TrueSpending>,
-    /// The same of all sessions together.
+    /// The sums of `by_holding` over all sessions.
     by_window: BTreeMap<(BudgetId, WindowId), TrueSpending>,
-    /// How often any of it changed.
+    /// The number of changes to true spending.
     changes: u64,
-    /// The most that may be charged and reserved in a window: its limit, or what was granted already when it was cut.
+    /// The most that may be charged and reserved in each window. This is the limit, or the amount already
+    /// granted if the limit was lowered below it.
     allowed: BTreeMap<(BudgetId, WindowId), u64>,
-    /// What the leader took as spent of what dead sessions held, whether it was or not.
+    /// The grants of dead sessions that the leader resolved as spent, whether or not they were.
     assumed: BTreeMap<(BudgetId, WindowId), u64>,
-    /// How far log time had come anywhere when the node of a session died.
+    /// The log time at which each session's node crashed.
     died: BTreeMap<SessionId, LogTime>,
-    /// Nodes whose disk was lost, or put back from a copy.
+    /// Nodes whose disk was lost or rolled back.
     diskless: BTreeSet<NodeId>,
-    /// Sessions whose journal was on such a disk, as far as the ledger did not know all of them.
+    /// Sessions whose journal was on such a disk, and that the ledger had not fully settled.
     without_journal: BTreeSet<SessionId>,
-    /// Sessions that somebody declared dead.
+    /// Sessions that an operator declared dead.
     declared_dead: BTreeSet<SessionId>,
-    /// What was charged and granted of each window after the latest entry, what was spent beyond, and the limit.
+    /// For each window after the latest entry: the amount charged or granted, the amount spent beyond grants,
+    /// and the limit.
     committed: BTreeMap<(BudgetId, WindowId), (u64, u64, u64)>,
 }
 
@@ -70,14 +73,14 @@ impl SpendingOracle {
         self.declared_dead.insert(session);
     }
 
-    /// Whatever happens to spending happens to the session's and to the sum.
+    /// Applies a change to both the session's spending and the window's sum.
     fn change(&mut self, key: HoldingKey, by: impl Fn(&mut TrueSpending)) {
         self.changes += 1;
         by(self.by_holding.entry(key).or_default());
         by(self.by_window.entry((key.0, key.1)).or_default());
     }
 
-    /// How often the truth has changed: as long as it is the same number, so is the truth.
+    /// Returns a counter that rises whenever true spending changes.
     pub(crate) const fn changes(&self) -> u64 {
         self.changes
     }
@@ -86,7 +89,7 @@ impl SpendingOracle {
         self.change(key, |spending| spending.in_flight += amount);
     }
 
-    /// A request is over: `spent` of what was reserved stays spent.
+    /// Records that a request that had reserved `reserved` was billed `spent`.
     pub(crate) fn settled(&mut self, key: HoldingKey, reserved: u64, spent: u64) {
         self.change(key, |spending| {
             spending.in_flight -= reserved;
@@ -95,19 +98,19 @@ impl SpendingOracle {
         });
     }
 
-    /// A client hears of the end of a request that overran.
+    /// Records that a client has seen the end of a response that overran.
     pub(crate) fn overrun_delivered(&mut self, key: HoldingKey, amount: u64) {
         self.change(key, |spending| spending.delivered_overrun += amount);
     }
 
-    /// What clients have heard of, but of sessions whose journal was lost.
+    /// Returns the overrun that must be durable: that of finished responses, unless the journal was lost.
     fn durable_overrun(&self, budget: BudgetId, window: WindowId) -> u64 {
         let of_window = self.by_holding.iter().filter(|((b, w, _), _)| (*b, *w) == (budget, window));
         let kept = of_window.filter(|((.., session), _)| !self.without_journal.contains(session));
         kept.map(|(_, spending)| spending.delivered_overrun).sum()
     }
 
-    /// All that was billed of a budget beyond reservations.
+    /// Returns the total billed to `budget` beyond reservations.
     pub(crate) fn overrun_of(&self, budget: BudgetId) -> u64 {
         self.by_window.iter().filter(|((of, _), _)| *of == budget).map(|(_, spending)| spending.overrun).sum()
     }
@@ -120,46 +123,46 @@ impl SpendingOracle {
         *self.assumed.entry((budget, window)).or_default() += amount;
     }
 
-    /// The node of a session is dead.
+    /// Records that a session's node crashed.
     pub(crate) fn died(&mut self, session: SessionId, at: LogTime) {
         self.died.insert(session, at);
     }
 
-    /// Whether a mark is of a window that begins after the session's node died.
+    /// Returns whether a mark belongs to a window that began after the session's node crashed.
     pub(crate) fn begins_after_crash(&self, mark: &Mark) -> bool {
         self.died.get(&mark.session).is_some_and(|died| mark.window.start() > *died)
     }
 
-    /// I6: a crash is charged nothing of windows that had not begun then.
+    /// Checks that a crash charges nothing to a window that had not begun (I6).
     pub(crate) fn check_marks(&self, marks: &[Mark]) -> Result<(), Violation> {
         let Some(mark) = marks.iter().find(|mark| self.begins_after_crash(mark)) else { return Ok(()) };
         let what = format!(
-            "budget {}, window {}: {} told of a session that died before the window began",
+            "budget {}, window {}: {} reported for a session that crashed before the window began",
             mark.budget, mark.window, mark.spent_bound
         );
         Err(Violation { id: "I6".to_owned(), what })
     }
 
-    /// A limit was set: from now on so much may be spent in the open window.
+    /// Sets the most that may be spent in a window, after its limit has changed.
     pub(crate) fn allow(&mut self, budget: BudgetId, window: WindowId, allowed: u64) {
         self.allowed.insert((budget, window), allowed);
     }
 
-    /// What a window allowed stays allowed in it when it is over, whatever limit is set later.
+    /// Records a window's current limit, so that a limit set after the window has ended does not apply to it.
     pub(crate) fn pin_limit(&mut self, budget: BudgetId, window: WindowId, of: &Budget) {
         if of.spec().kind.refill().is_none() {
             self.allowed.entry((budget, window)).or_insert(of.spec().limit.get());
         }
     }
 
-    /// What a window allows. A bucket allows more and more.
+    /// Returns the most that may be spent in a window. For a rate limit, this grows with each refill.
     fn allowed(&self, budget: BudgetId, window: WindowId, of: &Budget) -> u64 {
         let allowed = self.allowed.get(&(budget, window)).copied();
         let is_bucket = of.spec().kind.refill().is_some();
         allowed.filter(|allowed| !is_bucket || *allowed > of.limit().get()).unwrap_or(of.limit().get())
     }
 
-    /// I1 and G4, after an entry of the log.
+    /// Checks I1 and G4 after a log entry.
     pub(crate) fn check_ledger(&mut self, ledger: &Ledger) -> Result<(), Violation> {
         ledger.validate().map_err(|broken| Violation { id: broken.id.to_owned(), what: broken.what })?;
         self.check_doubt(ledger)?;
@@ -167,8 +170,10 @@ impl SpendingOracle {
         self.check_grants(ledger)
     }
 
-    /// I1: what is granted by an entry was free, after all that was spent beyond grants. One that tells of more of that as well, or
-    /// lowers the limit, may have granted before.
+    /// Checks that an entry granted only an amount that was free after overrun and overspend (I1).
+    ///
+    /// An entry that also reports overrun or overspend, or lowers the limit, is exempt. It may have granted
+    /// first.
     fn check_grants(&mut self, ledger: &Ledger) -> Result<(), Violation> {
         for (budget, found) in ledger.budgets() {
             let account = found.current();
@@ -187,7 +192,7 @@ impl SpendingOracle {
         Ok(())
     }
 
-    /// G4: only who has lost its disk, or was declared dead, leaves more in doubt than its journal does.
+    /// Checks that a session is in doubt only if its node lost its disk or it was declared dead (G4).
     fn check_doubt(&self, ledger: &Ledger) -> Result<(), Violation> {
         let has_cause =
             |id: &SessionId, node: NodeId| self.declared_dead.contains(id) || self.diskless.contains(&node);
@@ -201,7 +206,7 @@ impl SpendingOracle {
         }
     }
 
-    /// G1 and I3, after an entry of the log or a change of the truth.
+    /// Checks G1 and I3 after a log entry or a change to true spending.
     pub(crate) fn check(&self, ledger: &Ledger) -> Result<(), Violation> {
         for ((budget, window), spending) in &self.by_window {
             let Some(found) = ledger.budget(*budget) else { continue };
@@ -223,7 +228,7 @@ impl SpendingOracle {
         Ok(())
     }
 
-    /// I1: the pool of a window is never overdrawn, but by a cut of its limit.
+    /// Checks that a window's charges and grants exceed its limit only if the limit was lowered (I1).
     fn check_pools(&self, ledger: &Ledger) -> Result<(), Violation> {
         for (budget, found) in ledger.budgets() {
             for account in found.accounts().chain(found.next()) {
@@ -239,10 +244,11 @@ impl SpendingOracle {
         Ok(())
     }
 
-    /// What is unreserved in the open window of a budget, in the whole cluster, at this instant (G2). `granted` is what
-    /// the ledger has granted by name to requests that wait still: it counts as reserved from then on. What dead
-    /// sessions hold and have not spent is unreserved: a denial that rests on it has to name it. What has leaked by `at` is
-    /// there, whether an entry has told or not.
+    /// Returns the amount of a budget's open window that is unreserved in the whole cluster (G2).
+    ///
+    /// `granted` is the amount granted to specific queued requests, which counts as reserved. The unspent
+    /// grants of dead sessions count as unreserved, so a denial that depends on them must report them. The
+    /// refill up to `at` counts even if no log entry has recorded it yet.
     pub(crate) fn unreserved(&self, ledger: &Ledger, budget: BudgetId, granted: u64, at: LogTime) -> i128 {
         let Some(found) = ledger.budget(budget) else { return 0 };
         let Some(window) = open_window(ledger, budget, found) else { return 0 };
@@ -260,7 +266,7 @@ impl SpendingOracle {
         i128::from(found.limit_at(at).get()) - gone - i128::from(closed) - beyond
     }
 
-    /// I6: beyond grants no more is charged than was billed.
+    /// Checks that the charges beyond grants do not exceed the true overrun and overspend (I6).
     pub(crate) fn check_excess_charges(
         &self,
         ledger: &Ledger,
@@ -280,8 +286,8 @@ impl SpendingOracle {
         Ok(())
     }
 
-    /// I5, I6 and G1 when everything is over: nothing is outstanding but what is in doubt, and the ledger says what
-    /// providers billed, plus what was charged for the dead.
+    /// Checks I5, I6 and G1 at the end of a run. Only amounts in doubt may be outstanding, and the ledger
+    /// must have charged the providers' bills plus the charges for dead sessions.
     pub(crate) fn check_quiescence(&self, ledger: &Ledger, at: LogTime) -> Result<(), Violation> {
         for (id, budget) in ledger.budgets() {
             for account in budget.accounts() {
@@ -303,7 +309,7 @@ impl SpendingOracle {
                     })
                 };
                 if account.line_length() > 0 {
-                    return broken("L2", "somebody who is gone stands in line for ever");
+                    return broken("L2", "a departed request is still queued");
                 }
                 if outstanding != in_doubt {
                     return broken(
@@ -340,7 +346,7 @@ impl SpendingOracle {
     }
 }
 
-/// The window of a budget that contains the present, whether anybody has asked for any of it or not.
+/// Returns the window that contains the current log time, even if no node has asked for a grant in it.
 fn open_window(ledger: &Ledger, id: BudgetId, budget: &Budget) -> Option<WindowId> {
     let latest = budget.current().window();
     if !latest.has_ended_at(ledger.time()) {

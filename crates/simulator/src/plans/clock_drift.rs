@@ -1,9 +1,9 @@
-//! A node's own clock, which may run too fast or too slow.
+//! Converts between true time and a node's clock, which may run fast or slow. All times are in microseconds.
 
-/// By how much.
+/// The rate error of a clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClockDrift {
-    /// So many parts in a million too fast.
+    /// The parts per million by which the clock runs fast.
     pub(crate) ppm: i64,
 }
 
@@ -14,12 +14,12 @@ impl ClockDrift {
         MILLION.saturating_add_signed(self.ppm)
     }
 
-    /// What the clock shows at an instant of true time. In microseconds, as everything here.
+    /// Returns the clock's reading at the true time `now`.
     pub(crate) const fn local_time(self, now: u64) -> u64 {
         scaled(now, self.rate(), MILLION)
     }
 
-    /// The first instant of true time at which the clock shows so much.
+    /// Returns the first true time at which the clock reads at least `local`.
     pub(crate) const fn true_time(self, local: u64) -> u64 {
         let rounded_down = scaled(local, MILLION, self.rate());
         if self.local_time(rounded_down) < local { rounded_down.saturating_add(1) } else { rounded_down }

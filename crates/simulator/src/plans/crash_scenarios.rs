@@ -1,5 +1,7 @@
-//! Plans for deaths and cuts at the one moment that matters: messages of a life that is over, deaths between an answer and the
-//! journal, and nodes that go on with what they hold of a bucket while nobody hears them.
+//! Scripted plans in which a crash or a partition hits one critical moment.
+//!
+//! They cover a message from a dead process, a crash between a response and the journal write, and a
+//! partitioned node that keeps spending its share of a rate limit.
 
 use crate::plans::plan_format::{Direction, DiskFate, Fault, FaultKind, KindPlan, Plan, RequestPlan, Timing};
 use crate::plans::scenario_builders::{plan, small, timing};
@@ -7,16 +9,16 @@ use quorate_domain::Refill;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// The node that dies, or is cut off.
+/// The node that crashes or is partitioned.
 const VICTIM: usize = 0;
-/// One that goes on.
+/// A node that stays healthy.
 const SURVIVOR: usize = 1;
-/// When it happens.
+/// The approximate time of the fault.
 const MOMENT_US: u64 = 1_000_000;
-/// What a bucket holds.
+/// The capacity of the rate limit.
 const CAPACITY: u64 = 1_000;
 
-/// The plan of such a death for a few of the seeds.
+/// Returns a scripted plan for 4 of every 64 seeds.
 pub(crate) fn of(seed: u64) -> Option<Plan> {
     match seed % 64 {
         3 => Some(stale_opening(seed)),
@@ -27,7 +29,8 @@ pub(crate) fn of(seed: u64) -> Option<Plan> {
     }
 }
 
-/// A node dies while it opens a session, comes back, opens another one and spends; then the first opening arrives.
+/// Crashes a node while it opens a session. The node restarts, opens another session and spends, and then its
+/// first command arrives.
 fn stale_opening(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let crash =
@@ -38,14 +41,14 @@ fn stale_opening(seed: u64) -> Plan {
     plan(seed, 2_000, timing, requests, vec![crash(MOMENT_US), crash(again_at)])
 }
 
-/// A provider bills beyond the bound, and the node dies in the moments after the client has heard the end: while it writes what it
-/// owes two budgets.
+/// Crashes a node just after a provider has billed beyond the bound, while the node journals the overrun of
+/// two budgets.
 fn crash_after_overrun(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let ends = MOMENT_US + rng.random_range(0..2_000);
     let on_both_budgets = |request| RequestPlan { path: vec![0, 1], ..request };
     let overran = |number: u64| on_both_budgets(small(ends - 200_000 - number, VICTIM, 25, 200_000));
-    // The first has a grant made, and room below the journal's mark.
+    // The first request obtains a grant and raises the watermark.
     let first = std::iter::once(on_both_budgets(small(100_000, VICTIM, 0, 1_000)));
     let requests = first.chain((0..rng.random_range(1..4)).map(overran)).collect();
     let mute = FaultKind::CutOff { node: VICTIM, for_us: 70_000, which: Direction::From };
@@ -60,8 +63,8 @@ fn crash_after_overrun(seed: u64) -> Plan {
     Plan { budgets, ..plan }
 }
 
-/// A node is cut off and declared dead. What it held is taken as spent one refill later, and leaks; and then it spends it, unless
-/// its own clock, however wrong, has told it in time that the grant has lapsed.
+/// Partitions a node and declares it dead. One refill period later its grant counts as spent, and refills.
+/// The node then tries to spend the grant, so its drifting clock must have expired the grant in time.
 fn spend_expired_grant(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let declared = MOMENT_US + rng.random_range(0..300_000);
@@ -70,14 +73,15 @@ fn spend_expired_grant(seed: u64) -> Plan {
     Plan { drift_ppm: vec![drift_ppm, 0], ..cut_off(seed, Refill::Second, declared, spends_at) }
 }
 
-/// The same within the time for which its grant is good: what it holds must not have leaked yet.
+/// Does the same while the grant is still valid, so the ledger must not have refilled it yet.
 fn spend_grant_in_doubt(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let declared = MOMENT_US + rng.random_range(0..1_000_000);
     cut_off(seed, Refill::Minute, declared, 18_000_000 + rng.random_range(0..8_000_000))
 }
 
-/// One node holds part of a bucket and is cut off while it is declared dead. Later it and another one spend all they can.
+/// Partitions a node that holds part of a rate limit, and declares it dead. Later that node and another both
+/// spend as much as they can.
 fn cut_off(seed: u64, refill: Refill, declared: u64, spends_at: u64) -> Plan {
     let part = |number: u64, at_us, node, bound| RequestPlan {
         bound,

@@ -1,15 +1,15 @@
-//! More that goes wrong in some runs. Drawn apart from the rest of a plan, which is the same with and without.
+//! Adds rarer faults to some plans. They use a separate random stream, so they change nothing else in a plan.
 
 use crate::plans::plan_format::{Fault, FaultKind, Plan};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Monotonic clocks run true to one part in a thousand (G3): no node's is further off.
+/// The largest clock drift. G3 assumes that monotonic clocks are accurate to one part in a thousand.
 const DRIFT_PPM: i64 = 1_000;
-/// Makes of a seed another one.
+/// Derives the separate stream's seed from the plan's.
 const SEED_SALT: u64 = 0x7_20B1E;
 
-/// In some runs providers keep their usage to themselves, in some clocks drift, in some replicas are replaced by snapshots.
+/// Adds each of these with some probability: missing usage reports, clock drift and snapshot installs.
 pub(crate) fn add_to(mut plan: Plan) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(plan.seed ^ SEED_SALT);
     if rng.random_bool(0.1) {
@@ -28,7 +28,7 @@ pub(crate) fn add_to(mut plan: Plan) -> Plan {
     plan
 }
 
-/// Aimed at the moments after a request has come, when its node has asked for a grant.
+/// Returns a snapshot install just after a request arrives, when its node has asked for a grant.
 fn snapshot(rng: &mut impl Rng, plan: &Plan) -> Fault {
     let request = &plan.requests[rng.random_range(0..plan.requests.len())];
     let at_us = request.at_us + rng.random_range(0..=2 * plan.timing.message_us);

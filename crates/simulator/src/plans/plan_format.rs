@@ -1,4 +1,4 @@
-//! What happens in a run, as an explicit list: so that it can be printed, shrunk, and run again.
+//! The input of a run. A plan lists every request and fault, so that it can be printed, shrunk and replayed.
 
 use crate::harness::plan_shrinking::Shrinkable;
 use crate::plans::clock_drift::ClockDrift;
@@ -6,214 +6,215 @@ use quorate_domain::{BootId, BudgetId, NodeId, Refill, Unit};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// A whole run. The seed also draws what is too fine to list: how long each message and each fsync takes.
+/// The input of one run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// The number it was made from.
+    /// The seed that generated the plan. The run also draws message and fsync delays from it.
     pub seed: u64,
-    /// How many nodes there are.
+    /// The number of nodes.
     pub nodes: usize,
-    /// How long after a window's beginning the run starts; windows are minutes.
+    /// The start of the run, as an offset into a one-minute window.
     pub starts_at_ms: u64,
-    /// The budgets; every request's path is a part of them, in this order.
+    /// The budgets. Each request uses some of them, in this order.
     pub budgets: Vec<BudgetPlan>,
-    /// The network and the disks.
+    /// The behaviour of the network and the disks.
     pub timing: Timing,
     /// The requests.
     pub requests: Vec<RequestPlan>,
-    /// What goes wrong.
+    /// The faults.
     pub faults: Vec<Fault>,
-    /// By how many parts in a million each node's own clock is too fast; true where nothing is said.
+    /// The parts per million by which each node's clock runs fast. A node without an entry has no drift.
     pub drift_ppm: Vec<i64>,
 }
 
-/// When a budget begins anew.
+/// The way in which a budget resets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KindPlan {
-    /// Never.
+    /// The budget never resets.
     Lifetime,
-    /// Each minute.
+    /// The budget resets every minute.
     Minutes,
-    /// Little by little.
+    /// The budget is a rate limit, which refills continuously.
     Bucket(Refill),
 }
 
-/// One budget.
+/// A planned budget.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BudgetPlan {
-    /// When it begins anew.
+    /// How the budget resets.
     pub kind: KindPlan,
-    /// What it counts.
+    /// The unit that it counts.
     pub unit: Unit,
     /// Its limit.
     pub limit: u64,
-    /// What requests reserve of it.
+    /// Whether requests reserve their bound or an estimate.
     pub reserve: quorate_ledger::Reserve,
-    /// How it comes to be.
+    /// How it is created.
     pub making: BudgetOrigin,
 }
 
-/// How a budget comes to be.
+/// The way in which a budget is created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BudgetOrigin {
-    /// Somebody writes it at the beginning.
+    /// The budget is created at the start of the run.
     Written,
-    /// The same, for all end users: it is on no path.
+    /// A template for all end users, created at the start of the run. No request uses it directly.
     Template,
-    /// It is made from the template before it, when a request has it on its path for the first time.
+    /// The budget is created from the preceding template when a request first needs it.
     FirstSight,
 }
 
-/// How the network and the disks behave, in microseconds and parts per thousand.
+/// The delays and failure rates of the network and the disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timing {
-    /// The longest a message takes.
+    /// The longest usual delay of a message.
     pub message_us: u64,
-    /// The longest a write to the journal takes.
+    /// The longest duration of a journal write.
     pub sync_us: u64,
-    /// Of a thousand messages, so many are lost.
+    /// Lost messages per thousand.
     pub lost: u32,
-    /// Of a thousand messages, so many arrive twice.
+    /// Duplicated messages per thousand.
     pub doubled: u32,
-    /// Of a thousand messages, so many take a hundred times as long.
+    /// Messages per thousand that take a hundred times as long.
     pub late: u32,
 }
 
 impl Timing {
-    /// Whether every message arrives, and in time.
+    /// Returns whether no message is lost or late.
     pub(crate) const fn is_reliable(&self) -> bool {
         self.lost == 0 && self.late == 0
     }
 }
 
-/// One request.
+/// A planned request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestPlan {
-    /// When it comes.
+    /// The arrival time.
     pub at_us: u64,
-    /// To which node.
+    /// The index of the node that receives the request.
     pub node: usize,
-    /// The budgets on its path, as places in the plan's list, rising.
+    /// The request's budgets, as ascending indices into [`Plan::budgets`].
     pub path: Vec<usize>,
-    /// The most it can cost.
+    /// The most that it can cost.
     pub bound: u64,
-    /// The least it can be cut to, if the budget has no more left.
+    /// The floor to which its bound may be lowered if a budget has too little left.
     pub cut_to: Option<u64>,
-    /// What it is expected to use.
+    /// Its estimated usage.
     pub expected: u64,
-    /// What the provider bills; `None` if it does not say: the most it may be is charged then.
+    /// The provider's bill. `None` means that the provider reports no usage, so the bound is charged.
     pub actual: Option<u64>,
     /// How long the provider works.
     pub takes_us: u64,
-    /// How long it may wait for budget.
+    /// How long the request may queue for budget.
     pub patience_us: u64,
-    /// When its client hangs up, counted from its coming.
+    /// The time from its arrival until its client disconnects.
     pub leaves_after_us: Option<u64>,
-    /// Its key says that it goes on without a majority, whatever it costs.
+    /// Whether its key allows overspending without a quorum.
     #[serde(default)]
     pub may_overspend: bool,
 }
 
-/// Something that goes wrong.
+/// A planned fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// When.
+    /// The start time.
     pub at_us: u64,
-    /// What.
+    /// The kind of fault.
     pub what: FaultKind,
 }
 
-/// What goes wrong, and for how long.
+/// A kind of fault, with its target and duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FaultKind {
-    /// A node dies and comes back; perhaps without its journal.
+    /// A node crashes and restarts, possibly without its journal.
     Crash {
-        /// The node.
+        /// The node's index.
         node: usize,
-        /// How long it is gone.
+        /// The time until it restarts.
         for_us: u64,
-        /// What becomes of its disk.
+        /// The effect on its disk.
         disk: DiskFate,
     },
-    /// A node can neither be heard nor hear.
+    /// A node is partitioned from the log.
     CutOff {
-        /// The node.
+        /// The node's index.
         node: usize,
-        /// For how long.
+        /// The duration.
         for_us: u64,
-        /// Only what is sent to it is lost, or only what it sends, or both.
+        /// The direction in which messages are lost.
         which: Direction,
     },
-    /// A node stands still and does not know it.
+    /// A node is paused without noticing it.
     Pause {
-        /// The node.
+        /// The node's index.
         node: usize,
-        /// For how long.
+        /// The duration.
         for_us: u64,
     },
-    /// A node's replica is behind, and replaced by a snapshot of the leader's.
+    /// A node replaces its lagging replica with a snapshot of the leader's.
     Snapshot {
-        /// The node.
+        /// The node's index.
         node: usize,
     },
-    /// There is no leader, and then another one.
+    /// The cluster has no leader for a while.
     NoLeader {
-        /// For how long.
+        /// The duration.
         for_us: u64,
     },
     /// The leader's clock jumps.
     ClockJump {
-        /// By how much.
+        /// The size of the jump. A negative value moves the clock back.
         by_ms: i64,
     },
     /// An operator sets a limit.
     SetLimit {
-        /// The place of the budget in the plan's list.
+        /// The index into [`Plan::budgets`].
         budget: usize,
         /// The new limit.
         limit: u64,
     },
     /// An operator declares a node's session dead.
     Expire {
-        /// The node.
+        /// The node's index.
         node: usize,
     },
-    /// A node is stopped in order, and started again.
+    /// A node shuts down gracefully and restarts.
     Drain {
-        /// The node.
+        /// The node's index.
         node: usize,
-        /// How long it is gone.
+        /// The time from the end of the drain until it restarts.
         for_us: u64,
     },
 }
 
-/// What becomes of the disk of a node that dies.
+/// The effect of a crash on the node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DiskFate {
-    /// It comes back with the node.
+    /// The disk survives.
     Kept,
-    /// It is gone.
+    /// The disk is replaced with an empty one.
     Lost,
-    /// Somebody puts back a copy that is older than what the ledger has heard of it, by so many writes at least.
+    /// The disk is restored from a copy that is older than the generation known to the ledger.
     RolledBack {
-        /// How many.
+        /// The number of further writes to undo, as far as copies exist.
         older: usize,
     },
 }
 
-/// Which messages of a node are lost.
+/// The direction in which a partitioned node's messages are lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Direction {
-    /// Those sent to it.
+    /// Messages to the node are lost.
     To,
-    /// Those it sends.
+    /// Messages from the node are lost.
     From,
-    /// Both.
+    /// All of the node's messages are lost.
     Both,
 }
 
 impl Plan {
-    /// Whether nothing goes wrong but that messages overtake each other, arrive twice, and tell of new limits.
+    /// Returns whether nothing in the plan keeps a node from the ledger. Reordered and duplicated messages,
+    /// limit changes, clock jumps and snapshots are allowed.
     #[must_use]
     pub fn is_fault_free(&self) -> bool {
         self.timing.is_reliable()
@@ -225,7 +226,7 @@ impl Plan {
             })
     }
 
-    /// The clock of a node.
+    /// Returns the drift of a node's clock.
     pub(crate) fn clock(&self, node: usize) -> ClockDrift {
         ClockDrift { ppm: self.drift_ppm.get(node).copied().unwrap_or(0) }
     }
@@ -244,12 +245,12 @@ impl Shrinkable for Plan {
     }
 }
 
-/// The id that the ledger gives the budget at this place of the plan: they are made in order.
+/// Returns the ledger's id for the budget at `index` in the plan. Budgets are created in that order.
 pub(crate) const fn budget_id(index: usize) -> BudgetId {
     BudgetId::new(index as u64 + 1)
 }
 
-/// The place of the plan at which a budget stands.
+/// Returns a budget's index in the plan.
 pub(crate) fn budget_index(budget: BudgetId) -> usize {
     usize::try_from(budget.get() - 1).expect("budgets are numbered from one")
 }
@@ -262,7 +263,7 @@ pub(crate) const fn boot_id(index: usize, boot: u64) -> BootId {
     BootId::new(index as u64 * 1_000 + boot)
 }
 
-/// Whether a budget of this unit is charged for a request that costs this much.
+/// Converts a request's cost in tokens to a budget's unit.
 pub(crate) const fn in_unit(unit: Unit, tokens: u64) -> u64 {
     match unit {
         Unit::Tokens | Unit::NanoUsd => tokens,

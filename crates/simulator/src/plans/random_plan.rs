@@ -8,16 +8,16 @@ use quorate_domain::{Refill, Unit};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// What a request costs is drawn below this.
+/// The largest bound of a request.
 const BOUND_MAX: u64 = 40;
 
 impl Plan {
-    /// The plan of a seed.
+    /// Generates the plan of `seed`.
     #[must_use]
     pub fn of(seed: u64) -> Self {
         let scenario = recall_race_scenarios::of(seed).or_else(|| crash_scenarios::of(seed));
         let plan = scenario.unwrap_or_else(|| extra_faults::add_to(Self::random(seed)));
-        // Drawn apart, so that the rest of the plan is the same with and without.
+        // A separate stream keeps the rest of the plan independent of these choices.
         let mut separate_rng = ChaCha8Rng::seed_from_u64(!seed);
         let is_for_an_end_user = separate_rng.random_bool(0.3);
         let plan = if is_for_an_end_user { plan.with_end_user_budget() } else { plan };
@@ -53,7 +53,7 @@ impl Plan {
     }
 }
 
-/// What the requests of a run have in common.
+/// The parameters that all requests of a run share.
 struct RequestProfile {
     bound_max: u64,
     takes_us: u64,
@@ -63,13 +63,14 @@ struct RequestProfile {
     disconnect_probability: f64,
     overrun_probability: f64,
     overspend_probability: f64,
-    /// Most requests come within moments of one of these instants, so that they meet; none if they come evenly.
+    /// The times near which most requests arrive, so that they compete. Empty if arrivals are uniform.
     bursts: Vec<u64>,
 }
 
-/// A rush lasts about as long as a few messages take.
+/// The length of a burst, which is about that of a few messages.
 const BURST_US: u64 = 60_000;
-/// A fault that aims at the end of a request strikes so long after it at most: before all is written and reported.
+/// The longest time from the end of a request to a fault that is aimed at it. The fault should occur before
+/// the spending is journalled and reported.
 const FAULT_AFTER_END_US: u64 = 40_000;
 
 impl RequestProfile {
@@ -108,7 +109,7 @@ fn fault_time(rng: &mut impl Rng, requests: &[RequestPlan], length_us: u64) -> u
     target.at_us + target.takes_us + rng.random_range(0..FAULT_AFTER_END_US)
 }
 
-/// A node that has just come back dies again: while it opens its session, as likely as not.
+/// Follows half of all crashes with another just after the restart, often while the node opens its session.
 fn crash_again(rng: &mut impl Rng, fault: &Fault) -> Option<Fault> {
     let FaultKind::Crash { node, for_us, .. } = fault.what else { return None };
     rng.random_bool(0.5).then(|| Fault {
@@ -128,7 +129,7 @@ fn disk(rng: &mut impl Rng, kept: f64) -> DiskFate {
     }
 }
 
-/// A node whose session is declared dead is cut off, and goes on with what it holds.
+/// Usually partitions a node whose session is declared dead, so that it keeps spending its grants.
 fn partition_expired_node(rng: &mut impl Rng, fault: &Fault) -> Option<Fault> {
     let FaultKind::Expire { node } = fault.what else { return None };
     rng.random_bool(0.7).then(|| Fault {

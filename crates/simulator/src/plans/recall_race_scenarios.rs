@@ -1,7 +1,9 @@
-//! Plans for races that chance alone hardly ever runs: what is unreserved moves past a round, which so sees it nowhere.
+//! Scripted plans for races that random plans almost never hit: unreserved budget moves during a recall
+//! round, so that the round misses it.
 //!
-//! In two of them a request for nearly all of a budget is about to be turned away. One node holds a large slice, and its
-//! requests end without cost at that moment: always enough is unreserved for the large request, and never in sight.
+//! In two of them, a request for nearly a whole budget is about to be denied. One node holds a large grant,
+//! and its requests end at no cost just then. Enough is always unreserved for the large request, but the
+//! ledger never sees all of it at once.
 
 use crate::plans::plan_format::{Direction, Fault, FaultKind, Plan, RequestPlan};
 use crate::plans::scenario_builders::{SMALL, plan, small, timing};
@@ -10,12 +12,12 @@ use rand_chacha::ChaCha8Rng;
 
 const HOLDER: usize = 0;
 const SPENDER: usize = 1;
-/// Where the large request comes.
+/// The node that receives the large request.
 const LARGE: usize = 2;
-/// When it happens.
+/// The approximate time of the race.
 const MOMENT_US: u64 = 1_000_000;
 
-/// The plan of a race for a few of the seeds.
+/// Returns a scripted plan for 3 of every 16 seeds.
 pub(crate) fn of(seed: u64) -> Option<Plan> {
     match seed % 16 {
         7 => Some(late_recall_response(seed)),
@@ -25,11 +27,12 @@ pub(crate) fn of(seed: u64) -> Option<Plan> {
     }
 }
 
-/// A third node has not heard of central mode, and spends from its slice what the others' refunds make up for.
+/// Lets a third node, unaware of central mode, spend from its grant while the holder's refunds make up for
+/// it.
 fn unseen_spending(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let limit = rng.random_range(200..400);
-    // The first has the slice granted.
+    // The first request obtains the holder's grant.
     let held = rng.random_range(3..10);
     let mut requests = vec![small(100_000, HOLDER, 0, MOMENT_US)];
     for _ in 0..held {
@@ -52,7 +55,7 @@ fn unseen_spending(seed: u64) -> Plan {
     plan(seed, limit, timing(20_000, 0), requests, faults)
 }
 
-/// An answer to a round arrives when the next one has begun, and refunds that came after it are not in it.
+/// Delays a response to one round until the next has begun, so that it omits the refunds since then.
 fn late_recall_response(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let limit = rng.random_range(300..500);
@@ -70,7 +73,7 @@ fn late_recall_response(seed: u64) -> Plan {
     plan(seed, limit, timing(4_000, 150), requests, Vec::new())
 }
 
-/// A request is granted what it needs as part of a slice, and central mode begins before its node has heard of that.
+/// Covers a request with an ordinary grant, and starts central mode before its node has received that grant.
 fn grant_before_central_mode(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let limit = rng.random_range(9_000..12_000);

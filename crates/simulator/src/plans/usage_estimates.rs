@@ -1,5 +1,4 @@
-//! Buckets that go by estimates: what requests are expected to use is drawn anew, from nothing to their bound, so that many use
-//! more.
+//! Plans in which rate limits reserve estimates. The estimates are random, so many requests exceed theirs.
 
 use crate::plans::plan_format::{BudgetPlan, KindPlan, Plan, RequestPlan, in_unit};
 use quorate_domain::Unit;
@@ -7,7 +6,7 @@ use quorate_ledger::Reserve;
 use rand::{Rng, RngExt};
 
 impl Plan {
-    /// Its buckets of tokens go by estimates.
+    /// Makes all token rate limits reserve estimates, and draws an estimate for each request.
     #[must_use]
     pub(crate) fn with_estimates(mut self, rng: &mut impl Rng) -> Self {
         let pays_debts = |budget: &&mut BudgetPlan| {
@@ -15,7 +14,8 @@ impl Plan {
         };
         let buckets = self.budgets.iter_mut().filter(pays_debts);
         buckets.for_each(|bucket| bucket.reserve = Reserve::Estimate);
-        // As good as can be, or far too low for most.
+        // Estimates range either up to the bound, or only up to a quarter of it, which is too low for most
+        // requests.
         let is_low = rng.random_bool(0.5);
         for request in &mut self.requests {
             let most = if is_low { request.bound.div_ceil(4) } else { request.bound };
@@ -26,7 +26,7 @@ impl Plan {
 }
 
 impl BudgetPlan {
-    /// What a request takes of it, if there is so much.
+    /// Returns the amount that `request` reserves if the budget has enough.
     pub(crate) fn max_reservation(&self, request: &RequestPlan) -> u64 {
         match self.reserve {
             Reserve::Bound => in_unit(self.unit, request.bound),
@@ -34,7 +34,7 @@ impl BudgetPlan {
         }
     }
 
-    /// What it cannot do without.
+    /// Returns the smallest reservation with which `request` may run.
     pub(crate) fn min_reservation(&self, request: &RequestPlan) -> u64 {
         match self.reserve {
             Reserve::Bound => in_unit(self.unit, request.cut_to.unwrap_or(request.bound)),

@@ -1,4 +1,5 @@
-//! What the protocol costs and what it leaves unused: one budget, many nodes, a steady load until it is spent.
+//! Measures the protocol's overhead and the budget that it leaves unused. Many nodes put a steady load on one
+//! budget until it is spent.
 
 use crate::plans::plan_format::{Plan, RequestPlan, Timing};
 use crate::plans::scenario_builders;
@@ -7,28 +8,28 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Requests a second, over all nodes, each to a node drawn at random.
+/// Requests per second in the whole cluster. Each goes to a random node.
 const RATE: u64 = 100;
-/// What a request may cost at most: a prompt of some hundred bytes and a thousand tokens of output.
+/// A request's bound: a prompt of a few hundred bytes and a thousand output tokens.
 const BOUND: u64 = 1_424;
-/// A prompt of 424 tokens and 64 of an answer.
+/// A request's floor: 424 prompt tokens and 64 output tokens.
 const CUT_TO: u64 = 424 + 64;
-/// What requests cost on average.
+/// The mean cost of a request.
 const MEAN: u64 = 650;
-/// How long a provider works on one, on average.
+/// The mean time that a provider works on a request.
 const TAKES_US: u64 = 5_000_000;
-/// How long a request may wait.
+/// How long a request may queue.
 const WAIT_TIMEOUT_US: u64 = 3_000_000;
-/// After the budget is spent, the load goes on for so long.
+/// How long the load continues after the budget is spent.
 const AFTER_US: u64 = 60_000_000;
 
-/// What was measured for each number of nodes and each headroom.
+/// The measurements for each combination of node count and headroom.
 #[derive(Debug)]
 pub struct CostMeasurement {
     pub(super) cells: Vec<Cell>,
 }
 
-/// One line of the table.
+/// One row of the table.
 #[derive(Debug)]
 pub(crate) struct Cell {
     pub(crate) nodes: usize,
@@ -37,8 +38,8 @@ pub(crate) struct Cell {
 }
 
 impl CostMeasurement {
-    /// Measures for limits of so many requests of full size, on so many threads. `on_progress` is called with each line of the table
-    /// as it is found.
+    /// Measures each combination on `threads` threads. A headroom is a limit, as a multiple of a request's
+    /// bound. Calls `on_progress` with each row of the table when it is ready.
     #[must_use]
     pub fn of(
         nodes: &[usize],
@@ -52,7 +53,7 @@ impl CostMeasurement {
         let next = AtomicUsize::new(cases.len());
         let work = || {
             let mut found = Vec::new();
-            // The longest are the last.
+            // Start from the end, where the longest runs are.
             while let Ok(left) = next.try_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1))
             {
                 let (nodes, headroom) = cases[left - 1];
@@ -72,7 +73,7 @@ impl CostMeasurement {
         Self { cells }
     }
 
-    /// The table of `docs/quotas.md`.
+    /// Returns the Markdown table for `docs/quotas.md`.
     #[must_use]
     pub fn table(&self) -> String {
         let rows: String = self.cells.iter().map(|cell| cell.row() + "\n").collect();
@@ -90,12 +91,12 @@ impl Cell {
         Self { nodes, headroom, report: run(&plan(nodes, headroom), false) }
     }
 
-    /// Of those that were admitted, in percent.
+    /// Returns the percentage of admitted requests that were decided locally.
     pub(crate) fn local(&self) -> f64 {
         percent(self.report.local, self.report.admitted)
     }
 
-    /// Charged when the budget was spent, in percent of the limit.
+    /// Returns the percentage of the limit that was charged in the end.
     pub(crate) fn charged(&self) -> f64 {
         percent(self.report.charged.first().copied().unwrap_or(0), self.headroom * BOUND)
     }

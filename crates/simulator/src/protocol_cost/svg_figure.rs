@@ -1,32 +1,32 @@
-//! Draws what was measured: a line for each number of nodes, over the headroom. In colours that can be read on white and on
-//! black.
+//! Plots the measurements against the headroom, with one line for each node count. The colours are legible on
+//! both white and black.
 
 use crate::protocol_cost::measured_table::{Cell, CostMeasurement};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-/// Of one panel, its frame.
+/// The size and vertical position of a panel's frame.
 const WIDTH: f64 = 300.0;
 const HEIGHT: f64 = 190.0;
 const TOP: f64 = 58.0;
-/// The colours of lines, for rising numbers of nodes. Source: Okabe and Ito, "Color universal design" (2008).
+/// The line colours, by ascending node count. Source: Okabe and Ito, "Color universal design" (2008).
 const COLOURS: [&str; 4] = ["#0072b2", "#009e73", "#e69f00", "#cc79a7"];
-/// The part of a panel's height between two lines of its grid.
+/// The number of intervals between a panel's grid lines.
 const STEPS: u32 = 5;
 
-/// One of the two parts of the figure.
+/// One of the figure's two plots.
 struct Panel {
     title: &'static str,
-    /// Where its frame begins.
+    /// The x coordinate of the frame's left edge.
     left: f64,
-    /// What its lower edge stands for. The upper one stands for 100 %.
+    /// The percentage at the bottom edge. The top edge is 100 %.
     lowest: f64,
     metric: fn(&Cell) -> f64,
     headrooms: BTreeSet<u64>,
 }
 
 impl CostMeasurement {
-    /// The figure of `docs/quotas.md`.
+    /// Returns the SVG figure for `docs/quotas.md`.
     #[must_use]
     pub fn figure(&self) -> String {
         svg(&self.cells)
@@ -140,13 +140,13 @@ impl Panel {
     }
 }
 
-/// The highest of some round percentages below which nothing is.
+/// Returns the highest round percentage that is not above any value.
 fn axis_minimum(cells: &[Cell], metric: fn(&Cell) -> f64) -> f64 {
     let lowest = cells.iter().map(metric).fold(100.0, f64::min);
     [99.5, 99.0, 98.0, 95.0, 90.0, 50.0].into_iter().find(|edge| *edge <= lowest).unwrap_or(0.0)
 }
 
 fn append_element(text: &mut String, element: std::fmt::Arguments<'_>) {
-    // Writing to a text does not fail.
+    // Writing to a `String` cannot fail.
     let _written = writeln!(text, "{element}");
 }

@@ -1,7 +1,7 @@
-//! Judgement after each event: what the oracle, the nodes' journals and those who wait say.
+//! Runs the invariant checks after each event, and at the end of a run.
 //!
-//! Only what an event can have changed is looked at anew: the ledger after an entry, the truth after a change of it, the journals
-//! and lines of the nodes that were touched. Everything else is as it was when it was judged last.
+//! Only state that the event can have changed is checked again: the ledger after a log entry, true spending
+//! after a change to it, and the journals and queues of the affected nodes.
 
 use crate::checkers::wait_timeout;
 use crate::harness::seed_campaign::Violation;
@@ -51,7 +51,7 @@ impl World {
         Ok(())
     }
 
-    /// For each request that waits: the least that was unreserved of each of its budgets since it came (G2).
+    /// Updates, for each queued request, the lowest unreserved amount of each of its budgets (G2).
     pub(crate) fn sample_unreserved(&mut self) {
         for index in &self.touched {
             self.nodes[*index].snapshot_queue();
@@ -88,7 +88,7 @@ impl World {
         }
     }
 
-    /// What the ledger has granted by name to requests that still wait for it.
+    /// Returns the amount that is set aside for specific queued requests in central mode.
     fn granted_to_queued(&self, account: &Account, budget: BudgetId) -> u64 {
         if !account.is_central() {
             return 0;
@@ -110,8 +110,10 @@ impl World {
         for node in 0..self.nodes.len() {
             self.catch_up(node, self.log.entries.len());
             if self.violation.is_none() && self.nodes[node].replica != self.log.ledger {
-                self.violation =
-                    Some(Violation { id: "I9".to_owned(), what: format!("node {node} has another state") });
+                self.violation = Some(Violation {
+                    id: "I9".to_owned(),
+                    what: format!("node {node} differs from the leader"),
+                });
             }
         }
         let open = self.requests.iter().position(|request| request.state == State::Queued);
@@ -119,16 +121,18 @@ impl World {
             && let Some(request) = open
         {
             self.violation =
-                Some(Violation { id: "L2".to_owned(), what: format!("request {request} still waits") });
+                Some(Violation { id: "L2".to_owned(), what: format!("request {request} is still queued") });
         }
     }
 }
 
-/// What those who stand before a request in line leave of what is unreserved, each taking all it needs or nothing. Who come
-/// after it, or have patience still, do not count.
+/// The unreserved amount that remains after each last call in a queue takes all that it needs, or nothing.
+///
+/// A request is affected only by the last calls ahead of it, and not by requests whose wait has not timed
+/// out.
 struct LastCalls {
     unreserved: i128,
-    /// Each with what it leaves.
+    /// Each last call, with the amount that remains after it.
     calls: Vec<(SessionId, PlaceId, i128)>,
 }
 
@@ -146,7 +150,7 @@ impl LastCalls {
 
     fn left_for(&self, session: SessionId, id: PlaceId) -> i128 {
         let itself = self.calls.iter().position(|call| (call.0, call.1) == (session, id));
-        // One that was not mentioned stands behind those of its node that were.
+        // A request that its node has not sent to the ledger is behind those that the node has sent.
         let behind = || Some(self.calls.iter().rposition(|call| call.0 == session && call.1 < id)? + 1);
         let count = itself.or_else(behind).unwrap_or(0);
         count.checked_sub(1).map_or(self.unreserved, |last| self.calls[last].2)

@@ -1,5 +1,7 @@
-//! An end user who is seen for the first time, perhaps on several nodes at once: a node that does not know his budget tells
-//! the log of him, as often as it must, and lets his requests come again until its replica has it.
+//! Creates an end user's budget on first use, possibly from several nodes at once.
+//!
+//! A node that does not know the budget proposes its creation, and retries the request until its replica has
+//! the budget. In `quorate-gateway-funds`, `Funds::budgets_of` detects this case, and the gateway proposes.
 
 use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
@@ -8,16 +10,16 @@ use crate::simulation::world_state::World;
 use quorate_domain::{EndUserId, Name};
 use quorate_ledger::{Command, MeetEndUser};
 
-/// So long a request waits before it is looked at anew.
+/// The delay before a waiting request is retried.
 const RETRY_INTERVAL_US: u64 = 10_000;
-/// So long it waits in all before it is told that the ledger is out of reach.
+/// The total time that a request waits for its budget before it fails.
 const PROVISION_TIMEOUT_US: u64 = 2_000_000;
-/// No exchange has this number: nobody waits for the answer.
+/// A call number that no call has, so that the node ignores the response.
 const UNAWAITED_CALL: u64 = 0;
 
 impl Plan {
-    /// The last budget is one of all end users, and the only one of them has it when he is first seen: it is made once, and
-    /// has the number after its template's.
+    /// Turns the last budget into a template for all end users, and moves its requests to the budget of the
+    /// only end user. That budget is created once, on first use, and has the id after the template's.
     #[must_use]
     pub(crate) fn with_end_user_budget(mut self) -> Self {
         let Some(template) = self.budgets.len().checked_sub(1) else { return self };
@@ -32,7 +34,8 @@ impl Plan {
 }
 
 impl World {
-    /// Whether a request has to wait until an end user is met.
+    /// Returns whether a request must wait for its end user's budget. If so, proposes the budget and
+    /// schedules a retry.
     pub(crate) fn waits_for_provisioning(&mut self, number: usize) -> bool {
         let plan = &self.plan.requests[number];
         let node = &self.nodes[plan.node];
@@ -55,14 +58,15 @@ impl World {
         true
     }
 
-    /// Before an entry: whether somebody else has told of him.
+    /// Records whether an earlier command has already provisioned the end user. Call it before the entry is
+    /// applied.
     pub(crate) fn cover_provisioning(&mut self, meet: &MeetEndUser) {
         let exists = self.log.ledger.unmet(&meet.organisation, &meet.end_user).next().is_none();
         self.coverage.reach(if exists { Reached::MetTwice } else { Reached::MetAtFirstSight });
     }
 }
 
-/// Whom a budget of this making is for; the one at a place of the plan, if nobody else is said.
+/// Returns the subject of the budget at `index` in the plan.
 pub(crate) fn subject(making: BudgetOrigin, index: usize) -> String {
     match making {
         BudgetOrigin::Written => format!("team:t{index}"),

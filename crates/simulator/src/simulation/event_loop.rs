@@ -1,7 +1,4 @@
-//! One run: nodes with real wallets, one ideal log with a real ledger, and everything between them unreliable.
-//!
-//! Events happen one after the other at simulated microseconds. The log is ideal: what it accepts is in one order and
-//! is never lost. Messages to it and answers from it are lost, doubled, late and out of order; replicas lag.
+//! The event loop, which runs a plan one event at a time, injects its faults and reports the result.
 
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::{Counts, Outcome, Violation};
@@ -13,39 +10,39 @@ use crate::simulation::world_state::World;
 use quorate_ledger::Command;
 use std::hash::{Hash, Hasher};
 
-/// After the last request and the last fault, so long is given to come to rest.
+/// The time for the cluster to become idle after the last request and the last fault.
 const SETTLE_US: u64 = 66_000_000;
-/// Log time moves at least this often.
+/// The longest interval between two updates of log time.
 const TICK_US: u64 = 1_000_000;
 
-/// What a run has shown.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Report {
-    /// The first broken promise.
+    /// The first violation.
     pub violation: Option<Violation>,
-    /// The states it reached.
+    /// The states that the run reached.
     pub coverage: Coverage<Reached>,
-    /// Identifies the run: the same plan gives the same number.
+    /// A hash of the run's events. The same plan gives the same hash.
     pub trace: u64,
-    /// What happened, one line an event, if it was asked for.
+    /// The run's events, one per line. Empty unless the story was requested.
     pub story: Vec<String>,
-    /// Requests admitted and turned away.
+    /// Requests that were sent to a provider.
     pub admitted: u64,
-    /// Requests turned away.
+    /// Requests that were denied.
     pub denied: u64,
-    /// Entries of the log.
+    /// Log entries.
     pub entries: u64,
     /// Milliseconds of simulated time.
     pub simulated_ms: u64,
-    /// Reports and wishes that nodes sent to the ledger.
+    /// Spending reports and grant requests that nodes sent to the ledger.
     pub items: u64,
-    /// Requests that a grant at hand covered when they came.
+    /// Requests that their node's grants covered on arrival.
     pub local: u64,
-    /// Of each budget, what was charged in the end in its last window.
+    /// The amount charged in each budget's last window.
     pub charged: Vec<u64>,
 }
 
-/// Runs a plan.
+/// Runs a plan. Records [`Report::story`] only if `with_story` is set.
 #[must_use]
 pub fn run(plan: &Plan, with_story: bool) -> Report {
     let mut world = World::new(plan.clone(), with_story);
@@ -54,7 +51,7 @@ pub fn run(plan: &Plan, with_story: bool) -> Report {
 }
 
 impl Plan {
-    /// Runs it, for the campaign.
+    /// Runs the plan and returns the part of its report that a campaign needs.
     #[must_use]
     pub fn outcome(&self) -> Outcome<Reached> {
         let Report { violation, coverage, trace, admitted, denied, entries, simulated_ms, .. } =
@@ -151,8 +148,6 @@ impl World {
             Event::Barrier { node, boot, upto } => self.on_barrier(node, boot, upto),
         }
     }
-
-    // What goes wrong.
 
     fn inject_fault(&mut self, fault: usize) {
         match self.plan.faults[fault].what.clone() {

@@ -1,4 +1,6 @@
-//! The replicated log.
+//! An ideal replicated log with a real ledger: accepted entries have one order and are never lost.
+//!
+//! Commands and responses can still be lost, duplicated, delayed and reordered, and replicas lag.
 
 use crate::checkers::log_entry_effects::AllowedEffects;
 use crate::checkers::queue_fairness::Skipped;
@@ -18,12 +20,13 @@ impl World {
         wall.saturating_add_signed(self.log.wall_offset_ms)
     }
 
-    /// Log time of an entry that is agreed on now.
+    /// Returns the log time of an entry that is committed now.
     pub(crate) fn log_time(&self) -> LogTime {
         LogTime::from_millis(self.wall_ms()).max(self.log.ledger.time())
     }
 
-    /// An entry is agreed on, and on its way to every replica.
+    /// Commits an entry, checks its effects and sends it to every replica. Returns `None` if there is no
+    /// leader.
     pub(crate) fn append(&mut self, command: Command) -> Option<Outcome> {
         if !self.log.has_leader {
             return None;
@@ -55,7 +58,7 @@ impl World {
         Some(outcome)
     }
 
-    /// The leader says what has become of what dead sessions held of buckets.
+    /// Resolves the dead sessions' shares of rate limits that are due, as the leader does.
     pub(crate) fn resolve_due_doubt(&mut self) {
         let due: Vec<_> = self.log.ledger.due_resolutions().collect();
         for resolve in due {
@@ -68,7 +71,7 @@ impl World {
         }
     }
 
-    /// What the ledger counts as used in the window of a session.
+    /// Returns the amount that the ledger counts as used in a holding's window.
     fn charged_in(&self, (budget, window, _): HoldingKey) -> u64 {
         let account = self.log.ledger.budget(budget).and_then(|found| found.account(window));
         account.map_or(0, |account| account.used().get())
@@ -97,7 +100,7 @@ impl World {
             auto_resolve: quorate_ledger::AutoResolve::Never,
             reserve: budget.reserve,
         };
-        // Of a template nothing is spent, but of what is made from it.
+        // Requests spend from the budget that is created from a template, never from the template itself.
         let id = budget_id(if budget.making == BudgetOrigin::Template { index + 1 } else { index });
         let before = self.log.ledger.budget(id).cloned();
         let outcome = self.append(Command::PutBudget(PutBudget { spec, expected: Expected::Any }));
@@ -122,7 +125,8 @@ impl World {
         }
     }
 
-    /// What of a bucket had leaked when its limit was set may have been granted before it was.
+    /// Returns the amount that a rate limit may have granted under its old limit, including the refill up to
+    /// the change.
     fn granted_before_change(&self, id: BudgetId, before: &Budget) -> u64 {
         let Some(after) = self.log.ledger.budget(id).map(Budget::current) else { return 0 };
         let granted = after.used().get() + after.outstanding().get();

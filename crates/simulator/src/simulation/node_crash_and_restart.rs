@@ -1,4 +1,6 @@
-//! A machine's tally store, and the check that a process crash costs only the requests in flight (G4).
+//! Starts and crashes nodes, and checks that a process crash costs only the requests in flight (G4).
+//!
+//! A step that imitates a function of `quorate-gateway-funds` names it.
 
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
@@ -11,6 +13,7 @@ use quorate_wallet::{FinalTally, TallyStore};
 use rand::RngExt;
 
 impl World {
+    /// Starts a node, which then opens a session. Imitates the beginning of `FundsWorker::run`.
     pub(crate) fn start(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         if node.is_up {
@@ -49,7 +52,7 @@ impl World {
         self.end_process(index);
     }
 
-    /// A node dies in the middle of a write: nothing of it is on the disk, or all, or a part.
+    /// Interrupts the pending journal write. None, some or all of its marks reach the disk.
     fn tear_journal_write(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         let Some(marks) = node.writing.take() else { return };
@@ -57,14 +60,14 @@ impl World {
         let written = self.rng.random_range(0..=batch.len());
         if written > 0 {
             let disk = &mut self.nodes[index].disk;
-            // What it says of windows comes last.
+            // The record of which windows have begun is written last.
             let begun = disk.begun().filter(|_| written < batch.len()).unwrap_or(marks.begun);
             disk.write(begun, &batch[..written]);
         }
         self.coverage.reach_if((1..batch.len()).contains(&written), Reached::TornJournal);
     }
 
-    /// What was in memory is gone. Providers go on with what they have begun.
+    /// Discards the node's memory. Providers continue with the requests that they have received.
     pub(crate) fn end_process(&mut self, index: usize) {
         self.touched.insert(index);
         let node = &mut self.nodes[index];
@@ -87,7 +90,7 @@ impl World {
         for (number, request) in self.requests.iter_mut().enumerate() {
             if self.plan.requests[number].node == index {
                 request.reservation = None;
-                // The connections of a dead process are closed: nothing of it runs at a provider for long.
+                // A dead process's connections close, so its requests stop counting against permits.
                 request.holdings.retain(|(key, reserved)| {
                     let index = budget_index(key.0);
                     let is_permit = self.plan.budgets[index].unit == Unit::Permits;
@@ -103,7 +106,8 @@ impl World {
         }
     }
 
-    /// Returns what the node's journal proves, tightened by the tally of its dead process.
+    /// Returns the journal's evidence, tightened by the tally of the node's dead process. Imitates
+    /// `session_open::load_tally` and `session_open::tighten`.
     pub(crate) fn evidence(&self, index: usize) -> Evidence {
         let node = &self.nodes[index];
         let mut evidence = node.disk.evidence();

@@ -1,5 +1,8 @@
-//! A node: a real wallet, a replica that lags, a journal that takes its time. What `gateway::funds` does with tasks is
-//! done here with events, in the same order.
+//! A node's background work: journal writes, serving and rejecting queued requests, and draining.
+//!
+//! This models `FundsWorker::run` of `quorate-gateway-funds` by hand, with events instead of tasks. Each step
+//! names the function of that crate that it imitates, and must be kept in line with it. Only the cluster
+//! simulator runs the real code.
 
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
@@ -18,6 +21,7 @@ const IDLE_INTERVAL_US: u64 = 500_000;
 const QUEUE_CHECK_INTERVAL_US: u64 = 50_000;
 
 impl World {
+    /// Begins a graceful shutdown. Imitates cancelling the `stop` token of `FundsWorker::run`.
     pub(crate) fn drain(&mut self, index: usize, for_us: u64) {
         if self.nodes[index].is_up {
             self.nodes[index].drain_downtime_us = Some(for_us);
@@ -25,9 +29,8 @@ impl World {
         }
     }
 
-    // What the treasurer does.
-
-    /// Does whatever can be done now, and says when to look again.
+    /// Does all work that is possible now, and schedules the next pass. Imitates one iteration each of
+    /// `journal_writer::run` and `ledger_sync::run`, which a real node runs concurrently.
     pub(crate) fn run_worker(&mut self, index: usize) {
         self.touched.insert(index);
         let node = &self.nodes[index];
@@ -45,7 +48,7 @@ impl World {
             self.reject_all(index, &wallet);
             self.record_overruns(index, &wallet);
             if self.nodes[index].writing.is_some() {
-                // The journal is read once it is written.
+                // Wait for the pending write before reading the journal, as `session_open::open` does.
                 return self.schedule_worker(index, QUEUE_CHECK_INTERVAL_US);
             }
             wallet.discard_tally();
@@ -67,6 +70,7 @@ impl World {
         self.schedule_worker(index, next);
     }
 
+    /// Schedules a pass at the next queue deadline, or within `after`. Imitates `ledger_sync::next_check_in`.
     fn schedule_worker(&mut self, index: usize, after: u64) {
         let deadline = self.nodes[index].wallet.as_ref().and_then(|wallet| wallet.next_deadline());
         let deadline = deadline.map(|deadline| self.plan.clock(index).true_time(deadline.micros()));
@@ -78,6 +82,7 @@ impl World {
         }
     }
 
+    /// Starts a journal write, if marks are pending. Imitates `journal_writer::flush` up to its write.
     fn flush(&mut self, index: usize, wallet: &Wallet) {
         self.flush_overspent(index, wallet);
         if self.nodes[index].writing.is_some() {
@@ -93,6 +98,7 @@ impl World {
         self.after(delay, Event::JournalSynced { node: index, boot });
     }
 
+    /// Completes a journal write. Imitates the rest of `journal_writer::flush`.
     pub(crate) fn on_journal_synced(&mut self, index: usize, boot: u64) {
         let node = &mut self.nodes[index];
         if !node.is_up || node.boot != boot {
@@ -108,6 +114,7 @@ impl World {
         self.run_worker(index);
     }
 
+    /// Sends the queued requests that the wallet can now serve. Imitates `Waiters::serve`.
     fn serve(&mut self, index: usize, wallet: &Wallet) {
         for (id, reservation) in wallet.serve(self.mono(index)) {
             let Some(number) = self.nodes[index].queued.remove(&id) else {
@@ -120,6 +127,8 @@ impl World {
         self.coverage.reach_if(!wallet.held_in_line().is_empty(), Reached::HeldWhileWaiting);
     }
 
+    /// Updates the wallet from the replica, and returns whether a sync is due at once. Imitates
+    /// `ledger_sync::follow`.
     fn follow_replica(&mut self, index: usize, wallet: &Wallet) -> bool {
         let now = self.mono(index);
         let node = &self.nodes[index];
@@ -134,6 +143,7 @@ impl World {
         is_urgent
     }
 
+    /// Rejects the requests that the wallet has decided against. Imitates `ledger_sync::reject_queued`.
     fn reject_queued(&mut self, index: usize, wallet: &Wallet) {
         let node = &self.nodes[index];
         let rejected = wallet.turn_away(&node.replica, node.as_of, self.mono(index));
@@ -149,7 +159,8 @@ impl World {
         }
     }
 
-    /// L2: nobody is told that the ledger is out of reach by a node that reaches it, whatever becomes of the others.
+    /// Checks that a node that can reach the ledger does not report it as unreachable, whatever happens to
+    /// other nodes (L2).
     fn check_unavailable(&mut self, index: usize, id: PlaceId) {
         let node = &self.nodes[index];
         let Some(number) = node.queued.get(&id) else { return };
@@ -159,11 +170,12 @@ impl World {
             && !node.drops_outbound
             && self.plan.timing.is_reliable();
         if is_free && connected_since + CALL_TIMEOUT_US <= self.plan.requests[*number].at_us {
-            let what = format!("request {number} is told that the ledger is out of reach, and it is not");
+            let what = format!("request {number} was rejected as unavailable, but the ledger is reachable");
             self.violation.get_or_insert(Violation { id: "L2".to_owned(), what });
         }
     }
 
+    /// Rejects all queued requests of a session that is ending. Imitates `Waiters::reject_all`.
     fn reject_all(&mut self, index: usize, wallet: &Wallet) {
         let ids: Vec<PlaceId> = self.nodes[index].queued.keys().copied().collect();
         for id in ids {
@@ -171,10 +183,11 @@ impl World {
         }
     }
 
+    /// Rejects one queued request, and checks the denial. Imitates `Waiters::reject`.
     fn reject(&mut self, index: usize, wallet: &Wallet, id: PlaceId, refusal: &Refusal) {
         wallet.leave(id);
         let Some(number) = self.nodes[index].queued.remove(&id) else { return };
-        self.log_story(|| format!("request {number} is refused: {refusal:?}"));
+        self.log_story(|| format!("request {number} is rejected: {refusal:?}"));
         match refusal {
             Refusal::Unavailable => {
                 self.coverage.reach(Reached::Unavailable);
@@ -194,7 +207,8 @@ impl World {
         }
     }
 
-    /// G2: at an instant while the request waited, less was unreserved than it needs, but for what is in doubt.
+    /// Checks G2: at some instant while the request waited, less was unreserved than it needs, apart from the
+    /// amount in doubt.
     fn check_denial(&mut self, number: usize, budget: BudgetId, need: Amount, doubtful: Amount) {
         let index = budget_index(budget);
         let Some(least) = self.requests[number].least(index) else { return };
@@ -206,6 +220,8 @@ impl World {
         }
     }
 
+    /// Starts a read barrier if the wallet needs one. Imitates `ledger_sync::read_barrier_if_needed`, without
+    /// its test of reachability.
     fn request_barrier(&mut self, index: usize, wallet: &Wallet) {
         let node = &self.nodes[index];
         let can_ask =
@@ -219,6 +235,7 @@ impl World {
         self.after(delay, Event::Barrier { node: index, boot, upto });
     }
 
+    /// Completes a read barrier. Imitates the success case of `ledger_sync::read_barrier_if_needed`.
     pub(crate) fn on_barrier(&mut self, index: usize, boot: u64, upto: usize) {
         if !self.nodes[index].is_up || self.nodes[index].boot != boot {
             return;
@@ -229,6 +246,7 @@ impl World {
         self.run_worker(index);
     }
 
+    /// Applies new entries to the replica. Imitates the `applied` wake-up in `ledger_sync::run`.
     pub(crate) fn on_entries_applied(&mut self, index: usize, boot: u64, upto: usize) {
         let node = &self.nodes[index];
         if node.is_up && node.boot == boot && !node.drops_inbound && node.applied < upto {
@@ -246,7 +264,7 @@ impl World {
         }
     }
 
-    /// The replica is replaced by what the leader has: it sees none of the entries between.
+    /// Replaces the node's replica with the leader's ledger. The node sees none of the entries in between.
     pub(crate) fn install_snapshot(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         if !node.is_up || node.drops_inbound {
@@ -270,8 +288,7 @@ impl World {
         self.run_worker(index);
     }
 
-    // Leaving in order.
-
+    /// Returns all grants once no request runs, and then closes the session. Imitates `session_close::close`.
     fn continue_drain(&mut self, index: usize, wallet: &Wallet) {
         self.reject_all(index, wallet);
         let runs_here = |(plan, request): (&RequestPlan, &Request)| {
@@ -290,6 +307,8 @@ impl World {
         }
     }
 
+    /// Stops a node whose session has closed, and schedules its restart. Imitates the end of
+    /// `FundsWorker::run`.
     pub(crate) fn finish_drain(&mut self, index: usize) {
         self.coverage.reach(Reached::Drained);
         let for_us = self.nodes[index].drain_downtime_us.unwrap_or(0);

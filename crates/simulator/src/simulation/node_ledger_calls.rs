@@ -1,4 +1,6 @@
-//! What a node says to the log, one thing at a time, and how it takes the answer.
+//! A node's calls to the ledger, one at a time, and its handling of their responses.
+//!
+//! Each step names the function of `quorate-gateway-funds` that it imitates.
 
 use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
@@ -14,10 +16,12 @@ use std::time::Duration;
 
 const REPORT_EVERY: Duration = Duration::from_millis(250);
 pub(crate) const CALL_TIMEOUT_US: u64 = 400_000;
-/// After so long a paused node is tried again.
+/// The delay before a response is offered to a paused node again.
 const PAUSED_RETRY_US: u64 = 20_000;
 
 impl World {
+    /// Sends the wallet's sync message, if it has one. Imitates `ledger_sync::sync_once` and
+    /// `ledger_sync::send`.
     pub(crate) fn send_sync(&mut self, index: usize, wallet: &Wallet, is_urgent: bool) {
         if self.nodes[index].call.is_some() {
             return;
@@ -34,6 +38,8 @@ impl World {
         }
     }
 
+    /// Starts to open a session. Imitates `session_open::try_open`, but splits the watermarks at random
+    /// instead of by size, and uses no read barriers.
     pub(crate) fn open_session(&mut self, index: usize) {
         let node = &self.nodes[index];
         if node.call.is_some() {
@@ -52,6 +58,7 @@ impl World {
         }
     }
 
+    /// Sends the `OpenSession` command, as `session_open::try_open` does after uploading watermarks.
     fn send_open_session(&mut self, index: usize, evidence: Evidence) {
         let node = &self.nodes[index];
         let (id, boot) = (node_id(index), boot_id(index, node.boot));
@@ -59,6 +66,7 @@ impl World {
         self.send(index, LedgerCall::Open, &Command::OpenSession(open));
     }
 
+    /// Starts a call to the ledger and its timeout. Stands in for the replica's `propose_ledger`.
     pub(crate) fn send(&mut self, index: usize, call: LedgerCall, command: &Command) {
         let node = &mut self.nodes[index];
         node.calls_sent += 1;
@@ -84,6 +92,8 @@ impl World {
         true
     }
 
+    /// Abandons a call. Imitates the error case of `ledger_sync::send`, and the retries of
+    /// `session_open::open`.
     pub(crate) fn on_call_timeout(&mut self, index: usize, boot: u64, call: u64) {
         let node = &mut self.nodes[index];
         if !node.is_up || node.boot != boot || node.call.as_ref().is_none_or(|(known, _)| *known != call) {
@@ -95,6 +105,8 @@ impl World {
         self.run_worker(index);
     }
 
+    /// Handles the response to the pending call. Imitates the handling of outcomes in `session_open::open`,
+    /// `ledger_sync::send` and `session_close::close`.
     pub(crate) fn on_response(&mut self, index: usize, boot: u64, call: u64, outcome: Outcome) {
         let node = &mut self.nodes[index];
         let is_awaited = node.call.as_ref().is_some_and(|(known, _)| *known == call);
@@ -102,7 +114,7 @@ impl World {
             return;
         }
         if node.is_paused {
-            // It hears it when it goes on.
+            // The node receives the response once it resumes.
             return self.after(PAUSED_RETRY_US, Event::Responded { node: index, boot, call, outcome });
         }
         let now = self.mono(index);
@@ -134,7 +146,7 @@ impl World {
                 node.wallet.iter().for_each(|wallet| wallet.fence());
                 self.coverage.reach(Reached::Fenced);
                 if let Some(for_us) = self.nodes[index].drain_downtime_us {
-                    // There is nothing to return any more.
+                    // A fenced session has no grants to return.
                     self.end_process(index);
                     return self.after(for_us, Event::Restarts(index));
                 }
@@ -145,7 +157,7 @@ impl World {
     }
 }
 
-/// Whether an answer tells of a grant that ends by the node's own clock.
+/// Returns whether a response carries a grant that expires by the node's own clock.
 const fn expires(answer: &Answer) -> bool {
     match answer {
         Answer::Holds { valid_for, .. } => valid_for.millis() < Span::FOREVER.millis(),

@@ -1,5 +1,7 @@
-//! Requests of keys that may overspend: on a node that is cut off they go on, and what no grant covers is told when the node is
-//! heard again.
+//! Serves requests on a partitioned node if their keys allow overspending. The node reports the amount that
+//! no grant covers once it reaches the ledger again.
+//!
+//! Each step names the function of `quorate-gateway-funds` that it imitates.
 
 use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
@@ -13,12 +15,13 @@ use rand::RngExt;
 use std::sync::Arc;
 
 impl World {
-    /// Whether a node has reason to believe that no majority can be reached.
+    /// Returns whether a node cannot reach a quorum. Stands in for `Funds::is_ledger_unreachable`.
     pub(crate) fn is_cut_off(&self, index: usize) -> bool {
         let node = &self.nodes[index];
         node.drops_inbound || node.drops_outbound || !self.log.has_leader
     }
 
+    /// Reserves from grants where possible, and overspends the rest. Imitates `Funds::overspend`.
     pub(crate) fn overspend(&mut self, number: usize, wallet: &Wallet, path: &[Charge]) {
         let (index, bound) = (self.plan.requests[number].node, self.plan.requests[number].bound);
         let Ok(reservation) = wallet.overdraw(path, cost(bound), self.mono(index)) else { return };
@@ -31,13 +34,14 @@ impl World {
         for (budget, _, reserved) in &self.requests[number].overdrawn {
             self.overspending.record_in_flight(node_id(index), *budget, *reserved);
         }
-        // Until it is sent.
+        // The request counts as failed until it is sent.
         self.requests[number].state = State::Failed;
         self.nodes[index].overdrawn.uncovered.push((number, reservation));
         self.coverage.reach_if(!self.requests[number].overdrawn.is_empty(), Reached::Overspent);
         self.dispatch_covered(index);
     }
 
+    /// Starts a write of overspend marks. Imitates `journal_writer::write_overspent` up to its write.
     pub(crate) fn flush_overspent(&mut self, index: usize, wallet: &Wallet) {
         let marks = wallet.overdrafts().marks();
         if marks.is_empty() || self.nodes[index].overdrawn.writing.is_some() {
@@ -48,6 +52,7 @@ impl World {
         self.after(delay, Event::OverspentSynced { node: index, boot });
     }
 
+    /// Completes a write of overspend marks. Imitates the rest of `journal_writer::write_overspent`.
     pub(crate) fn on_overspend_synced(&mut self, index: usize, boot: u64) {
         let node = &mut self.nodes[index];
         if !node.is_up || node.boot != boot {
@@ -65,6 +70,7 @@ impl World {
         self.run_worker(index);
     }
 
+    /// Sends the requests whose overspend is journalled. Imitates the end of the wait in `Funds::overspend`.
     fn dispatch_covered(&mut self, index: usize) {
         let is_covered = |(_, reservation): &mut (usize, Reservation)| reservation.is_covered();
         let covered: Vec<_> = self.nodes[index].overdrawn.uncovered.extract_if(.., is_covered).collect();
@@ -73,7 +79,8 @@ impl World {
         }
     }
 
-    /// A session is open: what the journal and the ledger know of the node's overspending goes on in its wallet.
+    /// Merges the node's overspend from its journal and the ledger, for the wallet of a new session. Imitates
+    /// `session_open::restore_overdrafts`.
     pub(crate) fn restore_overdrafts(&mut self, index: usize) -> Arc<Overdrafts> {
         let node = &mut self.nodes[index];
         let restored = || Arc::new(Overdrafts::restored(node.disk.overspent()));

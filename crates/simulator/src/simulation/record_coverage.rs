@@ -1,4 +1,4 @@
-//! Looks on, and takes down which of the states that matter a run reaches. Changes nothing.
+//! Records the coverage states that a run reaches. Nothing here affects the simulated system.
 
 use crate::coverage_states::Reached;
 use crate::model::node_state::Node;
@@ -13,7 +13,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 impl World {
-    /// After an entry: how budgets are handed out now, and what rounds have shown.
+    /// Records changes of central mode and the results of rounds, after a log entry.
     pub(crate) fn cover_central_mode(&mut self, before: &BTreeSet<BudgetId>, command: &Command) {
         let after = self.log.ledger.central().clone();
         let mut reached = Vec::new();
@@ -37,13 +37,13 @@ impl World {
         reached.into_iter().for_each(|state| self.coverage.reach(state));
     }
 
-    /// A message does not arrive: whether it was an answer to a round.
+    /// Records whether a lost command was a response to a round.
     pub(crate) fn cover_lost_message(&mut self, command: &Command) {
         let Command::Sync(sync) = command else { return };
         self.coverage.reach_if(sync.reports.iter().any(|report| report.heard.is_some()), Reached::AnswerLost);
     }
 
-    /// The leader is gone: whether a round is under way, which the next one must go on with.
+    /// Records whether the leader is lost during a round, which the next leader must continue.
     pub(crate) fn cover_leader_loss(&mut self) {
         let ledger = &self.log.ledger;
         let mut central = ledger.central().iter().filter_map(|id| ledger.budget(*id));
@@ -61,8 +61,9 @@ impl World {
         self.coverage.reach_if(answers.iter().any(is_ahead), Reached::GrantedAhead);
     }
 
-    /// Whether too little was unreserved for a request in line at an instant since it came, but for what dead and silent
-    /// sessions hold; or nobody waits there any more.
+    /// Returns whether too little was unreserved for a queued request at some instant since it arrived, apart
+    /// from the grants of dead and silent sessions. Also returns `true` if the request has left its node's
+    /// queue.
     pub(crate) fn is_unsatisfiable(&self, budget: BudgetId, session: SessionId, queued: &Place) -> bool {
         let node = self.nodes.iter().find(|node| node.session() == Some(session));
         let Some(number) = node.and_then(|node| node.queued.get(&queued.id)) else { return true };
@@ -77,7 +78,7 @@ impl World {
         least.is_some_and(|least| least < i128::from(queued.need.get()) + i128::from(in_doubt))
     }
 
-    /// Of buckets for which requests are in line: how much may be spent of each in all.
+    /// Returns each rate limit that has queued requests, with its limit including refills.
     pub(crate) fn queued_rate_limits(&self) -> Vec<(BudgetId, Amount)> {
         let is_bucket = |budget: &&Budget| budget.spec().kind.refill().is_some();
         let budgets =
@@ -86,7 +87,7 @@ impl World {
         waited.map(|(id, budget)| (id, budget.limit())).collect()
     }
 
-    /// After an entry: whether it told that something has leaked.
+    /// Records refills and debt of the rate limits in `before`, after a log entry.
     pub(crate) fn cover_rate_limits(&mut self, before: &[(BudgetId, Amount)]) {
         let limit = |id: BudgetId| self.log.ledger.budget(id).map(Budget::limit);
         if before.iter().any(|(id, before)| limit(*id).is_some_and(|now| now > *before)) {
@@ -102,7 +103,8 @@ impl World {
         self.coverage.reach_if(before.iter().any(|(id, _)| is_in_debt(id)), Reached::WaitedForDebt);
     }
 
-    /// Before an entry: whether it comes too late, or ends a life.
+    /// Records whether a command is late or ends earlier sessions, before it is applied. Also checks the
+    /// watermarks with which a session is opened (I6).
     pub(crate) fn inspect_message(&mut self, index: usize, command: &Command) {
         match command {
             Command::Sync(sync) => {
@@ -169,7 +171,7 @@ impl World {
     }
 }
 
-/// Whether a message tells of a window that is over while it asks.
+/// Returns whether a command asks for a grant for queued requests without naming a window.
 fn sync_rolls(command: &Command) -> bool {
     let Command::Sync(sync) = command else { return false };
     sync.asks.iter().any(|ask| ask.window.is_none() && !ask.places.is_empty())

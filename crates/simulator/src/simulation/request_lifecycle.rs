@@ -1,4 +1,6 @@
-//! The lives of requests: they come, perhaps wait, run, are billed, and are settled.
+//! The stages of a request: it arrives, may queue, runs at a provider, is billed and is settled.
+//!
+//! Each step names the function of `quorate-gateway-funds` that it imitates.
 
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
@@ -21,12 +23,13 @@ fn need(plan: &RequestPlan) -> Need {
     Need { most: cost(plan.bound), least, expected: Tokens::new(plan.expected) }
 }
 
-/// What a budget of this unit is charged in the end.
+/// Returns the final charge for `tokens` in a budget's unit.
 fn charged(unit: Unit, tokens: u64) -> u64 {
     cost(tokens).to_charge(unit).get()
 }
 
 impl World {
+    /// Reserves for a new request, or queues it. Imitates `Funds::try_reserve` and `Funds::reserve_queued`.
     pub(crate) fn on_arrival(&mut self, number: usize) {
         if self.waits_for_provisioning(number) {
             return;
@@ -59,7 +62,7 @@ impl World {
         } else if plan.may_overspend && self.is_cut_off(plan.node) {
             self.overspend(number, &wallet, &path);
         } else {
-            // The journal is this node's own: who waits for it alone is decided on here.
+            // A request that waits only for the node's own journal still counts as decided locally.
             let is_covered = |charge: &Charge| {
                 let account = wallet.account(charge.budget).filter(|account| !account.is_closed());
                 account.is_some_and(|account| account.free() >= need(&plan).most_of(*charge))
@@ -78,6 +81,7 @@ impl World {
         self.run_worker(plan.node);
     }
 
+    /// Removes a request from the queue when its client disconnects. Imitates dropping a `Waiter`.
     pub(crate) fn on_disconnect(&mut self, number: usize) {
         let index = self.plan.requests[number].node;
         let Request { state, id, boot, .. } = self.requests[number];
@@ -89,6 +93,7 @@ impl World {
         }
     }
 
+    /// Sends a request to its provider. If it obtained less than its bound, first imitates `Funds::shrink`.
     pub(crate) fn dispatch(&mut self, number: usize, mut reservation: Reservation) {
         let index = self.plan.requests[number].node;
         let Some(session) = self.nodes[index].session() else { return };
@@ -124,7 +129,7 @@ impl World {
         self.after(self.plan.requests[number].takes_us, Event::ProviderBills(number));
     }
 
-    /// I15: nothing is reserved of a window that has not begun by log time.
+    /// Checks that a reservation's window has begun by log time (I15).
     fn check_has_begun(&mut self, number: usize, window: WindowId) {
         if window.start() > self.log.ledger.time() {
             let what = format!("request {number} runs in window {window}, which has not begun");
@@ -132,10 +137,11 @@ impl World {
         }
     }
 
-    /// I7 and I13: it holds something of every budget of its path, and nowhere less than it cannot do without.
+    /// Checks that a request holds a reservation on each of its budgets (I7), and at least its floor on each
+    /// (I13).
     fn check_taken(&mut self, number: usize, reservation: &Reservation) {
         let plan = &self.plan.requests[number];
-        // What is taken by estimate is no more than the answer was cut to.
+        // A reservation by estimate never exceeds the lowered bound.
         let most = |budget: &BudgetPlan| {
             self.requests[number].cut_to.map_or(u64::MAX, |cut_to| in_unit(budget.unit, cut_to))
         };
@@ -158,7 +164,7 @@ impl World {
         }
     }
 
-    /// The provider has done its work, whatever became of the node.
+    /// Records the provider's bill, even if the node has crashed, and lets the node settle the request.
     pub(crate) fn on_bill(&mut self, number: usize) {
         let plan = self.plan.requests[number].clone();
         self.coverage.reach_if(plan.actual.is_none(), Reached::UsageMissing);
@@ -189,8 +195,8 @@ impl World {
         }
     }
 
-    /// What the provider bills: within the limit it was told, but for one that pays no heed to limits. One that does not say is
-    /// taken to bill all of it.
+    /// Returns the provider's bill. It respects a lowered bound, unless the plan makes the provider overrun.
+    /// A provider that reports no usage is assumed to bill the whole bound.
     fn billed_tokens(&self, number: usize) -> u64 {
         let plan = &self.plan.requests[number];
         let limit = self.requests[number].cut_to.unwrap_or(plan.bound);
@@ -198,6 +204,7 @@ impl World {
         if actual > plan.bound { actual } else { actual.min(limit) }
     }
 
+    /// Charges the bill to the request's reservation. Imitates `Funds::settle`.
     pub(crate) fn settle(&mut self, number: usize) {
         let actual = self.billed_tokens(number);
         let plan = &self.plan.requests[number];
@@ -224,7 +231,8 @@ impl World {
         self.finish_durable_overruns(index);
     }
 
-    /// Has the journal hold what nobody has heard of yet; what it never will, since the session is over, is owed.
+    /// Marks pending overruns for the journal, or as overspend if their session has ended. Imitates
+    /// `Funds::make_durable`.
     pub(crate) fn record_overruns(&mut self, index: usize, wallet: &Wallet) {
         for pending in &mut self.nodes[index].pending_overruns {
             for (budget, amount) in wallet.record_or_owe(&mut pending.overrun) {
@@ -235,7 +243,7 @@ impl World {
         }
     }
 
-    /// Clients hear of the end of requests whose overrun is in the journal.
+    /// Ends the responses whose overrun is journalled. Imitates the return from `Funds::make_durable`.
     pub(crate) fn finish_durable_overruns(&mut self, index: usize) {
         let node = node_id(index);
         for finished in

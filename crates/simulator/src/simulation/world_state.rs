@@ -19,7 +19,7 @@ use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 use std::hash::DefaultHasher;
 
-/// The log and its ledger.
+/// The replicated log, and the leader's ledger.
 pub(crate) struct Log {
     pub(crate) ledger: Ledger,
     pub(crate) entries: Vec<(LogTime, Command)>,
@@ -46,22 +46,22 @@ pub(crate) struct World {
     pub(crate) wait_checker: NeedlessWaitChecker,
     pub(crate) rates: RateLimitOracle,
     pub(crate) overspending: OverspendOracle,
-    /// Nodes to which something happened since they were judged.
+    /// The nodes that an event has affected since the last check.
     pub(crate) touched: BTreeSet<usize>,
-    /// Nodes with somebody in line, when that was looked at last.
+    /// The nodes that had queued requests at the last sample.
     pub(crate) with_queue: BTreeSet<usize>,
     pub(crate) checked: CheckedVersions,
-    /// How often a node has written its journal.
+    /// The number of journal writes on all nodes.
     pub(crate) journals_written: u64,
-    /// Nothing goes wrong in it.
+    /// The result of [`Plan::is_fault_free`].
     pub(crate) is_fault_free: bool,
-    /// What requests cost, as the ledger is told: reports and wishes.
+    /// The number of spending reports and grant requests sent to the ledger.
     pub(crate) items: u64,
     pub(crate) local: u64,
     pub(crate) violation: Option<Violation>,
 }
 
-/// Up to where things were judged.
+/// The change counters of the log, the oracle and the journals at the last check.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CheckedVersions {
     pub(crate) entries: usize,
@@ -110,7 +110,7 @@ impl World {
         }
     }
 
-    /// What a node's own clock shows now.
+    /// Returns the current reading of a node's own clock.
     pub(crate) fn mono(&self, index: usize) -> MonoTime {
         MonoTime::from_micros(self.plan.clock(index).local_time(self.now))
     }
@@ -130,7 +130,7 @@ impl World {
         }
     }
 
-    /// How long a message takes; now and then a hundred times as long.
+    /// Draws a message's delay. A late message takes a hundred times as long.
     pub(crate) fn message_delay(&mut self) -> u64 {
         let is_late = self.rng.random_range(0..1_000) < self.plan.timing.late;
         let delay = self.rng.random_range(1..=self.plan.timing.message_us);
