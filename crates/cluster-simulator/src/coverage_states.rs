@@ -1,139 +1,139 @@
-//! The states that matter in a run of whole nodes.
+//! The cluster states that a campaign must reach.
 
 quorate_simulator::reachable! {
-    /// A request was admitted from a grant at hand.
+    /// A request was admitted without waiting.
     AdmittedLocally,
-    /// A request was admitted after waiting in line.
+    /// A request was admitted after queueing.
     AdmittedInLine,
-    /// A request was cut to what there was.
+    /// A request obtained less than its bound, so its output limit was lowered.
     CutShort,
-    /// A budget went from slices to request by request.
+    /// A budget was in central mode, in which the ledger grants request by request.
     CentralMode,
-    /// It did while some way was cut.
+    /// A budget was in central mode during a partition.
     CentralModeWhileCut,
-    /// A denial by what no return can change.
+    /// A request was denied because the budget is spent, so that no returned grant could help.
     DeniedSpent,
-    /// A denial of what is larger than the budget.
+    /// A request was denied because it is larger than the budget.
     DeniedTooBig,
-    /// A denial proven by a round.
+    /// A request was denied after a round proved that other requests hold the budget.
     DeniedHeld,
-    /// A denial that counts what silent nodes hold as in doubt.
+    /// A denial reported the grants of silent nodes as in doubt.
     DeniedDoubtful,
-    /// A denial where only what dead sessions hold would have been enough.
+    /// A request was denied that only the grants of dead sessions could have covered.
     DeniedInDoubt,
-    /// A denial because too many run at the same time.
+    /// A concurrency limit denied a request.
     DeniedPermit,
-    /// A denial because too much was spent lately.
+    /// A rate limit denied a request.
     DeniedOfBucket,
-    /// A request was told that the ledger is out of reach.
+    /// A request was rejected because the ledger was unreachable.
     Unavailable,
-    /// A request came to a node whose lease had ended.
+    /// A request reached a node whose lease had expired.
     NotFresh,
-    /// A node that reached no majority admitted a request.
+    /// A node that could not reach a majority admitted a request.
     MinoritySpent,
-    /// A request was sent that spends what nobody granted, because its key may and no majority could be asked.
+    /// A request reserved beyond its node's grants, because its key allows that without a quorum.
     Overspent,
-    /// A node died that had overspent, and came back.
+    /// A node crashed with unreported overspend.
     DiedOverspent,
-    /// The ledger heard of something that was overspent.
+    /// The ledger learned of overspend.
     OverspendTold,
-    /// A provider's answer was lost, and the request charged in full.
+    /// A provider's usage was lost, and the request was charged in full.
     UsageLost,
-    /// A provider broke off in the middle of its answer, and billed later.
+    /// A provider's response broke off midway, and the provider billed later.
     AnswerBroke,
     /// A provider failed, and nothing was charged.
     ProviderFailed,
-    /// A provider was gone for good, and the request charged in full.
+    /// A provider never responded, and the request was charged in full.
     ProviderGone,
-    /// A provider billed beyond the bound, and the client was told.
+    /// A provider billed beyond the bound, and the client saw the end of the response.
     Overrun,
-    /// A request used more than it had reserved by estimate.
+    /// A request used more than the estimate that it had reserved.
     BeyondEstimate,
-    /// Requests were in line for a bucket in debt.
+    /// Requests were queued for a rate limit that was in debt.
     WaitedForDebt,
-    /// A provider said nothing for longer than the node waits.
+    /// A provider responded only after the node had timed out.
     ProviderHung,
-    /// A bill came when the window it was reserved in was over.
+    /// A bill arrived after the window of its reservation had ended.
     BilledLate,
-    /// A window began anew while requests were in line for it.
+    /// A window ended while requests were queued for it.
     RolledWithLine,
-    /// A node was granted of a window that had not begun.
+    /// A node received a grant for a window that had not begun.
     GrantedAhead,
-    /// A second or later round was under way.
+    /// A second or later round was in progress.
     LaterRound,
-    /// A round waited for a holder that did not hear of it, or whose answer did not get through.
+    /// A round waited for a partitioned holder.
     RecallUnanswered,
-    /// A node came back with an old copy of its journal, and what it held stayed in doubt.
+    /// A node restarted with an old copy of its journal, which leaves its grants in doubt.
     DiskRolledBack,
-    /// A node began with an old copy of all its files, and was let in.
+    /// A node started from an old copy of all its files, and the cluster accepted it.
     OldCopyLetIn,
-    /// It was refused.
+    /// A node started from an old copy of all its files, and the cluster refused it.
     OldCopyRefused,
-    /// A journal allowed more than was left of a grant, and was held to that.
+    /// A node restarted with a watermark above the unreturned part of its grant.
     Clamped,
-    /// Somebody else leads.
+    /// The leader or its term changed.
     LeaderChanged,
-    /// The leader died.
+    /// The leader crashed.
     LeaderCrashed,
     /// Leadership was handed over.
     LeaderTransferred,
-    /// A node died while it held grants.
+    /// A node crashed while it held grants.
     CrashedWithGrant,
-    /// A crash lost what was not synced.
+    /// A crash lost unsynced writes.
     UnsyncedLost,
-    /// A node died with its log unsynced, just after it had said something to a peer.
+    /// A node crashed with its log unsynced, just after sending a message to a peer.
     DiedAnswering,
-    /// A node died with its journal unsynced, just after it had sent a request to a provider.
+    /// A node crashed with its journal unsynced, just after sending a request to a provider.
     DiedSpending,
-    /// A node died when its disk had something that nobody was told of.
+    /// A node crashed just after a sync, before it could report the write.
     DiedUntold,
-    /// A node that two camps need for their elections died while it voted.
+    /// A node crashed while voting in an election in which two partitions needed its vote.
     VoterDied,
-    /// A leader was asked for a read that does not know that another has taken its place.
+    /// A read was sent to a leader that did not know that it had been replaced.
     FormerLeaderAsked,
     /// A machine vanished without closing its connections.
     Vanished,
-    /// A node stood still.
+    /// A node was paused.
     Paused,
-    /// A time of day jumped back.
+    /// A wall clock jumped back.
     ClockJumpedBack,
-    /// Log time went forward by more than half an hour at once.
+    /// Log time jumped forward by more than half an hour.
     LogTimeLeapt,
-    /// Log time stood still, because the leader's time of day was half an hour behind it.
+    /// Log time stood still, because the leader's wall clock was more than half an hour behind it.
     LogTimeStood,
-    /// Somebody waited for a bucket while log time stood still.
+    /// A request was queued for a rate limit while log time stood still.
     WaitedInStandingTime,
-    /// Syncs of a disk took long.
+    /// A disk's syncs became slow.
     DiskSlow,
-    /// A connection broke with something on its way.
+    /// The connections between two nodes were reset.
     ConnectionBroke,
-    /// A node far behind got a snapshot.
+    /// A lagging node installed a snapshot.
     SnapshotInstalled,
-    /// It did while it held grants.
+    /// A node installed a snapshot while it held grants.
     SnapshotInstalledWithGrant,
     /// A session was fenced or closed and its node opened another.
     SessionReopened,
-    /// A node drained and came back.
+    /// A node completed a drain.
     Drained,
     /// A node joined a cluster under load.
     Joined,
     /// A node was removed.
     Removed,
-    /// A node was removed that led.
+    /// The removal of the leader was proposed.
     LeaderRemoved,
-    /// A node spent what its session held that was ended already, and did not know it yet.
+    /// A node spent a grant before it learned that its session had ended.
     SpentWhenFenced,
-    /// A write came to nothing, for certain.
+    /// A write failed and was certainly not applied.
     WriteUnavailable,
-    /// It is not known whether a write was applied.
+    /// A write ended with an unknown result.
     WriteUnknown,
-    /// And then it turned out to have been.
+    /// A write with an unknown result turned out to have been applied.
     UnknownWriteApplied,
-    /// A linearizable read was answered.
+    /// A linearizable read succeeded.
     ReadAnswered,
     /// A revocation was acknowledged by all nodes.
     RevokedEverywhere,
-    /// A revocation waited until leases had ended.
+    /// A revocation had to wait for leases to expire.
     RevocationWaitedOut,
     /// A revoked key was refused.
     RevokedKeyRefused,

@@ -1,4 +1,4 @@
-//! What goes wrong, carried out.
+//! Injects the plan's faults into the running cluster.
 
 use crate::cluster::node_lifecycle::JOURNAL;
 use crate::cluster::shared_state::{World, node_id};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How long an operator waits for an answer.
+/// How long an operator waits for a response.
 const OPERATOR_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Links = BTreeSet<(usize, usize)>;
@@ -26,7 +26,7 @@ fn between(one: &[usize], other: &[usize]) -> Links {
 }
 
 impl World {
-    /// Lets everything of the plan go wrong, each at its time.
+    /// Starts each fault of the plan at its scheduled time.
     pub(crate) async fn inject_faults(self: Arc<Self>) {
         let start = self.at();
         for fault in self.plan.faults.clone() {
@@ -88,7 +88,7 @@ impl World {
         self.crash_and_restart((index, kind), span).await;
     }
 
-    /// It dies, and comes back after a while.
+    /// Crashes a node, and restarts it after `span` unless it has been removed.
     async fn crash_and_restart(self: &Arc<Self>, (index, kind): (usize, CrashKind), span: Duration) {
         self.crash(index, kind);
         tokio::time::sleep(span).await;
@@ -99,7 +99,7 @@ impl World {
 
     async fn crash_at_point(self: &Arc<Self>, (target, point): (FaultTarget, CrashPoint), span: Duration) {
         let Some(index) = self.resolve_target(target) else { return };
-        // A moment within a sync comes only where syncs take their time.
+        // Slow the disk down, because a crash point within a sync occurs only if syncs take time.
         let max_sync = &self.machines[index].storage.max_sync_us;
         max_sync.store(self.rng.within(10_000..200_000).max(self.plan.sync_us), Ordering::Relaxed);
         let has_fired = self.await_crash_point((index, point), span).await;
@@ -116,7 +116,8 @@ impl World {
         }
     }
 
-    /// Waits for the moment, and until what was said then is there.
+    /// Waits for a crash point, and then briefly so that messages just sent can arrive. Returns whether to
+    /// crash.
     async fn await_crash_point(&self, (index, point): (usize, CrashPoint), span: Duration) -> bool {
         let trigger = self.machines[index].storage.trigger.clone();
         if self.is_healed() {
@@ -131,13 +132,15 @@ impl World {
         has_fired && !self.is_healed()
     }
 
-    /// A vote that is forgotten lets both camps win: the order of votes is by term and node.
+    /// Crashes the leader repeatedly while two partitions compete for its vote.
+    ///
+    /// If the node forgot a vote, both partitions could win, because votes are ordered by term and node.
     async fn contest_election(self: &Arc<Self>, span: Duration) {
         let Some(voter) = self.leader() else { return };
         let (until, storage) = (self.at() + span, self.machines[voter].storage.clone());
         let mut links = self.links_across(voter);
         self.network.cut(&links);
-        // Longer than any of them waits for a leader.
+        // The downtime is longer than any node's election timeout.
         self.crash_and_restart((voter, CrashKind::Killed), self.rng.micros(650_000..1_000_000)).await;
         for _ in 0..=self.rng.index(4) {
             storage.max_sync_us.store(self.rng.within(30_000..250_000), Ordering::Relaxed);
@@ -175,7 +178,10 @@ impl World {
         }
     }
 
-    /// Only if the cluster has heard of the later journal: of a disk that is a little old, and of which nobody knows, nothing is promised.
+    /// Restarts a node with the journal that it had `span` earlier.
+    ///
+    /// Does so only if the ledger knows of a later generation. No invariant covers a rollback that the
+    /// cluster cannot detect.
     async fn roll_back(self: &Arc<Self>, target: FaultTarget, span: Duration) {
         let Some(index) = self.resolve_target(target) else { return };
         let Some(copied) = self.alive(index).map(|alive| alive.journal.generation()) else { return };
@@ -194,7 +200,9 @@ impl World {
         }
     }
 
-    /// One at a time: a majority has to write down that it was started elsewhere.
+    /// Restarts a node with a copy of all the files that it had `span` earlier.
+    ///
+    /// Only one node at a time runs from a copy, because a majority must record that the copy has started.
     async fn start_from_copy(self: &Arc<Self>, target: FaultTarget, span: Duration) {
         let Some(index) = self.resolve_target(target).filter(|index| self.alive(*index).is_some()) else {
             return;
@@ -213,7 +221,7 @@ impl World {
         self.boot(index);
     }
 
-    /// What is sent to a node, and what it sends.
+    /// Returns the links to a node if `to` is set, and the links from it if `from` is set.
     fn links_of(&self, target: FaultTarget, to: bool, from: bool) -> Links {
         let Some(index) = self.resolve_target(target) else { return Links::new() };
         let others = || (0..self.machines.len()).filter(|other| *other != index);
@@ -227,7 +235,8 @@ impl World {
         (0..self.machines.len()).filter(|index| of.contains(index)).collect()
     }
 
-    /// The ways between two camps that only one node sees both of.
+    /// Returns the links between two halves of the cluster, so that cutting them leaves only `bridge`
+    /// connected to both.
     fn links_across(&self, bridge: usize) -> Links {
         let others: Vec<_> =
             self.indices(0..usize::MAX).into_iter().filter(|index| *index != bridge).collect();
@@ -275,7 +284,7 @@ impl World {
         self.reach(Reached::Joined);
     }
 
-    /// As an operator does who takes a node for dead.
+    /// Expires a node's session, as an operator would if the node seemed dead.
     async fn expire(&self, index: usize) {
         let Some(other) = self.random_alive() else { return };
         let session = other.replica.state().ledger.read().latest_session(node_id(index));
@@ -284,8 +293,11 @@ impl World {
         self.story.tell(|| format!("session {session} of node {} is ended: {expired:?}", index + 1));
     }
 
-    /// As an operator does, by plans: they may refuse it while other nodes are away. Nobody drains nodes here: it is said for this one that it has
-    /// drained, and it goes on spending until it is told that it is out, which is worse than any does.
+    /// Removes a node through membership plans, as an operator would. A plan may refuse while other nodes are
+    /// down.
+    ///
+    /// The node does not really drain: this function reports it as drained. It keeps spending until it learns
+    /// of its removal, which is worse than a real node behaves.
     async fn remove(&self, index: usize) {
         let Some(other) = self.all_alive().into_iter().find(|alive| alive.process.node != index) else {
             return;
@@ -300,12 +312,13 @@ impl World {
         let Some(removal) = plan_command(replica, &Ask::Remove(node)).await else {
             return self.story.tell(|| format!("node {} may not be removed now", index + 1));
         };
-        // Planning took its time: whoever is up when everything is well again stays.
+        // Planning took time. Once the faults are healed, a running node stays a member.
         if self.is_healed.load(Ordering::Relaxed) {
             return;
         }
         self.reach_if(self.leader() == Some(index), Reached::LeaderRemoved);
-        // Whether it comes about or not: it is not started again, and nobody waits for it at the end.
+        // Whether or not the removal commits, the node is not restarted and the final checks do not wait for
+        // it.
         self.state(index).is_out = true;
         self.checker.lock().lost.insert(node);
         let removed = replica.propose_membership(removal, OPERATOR_TIMEOUT).await;
@@ -317,7 +330,7 @@ impl World {
     }
 }
 
-/// What does what an operator asks for, if the plan refuses nothing.
+/// Returns the command that carries out an operator's request, unless its plan has refusals.
 async fn plan_command(replica: &dyn Replica, request: &Ask) -> Option<Command> {
     let view = replica.sight(OPERATOR_TIMEOUT).await.ok()?;
     replica.read_barrier(OPERATOR_TIMEOUT).await.ok()?;

@@ -1,4 +1,5 @@
-//! The judge: knows what providers billed and what is reserved, which no node sees, and holds the promises against it.
+//! Tracks the providers' bills and all reservations, which no node can see, and checks the invariants against
+//! them.
 
 use crate::coverage_states::Reached;
 use quorate_domain::{BudgetId, KeyId, NodeId, SessionId, WindowId};
@@ -7,55 +8,56 @@ use quorate_simulator::{Coverage, Overspending, Rates, Reserved, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Where a reservation was made.
+/// The budget, window and session of a reservation.
 pub(crate) type HoldingKey = (BudgetId, WindowId, SessionId);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct TrueSpending {
     billed: u64,
     in_flight: u64,
-    /// Charged in full because nobody heard what it cost.
+    /// Charged above the bill, because the node did not learn the usage and charged in full.
     assumed: u64,
-    /// Billed beyond what was reserved; and what of it the client was told.
+    /// Billed beyond reservations. The next field is the part whose responses clients saw to the end.
     excess: u64,
     delivered_overrun: u64,
 }
 
-/// A request that waits, and the least that was unreserved of each budget of its path since it came (G2).
+/// A waiting request, with the lowest unreserved amount of each of its budgets since it arrived (G2).
 #[derive(Clone, Debug)]
 pub(crate) struct Wait {
     pub(crate) session: SessionId,
-    /// Before that it has patience, by any clock: no last call in line is its own.
+    /// The earliest end of the request's wait timeout on any clock. Until then, no last call can be its own.
     pub(crate) last_call_at: Duration,
-    /// Those of its path, and what it needs of each.
+    /// The request's budgets, and the amount that it needs of each.
     pub(crate) budgets: Vec<(BudgetId, u64)>,
     pub(crate) least: BTreeMap<BudgetId, i128>,
 }
 
-/// When a key was withdrawn.
+/// The times at which a key's revocation committed and at which its call returned.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Revocation {
     pub(crate) committed: Option<Duration>,
     pub(crate) returned: Option<Duration>,
 }
 
-/// The judge.
+/// The true state of a run, and the first violation found.
 #[derive(Debug, Default)]
 pub(crate) struct Checker {
     by_holding: BTreeMap<HoldingKey, TrueSpending>,
-    /// The highest limit that was ever set, or may have been.
+    /// The highest limit that each budget has had, or may have had.
     pub(crate) allowed: BTreeMap<BudgetId, u64>,
     pub(crate) rates: Rates,
-    /// Buckets that go by estimates.
+    /// The rate limits that reserve estimates.
     pub(crate) by_estimate: BTreeSet<BudgetId>,
-    /// Budgets of requests that run at the same time: G1 says of them that no more run than their limits (I11).
+    /// The concurrency limits. For them, G1 means that no more requests run at once than the limit allows
+    /// (I11).
     pub(crate) permits: BTreeSet<BudgetId>,
     pub(crate) overspending: Overspending,
-    /// Nodes whose journal was put back, or that were removed: what they overspent may never be told.
+    /// The nodes that were rolled back or removed. They may never report their overspend.
     pub(crate) lost: BTreeSet<NodeId>,
     pub(crate) waits: BTreeMap<usize, Wait>,
     pub(crate) revocations: BTreeMap<KeyId, Revocation>,
-    /// Digests of the history by index, whoever had it first.
+    /// The first applied-log digest seen at each index, and the node that had it.
     log_digests: BTreeMap<u64, ([u8; 32], usize)>,
     hashes: BTreeMap<u64, ([u8; 32], usize)>,
     leaders: BTreeSet<(u64, usize)>,
@@ -75,14 +77,14 @@ impl Checker {
         self.coverage.reach(state);
     }
 
-    /// A reservation came to nothing.
+    /// Records that reservations were released without a charge.
     pub(crate) fn released(&mut self, holdings: &[(HoldingKey, u64)]) {
         for (key, reserved) in holdings {
             self.by_holding.entry(*key).or_default().in_flight -= reserved;
         }
     }
 
-    /// Somebody holds so much, for which a provider will be asked (G1: it will never be more than is allowed).
+    /// Records reservations, and checks that bills plus reservations stay within the limit (G1).
     pub(crate) fn reserved(&mut self, holdings: &[(HoldingKey, u64)]) {
         for ((budget, window, session), amount) in holdings {
             self.by_holding.entry((*budget, *window, *session)).or_default().in_flight += amount;
@@ -96,7 +98,7 @@ impl Checker {
         }
     }
 
-    /// A provider bills.
+    /// Records a provider's bill.
     pub(crate) fn billed(
         &mut self,
         holdings: &[(HoldingKey, u64)],
@@ -110,12 +112,12 @@ impl Checker {
             spending.in_flight -= reserved;
             spending.billed += actual.min(*reserved);
             spending.excess += actual.saturating_sub(*reserved);
-            // When its session is over, a node tells of that as overspent.
+            // A node whose session has ended reports the excess as overspend.
             self.overspending.may_be_told(node, key.0, actual.saturating_sub(*reserved));
         }
     }
 
-    /// A request has ended whose provider billed so much.
+    /// Records that the client has seen the end of a response for which the provider billed `actual`.
     pub(crate) fn overrun_delivered(&mut self, holdings: &[(HoldingKey, u64)], actual: u64) {
         for (key, reserved) in holdings.iter().filter(|(_, reserved)| *reserved < actual) {
             self.by_holding.entry(*key).or_default().delivered_overrun += actual - reserved;
@@ -124,7 +126,7 @@ impl Checker {
         }
     }
 
-    /// Nobody will hear what it cost: its node charges the bound.
+    /// Records that a node will never learn a request's usage, and so charges its bound.
     pub(crate) fn charged_in_full(
         &mut self,
         holdings: &[(HoldingKey, u64)],
@@ -133,7 +135,7 @@ impl Checker {
     ) {
         for (key, reserved) in holdings {
             let then = stamps.get(&key.0).copied().unwrap_or_default();
-            // Of what goes by estimates the bound is beyond what was reserved, too.
+            // If the budget reserves estimates, the bound can exceed the reservation too.
             let beyond = bound.saturating_sub(actual.max(*reserved));
             self.rates.assumed(key.0, then, beyond);
             self.overspending.may_be_told(node, key.0, beyond);
@@ -141,7 +143,7 @@ impl Checker {
         }
     }
 
-    /// For each request that waits: what is unreserved now (G2).
+    /// Updates the lowest unreserved amounts of each waiting request (G2).
     pub(crate) fn sample_unreserved(
         &mut self,
         ledger: &Ledger,
@@ -168,8 +170,10 @@ impl Checker {
         self.waits = waits;
     }
 
-    /// What was granted by name counts as reserved, whether the request has taken it or not: an instant at which it was counted
-    /// twice looks scarcer than it was, which may hide a false denial and never makes one up.
+    /// Returns the amount of a budget that is unreserved in the whole cluster.
+    ///
+    /// A grant to a specific request counts as reserved, whether or not the request has taken it. Counting it
+    /// twice understates the result, which may hide a false denial but never invents one.
     fn unreserved(&self, ledger: &Ledger, budget: BudgetId) -> i128 {
         let Some(found) = ledger.budget(budget) else { return 0 };
         let account = found.current();
@@ -193,7 +197,7 @@ impl Checker {
         i128::from(found.limit_at(ledger.time()).get()) - gone - i128::from(closed + beyond + unreported)
     }
 
-    /// A request is turned away (G2).
+    /// Checks that a denial was justified (G2).
     pub(crate) fn denied(&mut self, number: usize, budget: BudgetId, (need, doubtful): (u64, u64)) {
         let least = self.waits.get(&number).and_then(|wait| wait.least.get(&budget)).copied();
         if let Some(least) = least.filter(|least| *least >= i128::from(need) + i128::from(doubtful)) {
@@ -204,7 +208,7 @@ impl Checker {
         }
     }
 
-    /// A node lets a request of a key through (G3).
+    /// Checks that a node does not admit a key too long after its revocation (G3).
     pub(crate) fn key_admitted(&mut self, key: KeyId, at: Duration, bound: Duration) {
         let Some(revocation) = self.revocations.get(&key).copied() else { return };
         if let Some(returned) = revocation.returned.filter(|returned| at > *returned) {
@@ -217,13 +221,13 @@ impl Checker {
         }
     }
 
-    /// What a node has come to, and by which way (I9).
+    /// Checks that all nodes have the same applied-log digest at `index` (I9).
     pub(crate) fn check_log_digest(&mut self, node: usize, index: u64, digest: [u8; 32]) {
         Self::check_equal(&mut self.log_digests, (node, index, digest))
             .unwrap_or_else(|what| self.violate("I9", what));
     }
 
-    /// The fingerprint of all of a node's state (I9).
+    /// Checks that all nodes have the same hash of their whole state at `index` (I9).
     pub(crate) fn check_state_hash(&mut self, node: usize, index: u64, digest: [u8; 32]) {
         Self::check_equal(&mut self.hashes, (node, index, digest))
             .unwrap_or_else(|what| self.violate("I9", what));
@@ -240,8 +244,10 @@ impl Checker {
         Err(format!("nodes {} and {} differ at entry {index}", of + 1, node + 1))
     }
 
-    /// A node says that it leads. Two may, of one term even: openraft orders votes by term and node. What they decide is held
-    /// against each other by I9.
+    /// Records that a node claims to lead.
+    ///
+    /// Two nodes may do so even in one term, because openraft orders votes by term and node. The checks of I9
+    /// catch conflicting decisions.
     pub(crate) fn observe_leader(&mut self, node: usize, term: u64) {
         let is_first = self.leaders.is_empty();
         if self.leaders.insert((term, node)) && !is_first {
@@ -249,8 +255,8 @@ impl Checker {
         }
     }
 
-    /// When everything is over (I3, I5, I6): the ledger says what providers billed, plus what was charged for the dead and for
-    /// those of whom nothing was heard.
+    /// Checks I3, I5 and I6 at the end of a run. The ledger must have charged the providers' bills, plus the
+    /// charges for crashes and for requests with unknown usage.
     pub(crate) fn check_at_end(
         &mut self,
         ledger: &Ledger,
@@ -261,7 +267,7 @@ impl Checker {
         overspent.unwrap_or_else(|broken| self.violate(&broken.id, broken.what));
         let admitted = self.rates.check(ledger);
         admitted.unwrap_or_else(|broken| self.violate(&broken.id, broken.what));
-        // Of a bucket what was used leaks out.
+        // Skip rate limits, whose usage is refilled.
         for (id, budget) in ledger.budgets().filter(|(_, budget)| budget.spec().kind.refill().is_none()) {
             for account in budget.accounts() {
                 let window = account.window().id;
@@ -282,7 +288,7 @@ impl Checker {
                 let of = format!("budget {id}, window {window}");
                 if overrun > excess || (loses_nothing && delivered_overrun > overrun) {
                     let what = format!(
-                        "{of}: {excess} billed beyond bounds, {delivered_overrun} told, {overrun} overrun"
+                        "{of}: {excess} billed beyond bounds, {delivered_overrun} delivered, {overrun} overrun"
                     );
                     self.violate("G1", what);
                 }
@@ -294,7 +300,7 @@ impl Checker {
                 }
                 if used > billed + assumed + crash {
                     let what =
-                        format!("{of}: {billed} billed, {assumed} unheard, {crash} crash, {used} charged");
+                        format!("{of}: {billed} billed, {assumed} assumed, {crash} crash, {used} charged");
                     self.violate("I6", what);
                 }
             }
@@ -302,7 +308,7 @@ impl Checker {
         }
     }
 
-    /// I6: what went beyond grants is charged once, as overrun or as overspent.
+    /// Checks that spending beyond grants is charged only once, as overrun or as overspend (I6).
     fn check_excess_charges(&mut self, id: BudgetId, budget: &Budget) {
         let charged = budget.accounts().map(|account| account.overrun().get() + account.overspend().get());
         let charged: u64 = charged.sum();
@@ -322,9 +328,12 @@ impl Checker {
     }
 }
 
-/// What others in line, whose patience is over, leave of what is unreserved, each taking all it needs or nothing. Which of them
-/// stand before the request is not known here: all count, but for one of its own session that needs the same, which is itself if it
-/// has no patience left. So little is left at most, and a denial that is false by that is false.
+/// Returns the part of `unreserved` that remains after each other last call takes all that it needs, or
+/// nothing.
+///
+/// The checker does not know which last calls are ahead of the request, so it counts them all. If the
+/// request's wait has timed out, it skips one of the same session and need, which may be the request itself.
+/// The result errs on the low side, so a denial that it shows to be false is really false.
 fn left_by_others(
     ledger: &Ledger,
     (budget, need): (BudgetId, u64),

@@ -1,4 +1,4 @@
-//! What happens in a run, drawn from its seed: the cluster, its traffic, and what goes wrong.
+//! The input of a run, generated from its seed: the cluster, the requests and the faults.
 
 use crate::random_streams::SeededRng;
 use crate::simulated_host::crash_trigger::CrashPoint;
@@ -9,38 +9,38 @@ use quorate_simulator::Listed;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// A whole run.
+/// The input of one run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Plan {
-    /// The number it was made from.
+    /// The seed that generated the plan.
     pub seed: u64,
     pub(crate) nodes: usize,
     pub(crate) latency: Latency,
-    /// The longest a sync takes, in microseconds.
+    /// The longest duration of a sync, in microseconds.
     pub(crate) sync_us: u64,
-    /// A snapshot is taken after so many entries, and so many are kept before it.
+    /// The number of log entries between snapshots, and the number kept before a snapshot.
     pub(crate) snapshots: (u64, u64),
-    /// By how many parts in a million each node's clock runs fast.
+    /// The parts per million by which each node's clock runs fast.
     pub(crate) ppm: Vec<i64>,
-    /// So long before a full minute by the day the run begins.
+    /// The wall-clock time from the start of the run to a minute boundary.
     pub(crate) before_minute_ms: u64,
-    /// For how long traffic and faults go on.
+    /// The duration of the traffic and the faults.
     pub(crate) runs_ms: u64,
-    /// When keys are revoked.
+    /// The time at which keys are revoked.
     pub(crate) revoke_ms: u64,
-    /// Limits of the shared budget (for ever), of the shared budget (by the minute), and of each key.
+    /// The limits of the shared lifetime budget, the shared per-minute budget, and each key's own budget.
     pub(crate) limits: [u64; 3],
-    /// Of one key: how many requests run at the same time, and how fast it may spend.
+    /// The concurrency limit of one key. `bucket` is the same key's rate limit.
     pub(crate) permits: u64,
     pub(crate) bucket: (Refill, u64, Reserve),
-    /// Keys whose requests go on without a quorum, whatever they cost.
+    /// The keys that may overspend without a quorum.
     pub(crate) open_keys: Vec<usize>,
     pub(crate) requests: Vec<RequestPlan>,
     pub(crate) limit_changes: Vec<(u64, u64)>,
     pub(crate) faults: Vec<Fault>,
 }
 
-/// One request.
+/// A planned request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct RequestPlan {
     pub(crate) at_ms: u64,
@@ -48,7 +48,7 @@ pub(crate) struct RequestPlan {
     pub(crate) key: usize,
     pub(crate) most: u64,
     pub(crate) least: u64,
-    /// What it is expected to use, where a budget goes by that.
+    /// The estimated usage, for budgets that reserve estimates.
     pub(crate) expected: u64,
     pub(crate) actual: u64,
     pub(crate) takes_ms: u64,
@@ -56,22 +56,22 @@ pub(crate) struct RequestPlan {
     pub(crate) provider: Provider,
 }
 
-/// What its provider does.
+/// The behaviour of a request's provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Provider {
-    /// Works and says what it cost.
+    /// Responds and reports its usage.
     Tells,
-    /// Does not say what it cost.
+    /// Bills, but does not report its usage.
     LosesUsage,
-    /// Breaks off in the middle of its answer, and bills when it is done nevertheless.
+    /// Breaks off its response midway, but still bills when it has finished.
     BreaksOff,
-    /// Answers that it has failed, and bills nothing.
+    /// Responds with an error, and bills nothing.
     Fails,
-    /// Bills so much more than was reserved.
+    /// Bills this much more than the bound.
     Overbills(u64),
-    /// Says nothing for longer than anybody waits, and bills then.
+    /// Responds and bills only after the node has timed out.
     Hangs,
-    /// Never says anything, and bills nothing.
+    /// Never responds, and bills nothing.
     IsGone,
 }
 
@@ -90,7 +90,7 @@ impl Provider {
 }
 
 impl RequestPlan {
-    /// One that asks for little and is quickly over.
+    /// Returns a cheap and short request.
     pub(crate) const fn small() -> Self {
         Self {
             at_ms: 0,
@@ -107,7 +107,7 @@ impl RequestPlan {
     }
 }
 
-/// Something that goes wrong.
+/// A planned fault.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Fault {
     pub(crate) at_ms: u64,
@@ -115,58 +115,58 @@ pub(crate) struct Fault {
     pub(crate) what: FaultKind,
 }
 
-/// Whom it meets.
+/// The node that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FaultTarget {
     Node(usize),
-    /// Whoever leads at that moment.
+    /// The node that leads when the fault begins.
     Leader,
 }
 
-/// What goes wrong.
+/// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FaultKind {
-    /// The process dies.
+    /// The process is killed.
     Kill(FaultTarget),
-    /// The machine is gone.
+    /// The machine disappears without closing its connections.
     Vanish(FaultTarget),
-    /// Neither heard nor hearing.
+    /// The node is partitioned in both directions.
     CutOff(FaultTarget),
-    /// What is sent to it is lost.
+    /// No traffic reaches the node.
     Deafen(FaultTarget),
-    /// What it sends is lost.
+    /// No traffic leaves the node.
     Mute(FaultTarget),
-    /// From one to the other nothing gets through.
+    /// No traffic gets from the first node to the second.
     OneWay(usize, usize),
-    /// Two nodes do not see each other.
+    /// Two nodes cannot reach each other.
     Pair(usize, usize),
-    /// The nodes up to there do not see those behind.
+    /// The nodes below this index are partitioned from the others.
     Split(usize),
-    /// The same, but one sees both sides.
+    /// The cluster is split in two, but this node reaches both halves.
     Bridge(usize),
-    /// The machine stands still.
+    /// The machine is paused.
     Pause(FaultTarget),
-    /// Its time of day jumps by so many milliseconds.
+    /// The machine's wall clock jumps by this many milliseconds.
     Jump(FaultTarget, i64),
-    /// The connections between two nodes break.
+    /// The connections between two nodes are reset.
     Reset(usize, usize),
-    /// All its connections break again and again.
+    /// All connections of a node are reset repeatedly.
     Shake(usize),
-    /// Its process dies, and an old copy of its journal is put in place of the journal.
+    /// The node restarts with an old copy of its journal.
     RollBack(FaultTarget),
-    /// Its process dies, and one begins with an old copy of all its files.
+    /// The node restarts with an old copy of all its files.
     Copy(FaultTarget),
-    /// Syncs take up to so many microseconds.
+    /// Syncs take up to this many microseconds.
     SlowDisk(FaultTarget, u64),
-    /// The process dies at the next such moment.
+    /// The node crashes when it next reaches the crash point.
     Trip(FaultTarget, CrashPoint),
-    /// Two camps that do not see each other both need the vote of whoever leads, who dies again and again while it votes.
+    /// Two partitions both need the leader's vote, and the leader crashes repeatedly while voting.
     Contest,
     /// Leadership is handed over.
     Transfer,
-    /// The process is told to stop, and started again.
+    /// The node shuts down gracefully and restarts.
     Drain(FaultTarget),
-    /// Somebody takes a node for dead that is not, and ends its session.
+    /// An operator wrongly declares a node dead, which ends its session.
     Expire(FaultTarget),
     /// Another node joins.
     Join,
@@ -183,7 +183,7 @@ fn bucket(rng: &SeededRng) -> (Refill, u64, Reserve) {
     (refill, capacity, if rng.per_mille(500) { Reserve::Estimate } else { Reserve::Bound })
 }
 
-/// A time of day jumps by some minutes, or by hours, forward or back.
+/// The largest sizes of a small and of a large clock jump.
 const MINUTES_MS: u64 = 120_000;
 const HOURS_MS: u64 = 10_000_000;
 
@@ -208,11 +208,11 @@ impl Listed for Plan {
 
 /// The route that all requests name.
 pub(crate) const ROUTE: &str = "gpt";
-/// Keys that send requests. The last of them is revoked on the way.
+/// The number of keys that send requests. The last one is revoked during the run.
 pub(crate) const KEYS: usize = 4;
 
 impl Plan {
-    /// The run of a seed.
+    /// Generates the plan of `seed`.
     #[must_use]
     pub fn of(seed: u64) -> Self {
         let rng = SeededRng::of(seed, 1);
@@ -248,7 +248,7 @@ impl Plan {
         if rng.per_mille(350) {
             plan.draw_leader_isolation(&rng);
         }
-        // Last, so that the rest of a seed stays what it was.
+        // Draw this last, so that it changes nothing else in a seed's plan.
         if rng.per_mille(150) {
             plan.draw_copy(&rng);
         }
@@ -256,7 +256,7 @@ impl Plan {
         plan
     }
 
-    /// What there is to say about it, but for its requests.
+    /// Returns the plan without its requests, for printing.
     #[must_use]
     pub fn summary(&self) -> Self {
         Self { requests: Vec::new(), ..self.clone() }
@@ -264,7 +264,7 @@ impl Plan {
 
     fn draw_requests(&mut self, rng: &SeededRng) {
         let count = rng.within(60..260);
-        // As good as can be, or far too low for most.
+        // Estimates range either up to the bound, or only up to a quarter of it, which is too low for most.
         let expected_of = [1, 4][rng.index(2)];
         for _ in 0..count {
             let most = rng.within(10..200);
@@ -284,11 +284,11 @@ impl Plan {
         }
         self.requests.sort_by_key(|request| request.at_ms);
         let demand: u64 = self.requests.iter().map(|request| request.actual).sum();
-        // Between plenty, and so little that most are turned away.
+        // Limits range from ample to so low that most requests are denied.
         let part = |least, most| (demand * rng.within(least..most) / 1_000).max(50);
         self.limits = [part(200, 1_300), part(200, 1_300), part(80, 600)];
         if rng.per_mille(100) {
-            // Larger than the whole budget.
+            // Make one request larger than the whole budget.
             let request = &mut self.requests[rng.index(usize::try_from(count).unwrap_or(1))];
             request.most = self.limits[1] + 1;
             request.least = request.most;
@@ -326,7 +326,7 @@ impl Plan {
         self.faults.push(Fault { at_ms, for_ms, what: FaultKind::Copy(target) });
     }
 
-    /// A leader is out of reach until long after another has taken its place, and keys are revoked meanwhile.
+    /// Isolates the leader until long after another has been elected, and revokes the keys in the meantime.
     fn draw_leader_isolation(&mut self, rng: &SeededRng) {
         let (at_ms, for_ms) = (rng.within(500..self.runs_ms - 3_000), rng.within(3_000..7_000));
         let leader = FaultTarget::Leader;

@@ -1,5 +1,7 @@
-//! Each run in a process of its own: what threads have drawn and counted is not reset between runs, and a run that hangs or dies
-//! takes nobody with it.
+//! Runs each plan in a process of its own.
+//!
+//! Thread-local generators and counters are not reset between runs. A run that hangs or crashes must also not
+//! affect the others.
 
 use crate::coverage_states::Reached;
 use crate::random_plan::Plan;
@@ -7,7 +9,7 @@ use crate::run_phases::Report;
 use quorate_simulator::{Counts, Outcome, Violation};
 use std::process::{Command, Stdio};
 
-/// Runs this program for one seed.
+/// Runs the current executable for one seed.
 #[must_use]
 pub fn outcome_of(seed: u64) -> Outcome<Reached> {
     let report =
@@ -16,7 +18,7 @@ pub fn outcome_of(seed: u64) -> Outcome<Reached> {
     Outcome { violation, coverage, trace: digest, counts: Counts { admitted, denied, entries, simulated_ms } }
 }
 
-/// The same for a plan, with its story.
+/// Runs the current executable for a plan, and returns the report with its story.
 #[must_use]
 pub fn report_of(plan: &Plan) -> Report {
     let file = std::env::temp_dir().join(format!("quorate-plan-{}.json", std::process::id()));
@@ -30,7 +32,7 @@ pub fn report_of(plan: &Plan) -> Report {
     report.unwrap_or_else(|what| crash_report(plan.seed, what))
 }
 
-/// A process that dies is a broken promise.
+/// Returns a report that treats a failed child process as a violation.
 fn crash_report(seed: u64, what: String) -> Report {
     let violation = Some(Violation { id: "process".to_owned(), what });
     Report { seed, violation, ..Report::default() }

@@ -1,4 +1,5 @@
-//! One run: a cluster is founded and grown, traffic and harm go on for a while, everything is healed, and the judge closes the books.
+//! The phases of a run: bootstrap the cluster, apply traffic and faults, heal the faults, and check the
+//! result.
 
 use crate::cluster::shared_state::{LiveNode, World, node_id};
 use crate::coverage_states::Reached;
@@ -24,46 +25,46 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// Longer than anything takes when nothing is wrong: then somebody waits for ever.
+/// Longer than any step takes in a healthy cluster. A longer wait counts as a hang.
 const LIVENESS_TIMEOUT: Duration = Duration::from_secs(30);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// A request that fits is admitted in this time once all is well.
+/// The time in which a healed cluster must admit a request that fits its budget.
 const ADMITTED_WITHIN: Duration = Duration::from_secs(5);
-/// The number of a key whose requests spend no budget.
+/// The number of the key that probes revocation. Its requests use no budget.
 const PROBE_KEY: u64 = 60;
-/// Log time that moves so far at once, or stays so far behind, follows a clock that jumped.
+/// A jump or lag of log time above this size is attributed to a clock jump.
 const CLOCK_JUMP_THRESHOLD: Span = Span::from_millis(1_800_000);
-/// The longest a run takes, in simulated time.
+/// The longest duration of a run, in simulated time.
 const RUN_MAX: Duration = Duration::from_secs(300);
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
     /// The seed.
     pub seed: u64,
-    /// The first broken promise, if any.
+    /// The first violation, if any.
     pub violation: Option<Violation>,
-    /// What was reached.
+    /// The states that the run reached.
     pub coverage: Coverage<Reached>,
     /// A digest of everything that happened.
     pub digest: u64,
     /// Requests that were sent to a provider.
     pub admitted: u64,
-    /// Requests that were turned away.
+    /// Requests that were denied.
     pub denied: u64,
-    /// Entries of the log.
+    /// Log entries.
     pub entries: u64,
     /// Milliseconds of simulated time.
     pub simulated_ms: u64,
-    /// What happened, if it was to be told.
+    /// The run's events, one per line. Empty unless the story was requested.
     pub story: Vec<String>,
 }
 
-/// Runs a plan. Once a process: what threads draw is not reset.
+/// Runs a plan. Call it only once per process, because thread-local generators are not reset.
 ///
 /// # Panics
-/// When the runtime cannot be built.
+/// If the runtime cannot be built.
 #[must_use]
 pub fn run(plan: &Plan, with_story: bool) -> Report {
     seed_this_thread(plan.seed ^ 0x5eed);
@@ -92,7 +93,7 @@ pub fn run(plan: &Plan, with_story: bool) -> Report {
             story: world.story.lines(),
         }
     });
-    // Nothing waits for what is left: it has no disk and no network, or nothing to do.
+    // Do not wait for the remaining tasks. They have no disk and no network, or nothing to do.
     runtime.shutdown_background();
     report
 }
@@ -102,23 +103,23 @@ fn runtime(seed: u64) -> tokio::runtime::Runtime {
     let rng_seed = tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes());
     let mut builder = tokio::runtime::Builder::new_current_thread();
     let built = builder.enable_time().start_paused(true).rng_seed(rng_seed).build();
-    built.expect("a runtime without I/O needs nothing of the system")
+    built.expect("a runtime without I/O needs no system resources")
 }
 
-/// Without that flag runs are not repeatable, because tokio draws lots of its own.
+/// Builds an unseeded runtime. Without `tokio_unstable`, Tokio's own random choices make runs unrepeatable.
 #[cfg(not(tokio_unstable))]
 fn runtime(_seed: u64) -> tokio::runtime::Runtime {
     let built = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    built.expect("a runtime without I/O needs nothing of the system")
+    built.expect("a runtime without I/O needs no system resources")
 }
 
-/// Whether the same seed gives the same run: only if the runtime's lots can be seeded.
+/// Whether the same seed gives the same run. This requires a build that can seed Tokio's generator.
 pub const IS_REPEATABLE: bool = cfg!(tokio_unstable);
 
-/// What the run began with.
+/// The budgets and keys that the bootstrap created.
 struct Setup {
     shared: BudgetId,
-    /// The keys that will be revoked: one that requests come with, and one that spends nothing.
+    /// The keys to revoke: one that planned requests use, and the probe key.
     revoked: [KeyId; 2],
     texts: Arc<[String]>,
 }
@@ -126,9 +127,9 @@ struct Setup {
 impl World {
     async fn run_phases(self: Arc<Self>) {
         let Some(setup) = self.bootstrap().await else {
-            return self.violate("live", "the cluster was not founded".to_owned());
+            return self.violate("live", "the bootstrap failed".to_owned());
         };
-        self.story.tell(|| "the cluster stands".to_owned());
+        self.story.tell(|| "the cluster is ready".to_owned());
         let until = self.at() + Duration::from_millis(self.plan.runs_ms);
         self.spawn(self.clone().send_requests(setup.texts.clone()));
         self.spawn(self.clone().inject_faults());
@@ -147,12 +148,12 @@ impl World {
         }
         self.heal().await;
         let (Ok(registers), Ok(keys)) = (registers.await, keys.await) else {
-            return self.violate("live", "an operator was never answered".to_owned());
+            return self.violate("live", "an operator never received a response".to_owned());
         };
         self.check_recovery(registers, &keys).await;
     }
 
-    /// Does something aside, and brings back what came of it.
+    /// Spawns a task, and returns a receiver for its result.
     fn spawn_with_result<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,
@@ -162,14 +163,15 @@ impl World {
         result
     }
 
-    /// Whether a node is in the table, as one that runs knows.
+    /// Returns whether any serving node has this node in its membership table.
     fn is_member(&self, index: usize) -> bool {
         let known =
             |alive: &Arc<LiveNode>| alive.replica.state().membership.read().get(node_id(index)).is_some();
         self.all_alive().iter().any(known)
     }
 
-    /// Gives every member a seat at once, an even number too: what matters here begins after that.
+    /// Makes every member a voter at once, even if their number is even. The behaviour under test begins
+    /// later.
     async fn make_all_voters(&self) {
         while let Some(alive) = self.random_alive() {
             let (expected, voters) = {
@@ -292,7 +294,7 @@ impl World {
     fn cover_log_time(&self, ledger: &Ledger) {
         let now = ledger.time();
         let before = std::mem::replace(&mut *self.log_time.lock(), now);
-        // The first look says nothing.
+        // The first poll has nothing to compare with.
         if before != LogTime::default() && now.since(before) > CLOCK_JUMP_THRESHOLD {
             self.reach(Reached::LogTimeLeapt);
         }
@@ -330,7 +332,7 @@ impl World {
         tokio::time::timeout(LIVENESS_TIMEOUT, reached).await.is_ok()
     }
 
-    /// Everything is well again: ways are open, machines run, and all that belong to the cluster are up.
+    /// Ends all faults: restores links and disks, resumes machines, and starts every member that is down.
     async fn heal(self: &Arc<Self>) {
         self.story.tell(|| "everything is healed".to_owned());
         self.is_healed.store(true, Ordering::Relaxed);
@@ -364,18 +366,18 @@ impl World {
     }
 
     async fn check_recovery(self: &Arc<Self>, mut registers: Registers, keys: &[KeyId]) {
-        // What was begun before goes on for a while: late deaths come back, drains end.
+        // Faults that began earlier take time to end: crashed nodes restart and drains finish.
         if !self.wait_for(|| self.is_healthy()).await {
-            return self.violate("live", format!("not all serve again: {}", self.describe()));
+            return self.violate("live", format!("not all nodes recovered: {}", self.describe()));
         }
         self.read_all_registers(&mut registers).await;
         self.check_keys(keys);
         self.probe().await;
         let idle = || self.all_alive().iter().all(|alive| alive.busy.load(Ordering::Relaxed) == 0);
         if !self.wait_for(idle).await {
-            return self.violate("L2", "a request is never served nor turned away".to_owned());
+            return self.violate("L2", "a request was neither served nor rejected".to_owned());
         }
-        // Providers may still work for nodes that are gone.
+        // Providers may still be working for crashed nodes.
         tokio::time::sleep(Duration::from_secs(4)).await;
         self.close().await;
     }
@@ -391,8 +393,10 @@ impl World {
         }
     }
 
-    /// A request that fits is admitted on every node; at once, but where somebody has ended the node's session: the node hears of
-    /// that when it speaks the next time, and whoever made it speak is told to try again.
+    /// Checks that every node admits a request that fits its budget.
+    ///
+    /// The request is retried, because a node whose session was expired learns that only at its next sync. It
+    /// rejects the request that caused that sync.
     async fn probe(self: &Arc<Self>) {
         let (Some(alive), text) = (self.random_alive(), key_text(50)) else { return };
         let created =
@@ -414,12 +418,12 @@ impl World {
                 }
             };
             if tokio::time::timeout(ADMITTED_WITHIN, served).await.is_err() {
-                self.violate("live", format!("node {} does not serve what fits", alive.process.node + 1));
+                self.violate("live", format!("node {} rejects a request that fits", alive.process.node + 1));
             }
         }
     }
 
-    /// All sessions are closed, and the books compared.
+    /// Closes all sessions, and compares the ledger with the providers' bills.
     async fn close(self: &Arc<Self>) {
         let all = self.all_alive();
         all.iter().for_each(|alive| alive.stop_funds.cancel());
@@ -435,7 +439,7 @@ impl World {
             histories.windows(2).all(|pair| pair[0] == pair[1])
         };
         if !self.wait_for(same).await {
-            return self.violate("live", "not all apply the same".to_owned());
+            return self.violate("live", "the nodes did not reach the same log index".to_owned());
         }
         for alive in &all {
             let hash = alive.replica.state().hash();
@@ -449,10 +453,10 @@ impl World {
         if let Err(broken) = ledger.validate() {
             self.violate(broken.id, broken.what);
         }
-        // A node whose removal nobody confirmed is a member, and does not come back either.
+        // A node whose removal was not confirmed may still be a member, but it does not return either.
         let members = all.iter().map(|alive| alive.replica.node()).collect();
-        // What a node that was taken for dead had not reported yet is in doubt with all it held.
-        // Restoring an old journal, alone or with all files, erases overrun that was not yet reported.
+        // The unreported overrun of an expired node is in doubt, along with its grants. Restoring an old
+        // journal, alone or with all files, erases overrun that was not yet reported.
         let is_loss = |fault: &Fault| {
             matches!(
                 fault.what,
@@ -482,7 +486,7 @@ impl World {
     }
 }
 
-/// Whether more was used of a bucket that goes by estimates than it holds and has leaked.
+/// Returns whether a rate limit that reserves estimates has used more than its capacity plus its refill.
 fn is_in_debt(budget: &Budget) -> bool {
     let used = budget.current().used().saturating_add(budget.current().overrun());
     budget.spec().reserve == Reserve::Estimate && used > budget.limit()

@@ -1,11 +1,11 @@
-//! What has happened, for people; and a digest of it, by which two runs are compared.
+//! A run's story, which is its readable event log, and the digest by which two runs are compared.
 
 use crate::simulated_time::{millis, now};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::Instant;
 
-/// The story of a run.
+/// The event log and the digest of a run.
 #[derive(Debug)]
 pub(crate) struct Story {
     start: Instant,
@@ -18,7 +18,7 @@ impl Story {
         Self { start, digest: AtomicU64::new(0), lines: with_story.then(Mutex::default) }
     }
 
-    /// Something that belongs to the digest alone.
+    /// Adds `words` and the current time to the digest, without a line in the story.
     pub(crate) fn mix(&self, words: &[u64]) {
         let at = u64::try_from((now() - self.start).as_micros()).unwrap_or(u64::MAX);
         let mixed = words.iter().fold(self.digest.load(Ordering::Relaxed) ^ at, |digest, word| {
@@ -27,7 +27,7 @@ impl Story {
         self.digest.store(mixed, Ordering::Relaxed);
     }
 
-    /// Something that people want to read.
+    /// Adds a line to the story, if one is kept. The call changes the digest, but the line's text does not.
     pub(crate) fn tell(&self, line: impl FnOnce() -> String) {
         self.mix(&[1]);
         if let Some(lines) = &self.lines {

@@ -1,5 +1,7 @@
-//! A node: what `quorate serve` builds, but for its servers. The replica, the journal, the treasurer and the ticker are the real
-//! ones, and so is everything below them down to the host.
+//! Starts, watches and drains a node, built like that of `quorate serve` but without its servers.
+//!
+//! The replica, the journal, the funds worker and the log ticker are real, as is everything below them down
+//! to the host.
 
 use crate::cluster::shared_state::{LiveNode, World};
 use crate::coverage_states::Reached;
@@ -26,18 +28,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// Where the journal is.
+/// The journal's directory.
 pub(crate) const JOURNAL: &str = "/node/journal";
 
-/// As long as a node has to return its grants when it is told to stop.
+/// The time that a draining node has to return its grants.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
-/// Longer than any clock jumps.
+/// A lifetime for join tokens that is longer than any clock jump.
 const TOKEN_TTL: Span = Span::from_millis(60 * 24 * 60 * 60 * 1_000);
-/// Between two tries to join.
+/// The delay between attempts to join.
 const JOIN_PAUSE: Duration = Duration::from_millis(500);
 
 impl World {
-    /// Starts what is on a machine.
+    /// Starts the node's process on a machine, unless it is already running.
     pub(crate) fn boot(self: &Arc<Self>, index: usize) {
         if self.state(index).process.is_some() {
             return;
@@ -102,7 +104,8 @@ impl World {
         }
     }
 
-    /// Resumes if there is something to resume, and joins otherwise, until it succeeds.
+    /// Resumes from the node's disk if it has an identity. Otherwise creates or joins the cluster, retrying
+    /// until that succeeds.
     async fn start(
         &self,
         process: &Arc<Process>,
@@ -130,7 +133,7 @@ impl World {
         }
     }
 
-    /// As an operator does: has any node make a token, and names all others as seeds.
+    /// Creates a join token on a random node, as an operator would, with all other nodes as seeds.
     async fn token(&self, index: usize) -> JoinToken {
         loop {
             if let Some(other) = self.random_alive()
@@ -176,12 +179,12 @@ impl World {
         Replica::start_on(host, settings, (clock.clone(), metrics), start).await
     }
 
-    /// Whether an old copy of all its files is on a machine, and nobody has let its node in yet.
+    /// Returns whether a machine has an old copy of its files that the cluster has not accepted yet.
     fn is_copy(&self, index: usize) -> bool {
         self.state(index).newer_disk.is_some()
     }
 
-    /// From now on its files are those of the node.
+    /// Waits until the cluster accepts an old copy, and then discards the newer files.
     async fn adopt_copy(self: Arc<Self>, alive: Arc<LiveNode>) {
         alive.replica.takes_part().await;
         if self.state(alive.process.node).newer_disk.take().is_some() {
@@ -189,7 +192,7 @@ impl World {
         }
     }
 
-    /// As an operator does who is told that it was an old copy.
+    /// Restarts a node from its newer files, as an operator would after the cluster has refused the old copy.
     fn put_newer_back(self: &Arc<Self>, index: usize, copy_boot: BootId) {
         let Some(newer) = self.state(index).newer_disk.take() else { return };
         self.crash(index, CrashKind::Killed);
@@ -200,7 +203,8 @@ impl World {
 
     /// Returns whether the cluster registered the start of a copy that had already given up.
     ///
-    /// The copy's request can be delayed at a paused leader. Once it commits, the copy is the node's directory.
+    /// The copy's request can be delayed at a paused leader. Once it commits, the copy is the node's
+    /// directory.
     fn has_registered_refused_copy(&self, alive: &LiveNode) -> bool {
         let copy_boot = self.state(alive.process.node).refused_copy.as_ref().map(|(boot, _)| *boot);
         let registered = |other: Arc<LiveNode>| {
@@ -218,7 +222,7 @@ impl World {
         self.boot(index);
     }
 
-    /// What the journal of a node that comes back says, beside what the others know.
+    /// Records whether a restarting node's journal was rolled back, or has a watermark above its grant.
     fn cover_journal(&self, journal: &Journal, node: NodeId) {
         let (Some(other), Ok(marks)) = (self.furthest(), journal.load()) else { return };
         let ledger = other.replica.state().ledger.read();
@@ -256,7 +260,7 @@ impl World {
                 let (world, index) = (self.clone(), alive.process.node);
                 self.spawn(async move { world.put_copy_back(index) });
             }
-            // openraft may end before anybody has told it.
+            // On a removed node, openraft may stop before the node learns of its removal.
             Err(RunError::Raft(_)) if self.state(alive.process.node).is_out => {}
             Err(error) => self.violate("run", format!("node {node}: {error}")),
         }
@@ -272,7 +276,7 @@ impl World {
         }
     }
 
-    /// Looks at the node whenever it has applied something.
+    /// Checks the node, and records coverage, whenever it has applied log entries.
     async fn check_applied(self: Arc<Self>, alive: Arc<LiveNode>) {
         let mut applied = alive.replica.applied();
         let (index, storage) = (alive.process.node, self.machines[alive.process.node].storage.clone());
@@ -310,7 +314,7 @@ impl World {
         }
     }
 
-    /// A revocation is committed when the first node shows it.
+    /// Records a revocation as committed when the first node applies it.
     fn note_revocations(&self, alive: &LiveNode) {
         let at = self.at();
         let catalog = alive.replica.state().catalog.read();
@@ -323,7 +327,7 @@ impl World {
         }
     }
 
-    /// Stops a node in order, as SIGTERM does, and starts it again after a while.
+    /// Stops a node gracefully, as SIGTERM does, and restarts it after `pause`.
     pub(crate) async fn drain(self: Arc<Self>, index: usize, pause: Duration) {
         let Some(alive) = self.alive(index) else { return };
         if std::mem::replace(&mut self.state(index).drains, true) {
@@ -335,7 +339,7 @@ impl World {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        // Requests that do not end in time are left to the journal.
+        // The journal settles the requests that do not end in time.
         let _ = tokio::time::timeout(DRAIN_TIMEOUT, finished).await;
         alive.stop_funds.cancel();
         let _ = tokio::time::timeout(DRAIN_TIMEOUT * 3, alive.funds_stopped.cancelled()).await;

@@ -1,4 +1,4 @@
-//! All there is in a run, and who is alive in it.
+//! The state that all tasks of a run share, and queries about the running nodes.
 
 use crate::coverage_states::Reached;
 use crate::invariant_checker::Checker;
@@ -27,7 +27,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// All there is in a run.
+/// The shared state of a run.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) plan: Plan,
@@ -36,18 +36,18 @@ pub(crate) struct World {
     pub(crate) network: Arc<SimNetwork>,
     pub(crate) rng: SeededRng,
     pub(crate) checker: Mutex<Checker>,
-    /// The windows that were open when somebody looked last, and how many stood in line for them.
+    /// Each budget's open window and queue length at the last poll.
     pub(crate) windows: Mutex<BTreeMap<BudgetId, (WindowId, usize)>>,
-    /// Log time when somebody looked last.
+    /// The log time at the last poll.
     pub(crate) log_time: Mutex<LogTime>,
-    /// Whether nothing goes wrong any more.
+    /// Whether the fault phase has ended.
     pub(crate) is_healed: AtomicBool,
     pub(crate) machines: Vec<Machine>,
-    /// What outlives nodes: providers, clients, operators, faults.
+    /// The tasks that outlive nodes: providers, clients, operators and faults.
     tasks: Mutex<JoinSet<()>>,
 }
 
-/// A machine, and the node on it.
+/// A simulated machine, which hosts one node.
 #[derive(Debug)]
 pub(crate) struct Machine {
     pub(crate) storage: Arc<Storage>,
@@ -56,18 +56,18 @@ pub(crate) struct Machine {
     pub(crate) state: Mutex<MachineState>,
 }
 
-/// What is on a machine now.
+/// The part of a machine's state that changes as its node starts and stops.
 #[derive(Debug, Default)]
 pub(crate) struct MachineState {
-    /// The process, from its start on.
+    /// The node's process, from the moment it starts.
     pub(crate) process: Option<Arc<Process>>,
-    /// The same once it is a member and serves.
+    /// The node, once it is a member and serves.
     pub(crate) alive: Option<Arc<LiveNode>>,
-    /// Whether it is stopping in order.
+    /// Whether the node is draining.
     pub(crate) drains: bool,
     /// Whether the node was removed for good, or has not joined yet.
     pub(crate) is_out: bool,
-    /// What was on its disk when an old copy was put there, until that takes part or is refused.
+    /// The files that an old copy replaced, until the cluster accepts or refuses that copy.
     pub(crate) newer_disk: Option<Image>,
     /// The last old copy that was refused, and the boot id that it started with.
     pub(crate) refused_copy: Option<(BootId, Image)>,
@@ -107,7 +107,7 @@ impl World {
         }
     }
 
-    /// Since the run began.
+    /// Returns the time since the run began.
     pub(crate) fn at(&self) -> Duration {
         now() - self.start
     }
@@ -143,23 +143,23 @@ impl World {
         self.checker.lock().violation.is_some()
     }
 
-    /// The node that serves at a place.
+    /// Returns the node on a machine, if it is serving.
     pub(crate) fn alive(&self, index: usize) -> Option<Arc<LiveNode>> {
         self.state(index).alive.clone()
     }
 
-    /// All that serve.
+    /// Returns all serving nodes.
     pub(crate) fn all_alive(&self) -> Vec<Arc<LiveNode>> {
         (0..self.machines.len()).filter_map(|index| self.alive(index)).collect()
     }
 
-    /// Some node that serves, drawn by lot.
+    /// Returns a random serving node.
     pub(crate) fn random_alive(&self) -> Option<Arc<LiveNode>> {
         let all = self.all_alive();
         (!all.is_empty()).then(|| all[self.rng.index(all.len())].clone())
     }
 
-    /// The one that has applied most.
+    /// Returns the serving node that has applied the most log entries.
     pub(crate) fn furthest(&self) -> Option<Arc<LiveNode>> {
         self.all_alive()
             .into_iter()
@@ -177,18 +177,19 @@ impl World {
         leaders
     }
 
-    /// Where whoever leads is; of two, the one of the later term.
+    /// Returns the leader's index. If several nodes claim to lead, the one with the latest term wins.
     pub(crate) fn leader(&self) -> Option<usize> {
         self.leaders().pop().map(|(_, index)| index)
     }
 
-    /// A leader whose place another has taken, and does not know it. In openraft's order of votes two may lead in one term.
+    /// Returns a leader that does not know that it has been replaced. In openraft's order of votes, two nodes
+    /// may even lead in the same term.
     pub(crate) fn former_leader(&self) -> Option<Arc<LiveNode>> {
         let leaders = self.leaders();
         (leaders.len() > 1).then(|| self.alive(leaders[0].1)).flatten()
     }
 
-    /// One that has heard of the latest term.
+    /// Returns a node that knows the latest term.
     pub(crate) fn up_to_date(&self) -> Option<Arc<LiveNode>> {
         let all = self.all_alive().into_iter();
         all.max_by_key(|alive| (alive.replica.status().term, alive.replica.leader().borrow().is_some()))
@@ -201,7 +202,7 @@ impl World {
         }
     }
 
-    /// Looks at the cluster: who leads, what is unreserved, how budgets are handed out.
+    /// Gives the checker the current leaders and the unreserved amounts.
     pub(crate) fn observe(&self) {
         for alive in self.all_alive() {
             let status = alive.replica.status();
@@ -212,7 +213,7 @@ impl World {
         self.sample_unreserved();
     }
 
-    /// Buckets are judged by what the ledger has heard of, as far as anybody knows.
+    /// Gives the rate-limit oracle the most advanced ledger.
     pub(crate) fn observe_rate_limits(&self) {
         if let Some(furthest) = self.furthest() {
             let ledger = furthest.replica.state().ledger.read();
@@ -232,7 +233,7 @@ impl World {
         }
     }
 
-    /// Whether the ledger, as far as anybody knows, has granted the node something it has not reported.
+    /// Returns whether the most advanced ledger shows outstanding grants for a node.
     pub(crate) fn holds_grants(&self, index: usize) -> bool {
         let Some(furthest) = self.furthest() else { return false };
         let Some(node) = self.alive(index).map(|alive| alive.replica.node()) else { return false };
@@ -244,14 +245,14 @@ impl World {
         ledger.budgets().any(|(_, budget)| budget.accounts().any(holds))
     }
 
-    /// Whether a node has overspent something of which the ledger has not heard.
+    /// Returns whether a node has overspend that the ledger does not know of.
     fn has_overspent(&self, index: usize) -> bool {
         let Some(furthest) = self.furthest() else { return false };
         let ledger = furthest.replica.state().ledger.read();
         self.checker.lock().overspending.untold_by(node_id(index), &ledger) > 0
     }
 
-    /// Ends what is on a machine.
+    /// Ends the process on a machine, and applies the crash to its memory and its disk.
     pub(crate) fn crash(&self, index: usize, kind: CrashKind) {
         let process = self.state(index).process.clone();
         let Some(process) = process.filter(|process| process.is_alive()) else { return };
@@ -270,12 +271,12 @@ impl World {
     }
 }
 
-/// The node that a place has in a cluster that grew one by one.
+/// Returns the id of the node on a machine. Nodes join one by one, in the order of their machines.
 pub(crate) fn node_id(index: usize) -> NodeId {
     NodeId::new(index as u64 + 1)
 }
 
-/// A node that serves.
+/// A serving node.
 pub(crate) struct LiveNode {
     pub(crate) process: Arc<Process>,
     pub(crate) replica: Replica,
@@ -285,7 +286,7 @@ pub(crate) struct LiveNode {
     pub(crate) queue: BudgetQueue,
     pub(crate) journal: Journal,
     pub(crate) clock: Arc<dyn Clock>,
-    /// Requests under way.
+    /// The number of requests in progress.
     pub(crate) busy: AtomicUsize,
     pub(crate) stop_funds: CancellationToken,
     pub(crate) funds_stopped: CancellationToken,

@@ -1,24 +1,26 @@
-//! Crashes at a moment instead of a time: what a node says before its disk holds it meets a crash only there, and a lot drawn by
-//! time hits one sync in thousands.
+//! Triggers a crash at a specific point in a node's work, instead of at a random time.
+//!
+//! Acting on an unsynced write is harmful only if the node crashes just then. A random time hits only one
+//! sync in thousands.
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-/// When a node dies.
+/// A point at which a node crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum CrashPoint {
-    /// It says something to a peer while its log is being synced.
+    /// The node sends a message to a peer while its log is being synced.
     AnsweredUnsynced,
-    /// It sends a request to a provider while its journal is being synced.
+    /// The node sends a request to a provider while its journal is being synced.
     SpentUnsynced,
-    /// Its log is synced, and nobody was told yet.
+    /// The node's log has been synced, but the node has not acted on that yet.
     LogUntold,
-    /// The same of its journal.
+    /// The node's journal has been synced, but the node has not acted on that yet.
     JournalUntold,
 }
 
-/// A database of a node, by who writes it.
+/// One of a node's two databases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Database {
     Log,
@@ -31,7 +33,7 @@ impl Database {
     }
 }
 
-/// Waits for the moment.
+/// A trigger that fires once, when its node reaches the armed crash point.
 #[derive(Debug, Default)]
 pub(crate) struct CrashTrigger {
     state: Mutex<State>,
@@ -54,12 +56,12 @@ impl CrashTrigger {
         self.state.lock().armed = None;
     }
 
-    /// Resolves when the moment has come.
+    /// Waits until the trigger fires.
     pub(crate) async fn fired(&self) {
         self.fired.notified().await;
     }
 
-    /// Whether something waits for the disk.
+    /// Records whether a write to `database` is waiting for the disk.
     pub(crate) fn set_write_pending(&self, database: Database, is_pending: bool) {
         let mut state = self.state.lock();
         match database {
@@ -68,17 +70,17 @@ impl CrashTrigger {
         }
     }
 
-    /// The node says something to a peer.
+    /// Records that the node sends a message to a peer.
     pub(crate) fn on_peer_message(&self) {
         self.fire_if(|state| state.is_log_pending && state.armed == Some(CrashPoint::AnsweredUnsynced));
     }
 
-    /// It sends a request to a provider.
+    /// Records that the node sends a request to a provider.
     pub(crate) fn on_provider_request(&self) {
         self.fire_if(|state| state.is_journal_pending && state.armed == Some(CrashPoint::SpentUnsynced));
     }
 
-    /// Something is synced. Says whether the node must not live to tell it.
+    /// Records a completed sync. Returns whether the node must crash before acting on it.
     pub(crate) fn on_sync(&self, database: Database) -> bool {
         let point = match database {
             Database::Log => CrashPoint::LogUntold,

@@ -1,4 +1,4 @@
-//! A node's disk: what was synced outlives a crash, and of what was not, some may.
+//! A simulated disk. Synced writes survive a crash, and unsynced writes may or may not.
 
 use crate::random_streams::SeededRng;
 use crate::simulated_host::crash_trigger::{CrashTrigger, Database};
@@ -17,28 +17,28 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// What lies on a node's disk, from life to life.
+/// A machine's disk, which outlives its processes.
 #[derive(Debug)]
 pub(crate) struct Storage {
     rng: SeededRng,
-    /// Microseconds that a sync takes at most.
+    /// The longest duration of a sync, in microseconds.
     pub(crate) max_sync_us: AtomicU64,
     content: Mutex<Image>,
     pub(crate) trigger: Arc<CrashTrigger>,
-    /// Snapshots that were received and installed.
+    /// The number of snapshots that were received and installed.
     pub(crate) installed: AtomicU64,
-    /// Crashes that lost something that was not synced.
+    /// The number of crashes that lost unsynced database writes.
     pub(crate) lost: AtomicU64,
 }
 
-/// All that a disk holds.
+/// The whole content of a disk.
 #[derive(Debug, Default)]
 pub(crate) struct Image {
     databases: BTreeMap<PathBuf, DatabaseState>,
-    /// Names as they are now, and as they are on the disk for certain.
+    /// The current directory entries. `durable_names` has those that are certain to survive a crash.
     names: BTreeMap<PathBuf, Arc<Mutex<FileState>>>,
     durable_names: BTreeMap<PathBuf, Arc<Mutex<FileState>>>,
-    /// Files that were begun by whoever receives, not by whoever builds.
+    /// The files that were created to receive a snapshot, not to build one.
     received: BTreeSet<PathBuf>,
 }
 
@@ -54,7 +54,7 @@ pub(crate) type Records = BTreeMap<(Table, Vec<u8>), Vec<u8>>;
 struct DatabaseState {
     current: Records,
     durable: Records,
-    /// Written since the latest sync.
+    /// The write batches since the latest sync.
     unsynced: Vec<Vec<Write>>,
 }
 
@@ -81,7 +81,7 @@ impl DatabaseState {
         }
     }
 
-    /// The first so many of what is not synced reach the disk.
+    /// Makes the first `count` unsynced batches durable.
     fn persist(&mut self, count: usize) {
         let count = count.min(self.unsynced.len());
         for write in self.unsynced.drain(..count).flatten() {
@@ -118,7 +118,7 @@ impl Storage {
         }
     }
 
-    /// What a crash leaves: all that was synced, and of the rest as much as happens to have reached the disk.
+    /// Applies a crash, which keeps all synced writes and a random part of the others.
     pub(crate) fn crash(&self) {
         let mut image = self.content.lock();
         let mut has_lost = false;
@@ -129,7 +129,7 @@ impl Storage {
             state.unsynced.clear();
             state.current = state.durable.clone();
         }
-        // Each name by itself: directories are not written in order.
+        // Decide each name separately, because directory entries are not written in order.
         let all: BTreeSet<PathBuf> = image.names.keys().chain(image.durable_names.keys()).cloned().collect();
         for name in all {
             let (new, old) = (image.names.get(&name).cloned(), image.durable_names.get(&name).cloned());
@@ -153,7 +153,7 @@ impl Storage {
         self.lost.fetch_add(u64::from(has_lost), Ordering::Relaxed);
     }
 
-    /// All that is on the disk for certain.
+    /// Returns a copy of everything that is durable.
     pub(crate) fn durable_image(&self) -> Image {
         let image = self.content.lock();
         let states = image
@@ -170,18 +170,18 @@ impl Storage {
         Image { databases: states.collect(), names: names.clone(), durable_names: names, received }
     }
 
-    /// Puts another content in its place, and gives back what there was.
+    /// Replaces the disk's content, and returns the previous content.
     pub(crate) fn swap_image(&self, image: Image) -> Image {
         std::mem::replace(&mut *self.content.lock(), image)
     }
 
-    /// What of a database is on the disk for certain.
+    /// Returns a copy of a database's durable records.
     pub(crate) fn copy_database(&self, database: &str) -> Records {
         let image = self.content.lock();
         image.databases.get(Path::new(database)).map(|state| state.durable.clone()).unwrap_or_default()
     }
 
-    /// An old copy of a database is put in its place.
+    /// Replaces a database with an earlier copy.
     pub(crate) fn restore_database(&self, database: &str, copy: Records) {
         self.content.lock().databases.insert(database.into(), DatabaseState::new(copy));
     }
@@ -191,7 +191,7 @@ impl Storage {
     }
 }
 
-/// The disk as one life of one node sees it.
+/// One process's access to its machine's disk.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeDisk {
     storage: Arc<Storage>,
@@ -204,10 +204,10 @@ impl NodeDisk {
         Self { storage, process, is_building: Arc::default() }
     }
 
-    /// A dead node's disk does nothing for it any more.
+    /// Calls `with` on the disk's content. Fails if the process has ended.
     fn image<T>(&self, with: impl FnOnce(&mut Image) -> io::Result<T>) -> io::Result<T> {
         if !self.process.is_alive() {
-            return Err(io::Error::other("this life is over"));
+            return Err(io::Error::other("the process has ended"));
         }
         with(&mut self.storage.content.lock())
     }
@@ -253,7 +253,7 @@ impl Tables for OpenDatabase {
     fn write(&self, writes: Vec<Write>, durability: Durability) -> Result<(), StoreError> {
         self.with_state(|state| state.write(writes, durability))?;
         if durability == Durability::Synced && self.disk.storage.trigger.on_sync(self.database()) {
-            // It dies here: what is done now reaches nobody.
+            // The node crashes here. Freeze it, so that nothing that it does now reaches a peer.
             self.disk.process.freeze();
         }
         Ok(())
@@ -303,7 +303,8 @@ impl Content for OpenFile {
     }
 }
 
-/// Whoever writes a database of a simulated node: a task, because a thread would be waited for by nobody's clock.
+/// The handle of a database's writer. The writer is a task, because the paused clock would not wait for a
+/// thread.
 #[derive(Debug)]
 struct WriterTask {
     wake_up: Arc<Notify>,
@@ -419,7 +420,7 @@ impl Disk for NodeDisk {
         })
     }
 
-    /// Simulated disks are never full.
+    /// Reports unlimited space, because simulated disks are never full.
     fn room(&self, _dir: &Path) -> io::Result<Room> {
         Ok(Room { used: 0, left: u64::MAX })
     }

@@ -1,4 +1,4 @@
-//! Time in a run: the runtime's paused clock, and what each node's clocks make of it.
+//! A machine's clocks, which drift and jump relative to the run's true time.
 
 use crate::simulated_time::now;
 use parking_lot::Mutex;
@@ -6,21 +6,21 @@ use quorate_domain::{Clock, LogTime, MonoTime};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Some full minute of some day. A run begins a little before, so that a window ends while requests come.
+/// An arbitrary minute boundary. A run begins shortly before it, so that a window ends while requests arrive.
 const MINUTE_BOUNDARY_MS: u64 = 1_700_000_100_000;
 
-/// A machine's clock: its time of day is wrong by some time that jumps, and both run a little fast or slow.
+/// A machine's wall clock and monotonic clock. Both drift, and the wall clock can also jump.
 #[derive(Debug)]
 pub(crate) struct MachineClock {
     start: Instant,
-    /// What the time of day is then.
+    /// The wall-clock time at `start`.
     start_wall_ms: u64,
-    /// Parts in a million by which it runs fast.
+    /// The parts per million by which the clocks run fast.
     ppm: i64,
     ahead_ms: Mutex<i64>,
 }
 
-/// The clock as a process of the machine sees it.
+/// One process's view of its machine's clocks.
 #[derive(Debug)]
 pub(crate) struct NodeClock {
     machine: Arc<MachineClock>,
@@ -32,12 +32,12 @@ impl MachineClock {
         Self { start, start_wall_ms: MINUTE_BOUNDARY_MS - before_minute_ms, ppm, ahead_ms: Mutex::new(0) }
     }
 
-    /// The time of day jumps.
+    /// Moves the wall clock by `by_ms`.
     pub(crate) fn jump(&self, by_ms: i64) {
         *self.ahead_ms.lock() += by_ms;
     }
 
-    /// Sets the time of day right.
+    /// Undoes all jumps of the wall clock.
     pub(crate) fn correct(&self) {
         *self.ahead_ms.lock() = 0;
     }

@@ -1,5 +1,7 @@
-//! The network: streams of bytes that take their time, stand still while a way is cut, and break. As TCP does, it loses and
-//! doubles nothing inside a connection; what was on its way when one breaks is lost, and whoever asked asks again.
+//! A simulated network of byte streams that have latency, stall while a link is cut, and can be reset.
+//!
+//! Like TCP, a connection loses and duplicates nothing. A reset loses the bytes in transit, and the caller
+//! must retry.
 
 use crate::random_streams::SeededRng;
 use crate::simulated_host::crash_trigger::CrashTrigger;
@@ -19,38 +21,38 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, Sleep};
 
-/// What a connection takes before its writer has to wait, as the kernel does.
+/// The bytes that a connection buffers before its writer must wait, like a kernel's socket buffer.
 const IN_FLIGHT_MAX: usize = 512 << 10;
-/// Connections that wait to be accepted.
+/// The number of connections that can wait to be accepted.
 const BACKLOG: usize = 64;
 const PEER_PORT: u16 = 7_000;
 
-/// How long bytes take.
+/// The distribution of network delays.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Latency {
-    /// Usually up to so long, in microseconds.
+    /// The longest usual delay, in microseconds.
     pub(crate) usual_us: u64,
-    /// So many pieces in a thousand are lost once and sent again.
+    /// The chunks per thousand that are delayed as if by a retransmission.
     pub(crate) late: u64,
-    /// Which takes up to so long.
+    /// The longest delay of such a chunk, in microseconds.
     pub(crate) late_us: u64,
 }
 
-/// How a life ends.
+/// The way in which a process ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CrashKind {
-    /// The process dies: the machine closes its connections.
+    /// The process is killed, and the machine closes its connections.
     Killed,
-    /// The machine is gone: nobody is told anything.
+    /// The machine disappears, and its peers are not notified.
     Vanished,
 }
 
-/// All of the network.
+/// The network between all machines.
 pub(crate) struct SimNetwork {
     latency: Latency,
     rng: SeededRng,
     story: Arc<Story>,
-    /// Of each node.
+    /// Each node's crash trigger.
     triggers: Vec<Arc<CrashTrigger>>,
     state: Mutex<State>,
     changed: Notify,
@@ -59,16 +61,16 @@ pub(crate) struct SimNetwork {
 #[derive(Default)]
 struct State {
     listeners: BTreeMap<SocketAddr, mpsc::Sender<Stream>>,
-    /// From whom to whom nothing gets through.
+    /// The links that deliver nothing, as sender and receiver.
     cut: BTreeSet<(usize, usize)>,
-    /// Whose machine stands still.
+    /// The paused machines.
     frozen: BTreeSet<usize>,
-    /// Whose machine is gone: it does not even refuse.
+    /// The machines that have disappeared. They do not even refuse connections.
     vanished: BTreeSet<usize>,
     pipes: Vec<Weak<Pipe>>,
 }
 
-/// Where a node listens for its peers.
+/// Returns the address on which a node listens for its peers.
 pub(crate) fn address(node: usize) -> SocketAddr {
     let last = u8::try_from(node + 1).expect("a simulated cluster has a few nodes");
     SocketAddr::from(([10, 0, 0, last], PEER_PORT))
@@ -90,7 +92,7 @@ impl SimNetwork {
         Self { latency, rng, story, triggers, state: Mutex::default(), changed: Notify::new() }
     }
 
-    /// From now on nothing gets from one to the other.
+    /// Stops all delivery on `links`.
     pub(crate) fn cut(&self, links: &BTreeSet<(usize, usize)>) {
         self.state.lock().cut.extend(links.iter().copied());
     }
@@ -117,12 +119,12 @@ impl SimNetwork {
         self.wake();
     }
 
-    /// All connections between two nodes break.
+    /// Resets all connections between two nodes.
     pub(crate) fn reset(&self, one: usize, other: usize) {
         self.break_where(|pipe| (pipe.from, pipe.to) == (one, other) || (pipe.from, pipe.to) == (other, one));
     }
 
-    /// Whether the node can exchange anything with so many of these others.
+    /// Returns how many of the first `nodes` nodes have uncut links to and from `node`.
     pub(crate) fn reachable_peers(&self, node: usize, nodes: usize) -> usize {
         let state = self.state.lock();
         let is_open =
@@ -145,14 +147,14 @@ impl SimNetwork {
         }
     }
 
-    /// The machine is there again. Connections of before are unknown to it.
+    /// Brings a machine back. Its earlier connections are reset, because it no longer knows them.
     pub(crate) fn on_boot(&self, node: usize) {
         self.state.lock().vanished.remove(&node);
         self.break_where(|pipe| pipe.from == node || pipe.to == node);
         self.wake();
     }
 
-    /// Resolves when the node's machine does not stand still.
+    /// Waits until the node's machine is not paused.
     pub(crate) async fn thawed(&self, node: usize) {
         while self.state.lock().frozen.contains(&node) {
             self.changed.notified().await;
@@ -182,7 +184,7 @@ impl SimNetwork {
         !state.cut.contains(&(from, to)) && !state.frozen.contains(&to)
     }
 
-    /// Whether any way is cut.
+    /// Returns whether any link is cut.
     pub(crate) fn is_cut(&self) -> bool {
         !self.state.lock().cut.is_empty()
     }
@@ -364,7 +366,7 @@ impl AsyncWrite for WriteEnd {
 }
 
 impl Pipe {
-    /// A machine that is gone closes nothing.
+    /// Returns whether this end can signal a close. A machine that has disappeared cannot.
     fn can_notify_peer(&self, end: usize) -> bool {
         !self.network.state.lock().vanished.contains(&end)
     }

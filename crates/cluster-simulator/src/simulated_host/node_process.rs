@@ -1,4 +1,4 @@
-//! One life of one node: what runs in it, and how it ends.
+//! A node's simulated process, from its start to its crash.
 
 use crate::simulated_host::faulty_network::{CrashKind, SimNetwork};
 use parking_lot::Mutex;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::task::JoinSet;
 
-/// One life of one node.
+/// A simulated process, which owns a node's tasks.
 #[derive(Debug)]
 pub(crate) struct Process {
     pub(crate) node: usize,
@@ -24,26 +24,27 @@ impl Process {
         !self.is_over.load(Ordering::Relaxed)
     }
 
-    /// Runs until the end of this life.
+    /// Runs `task` until the process ends.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         if self.is_alive() {
             self.tasks.lock().spawn(task);
         }
     }
 
-    /// Ends it, now. What openraft has started goes on for a while, but reaches no disk and no network any more.
+    /// Ends the process at once. Openraft's own tasks continue for a while, but reach neither disk nor
+    /// network.
     pub(crate) fn end(&self, kind: CrashKind) {
         self.is_over.store(true, Ordering::Relaxed);
         self.tasks.lock().abort_all();
         self.network.on_crash(self.node, kind);
     }
 
-    /// The machine stands still until somebody ends this life.
+    /// Pauses the machine, in preparation for a crash.
     pub(crate) fn freeze(&self) {
         self.network.freeze(self.node);
     }
 
-    /// Resolves when the machine does not stand still; never once the life is over.
+    /// Waits until the machine is not paused. Never returns if the process has ended.
     pub(crate) async fn runnable(&self) {
         self.network.thawed(self.node).await;
         if !self.is_alive() {

@@ -7,11 +7,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// The network as one life of one node sees it.
+/// One process's access to the network.
 #[derive(Debug)]
 pub(crate) struct NodeNetwork(pub(crate) Arc<Process>);
 
-/// Where one life of one node listens.
+/// A process's listening socket.
 #[derive(Debug)]
 struct Listener {
     address: SocketAddr,

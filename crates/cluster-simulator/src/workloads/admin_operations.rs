@@ -1,5 +1,7 @@
-//! Operators: one keeps a book of limits that nobody else writes, so that every answer can be held against it; one creates keys and
-//! revokes them; one changes the limit of a budget that is being spent.
+//! Three operators that run alongside the traffic.
+//!
+//! One uses budget limits as registers to check linearizability. It is their only writer, so it can check
+//! every response. One creates and revokes keys. One changes the limit of a budget that is being spent.
 
 use crate::cluster::shared_state::{LiveNode, World};
 use crate::coverage_states::Reached;
@@ -19,23 +21,24 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Of the book.
+/// The number of budgets that serve as registers.
 const REGISTERS: usize = 3;
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
-/// Of a read that nobody will confirm.
+/// The timeout of a read that no majority will confirm.
 const STALE_READ_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// From a moment before the revocation until long after no lease can last.
+/// How long a revoked key is probed: from just before its revocation until well after every lease has
+/// expired.
 const PROBE_DURATION: Duration = Duration::from_secs(5);
-/// Their numbers, behind those of the plan.
+/// The start of the probes' request numbers, above those of the plan.
 const FIRST_PROBE_NUMBER: usize = 10_000;
 
-/// The pepper of the simulated cluster.
+/// Returns the simulated cluster's pepper.
 pub(crate) fn pepper() -> Secret<[u8; 32]> {
     Secret::new([7; 32])
 }
 
-/// A key of the simulated cluster, by number.
+/// Returns the API key with this number.
 pub(crate) fn key_text(number: u64) -> ApiKeyText {
     let secret = [u8::try_from(number % 250).unwrap_or(0); 32];
     ApiKeyText::mint(ApiKeyText::draw_id(0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(number + 1)), &secret)
@@ -60,22 +63,22 @@ pub(crate) fn new_route() -> [Change; 3] {
     ]
 }
 
-/// The organisation that all traffic belongs to.
+/// Returns the organisation that all traffic belongs to.
 pub(crate) fn organisation() -> Name {
     Name::parse("acme").expect("a lower-case word is a name")
 }
 
-/// Who all traffic belongs to.
+/// Returns the owner of the keys that send traffic.
 pub(crate) fn traffic_owner() -> Owner {
     Owner { organisation: Some(organisation()), ..Owner::default() }
 }
 
-/// The change that creates a key.
+/// Returns the change that creates a key with default settings.
 pub(crate) fn new_key(text: &ApiKeyText, owner: Owner) -> Change {
     new_key_with(text, KeySpec { owner, ..KeySpec::default() })
 }
 
-/// The same for one of which there is more to say.
+/// Returns the change that creates a key from `spec`.
 pub(crate) fn new_key_with(text: &ApiKeyText, spec: KeySpec) -> Change {
     Change::CreateKey(NewKey {
         id: text.id(),
@@ -90,7 +93,7 @@ pub(crate) fn spec(subject: Subject, kind: Kind, limit: u64) -> BudgetSpec {
     BudgetSpec { subject, unit, kind, limit, auto_resolve: AutoResolve::Never, reserve: Reserve::Bound }
 }
 
-/// So many requests of a subject at the same time.
+/// Returns a concurrency limit for `subject`.
 pub(crate) fn permits(subject: Subject, limit: u64) -> BudgetSpec {
     BudgetSpec { unit: Unit::Permits, ..spec(subject, Kind::Lifetime, limit) }
 }
@@ -99,23 +102,23 @@ pub(crate) fn put(spec: BudgetSpec, expected: Expected) -> Command {
     Command::PutBudget(PutBudget { spec, expected })
 }
 
-/// The changes as the administrator's command.
+/// Wraps `changes` in an administrator's command.
 pub(crate) fn apply(changes: Vec<Change>) -> CatalogCommand {
     CatalogCommand::Apply(Apply { actor: Actor::Node(NodeId::new(1)), reason: None, changes })
 }
 
-/// What a budget of the book is known to be: limit and revision, or nothing.
+/// A register's value: the limit and revision of its budget, or `None` if the budget does not exist.
 type Entry = Option<(u64, Revision)>;
 
-/// One budget of the book.
+/// The writer's knowledge of one register.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Register {
     known: Entry,
-    /// Limits of writes of which nobody told what came.
+    /// The limits of writes whose result is unknown.
     unknown: BTreeSet<u64>,
 }
 
-/// The book.
+/// All registers.
 #[derive(Debug)]
 pub(crate) struct Registers(pub(crate) Vec<Register>);
 
@@ -136,7 +139,7 @@ fn entry(ledger: &Ledger, index: usize) -> Entry {
 }
 
 impl World {
-    /// Writes and reads the book until the time is over.
+    /// Writes and reads random registers through random nodes until `until`.
     pub(crate) async fn exercise_registers(self: Arc<Self>, until: Duration) -> Registers {
         let mut registers = Registers::default();
         let mut limit = 1_000;
@@ -159,7 +162,8 @@ impl World {
         registers
     }
 
-    /// What is written through the new leader's side is read through whoever led before, which must not confirm it.
+    /// Writes through an up-to-date node, and then reads through the former leader, which must not confirm a
+    /// stale value.
     async fn read_from_stale_leader(
         &self,
         former: &LiveNode,
@@ -180,16 +184,17 @@ impl World {
         let expected = register.known.map_or(Expected::Absent, |(_, revision)| Expected::Revision(revision));
         let command = put(spec(subject(index), Kind::Lifetime, limit), expected);
         let timeout = self.rng.micros(100_000..4_000_000);
-        // The node may die meanwhile: then nobody answers.
+        // The node may crash during the call, and then never responds.
         let proposal = tokio::time::timeout(timeout * 2, alive.bridged.propose_ledger(command, timeout));
         let response = proposal.await.unwrap_or(Err(Unavailable::TimedOut));
-        self.story
-            .tell(|| format!("book {index}: {limit} through node {}: {response:?}", alive.process.node + 1));
+        self.story.tell(|| {
+            format!("register {index}: {limit} through node {}: {response:?}", alive.process.node + 1)
+        });
         match response {
             Ok(Outcome::BudgetStored { revision, .. }) => register.known = Some((limit, revision)),
             Ok(other) => {
                 let what =
-                    format!("book {index}: its only writer was told {other:?} at {:?}", register.known);
+                    format!("register {index}: its only writer received {other:?} at {:?}", register.known);
                 self.violate("linearizable", what);
             }
             Err(Unavailable::NoQuorum) => self.reach(Reached::WriteUnavailable),
@@ -200,7 +205,8 @@ impl World {
         }
     }
 
-    /// Reads a page through a node. What is read must be what was written last, or one of what may have been.
+    /// Reads a register through a node, and returns whether the read succeeded. The value must be that of the
+    /// last acknowledged write, or of a write with an unknown result.
     pub(crate) async fn read(
         &self,
         alive: &LiveNode,
@@ -214,12 +220,12 @@ impl World {
         let found = entry(&alive.replica.state().ledger.read(), index);
         self.reach(Reached::ReadAnswered);
         if found == register.known {
-            // One that is not there yet may still come: it stays unknown.
+            // A write that is not visible yet may still commit, so it stays unknown.
             return true;
         }
         let is_pending_write = found.is_some_and(|(limit, _)| register.unknown.contains(&limit));
         if !is_pending_write {
-            let what = format!("book {index}: {found:?} was read where {:?} was written", register.known);
+            let what = format!("register {index}: {found:?} was read where {:?} was written", register.known);
             self.violate("linearizable", what);
         }
         self.reach(Reached::UnknownWriteApplied);
@@ -228,7 +234,7 @@ impl World {
         true
     }
 
-    /// Reads the whole book through each node that serves: nothing that was acknowledged is lost.
+    /// Reads every register through every serving node, to check that no acknowledged write is lost.
     pub(crate) async fn read_all_registers(&self, registers: &mut Registers) {
         for alive in self.all_alive() {
             for index in 0..REGISTERS {
@@ -239,7 +245,7 @@ impl World {
         }
     }
 
-    /// Changes the limit of a budget that is being spent.
+    /// Applies the plan's limit changes to a budget that is being spent.
     pub(crate) async fn change_limits(self: Arc<Self>, budget: BudgetId, subject: Subject) {
         let start = self.at();
         for (at_ms, limit) in self.plan.limit_changes.clone() {
@@ -257,7 +263,8 @@ impl World {
         }
     }
 
-    /// Creates keys, and revokes those that it is told. Says which keys must open something at the end.
+    /// Creates keys, and revokes the `revoked` keys at `at`. Returns the new keys, which must exist at the
+    /// end.
     pub(crate) async fn create_and_revoke_keys(
         self: Arc<Self>,
         (revoked, at): ([KeyId; 2], Duration),
@@ -298,7 +305,7 @@ impl World {
         }
     }
 
-    /// Comes to every node again and again with a key that is about to be revoked.
+    /// Sends requests to every node repeatedly, with a key that is about to be revoked.
     pub(crate) async fn probe_revoked_key(self: Arc<Self>, (text, from): (String, Duration)) {
         tokio::time::sleep(from.saturating_sub(self.at())).await;
         let until = self.at() + PROBE_DURATION;
@@ -316,7 +323,7 @@ impl World {
         }
     }
 
-    /// As `gateway::admin` does after the commit.
+    /// Waits for the revocation barrier, as the admin API does after the commit.
     async fn await_revocation(&self, alive: &LiveNode, ids: [KeyId; 2]) {
         let since = alive.clock.mono();
         if alive.bridged.read_barrier(CALL_TIMEOUT).await.is_err() {
@@ -339,7 +346,7 @@ impl World {
     }
 }
 
-/// Whether a budget of this name is there already.
+/// Returns whether `outcome` shows that the budget exists.
 pub(crate) fn budget_exists(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::BudgetStored { .. } | Outcome::Rejected(Rejection::BudgetExists(_)))
 }

@@ -1,5 +1,5 @@
-//! Clients, and the provider with its bill. Requests run the gateway's own admission, queue, send guard and settlement.
-//! Only HTTP, routing and the sizing of a request are simulated.
+//! Simulates clients and the provider. Requests run the gateway's own admission, queue, send guard and
+//! settlement. Only HTTP, routing and the sizing of a request are simulated.
 
 use crate::cluster::shared_state::{LiveNode, World};
 use crate::coverage_states::Reached;
@@ -20,20 +20,20 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// A node waits no longer for a provider.
+/// How long a node waits for a provider.
 const PROVIDER_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// What became of a request.
+/// The result of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RequestResult {
     Served,
     Denied,
     Unavailable,
-    /// The key opens nothing, or the node is not fresh.
+    /// Admission rejected the request, for example because the key is invalid or the lease has expired.
     Refused,
 }
 
-/// Counts a request as under way as long as it is.
+/// A guard that counts a request as in progress until it is dropped.
 struct Busy<'a>(&'a LiveNode);
 
 impl Drop for Busy<'_> {
@@ -42,15 +42,15 @@ impl Drop for Busy<'_> {
     }
 }
 
-/// What a node hears of a request that it has sent, if it hears anything.
+/// A provider's response to a node.
 enum ProviderResponse {
-    /// What it cost.
+    /// The request succeeded with this usage.
     Usage(u64),
-    /// It has failed, and cost nothing.
+    /// The request failed and cost nothing.
     Failure,
 }
 
-/// What a request holds that was not sent yet. Dropped, it holds nothing any more.
+/// The checker's record of a request that has reserved but is not sent yet. Dropping it releases the amounts.
 struct ReservedRequest {
     overspend: PendingOverspend,
     holdings: InFlight,
@@ -59,17 +59,17 @@ struct ReservedRequest {
     stamps: BTreeMap<BudgetId, Reserved>,
 }
 
-/// What a request holds whose provider works.
+/// The checker's record of a request that a provider is working on.
 struct SentRequest {
     node: NodeId,
     holdings: Vec<(HoldingKey, u64)>,
     overspend: PendingOverspend,
-    /// What its answer is cut to.
+    /// The request's bound, after any lowering.
     bound: u64,
     stamps: BTreeMap<BudgetId, Reserved>,
 }
 
-/// What counts as reserved until it is dropped or billed.
+/// Amounts that count as reserved until they are dropped or billed.
 struct InFlight {
     world: Arc<World>,
     holdings: Vec<(HoldingKey, u64)>,
@@ -88,7 +88,7 @@ impl ReservedRequest {
         (path, reservation, most): (&[Charge], &mut Reservation, u64),
         overspend: PendingOverspend,
     ) -> Self {
-        // What is taken by estimate cuts no answer.
+        // A reservation by estimate does not lower the bound.
         let least = reservation.least(Unit::Tokens).map_or(most, Amount::get);
         let bound = least.min(most);
         if bound < most {
@@ -125,7 +125,7 @@ fn cost(tokens: u64) -> Cost {
 }
 
 impl World {
-    /// Sends all requests of the plan, each at its time.
+    /// Sends each request of the plan at its scheduled time.
     pub(crate) async fn send_requests(self: Arc<Self>, texts: Arc<[String]>) {
         let start = self.at();
         for (number, request) in self.plan.requests.clone().into_iter().enumerate() {
@@ -143,7 +143,7 @@ impl World {
         }
     }
 
-    /// Serves a request at a node.
+    /// Serves a request on a node: admits it, reserves, calls the provider and settles.
     pub(crate) async fn serve(
         self: &Arc<Self>,
         alive: &Arc<LiveNode>,
@@ -174,7 +174,7 @@ impl World {
         let (mut reservation, overspend) = match reserved {
             Ok(reserved) => reserved,
             Err(NotReserved::Refused(refusal)) => {
-                // Others that were served at this very moment have not said so yet.
+                // Let other requests that were served at this instant record their reservations first.
                 tokio::time::sleep(Duration::from_millis(1)).await;
                 self.sample_unreserved();
                 return self.denied(number, refusal);
@@ -272,7 +272,7 @@ impl World {
         self.spawn(self.clone().run_provider(request.clone(), sent, responder));
         let response = tokio::time::timeout(PROVIDER_TIMEOUT, response).await;
         alive.process.runnable().await;
-        // No provider works for a node that is gone, has heard the answer, or waits no longer (I11).
+        // A request stops counting as running once its node has the response, times out or crashes (I11).
         drop(permits);
         let (settlement, usage) = match response {
             Ok(Ok(ProviderResponse::Usage(actual))) => (Settlement::Reported(cost(actual)), Some(actual)),
@@ -281,12 +281,12 @@ impl World {
         };
         settlement.apply(&alive.funds, reservation, cost(bound)).await;
         if let Some(actual) = usage {
-            // Now the client would be told, and no crash may lose it.
+            // The client would see the end of the response now, so no crash may lose the overrun.
             self.checker.lock().overrun_delivered(&sent_holdings, actual);
         }
     }
 
-    /// The provider works and bills, whatever becomes of whoever asked.
+    /// Simulates the provider, which works and bills even if the calling node has crashed.
     async fn run_provider(
         self: Arc<Self>,
         request: RequestPlan,
@@ -301,7 +301,7 @@ impl World {
             self.checker.lock().billed(&holdings, (node, &stamps, actual));
             overspend.bill(actual);
         };
-        // A node that hears nothing, has given up or is gone charges all of it.
+        // A node charges the whole bound if it gets no usage, has timed out or has crashed.
         let charge_in_full =
             |actual| self.checker.lock().charged_in_full(&holdings, (node, &stamps), (bound, actual));
         let respond =
@@ -355,14 +355,14 @@ impl World {
 }
 
 impl World {
-    /// Whether the session that spends is over.
+    /// Returns whether the session of any of these reservations has ended.
     fn is_fenced(&self, holdings: &[(HoldingKey, u64)]) -> bool {
         let Some(furthest) = self.furthest() else { return false };
         let ledger = furthest.replica.state().ledger.read();
         holdings.iter().any(|((_, _, session), _)| !ledger.is_live(*session))
     }
 
-    /// Whether a window is over whose bill comes only now.
+    /// Records whether a bill arrives after its window has ended.
     fn cover_late_bill(&self, holdings: &[(HoldingKey, u64)]) {
         let Some(furthest) = self.furthest() else { return };
         let ledger = furthest.replica.state().ledger.read();
@@ -372,7 +372,7 @@ impl World {
         self.reach_if(holdings.iter().any(is_over), Reached::BilledLate);
     }
 
-    /// Nothing is reserved of a window that has not begun (I15). Says what log time it is.
+    /// Checks that the windows of these reservations have begun (I15), and returns the log time.
     fn check_begun(&self, holdings: &[(HoldingKey, u64)]) -> LogTime {
         let Some(furthest) = self.furthest() else { return LogTime::default() };
         let now = furthest.replica.state().ledger.read().time();
@@ -385,7 +385,7 @@ impl World {
     }
 }
 
-/// For how long after its commit a revocation may not be known (G3).
+/// Returns how long after a revocation's commit a node may still admit the key (G3).
 fn revocation_limit() -> Duration {
     Duration::from(quorate_lease::RevocationBound::DEFAULT.span()).mul_f64(1.002)
 }
@@ -399,7 +399,7 @@ async fn admit(alive: &LiveNode, key: &str) -> Result<Payer, RequestError> {
     Ok(Payer::new(headers, key, attribution, budgets))
 }
 
-/// What requests say of whose budgets they spend: nothing.
+/// Returns the attribution of every request: the route, with no tags and no end user.
 fn no_attribution() -> Claim {
     let route = ROUTE.parse().expect("letters are a name");
     Claim { route, tags: Tags::default(), end_user: EndUser::Unsaid }

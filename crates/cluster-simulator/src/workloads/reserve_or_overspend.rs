@@ -1,4 +1,5 @@
-//! Reserves through the gateway's budget queue, and tells the checker what a key without a quorum may overspend.
+//! Reserves through the gateway's budget queue, and records with the checker how much a request may overspend
+//! without a quorum.
 
 use crate::cluster::shared_state::{LiveNode, World};
 use crate::coverage_states::Reached;
@@ -9,8 +10,10 @@ use quorate_wallet::{Need, Reservation};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a request may overspend, until its provider bills it. Dropped before, it may be told or not: a node that dies has it in
-/// its journal, whether the request was sent or not.
+/// The amounts that a request may overspend, until its provider bills it.
+///
+/// If it is dropped before that, the node may or may not report them. A crashed node has them in its journal,
+/// whether or not the request was sent.
 pub(crate) struct PendingOverspend {
     world: Arc<World>,
     node: NodeId,
@@ -26,7 +29,7 @@ impl PendingOverspend {
         Self { world: world.clone(), node, amounts }
     }
 
-    /// What grants cover after all is not overspent.
+    /// Removes the budgets that a grant covered after all.
     fn without_granted(mut self, reservation: &Reservation) -> Self {
         let is_granted =
             |(budget, _): &mut (BudgetId, u64)| reservation.taken().any(|(of, ..)| of == *budget);
@@ -42,7 +45,7 @@ impl PendingOverspend {
         self.amounts.is_empty()
     }
 
-    /// The provider bills so much.
+    /// Records the provider's bill.
     pub(crate) fn bill(mut self, actual: u64) {
         let mut checker = self.world.checker.lock();
         for (budget, overspend) in std::mem::take(&mut self.amounts) {
@@ -62,7 +65,7 @@ impl Drop for PendingOverspend {
 }
 
 impl World {
-    /// Reserves for a request: from the grants at hand, after queueing, or by overspending.
+    /// Reserves for a request: at once from the node's grants, after queueing, or by overspending.
     pub(crate) async fn reserve(
         self: &Arc<Self>,
         alive: &LiveNode,
@@ -81,7 +84,7 @@ impl World {
         }
         let amounts = payer.budgets.iter().filter(|charge| charge.unit != Unit::Permits);
         let amounts = amounts.map(|charge| (charge.budget, need.most.to_reserve(charge.unit).get()));
-        // It is in the journal before it is reserved here.
+        // Record the overspend first, because it reaches the journal before the call below returns.
         let overspend = PendingOverspend::new(self, alive, amounts.collect());
         let reservation = alive.queue.overspend(payer, need).await?;
         let overspend = overspend.without_granted(&reservation);
