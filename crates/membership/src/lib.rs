@@ -1,8 +1,20 @@
-//! Who belongs to the cluster, what each node is for, who votes, and who may come in: the table of nodes, seats, join tokens, the
-//! certificate authority.
+//! The replicated membership of a cluster: its nodes, voters, join tokens and certificate authority.
 //!
-//! Pure: commands in, outcomes out; no I/O, no clock, no randomness. A refusal is an outcome. Start with [`Membership`]
-//! and [`Command`]; `autopilot` says who should vote, `plan` what a change would do, `strength` how many may fail; `card` says which node a peer may take for which (docs/adr/0023-identity-and-trust.md).
+//! The crate is pure: it has no I/O, clock or randomness, and a rejected command is an [`Outcome`]. Start
+//! with [`Command`] and [`Membership::apply`]. Modules import only from modules further down this list:
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `policy` | Reads the table to plan changes, run the autopilot, pick a leader and verify peers |
+//! | `state_machine` | Holds the table, [`Membership`], and applies committed commands to it |
+//! | `model` | Defines commands, node records, join tokens, certificates and events |
+//!
+//! An operator's [`PlanRequest`] becomes a [`Plan`], which lists its safety checks and its fault tolerance.
+//! [`Plan::to_change`] turns it into a [`ConditionalChange`] for the log. The leader also proposes the
+//! changes that [`autopilot_action`] returns. Raft's configuration then follows [`Membership::voters`].
+//!
+//! The code cites the invariants M1 to M6 of docs/INVARIANTS.md where it keeps them. The trust model behind
+//! [`verify_peer`] is in docs/adr/0023-identity-and-trust.md.
 
 mod deprecated_rust_aliases;
 mod model;

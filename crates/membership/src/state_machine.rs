@@ -1,4 +1,4 @@
-//! The membership itself: one table, changed by commands alone.
+//! The membership table, and the commands that admit nodes and record their starts, certificates and levels.
 
 use crate::model::command::{Admission, Command, Founding, NodeStarted, Outcome};
 use crate::{
@@ -12,26 +12,30 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The lineage of a cluster that was never recovered.
 pub const FIRST_LINEAGE: u32 = 1;
-/// The level of a cluster before it is founded: then it is the highest that its founder knows.
+/// The format level before a cluster is founded. Founding sets the highest level that the founder supports.
 const FIRST_LEVEL: u32 = 1;
 
-/// Who belongs to the cluster, and who may come in.
+/// The replicated table of a cluster's nodes, voters, join tokens and root certificates. Only [`Self::apply`]
+/// changes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     cluster: Option<ClusterId>,
     lineage: u32,
     level: u32,
+    /// The highest node id issued so far. It never decreases, so no id is reused (M1).
     last_id: u64,
     nodes: BTreeMap<NodeId, NodeRecord>,
-    /// Storages of nodes that were removed.
+    /// The data directories of removed nodes. They can never join again (M2).
     retired: BTreeSet<StorageId>,
-    /// Who left without having said that it had drained, and when: if it is cut off, it does not know. Until somebody has seen to it that it is off.
+    /// The nodes that were removed without reporting a finished drain, with the time of removal. A
+    /// partitioned node does not learn of its removal, so it is listed until an operator confirms that it is
+    /// off.
     unheard: BTreeMap<NodeId, LogTime>,
     tokens: Tokens,
     authority: Option<Authority>,
-    /// Raised by whatever could make a plan untrue.
+    /// A counter that rises with every change that could invalidate a plan (M4).
     revision: u64,
-    /// Who should vote. Raft's membership follows.
+    /// The desired voters. Raft's configuration follows this set.
     voters: BTreeSet<NodeId>,
     autopilot: AutopilotSettings,
     events: Events,
@@ -60,107 +64,109 @@ impl Default for Membership {
 }
 
 impl Membership {
-    /// The cluster, once it is founded.
+    /// Returns the cluster's id, or `None` before it is founded.
     #[must_use]
     pub const fn cluster(&self) -> Option<ClusterId> {
         self.cluster
     }
 
-    /// How often the cluster was recovered from the loss of its quorum, and one: whoever is of an older lineage is out.
+    /// Returns the lineage, which each forced recovery raises by one. Nodes of an older lineage are rejected.
     #[must_use]
     pub const fn lineage(&self) -> u32 {
         self.lineage
     }
 
-    /// The level of what is written (docs/adr/0025-levels.md).
+    /// Returns the cluster's format level (docs/adr/0025-levels.md).
     #[must_use]
     pub const fn level(&self) -> u32 {
         self.level
     }
 
-    /// The member with this id.
+    /// Returns the member with this id.
     #[must_use]
     pub fn get(&self, node: NodeId) -> Option<&NodeRecord> {
         self.nodes.get(&node)
     }
 
-    /// Whether the id was given, and its node is no member any more.
+    /// Returns whether the id was issued, and its node is no longer a member.
     #[must_use]
     pub fn is_gone(&self, node: NodeId) -> bool {
         node.get() <= self.last_id && !self.nodes.contains_key(&node)
     }
 
-    /// All ids that were ever given, also to nodes that have left.
+    /// Returns every id issued so far, including those of removed nodes and those that a recovery skipped.
     pub fn issued_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.last_id).map(NodeId::new)
     }
 
-    /// Nodes that belonged to the cluster at that time or later and left without having said that they had drained. One that runs still, cut off
-    /// from all others, does not know that it left. Not those of which somebody has said that they are off.
+    /// Returns the nodes that were removed at or after `since` without reporting a finished drain, except
+    /// those confirmed to be off. Such a node may still be running behind a partition, unaware of its
+    /// removal.
     pub fn removed_undrained(&self, since: LogTime) -> impl Iterator<Item = NodeId> {
         self.unheard.iter().filter(move |(_, left)| **left >= since).map(|(node, _)| *node)
     }
 
-    /// All members, by id.
+    /// Returns all members, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, &NodeRecord)> {
         self.nodes.iter().map(|(id, record)| (*id, record))
     }
 
-    /// The member that is called so.
+    /// Returns the id of the member with this name.
     #[must_use]
     pub fn by_name(&self, name: &str) -> Option<NodeId> {
         self.nodes.iter().find(|(_, record)| record.name.as_str() == name).map(|(id, _)| *id)
     }
 
-    /// The newcomer that is about to take a member's place, if one has come.
+    /// Returns the node that has joined to replace `node`, if there is one.
     #[must_use]
     pub fn successor(&self, node: NodeId) -> Option<NodeId> {
         self.nodes.iter().find(|(_, record)| record.replaces == Some(node)).map(|(id, _)| *id)
     }
 
-    /// What plans are made at: raised by each change of standing, seats, members or settings.
+    /// Returns the revision that plans are made against. It rises with each change of members, node states,
+    /// voters or settings.
     #[must_use]
     pub const fn revision(&self) -> u64 {
         self.revision
     }
 
-    /// Who should vote.
+    /// Returns the desired voters. Raft's configuration follows this set.
     #[must_use]
     pub const fn voters(&self) -> &BTreeSet<NodeId> {
         &self.voters
     }
 
-    /// What the autopilot goes by.
+    /// Returns the autopilot's settings.
     #[must_use]
     pub const fn autopilot(&self) -> &AutopilotSettings {
         &self.autopilot
     }
 
-    /// The latest changes.
+    /// Returns the log of recent changes.
     #[must_use]
     pub const fn events(&self) -> &Events {
         &self.events
     }
 
-    /// The join tokens.
+    /// Returns the join tokens.
     #[must_use]
     pub const fn tokens(&self) -> &Tokens {
         &self.tokens
     }
 
-    /// The certificate authority, once the cluster is founded.
+    /// Returns the certificate authority, or `None` before the cluster is founded.
     #[must_use]
     pub const fn authority(&self) -> Option<&Authority> {
         self.authority.as_ref()
     }
 
-    /// Who was left behind when the cluster was recovered.
+    /// Returns the nodes that forced recoveries have excluded.
     #[must_use]
     pub const fn fence(&self) -> &Fence {
         &self.fence
     }
 
-    /// Applies a command. Total and deterministic.
+    /// Applies a committed command. Every command has an outcome, and it is the same on every replica (I9).
     pub fn apply(&mut self, at: LogTime, command: Command) -> Outcome {
         let done = match command {
             Command::Found(founding) => return self.found(at, founding),
@@ -203,6 +209,8 @@ impl Membership {
         Outcome::Founded(cluster)
     }
 
+    /// Admits a node. A data directory gets one id, and none after its node was removed (M2). A new node
+    /// takes one use of its token (M5).
     fn admit(&mut self, at: LogTime, admission: Admission) -> Result<NodeId, Rejection> {
         if self.cluster.is_none() {
             return Err(Rejection::NotFounded);
@@ -224,8 +232,11 @@ impl Membership {
         Ok(self.add_joiner(at, (storage, token), profile, old))
     }
 
-    /// Answers who asks with the storage of a member. A token gives nobody the place of a node that exists: one that has started must
-    /// have the key that it had last, and gets a certificate for that key and nothing else.
+    /// Handles a join request from a data directory that already has a node id, and returns that id (M2).
+    ///
+    /// A token alone must not let a caller take over an existing node. Once the node has started, the caller
+    /// must present the key of its latest certificate. It then gets a certificate for that key, and the
+    /// record stays unchanged.
     fn admit_again(&mut self, at: LogTime, node: NodeId, again: Admission) -> Result<NodeId, Rejection> {
         let Admission { token, storage: _, profile, key } = again;
         let name_check = self.check_name(Some(node), profile.name.as_ref());
@@ -237,7 +248,7 @@ impl Membership {
             return Err(Rejection::OtherKey(node));
         }
         name_check?;
-        // Its first answer was lost. The token that let it in has paid for that.
+        // The first response was lost. A retry with the same token costs no further use.
         if record.token == Some(token) {
             self.tokens.check(at, token)?;
         } else {
@@ -248,7 +259,7 @@ impl Membership {
         Ok(node)
     }
 
-    /// Enters a newcomer, in the place of another if it comes for that.
+    /// Adds a joining node, as the successor of `old` if that is given.
     fn add_joiner(
         &mut self,
         at: LogTime,
@@ -258,7 +269,8 @@ impl Membership {
     ) -> NodeId {
         self.revision += 1;
         let before = old.and_then(|old| self.label(old));
-        // The name goes over at once: whoever asks for it means the machine that works.
+        // The successor takes over the name at once, because a lookup by name should find the working
+        // machine.
         if let Some(old) = old {
             let number = self.default_name(old);
             let namesake =
@@ -276,7 +288,8 @@ impl Membership {
         node
     }
 
-    /// The member whose place this newcomer comes for: one that is to be replaced, and that nobody replaces yet.
+    /// Returns the member that a joining node replaces. It must be marked for replacement and have no
+    /// successor yet. A match by name or address comes first.
     fn node_replaced_by(&self, profile: &Profile) -> Option<NodeId> {
         let is_free = |old: NodeId| self.successor(old).is_none();
         let replaceable =
@@ -291,7 +304,8 @@ impl Membership {
         namesake.or_else(any).map(|(id, _)| *id)
     }
 
-    /// A fresh directory under the name or at the address of a member was wiped: that member's place is not given away in silence.
+    /// Rejects a new data directory that has the name or address of a member other than `old`. That member's
+    /// directory was probably wiped, and it must not be replaced without an operator's request.
     fn check_name_and_address(&self, old: Option<NodeId>, profile: &Profile) -> Result<(), Rejection> {
         self.check_name(old, profile.name.as_ref())?;
         let is_there = |record: &NodeRecord| record.profile.peer_address == profile.peer_address;
@@ -299,6 +313,7 @@ impl Membership {
         taken.map_or(Ok(()), |(id, _)| Err(Rejection::AddressTaken(*id)))
     }
 
+    /// Adds a record under the next unused id (M1), and returns that id.
     fn insert_node(
         &mut self,
         since: LogTime,
@@ -326,6 +341,8 @@ impl Membership {
         id
     }
 
+    /// Records a node's start. It rejects a removed node, another data directory, an old copy, and a second
+    /// process with the same start count (M2). A new start ends any drain (M6).
     fn register_start(&mut self, at: LogTime, started: NodeStarted) -> Result<(), Rejection> {
         let NodeStarted { node, storage, starts, boot, profile } = started;
         if self.is_gone(node) {
@@ -367,8 +384,10 @@ impl Membership {
         other.map_or(Ok(()), |(id, _)| Err(Rejection::NameTaken(*id)))
     }
 
-    /// Notes what a node says of itself. The name of another member stays with that one, and this one is called what it was: id and storage
-    /// say who it is, and a file that was copied to all nodes must stop none.
+    /// Stores a node's profile. If another member has the requested name, the node keeps its previous name.
+    ///
+    /// The conflict is not an error, because id and data directory identify a node, and a configuration file
+    /// that was copied to all nodes must not stop any of them.
     fn update_profile(&mut self, id: NodeId, profile: Profile) {
         let is_free = self.check_name(Some(id), profile.name.as_ref()).is_ok();
         let name = is_free.then(|| self.name_of(id, &profile));
@@ -396,7 +415,7 @@ impl Membership {
 
     fn raise(&mut self, (at, by): (LogTime, Requester), from: u32, to: u32) -> Result<(), Rejection> {
         let level = self.level;
-        // The same command again: its first answer was lost.
+        // This is a retry whose first response was lost.
         if to == level && from < level {
             return Ok(());
         }
@@ -417,7 +436,7 @@ impl Membership {
         Ok(())
     }
 
-    /// Notes what a node did by itself.
+    /// Records an event with the node itself as the actor.
     fn record_node_event(&mut self, at: LogTime, node: NodeId, kind: impl FnOnce(NodeLabel) -> EventKind) {
         let Some(label) = self.label(node) else { return };
         let by = Requester { actor: label.name.to_string(), reason: None };
@@ -428,12 +447,12 @@ impl Membership {
         self.nodes.get(&node).map(|record| NodeLabel { id: node, name: record.name.clone() })
     }
 
-    /// What people call the node: what it says, or its number.
+    /// Returns the name in the profile, or else the default name.
     fn name_of(&self, id: NodeId, profile: &Profile) -> Name {
         profile.name.clone().unwrap_or_else(|| self.default_name(id))
     }
 
-    /// `node-2`, or `node-2-2` if another member is called that: no two have one name.
+    /// Returns `node-2`, or `node-2-2` and so on if another member has that name.
     fn default_name(&self, id: NodeId) -> Name {
         let more = (2_u64..).map(|number| format!("node-{id}-{number}"));
         let names = std::iter::once(format!("node-{id}")).chain(more);

@@ -4,30 +4,32 @@ use quorate_domain::Span;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// More voters make each write slower and nothing safer; other nodes serve as learners.
+/// The most voters that a cluster may have. More would slow each write and add no safety, so further nodes
+/// serve as learners.
 pub const VOTERS_MAX: usize = 7;
 
-/// What the autopilot goes by. Part of the replicated state.
+/// The autopilot's settings. They are part of the replicated state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AutopilotSettings {
-    /// Whether it acts.
+    /// Whether the autopilot is active.
     pub mode: Mode,
-    /// How many voters there should be.
+    /// The desired number of voters. See [`Self::goal`].
     pub target: u32,
-    /// For how long a learner must have been caught up; while there is one voter, a second is enough.
+    /// How long a learner must have been caught up before its promotion. With a single voter, one second is
+    /// enough.
     pub stable: Span,
-    /// For how long a voter must be silent until a learner takes its seat.
+    /// How long a voter must be silent before a learner replaces it.
     pub dead_voter: Span,
-    /// For how long a learner must be silent until it is removed.
+    /// How long a learner must be silent before it is removed.
     pub dead_learner: Span,
 }
 
-/// Whether the autopilot acts.
+/// The operating mode of the autopilot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mode {
-    /// It does.
+    /// The autopilot promotes, demotes and removes nodes.
     Active,
-    /// Seats stay as they are until somebody changes them; replacements that were asked for go on.
+    /// The autopilot only carries on with the replacements that an operator requested.
     Paused,
 }
 
@@ -44,7 +46,7 @@ impl Default for AutopilotSettings {
 }
 
 impl AutopilotSettings {
-    /// The largest odd number of voters that is wanted.
+    /// Returns `target` limited to between 1 and [`VOTERS_MAX`], and rounded down to an odd number.
     #[must_use]
     pub fn goal(&self) -> usize {
         let target = usize::try_from(self.target).unwrap_or(VOTERS_MAX).clamp(1, VOTERS_MAX);

@@ -1,100 +1,100 @@
-//! The certificate authority of a cluster, and how its root is replaced while everybody goes on.
+//! The cluster's certificate authority, and the rotation of its root while all nodes keep serving.
 
 use crate::{NodeRecord, Rejection, RootId};
 use quorate_domain::{LogTime, Secret, Span};
 use serde::{Deserialize, Serialize};
 
-/// A root: what everybody trusts, and what signs.
+/// A root certificate with its private key. All nodes trust it, and it signs their certificates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Root {
     /// The certificate, in DER.
     pub certificate: Vec<u8>,
-    /// Its key, in PKCS#8.
+    /// The private key, in PKCS#8.
     pub key: Secret<Vec<u8>>,
-    /// From when it can be used.
+    /// The start of its validity.
     pub since: LogTime,
-    /// Until when it can be used.
+    /// The end of its validity.
     pub until: LogTime,
 }
 
 impl Root {
-    /// Its name.
+    /// Returns the id of its certificate.
     #[must_use]
     pub fn id(&self) -> RootId {
         RootId::of(&self.certificate)
     }
 }
 
-/// A root that an operator brings: of an authority of their own, with its key.
+/// A root certificate and private key from the operator's own certificate authority.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImportedRoot {
-    /// The certificate, in PEM. Only the first counts if others follow it.
+    /// The certificate, in PEM. Of a chain, only the first certificate is used.
     pub certificate: String,
     /// The key, in PEM.
     pub key: Secret<String>,
 }
 
-/// An authority that is brought is good for as long as this at the least, and with less left people are warned that theirs ends: time to ask
-/// a company's security team for another one.
+/// The validity that an imported root must have left. Operators are warned once their root has less, which
+/// leaves them time to ask their security team for a new one.
 pub const AUTHORITY_LEFT_MIN: Span = Span::from_millis(30 * 86_400_000);
 
-/// Why a root that was brought cannot be one of a cluster.
+/// The reason why an [`ImportedRoot`] cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RootImportError {
-    /// Something else, or damaged.
+    /// The certificate is damaged, or is not a certificate.
     #[error("the certificate is not a valid PEM certificate")]
     Certificate,
-    /// Something else, damaged, encrypted, or of a kind that nobody here can sign with.
+    /// The key is damaged, encrypted, of an unsupported algorithm, or not a key.
     #[error(
         "the key is not supported: use Ed25519, ECDSA on P-256 or P-384, or RSA of 2048 to 4096 bits, as \
          unencrypted PKCS#8 in PEM (BEGIN PRIVATE KEY)"
     )]
     Key,
-    /// Each is well, but they do not belong together.
+    /// The key and the certificate are both valid, but are not a pair.
     #[error("the key does not match the certificate")]
     OtherKey,
-    /// That of a server, most likely.
+    /// The certificate cannot sign others. It is probably a server certificate.
     #[error("the certificate is not a CA: it needs CA:TRUE and the key usage keyCertSign")]
     NoAuthority,
-    /// Its time has not come.
+    /// The certificate's validity has not begun.
     #[error("the certificate is not valid yet")]
     NotYetValid,
-    /// Its time is over.
+    /// The certificate's validity has ended.
     #[error("the certificate has expired")]
     Expired,
-    /// Its time is over before nodes and people would notice.
+    /// The certificate expires within [`AUTHORITY_LEFT_MIN`].
     #[error("the certificate expires in less than {} days, and no node certificate can outlive it", AUTHORITY_LEFT_MIN.millis() / 86_400_000)]
     EndsSoon,
-    /// Its name cannot be repeated in what it signs.
+    /// The subject cannot be reproduced as the issuer of node certificates.
     #[error("the certificate's subject repeats an attribute, or has several attributes in one component")]
     Subject,
-    /// Nodes would not believe each other by it.
+    /// Nodes would reject the certificates that this root signs.
     #[error("nodes would reject the certificates that it signs: {0}")]
     Disbelieved(String),
 }
 
-/// The authority of a cluster.
+/// The cluster's certificate authority: the current root and, during a rotation, the next one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Authority {
     current: Root,
     next: Option<PendingRoot>,
 }
 
-/// A root that comes.
+/// The root that a rotation is introducing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingRoot {
-    /// The root.
+    /// The new root.
     pub root: Root,
-    /// How far it is.
+    /// The phase of the rotation.
     pub phase: Phase,
 }
 
-/// How far the change to another root is. Each phase ends by itself when the last node is there.
+/// The phase of a root rotation. Each phase ends automatically once every member has completed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
-    /// Nodes begin to trust it; the old one signs.
+    /// Nodes are adding the new root to those that they trust. The old root still signs.
     Trusting,
-    /// It signs; nodes fetch certificates of it. Both are trusted.
+    /// The new root signs, and nodes fetch certificates from it. Both roots are trusted.
     Signing,
 }
 
@@ -103,7 +103,7 @@ impl Authority {
         Self { current: root, next: None }
     }
 
-    /// The root that signs now.
+    /// Returns the root that signs new certificates.
     #[must_use]
     pub fn signer(&self) -> &Root {
         match &self.next {
@@ -112,25 +112,25 @@ impl Authority {
         }
     }
 
-    /// All that are trusted, the newest last.
+    /// Returns the trusted roots, the newest last.
     pub fn trusted(&self) -> impl Iterator<Item = &Root> {
         std::iter::once(&self.current).chain(self.next.as_ref().map(|next| &next.root))
     }
 
-    /// The newest that is trusted.
+    /// Returns the newest trusted root.
     #[must_use]
     pub fn newest(&self) -> &Root {
         self.next.as_ref().map_or(&self.current, |next| &next.root)
     }
 
-    /// The root that comes, while it does.
+    /// Returns the new root while a rotation is under way.
     #[must_use]
     pub const fn next(&self) -> Option<&PendingRoot> {
         self.next.as_ref()
     }
 
     pub(crate) fn begin(&mut self, root: Root) -> Result<(), Rejection> {
-        // The same command again, also after all was done.
+        // A retry succeeds, even after the rotation has finished.
         if self.newest().id() == root.id() {
             return Ok(());
         }
@@ -141,7 +141,7 @@ impl Authority {
         Ok(())
     }
 
-    /// Whether a change to another root waits for this node.
+    /// Returns whether the current phase of a rotation is waiting for this node.
     #[must_use]
     pub fn awaits(&self, node: &NodeRecord) -> bool {
         let Some(PendingRoot { root, phase }) = &self.next else { return false };
@@ -152,7 +152,7 @@ impl Authority {
         }
     }
 
-    /// Takes the next step if the last node is there.
+    /// Moves a rotation on by one phase if it is waiting for none of `nodes`.
     pub(crate) fn advance<'a>(&mut self, mut nodes: impl Iterator<Item = &'a NodeRecord>) {
         let is_waiting = nodes.any(|node| self.awaits(node));
         let Some(next) = self.next.take_if(|_| !is_waiting) else { return };

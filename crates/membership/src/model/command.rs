@@ -1,4 +1,4 @@
-//! What may be asked of the membership, and what comes of it.
+//! The commands that change the membership, and their outcomes.
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
@@ -9,71 +9,72 @@ use crate::{
 use quorate_domain::{BootId, ClusterId, NodeId};
 use serde::{Deserialize, Serialize};
 
-/// A change to the membership.
+/// A command that the log carries to [`Membership::apply`](crate::Membership::apply).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Enters the first node of a new cluster.
+    /// Creates a cluster with its first node.
     Found(Founding),
-    /// Gives a fresh node an id. The same storage is given the same one, if it is that node which asks.
+    /// Assigns an id to a joining node. A node that asks again with the same data directory gets the same id.
     Admit(Admission),
-    /// A node says that it started, or that it listens elsewhere now.
+    /// Records that a node has started, or that its address has changed.
     Introduce(NodeStarted),
-    /// Makes a join token.
+    /// Creates a join token.
     CreateToken(NewToken),
-    /// Takes a join token back.
+    /// Withdraws a join token.
     WithdrawToken {
-        /// The token.
+        /// The token to withdraw.
         token: TokenId,
     },
-    /// A node says which certificate it holds from now on.
+    /// Records a node's new certificate.
     Certify {
-        /// The node.
+        /// The reporting node.
         node: NodeId,
-        /// What it holds now.
+        /// The certificate that it now holds.
         certificate: Certificate,
     },
-    /// A node says that it trusts a root from now on.
+    /// Records that a node now trusts a root.
     Trust {
-        /// The node.
+        /// The reporting node.
         node: NodeId,
-        /// The root.
+        /// The root that it trusts.
         root: RootId,
     },
-    /// Begins to replace the root.
+    /// Begins a rotation of the root certificate.
     Rotate {
-        /// The one that comes.
+        /// The new root.
         root: Root,
     },
-    /// Raises the level of what is written. It never goes back.
+    /// Raises the cluster's format level. The level is never lowered.
     Raise {
-        /// What it is.
+        /// The current level.
         from: u32,
-        /// What it is to be.
+        /// The new level.
         to: u32,
-        /// Who wants it.
+        /// The actor that requested it.
         actor: String,
-        /// Why.
+        /// The reason that the actor gave.
         reason: Option<String>,
     },
-    /// A change by an operator or by the autopilot. Retried as an operation with an id: its compare-and-set succeeds once.
+    /// Applies a change by an operator or the autopilot. Retries need an operation id, because the
+    /// compare-and-set succeeds only once.
     Change(ConditionalChange),
-    /// A node says how far its drain is.
+    /// Records the progress of a node's drain.
     Report {
-        /// The node.
+        /// The reporting node.
         node: NodeId,
-        /// The start of it that says so.
+        /// The start of the node that sent the report.
         boot: BootId,
-        /// How far.
+        /// The progress.
         report: Report,
     },
-    /// The cluster has lost its quorum for good and goes on from the copy of one node, in the next lineage.
+    /// Continues a cluster that has lost its quorum permanently from one node's copy, in the next lineage.
     Recover(Recovery),
-    /// Another cluster begins with a copy of this one's state.
+    /// Creates a new cluster from a copy of this cluster's state.
     Refound(Founding),
 }
 
 impl Command {
-    /// The lowest level of a cluster in which it may be written (docs/adr/0025-levels.md).
+    /// Returns the lowest format level at which it may be written (docs/adr/0025-levels.md).
     #[must_use]
     pub const fn level(&self) -> u32 {
         match self {
@@ -93,7 +94,7 @@ impl Command {
         }
     }
 
-    /// Whether applying it twice is the same as applying it once, so that retries need no operation id.
+    /// Returns whether applying it twice equals applying it once, so that retries need no operation id.
     #[must_use]
     pub const fn is_idempotent(&self) -> bool {
         match self {
@@ -108,75 +109,75 @@ impl Command {
             | Self::Report { .. }
             | Self::Recover(_)
             | Self::Refound(_) => true,
-            // The second time there is nothing left to take out, or another revision.
+            // A retry would be rejected, because the revision has changed or the token is gone.
             Self::Change(_) | Self::WithdrawToken { .. } => false,
         }
     }
 }
 
-/// The first node of a new cluster.
+/// The data that creates a cluster with its first node, the founder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Founding {
-    /// The cluster, drawn at random by the founder.
+    /// The cluster's id, which the founder draws at random.
     pub cluster: ClusterId,
-    /// The founder's storage.
+    /// The founder's data directory.
     pub storage: StorageId,
-    /// What it says of itself.
+    /// The founder's profile.
     pub profile: Profile,
-    /// The root of its authority.
+    /// The first root of the certificate authority.
     pub root: Root,
-    /// How often its directory was started.
+    /// How often the founder's directory has been started.
     pub starts: u64,
-    /// This start.
+    /// The id of the founder's current start.
     pub boot: BootId,
 }
 
-/// A cluster that goes on from one copy of its state.
+/// A forced recovery from one node's copy of the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovery {
-    /// The node whose copy it is. It is the only member from now on.
+    /// The node that holds the copy. It becomes the only member.
     pub keeper: NodeId,
-    /// The plan that says so. The same plan changes nothing twice.
+    /// The recovery plan. Repeating the latest plan changes nothing.
     pub plan: PlanId,
 }
 
-/// A fresh node that asks for a place, or a member whose certificate has run out.
+/// A join request from a new node, or from a member whose certificate has expired.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Admission {
-    /// The token it showed. Whoever proposes this has compared the secret.
+    /// The token that the node presented. The proposer has already verified its secret.
     pub token: TokenId,
-    /// Its storage.
+    /// The node's data directory.
     pub storage: StorageId,
-    /// What it says of itself.
+    /// The node's profile.
     pub profile: Profile,
-    /// The public half of the key that it wants a certificate for.
+    /// The public key for which it wants a certificate.
     pub key: [u8; 32],
 }
 
-/// A member that started, or moved.
+/// A member's report that it has started, or has changed its address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStarted {
-    /// The member.
+    /// The member's id.
     pub node: NodeId,
-    /// Its storage.
+    /// Its data directory.
     pub storage: StorageId,
-    /// How often its directory was started, this time included.
+    /// How often the directory has been started, including this time.
     pub starts: u64,
-    /// This start.
+    /// The id of this start.
     pub boot: BootId,
-    /// What it says of itself.
+    /// Its current profile.
     pub profile: Profile,
 }
 
-/// What came of a change to the membership.
+/// The result of a [`Command`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// The cluster exists, and this is its name.
+    /// The cluster exists, and has this id.
     Founded(ClusterId),
-    /// The node has this id.
+    /// The node is a member, and has this id.
     Admitted(NodeId),
-    /// It is as was asked.
+    /// The command was applied, or its effect was already in place.
     Done,
-    /// It was not done.
+    /// The command was rejected.
     Rejected(Rejection),
 }

@@ -1,4 +1,5 @@
-//! A change that operators and the autopilot make, by compare-and-set: what was planned is what is applied.
+//! The changes that operators and the autopilot make. They use compare-and-set, so that exactly the planned
+//! change is applied (M4).
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
@@ -7,83 +8,83 @@ use quorate_domain::{NodeId, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// A change, made if the membership is still what it was planned for.
+/// A change that applies only if the membership is still at the revision for which it was planned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConditionalChange {
-    /// The revision it was planned at.
+    /// The revision at which it was planned.
     pub expected: u64,
-    /// Who asks for it, and why.
+    /// The actor that requested it, with the reason.
     pub by: Requester,
-    /// What.
+    /// The change to make.
     pub change: Change,
 }
 
-/// What changes.
+/// A change to the nodes, the voters or the autopilot's settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// A node leaves its work.
+    /// Asks a node to finish its requests and stop serving.
     Drain {
-        /// The node.
+        /// The node to drain.
         node: NodeId,
-        /// For how long requests may go on.
+        /// How long its requests may continue.
         within: Option<Span>,
     },
-    /// It takes work again.
+    /// Returns a draining or drained node to service.
     Undrain {
-        /// The node.
+        /// The node to undrain.
         node: NodeId,
     },
-    /// A node leaves for good, and these vote from now on.
+    /// Removes a node permanently, and sets the voters in the same step.
     Remove {
-        /// The node.
+        /// The node to remove.
         node: NodeId,
-        /// Who votes from now on.
+        /// All voters after the change.
         voters: BTreeSet<NodeId>,
     },
-    /// A node is to be replaced by one that comes.
+    /// Marks a node to be replaced by one that joins later.
     Replace {
-        /// The node.
+        /// The node to replace.
         node: NodeId,
-        /// By whom.
+        /// Which joining node may replace it.
         successor: Successor,
     },
-    /// These vote from now on.
+    /// Sets the voters.
     Seat {
-        /// All of them.
+        /// All voters after the change.
         voters: BTreeSet<NodeId>,
     },
-    /// A node may vote; these do from now on.
+    /// Makes a node eligible to vote, and sets the voters.
     Promote {
-        /// The node.
+        /// The node to promote.
         node: NodeId,
-        /// Who votes from now on.
+        /// All voters after the change.
         voters: BTreeSet<NodeId>,
     },
-    /// A node may not vote until it is promoted; these do from now on.
+    /// Bars a node from voting until it is promoted, and sets the voters.
     Demote {
-        /// The node.
+        /// The node to demote.
         node: NodeId,
-        /// Who votes from now on.
+        /// All voters after the change.
         voters: BTreeSet<NodeId>,
     },
-    /// The autopilot goes by these.
+    /// Replaces the autopilot's settings.
     Autopilot(AutopilotSettings),
-    /// Another node is to lead. The log only keeps who wanted it; the leader does it.
+    /// Records a request for a leadership transfer. The leader performs the transfer itself.
     HandOver(HandOver),
-    /// A node that was to be replaced is not any more.
+    /// Cancels a node's replacement.
     Stay {
-        /// The node.
+        /// The node that was marked for replacement.
         node: NodeId,
     },
-    /// Somebody has seen to it that a node which was removed runs nowhere any more.
+    /// Records an operator's confirmation that a removed node is no longer running.
     ConfirmOff {
-        /// The node.
+        /// The removed node.
         node: NodeId,
     },
 }
 
 impl Change {
-    /// Who votes from now on, if that changes.
+    /// Returns the new voters, if this change sets them.
     pub(crate) const fn voters(&self) -> Option<&BTreeSet<NodeId>> {
         match self {
             Self::Remove { voters, .. }
@@ -101,20 +102,20 @@ impl Change {
     }
 }
 
-/// Which newcomer takes a node's place.
+/// The rule that selects the joining node that replaces a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Successor {
-    /// The one that comes with its name or its address.
+    /// A node that joins with the member's name or peer address.
     Namesake,
-    /// Whoever comes next.
+    /// The next node that joins.
     Anyone,
 }
 
-/// Leadership that goes from one node to another.
+/// A leadership transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HandOver {
-    /// Who leads.
+    /// The current leader.
     pub from: NodeId,
-    /// Who is to lead.
+    /// The next leader.
     pub to: NodeId,
 }

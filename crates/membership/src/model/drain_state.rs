@@ -1,15 +1,16 @@
-//! What a node is for: it serves, it drains, or it has drained. Operators say so; the node does it and reports.
+//! A node's state: serving, draining or drained. An operator requests a drain, and the node performs it and
+//! reports its progress.
 
 use quorate_domain::{LogTime, Span};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Who asks for a change, and why.
+/// The actor that requests a change, with the reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requester {
-    /// Who.
+    /// The actor's name.
     pub actor: String,
-    /// Why, if they say so.
+    /// The reason, if the actor gave one.
     pub reason: Option<String>,
 }
 
@@ -22,24 +23,25 @@ impl fmt::Display for Requester {
     }
 }
 
-/// How long requests may go on on a node that is drained, if nobody says otherwise.
+/// The default time for which requests may continue on a draining node.
 pub const DRAIN_WITHIN: Span = Span::from_millis(10 * 60_000);
 
-/// What a node is for. Each start of its process begins with serving: a drain is over when the process is.
+/// The serving state of a node. Each start of its process resets it to `Serving`, so a drain ends with the
+/// process (M6).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeState {
-    /// It serves requests.
+    /// The node serves requests.
     #[default]
     Serving,
-    /// It is leaving its work.
+    /// The node is finishing its requests and returning its grants.
     Draining(Drain),
-    /// It holds nothing any more, and can be stopped.
+    /// The node has reported that it runs no request and holds no grant (M6). It can be stopped.
     Drained {
-        /// Since when.
+        /// The time of that report.
         since: LogTime,
-        /// Who drained it.
+        /// The actor that requested the drain.
         by: Requester,
-        /// How many requests still ran at the deadline, and were cut off.
+        /// How many requests were cut off at the deadline.
         cut: u64,
     },
 }
@@ -47,48 +49,49 @@ pub enum NodeState {
 /// A drain that is under way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drain {
-    /// When it was asked for.
+    /// The time of the request.
     pub since: LogTime,
-    /// When requests that still run are cut off; `None`: after as long as the node gives them when it is told to stop.
+    /// When the remaining requests are cut off. With `None`, the node allows them as long as it does at
+    /// shutdown.
     pub deadline: Option<LogTime>,
-    /// Who asked for it.
+    /// The actor that requested it.
     pub by: Requester,
-    /// How far it is.
+    /// The stage that the node last reported.
     pub progress: Progress,
 }
 
-/// How far a drain is. A node goes through them in this order.
+/// The stages of a drain, in the order in which a node goes through them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Progress {
-    /// The node has not seen it yet.
+    /// The node has not reacted yet.
     Asked,
-    /// It is unready, and waits for load balancers to see that.
+    /// The node is unready, and waits for load balancers to notice.
     Unready,
-    /// It hands leadership over.
+    /// The node is transferring leadership.
     HandingOver,
-    /// It takes no more requests; so many run to their end.
+    /// The node accepts no more requests, and finishes the running ones.
     Finishing {
-        /// How many.
+        /// How many requests are still running.
         requests: u64,
     },
-    /// It settles and returns its grants.
+    /// The node is settling and returning its grants.
     Returning {
-        /// How many requests still ran at the deadline, and were cut off.
+        /// How many requests were cut off at the deadline.
         cut: u64,
     },
 }
 
-/// What a node says of its drain.
+/// A node's report on its drain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
-    /// It is so far.
+    /// The drain has reached this stage.
     Progress(Progress),
-    /// It is done.
+    /// The drain has finished.
     Drained,
 }
 
 impl NodeState {
-    /// Its name.
+    /// Returns `serving`, `draining` or `drained`.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
@@ -98,13 +101,14 @@ impl NodeState {
         }
     }
 
-    /// Whether the node serves.
+    /// Returns whether the node is neither draining nor drained.
     #[must_use]
     pub const fn is_serving(&self) -> bool {
         matches!(self, Self::Serving)
     }
 
-    /// Draining by what somebody asks now. A drain that is under way, or over, stays as it is: asking twice changes nothing.
+    /// Returns the state after a request to drain. A draining or drained node is unaffected, so a repeated
+    /// request changes nothing.
     pub(crate) fn begin_drain(self, at: LogTime, by: Requester, within: Option<Span>) -> Self {
         match self {
             Self::Serving => {
@@ -115,7 +119,8 @@ impl NodeState {
         }
     }
 
-    /// What it is after the node's report. Whoever does not drain any more was told otherwise meanwhile.
+    /// Returns the state after a node's report. Only this makes a node `Drained` (M6). A report is ignored
+    /// unless the node is draining, because an operator may have undrained it meanwhile.
     pub(crate) fn after_report(self, at: LogTime, report: Report) -> Self {
         match (self, report) {
             (Self::Draining(drain), Report::Progress(progress)) => {
@@ -130,7 +135,7 @@ impl NodeState {
 }
 
 impl Progress {
-    /// How many requests were cut off so far.
+    /// Returns how many requests have been cut off.
     const fn cut(self) -> u64 {
         match self {
             Self::Returning { cut } => cut,

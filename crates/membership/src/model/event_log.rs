@@ -1,4 +1,4 @@
-//! The latest changes to the membership, as part of the state: what an operator reads who comes to a cluster at night.
+//! A bounded log of recent membership changes. It is replicated, so an operator can read it on any node.
 
 use crate::{AutopilotSettings, Requester};
 use quorate_domain::{LogTime, Name, NodeId};
@@ -6,87 +6,87 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 
-/// So many are kept.
+/// The most events that are kept.
 const EVENTS_MAX: usize = 1_000;
-/// Bytes of what people wrote that are kept: reasons can be long, and each is in every snapshot.
+/// The most bytes of actors and reasons that are kept. Reasons can be long, and every snapshot holds them.
 const BYTES_MAX: usize = 256 * 1024;
 
-/// One change.
+/// One entry of the event log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// Counted from 1.
+    /// The sequence number, from 1.
     pub number: u64,
-    /// When.
+    /// The log time of the change.
     pub at: LogTime,
-    /// Who asked for it, and why; a node by its own doing: its name.
+    /// The actor and the reason. For a node's own action, the actor is the node's name.
     pub by: Requester,
-    /// What.
+    /// The kind of change.
     pub what: EventKind,
 }
 
-/// What happened.
+/// The kind of an [`Event`], with the nodes involved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventKind {
-    /// The cluster began with this node.
+    /// This node created the cluster.
     Founded(NodeLabel),
-    /// A node came.
+    /// A node joined.
     Admitted(NodeLabel),
-    /// A node came to take the place of another.
+    /// The first node joined to replace the second.
     AdmittedFor(NodeLabel, NodeLabel),
-    /// A node started anew, and serves again.
+    /// A draining or drained node restarted, and serves again.
     Restarted(NodeLabel),
-    /// A node is to be drained.
+    /// A node was asked to drain.
     Draining(NodeLabel),
-    /// It serves again.
+    /// A node was returned to service.
     Undrained(NodeLabel),
-    /// It holds nothing any more.
+    /// A node finished draining, and holds no requests or grants.
     Drained(NodeLabel),
-    /// A node left for good.
+    /// A node was removed permanently.
     Removed(NodeLabel),
-    /// A node is to be replaced.
+    /// A node was marked for replacement.
     ToBeReplaced(NodeLabel),
-    /// Seats went to these.
+    /// The voters changed.
     Seated {
-        /// Who voted.
+        /// The previous voters.
         before: BTreeSet<NodeId>,
-        /// Who votes from now on.
+        /// The new voters.
         after: BTreeSet<NodeId>,
     },
-    /// A node gets no vote until it is promoted.
+    /// A node was barred from voting until it is promoted.
     KeptOut(NodeLabel),
-    /// A node may have a vote again.
+    /// A node became eligible to vote again.
     LetIn(NodeLabel),
-    /// The autopilot goes by other settings.
+    /// The autopilot's settings changed.
     Autopilot(AutopilotSettings),
-    /// The cluster had lost its quorum for good, and goes on from the copy of this node, in this lineage.
+    /// The cluster lost its quorum permanently, and continues from this node's copy in this lineage.
     Recovered(NodeLabel, u32),
-    /// What is written is of another level.
+    /// The format level was raised.
     Raised {
-        /// What it was.
+        /// The previous level.
         from: u32,
-        /// What it is.
+        /// The new level.
         to: u32,
     },
-    /// The first node is to leave the lead to the second.
+    /// A leadership transfer from the first node to the second was requested.
     HandedOver(NodeLabel, NodeLabel),
-    /// A node is not to be replaced any more.
+    /// A node's replacement was cancelled.
     Stays(NodeLabel),
-    /// A node goes on with a directory that was copied or moved; no other copy of it is let in.
+    /// A node continues from a copied or moved data directory. All other copies are rejected.
     Moved(NodeLabel),
-    /// Somebody has seen to it that a node which was removed runs nowhere any more.
+    /// An operator confirmed that a removed node is no longer running.
     ConfirmedOff(NodeId),
 }
 
-/// A node, as it was called then.
+/// A node's id and name at the time of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeLabel {
-    /// Its id.
+    /// The node's id.
     pub id: NodeId,
-    /// Its name.
+    /// The node's name.
     pub name: Name,
 }
 
-/// The latest events.
+/// The most recent events, bounded by number and by size.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Events {
     latest: VecDeque<Event>,
@@ -95,7 +95,7 @@ pub struct Events {
 }
 
 impl Events {
-    /// The latest, the oldest of them first.
+    /// Returns the events, the oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Event> {
         self.latest.iter()
     }
@@ -154,7 +154,7 @@ impl fmt::Display for EventKind {
     }
 }
 
-/// A set of nodes as people write it.
+/// Formats a set of nodes as `{1,2,3}`.
 pub(crate) fn ids(nodes: &BTreeSet<NodeId>) -> String {
     let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     format!("{{{}}}", ids.join(","))

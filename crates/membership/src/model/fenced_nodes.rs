@@ -1,22 +1,22 @@
-//! Who was left behind when a cluster was recovered without them: they must learn of it, should they come back.
+//! The nodes that a forced recovery excluded. They are remembered so that they can be stopped if they return.
 
 use crate::{PlanId, StorageId};
 use quorate_domain::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A node that was left behind.
+/// A node that a recovery excluded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fenced {
-    /// Its storage.
+    /// Its data directory.
     pub storage: StorageId,
-    /// Where it listened for its peers.
+    /// Its last peer address.
     pub address: String,
-    /// The lineage that began without it.
+    /// The first lineage without it.
     pub lineage: u32,
 }
 
-/// All that were left behind, and by which plan the latest were.
+/// All nodes that recoveries have excluded, and the plan of the latest recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fence {
     pub(crate) plan: Option<PlanId>,
@@ -24,13 +24,13 @@ pub struct Fence {
 }
 
 impl Fence {
-    /// The plan by which the cluster was recovered last.
+    /// Returns the plan of the latest recovery.
     #[must_use]
     pub const fn plan(&self) -> Option<PlanId> {
         self.plan
     }
 
-    /// The nodes that were left behind, by id.
+    /// Returns the excluded nodes.
     #[must_use]
     pub const fn nodes(&self) -> &BTreeMap<NodeId, Fenced> {
         &self.nodes

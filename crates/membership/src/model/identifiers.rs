@@ -4,19 +4,20 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fmt;
 
-/// One data directory, drawn at random when it is first used. It tells a node that lost its disk from one that did not.
+/// The id of a data directory, drawn at random on first use. It distinguishes a node that lost its disk from
+/// one that restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct StorageId(u64);
 
 impl StorageId {
-    /// Names the storage with this number.
+    /// Wraps a number.
     #[must_use]
     pub const fn new(value: u64) -> Self {
         Self(value)
     }
 
-    /// The number itself.
+    /// Returns the number.
     #[must_use]
     pub const fn get(self) -> u64 {
         self.0
@@ -29,19 +30,19 @@ impl fmt::Display for StorageId {
     }
 }
 
-/// A root by its certificate: SHA-256 of it. The pin in a join token.
+/// The SHA-256 of a root certificate. A join token pins roots by this id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct RootId([u8; 32]);
 
 impl RootId {
-    /// Names the root with this digest.
+    /// Wraps a SHA-256 digest.
     #[must_use]
     pub const fn new(sha256: [u8; 32]) -> Self {
         Self(sha256)
     }
 
-    /// The root with this certificate.
+    /// Returns the id of a root certificate.
     #[must_use]
     pub fn of(certificate: &[u8]) -> Self {
         Self(Sha256::digest(certificate).into())
@@ -54,19 +55,19 @@ impl fmt::Display for RootId {
     }
 }
 
-/// A plan of recovery: what was planned of which directory. The same directory gives the same plan.
+/// The id of a recovery plan. Planning from the same data directory gives the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PlanId(u64);
 
 impl PlanId {
-    /// Names the plan with this number.
+    /// Wraps a number.
     #[must_use]
     pub const fn new(value: u64) -> Self {
         Self(value)
     }
 
-    /// The number itself.
+    /// Returns the number.
     #[must_use]
     pub const fn get(self) -> u64 {
         self.0

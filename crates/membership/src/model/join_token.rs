@@ -1,4 +1,4 @@
-//! Join tokens: what a fresh node shows to be let in, and what the cluster keeps of it.
+//! Join tokens: the text that a new node presents, and the record that the cluster keeps of each (M5).
 
 use crate::model::identifiers::hex;
 use crate::{Rejection, RootId};
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use subtle::ConstantTimeEq;
 
-/// So many tokens there can be at a time; those that expired make room.
+/// The most tokens that may exist at once. Expired ones are deleted to make room.
 const TOKENS_MAX: usize = 256;
 const VERSION: &str = "qj1";
 const SEEDS_MAX: usize = 16;
@@ -20,7 +20,7 @@ const SEEDS_MAX: usize = 16;
 pub struct TokenId(u64);
 
 impl TokenId {
-    /// Names the token with this number.
+    /// Wraps a number.
     #[must_use]
     pub const fn new(value: u64) -> Self {
         Self(value)
@@ -41,37 +41,37 @@ impl std::str::FromStr for TokenId {
     }
 }
 
-/// All of a join token, as its bearer has it: `qj1.CLUSTER.PINS.ID.SECRET.SEEDS`.
+/// A complete join token, as a joining node holds it: `qj1.CLUSTER.PINS.ID.SECRET.SEEDS`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinToken {
-    /// The cluster it lets in to.
+    /// The cluster to join.
     pub cluster: ClusterId,
-    /// The roots that the bearer is to trust, the newest last: two, if it was made while one replaced the other.
+    /// The roots that the joining node should trust, the newest last. A token made during a rotation has two.
     pub roots: Vec<RootId>,
-    /// Which token it is.
+    /// The token's public id.
     pub id: TokenId,
-    /// What proves that the bearer has it.
+    /// The secret that proves possession of the token.
     pub secret: Secret<[u8; 32]>,
     /// Peer addresses of members.
     pub seeds: Vec<String>,
 }
 
-/// Why a text is no join token. The text itself is not shown: it may hold the secret.
+/// The reason why a text is not a join token. It never includes the text, which may hold the secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// Another kind of text.
+    /// The text does not have the form of a join token.
     #[error("this is not a join token: a token begins with {VERSION}. and has six parts separated by dots")]
     Foreign,
-    /// A part of it is wrong.
+    /// The named part of the token is invalid.
     #[error("the {0} of the join token is invalid: the token was truncated or altered")]
     Part(&'static str),
 }
 
 impl JoinToken {
-    /// Reads a token.
+    /// Parses a token.
     ///
     /// # Errors
-    /// When the text is none, without showing it.
+    /// The text is not a valid token. The error does not repeat the text.
     pub fn parse(text: &str) -> Result<Self, TokenError> {
         let parts: Vec<&str> = text.trim().splitn(6, '.').collect();
         let [VERSION, cluster, roots, id, secret, seeds] = parts[..] else { return Err(TokenError::Foreign) };
@@ -89,7 +89,7 @@ impl JoinToken {
         })
     }
 
-    /// The text. It opens the cluster to whoever has it.
+    /// Returns the token's text. It includes the secret, so any holder can join the cluster.
     #[must_use]
     pub fn expose(&self) -> String {
         let secret = hex(self.secret.expose());
@@ -98,56 +98,56 @@ impl JoinToken {
         format!("{VERSION}.{:016x}.{}.{id}.{secret}.{}", cluster.get(), roots.join(","), seeds.join(","))
     }
 
-    /// What the cluster keeps of its secret.
+    /// Returns the SHA-256 of the secret, which the cluster stores in its place.
     #[must_use]
     pub fn digest(&self) -> [u8; 32] {
         digest(self.secret.expose())
     }
 }
 
-/// A token that somebody makes.
+/// A join token to create.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewToken {
     /// Its id, drawn at random.
     pub token: TokenId,
-    /// SHA-256 of its secret.
+    /// The SHA-256 of its secret.
     pub digest: [u8; 32],
-    /// Until when it is good.
+    /// Its expiry time.
     pub until: LogTime,
-    /// How many nodes it may let in.
+    /// How many nodes it may admit.
     pub uses: u32,
-    /// Who made it.
+    /// The actor that created it.
     pub actor: String,
-    /// The newest root that its bearer is to trust. It dies with that root.
+    /// The newest root that the token pins. The token is withdrawn when a rotation retires that root.
     pub root: RootId,
 }
 
-/// What the cluster knows of a token.
+/// The cluster's record of a join token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
     digest: [u8; 32],
-    /// Until when it is good.
+    /// Its expiry time.
     pub until: LogTime,
-    /// How many nodes it may still let in.
+    /// How many more nodes it may admit.
     pub uses_left: u32,
-    /// When it was made.
+    /// Its creation time.
     pub since: LogTime,
-    /// Who made it.
+    /// The actor that created it.
     pub actor: String,
     root: RootId,
 }
 
-/// All tokens.
+/// The cluster's join tokens.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tokens(BTreeMap<TokenId, Token>);
 
 impl Tokens {
-    /// All tokens, also those that have expired or are used up.
+    /// Returns all tokens, including expired and used-up ones.
     pub fn iter(&self) -> impl Iterator<Item = (TokenId, &Token)> {
         self.0.iter().map(|(id, token)| (*id, token))
     }
 
-    /// Whether this is the secret of that token. Takes the same time whatever the secret is.
+    /// Returns whether `secret` belongs to the token `id`. The comparison takes constant time.
     #[must_use]
     pub fn is_secret(&self, id: TokenId, secret: &Secret<[u8; 32]>) -> bool {
         let shown = digest(secret.expose());
@@ -156,7 +156,7 @@ impl Tokens {
 
     pub(crate) fn create(&mut self, at: LogTime, new: NewToken) -> Result<(), Rejection> {
         let NewToken { token, digest, until, uses, actor, root } = new;
-        // The same command again: its first answer was lost.
+        // This is a retry whose first response was lost. It must not restore the uses (M5).
         if self.0.get(&token).is_some_and(|known| known.digest == digest) {
             return Ok(());
         }
@@ -172,13 +172,13 @@ impl Tokens {
         self.0.remove(&id).map(drop).ok_or(Rejection::TokenUnknown)
     }
 
-    /// Takes back all that do not name this root. Whoever has the key of another could pose as the cluster to their bearers, and
-    /// use the secrets that it is shown.
+    /// Withdraws every token that was made for another root. A holder of the retired root's key could pose as
+    /// the cluster to joining nodes, and then use the secrets that they present.
     pub(crate) fn retain_for_root(&mut self, root: RootId) {
         self.0.retain(|_, token| token.root == root);
     }
 
-    /// Whether the token lets somebody in; a use is taken by [`Tokens::spend`].
+    /// Checks that a token exists and has not expired (M5). [`Tokens::spend`] also takes a use.
     pub(crate) fn check(&self, at: LogTime, id: TokenId) -> Result<(), Rejection> {
         match self.0.get(&id) {
             None => Err(Rejection::TokenUnknown),
@@ -187,6 +187,7 @@ impl Tokens {
         }
     }
 
+    /// Takes one use of a valid token, and fails if none is left (M5).
     pub(crate) fn spend(&mut self, at: LogTime, id: TokenId) -> Result<(), Rejection> {
         self.check(at, id)?;
         let token = self.0.get_mut(&id).ok_or(Rejection::TokenUnknown)?;

@@ -1,18 +1,18 @@
-//! What a member says of the machine it runs on, and what follows for who should lead
+//! The health of a node's disk and clock, which affects whether it should lead
 //! (docs/adr/0027-machine-faults.md).
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Why a node should not lead while another one can.
+/// The reason why a node should not lead while another one can.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Unfit {
     /// Its disk is almost full.
     Disk,
-    /// Its disk took seconds for one write, a moment ago.
+    /// A recent write to its disk took seconds.
     Stall,
-    /// Its clock is not that of the others.
+    /// Its clock differs from the majority's.
     Clock,
 }
 
@@ -26,26 +26,26 @@ impl fmt::Display for Unfit {
     }
 }
 
-/// How full the file system is under the data.
+/// The level of space pressure on the file system that holds the data directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskPressure {
-    /// There is room.
+    /// There is enough free space.
     #[default]
     Ample,
-    /// Somebody should make room.
+    /// An operator should free some space.
     Filling,
-    /// The log is cut as short as it can be.
+    /// The log is kept as short as possible.
     Scarce,
-    /// Operators change nothing any more.
+    /// Changes by operators are rejected.
     ReadOnly,
 }
 
-/// How much of the file system under the data is used.
+/// The usage of the file system that holds the data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskUse {
-    /// In thousandths.
+    /// The used part, in thousandths.
     pub used_permille: u16,
-    /// What follows from it.
+    /// The resulting pressure level.
     pub fill: DiskPressure,
 }

@@ -1,34 +1,37 @@
-//! One node: what it says of itself, and what the cluster knows of it.
+//! The record of one node: the profile that it reports, and the state that the cluster keeps for it.
 
 use crate::{NodeState, RootId, StorageId, Successor, TokenId};
 use quorate_domain::{BootId, LogTime, Name, NodeId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A start of a directory that was copied or moved counts for so many: what it was copied from never catches up with it, however often it is started.
+/// The amount added to the start count of a data directory that was copied or moved. The original can never
+/// reach the copy's count, however often it is started.
 pub const STARTS_PER_MOVE: u64 = 1 << 32;
 
-/// Whether a directory that counts so many starts is older than the one with the `known` count. What it has [moved](crate::STARTS_PER_MOVE) since is no start that it lived through.
+/// Returns whether a directory with `starts` starts is older than the one with the `known` count (M2).
+///
+/// Later [moves](STARTS_PER_MOVE) are not counted as starts, so moving an old copy does not make it current.
 #[must_use]
 pub const fn is_rolled_back(starts: u64, known: u64) -> bool {
     let moves = (starts / STARTS_PER_MOVE).saturating_sub(known / STARTS_PER_MOVE);
     starts - moves * STARTS_PER_MOVE < known
 }
 
-/// The levels of stored formats that a program can read and write (docs/adr/0025-levels.md).
+/// The range of format levels that a binary can read and write (docs/adr/0025-levels.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Levels {
-    /// The lowest.
+    /// The lowest supported level.
     pub min: u32,
-    /// The highest.
+    /// The highest supported level.
     pub max: u32,
 }
 
 impl Levels {
-    /// Those of this program.
+    /// The levels that this binary supports.
     pub const OURS: Self = Self { min: 1, max: 4 };
 
-    /// Whether a cluster of that level can be served.
+    /// Returns whether the range includes `level`.
     #[must_use]
     pub const fn supports(self, level: u32) -> bool {
         self.min <= level && level <= self.max
@@ -41,88 +44,88 @@ impl fmt::Display for Levels {
     }
 }
 
-/// What a node says of itself. It may say something else at its next start.
+/// The details that a node reports about itself. They may change at each start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Profile {
-    /// What people call it; `None`: `node-ID`.
+    /// The configured name. `None` stands for `node-ID`.
     pub name: Option<Name>,
-    /// Where it stands: what fails together.
+    /// The failure zone. Nodes in one zone are expected to fail together.
     pub zone: Option<Name>,
-    /// Where it listens for its peers, `host:port`.
+    /// The `host:port` at which it listens for peers.
     pub peer_address: String,
-    /// Where it listens for operators, `host:port`.
+    /// The `host:port` of its admin API.
     pub admin_address: String,
-    /// The release of its program.
+    /// The release of its binary.
     pub release: String,
-    /// The levels its program knows.
+    /// The format levels that its binary supports.
     pub levels: Levels,
 }
 
-/// That a node is to be replaced.
+/// The mark on a node that is to be replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replacement {
-    /// Which newcomer takes its place.
+    /// Which joining node may replace it.
     pub by: Successor,
-    /// When somebody said so.
+    /// The time of the request.
     pub since: LogTime,
 }
 
-/// What a node holds, as far as the cluster knows.
+/// A summary of the certificate that a node last reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
-    /// Which root signed it.
+    /// The root that signed it.
     pub root: RootId,
-    /// From when on.
+    /// The start of its validity.
     pub since: LogTime,
-    /// Until when.
+    /// The end of its validity.
     pub until: LogTime,
-    /// The public half of the key that it is for.
+    /// The public key that it certifies.
     pub key: [u8; 32],
 }
 
-/// Whether a node may have a vote.
+/// A node's eligibility to become a voter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Eligibility {
-    /// It may.
+    /// The node may become a voter.
     #[default]
     Free,
-    /// Not until somebody promotes it.
+    /// The node stays a learner until an operator promotes it.
     KeptOut,
 }
 
-/// A node of the cluster.
+/// The cluster's record of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
-    /// Its storage.
+    /// Its data directory.
     pub storage: StorageId,
-    /// Its name: no two members have the same.
+    /// Its name, which is unique among the members.
     pub name: Name,
-    /// What it says of itself.
+    /// The profile that it last reported.
     pub profile: Profile,
-    /// When it was admitted.
+    /// The time of its admission.
     pub since: LogTime,
-    /// The token that let it in; none of the founder.
+    /// The token that admitted it. The founder has none.
     pub token: Option<TokenId>,
-    /// How often its data directory has been started; 0 until it introduced itself.
+    /// How often its data directory has been started. This is 0 until the node reports a start.
     pub starts: u64,
-    /// Its latest start.
+    /// The id of its latest start.
     pub boot: BootId,
-    /// The certificate that it said it holds; none for some moments after it was admitted.
+    /// The certificate that it last reported. This is `None` for a moment after its admission.
     pub certificate: Option<Certificate>,
-    /// The newest root that it said it trusts.
+    /// The newest root that it has reported trusting.
     pub trusts: Option<RootId>,
-    /// What it is for.
+    /// Whether it is serving, draining or drained.
     pub standing: NodeState,
-    /// Whether it may vote.
+    /// Whether it may become a voter.
     pub ballot: Eligibility,
-    /// That it is to be replaced, if it is.
+    /// Its mark for replacement, if it has one.
     pub replaced: Option<Replacement>,
-    /// Whose place it takes once it is caught up.
+    /// The node that it replaces once it is caught up.
     pub replaces: Option<NodeId>,
 }
 
 impl NodeRecord {
-    /// Where it listens for its peers.
+    /// Returns its peer address.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.profile.peer_address

@@ -1,7 +1,8 @@
-//! The autopilot: who should vote, by what the leader sees. It wishes for one thing at a time; the leader proposes it.
+//! The autopilot, which keeps the voters at their target number and replaces or removes dead nodes.
 //!
-//! Pure. It keeps an odd number of voters, grows only by learners that were caught up for a while, and never wishes for
-//! what would leave a quorum to nodes that are not reachable.
+//! It returns one change at a time, and the leader proposes it. It keeps the number of voters odd, promotes
+//! only learners that have been caught up for a while, and never makes the quorum depend on unreachable nodes
+//! (M3).
 
 use crate::model::event_log::ids;
 use crate::policy::voter_selection::{Voters, best_learner, make_odd, may_vote, shrunk};
@@ -11,25 +12,26 @@ use crate::{
 };
 use quorate_domain::{LogTime, NodeId, Span};
 
-/// For how long learners must have been caught up that join a single voter.
+/// How long a learner must have been caught up if the cluster has a single voter.
 const SINGLE_VOTER_STABLE: Span = Span::from_millis(1_000);
-/// A node that is to be replaced and was silent for longer will not drain any more. One that restarts, or whose network stutters, is back by then.
+/// How long a node that is being replaced may be silent before it is removed without a drain. A restart or a
+/// network hiccup is over by then.
 const REMOVE_UNDRAINED_AFTER: Span = Span::from_millis(15_000);
 
-/// What should change, and why.
+/// A change that the autopilot wants to make, with its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AutopilotAction {
-    /// The change.
+    /// The change to propose.
     pub change: Change,
-    /// Why, for the event.
+    /// The reason, for the event log.
     pub why: String,
 }
 
-/// What the autopilot wishes for now, if anything.
+/// Returns the autopilot's next change, if there is one.
 #[must_use]
 pub fn autopilot_action(table: &Membership, view: &LeaderView, now: LogTime) -> Option<AutopilotAction> {
     let count = view.count_voters(table, table.voters());
-    // One thing at a time: what was wished for before must have come about. Without a quorum nothing does.
+    // Raft must have completed the previous change first. Without a quorum, no change could commit.
     if table.cluster().is_none() || view.voters != *table.voters() || !count.has_quorum() {
         return None;
     }
@@ -44,8 +46,10 @@ pub fn autopilot_action(table: &Membership, view: &LeaderView, now: LogTime) -> 
     is_safe(count, after).then_some(action)
 }
 
-/// A newcomer that is ready takes the place it came for. An old node that still works gives its seat first, then leaves its work, and
-/// only then the table: no client sees it go, and what it holds of budgets comes back.
+/// Returns the next step of a replacement whose successor is stable.
+///
+/// If the old node is still running, it first loses its vote, then drains, and only then is removed. Clients
+/// therefore notice nothing, and its grants return to the ledger.
 fn advance_replacement(table: &Membership, view: &LeaderView) -> Option<AutopilotAction> {
     table.iter().find_map(|(new, record)| {
         let node = record.replaces?;
@@ -71,8 +75,8 @@ fn advance_replacement(table: &Membership, view: &LeaderView) -> Option<Autopilo
     })
 }
 
-/// Who was thought dead, and has worked for as long as a dead voter is waited for while nobody came, is not to be replaced any more: the
-/// next newcomer would throw it out.
+/// Cancels the replacement of a node that was presumed dead, but has been healthy for `dead_voter` while no
+/// successor joined. Otherwise the next node to join would evict it.
 fn cancel_stale_replacement(table: &Membership, view: &LeaderView, now: LogTime) -> Option<AutopilotAction> {
     let timeout = table.autopilot().dead_voter;
     let is_healthy = |node: &NodeId| {
@@ -89,7 +93,7 @@ fn cancel_stale_replacement(table: &Membership, view: &LeaderView, now: LogTime)
     Some(AutopilotAction { change: Change::Stay { node }, why })
 }
 
-/// A learner takes the seat of a voter that is gone for good.
+/// Gives the vote of the longest-silent dead voter to a learner.
 fn replace_dead_voter(table: &Membership, view: &LeaderView) -> Option<AutopilotAction> {
     let settings = table.autopilot();
     let dead = table.voters().iter().copied().filter(|voter| view.silent(*voter) > settings.dead_voter);
@@ -102,7 +106,7 @@ fn replace_dead_voter(table: &Membership, view: &LeaderView) -> Option<Autopilot
     Some(AutopilotAction { change: Change::Seat { voters }, why })
 }
 
-/// More voters while there are learners for two more; fewer if fewer are wanted.
+/// Moves the number of voters towards the goal. It grows only if enough learners are stable.
 fn resize(table: &Membership, view: &LeaderView) -> Option<AutopilotAction> {
     let (before, goal) = (table.voters(), table.autopilot().goal());
     let after = if before.len() > goal {
@@ -118,7 +122,8 @@ fn resize(table: &Membership, view: &LeaderView) -> Option<AutopilotAction> {
 }
 
 fn grown(table: &Membership, view: &LeaderView, before: Voters, goal: usize) -> Voters {
-    // An even number comes from elsewhere: one more makes it odd. Otherwise two at once, never through an even number.
+    // Add two voters at once, so that their number stays odd (M3). The autopilot never produces an even
+    // number, but if it finds one, a single voter corrects it.
     let more = if before.len().is_multiple_of(2) { 1 } else { 2 };
     if before.len() + more > goal {
         return before;
@@ -133,7 +138,7 @@ fn grown(table: &Membership, view: &LeaderView, before: Voters, goal: usize) -> 
     after
 }
 
-/// A learner that is gone for good leaves the table.
+/// Removes the longest-silent dead learner from the table.
 fn remove_dead_learner(table: &Membership, view: &LeaderView) -> Option<AutopilotAction> {
     let limit = table.autopilot().dead_learner;
     let is_learner = |node: &NodeId| !table.voters().contains(node) && *node != view.leader;
@@ -143,7 +148,7 @@ fn remove_dead_learner(table: &Membership, view: &LeaderView) -> Option<Autopilo
     Some(AutopilotAction { change: Change::Remove { node: dead, voters: table.voters().clone() }, why })
 }
 
-/// Learners that may have a seat now.
+/// Returns a filter for the learners that may be promoted now.
 fn candidates(table: &Membership, view: &LeaderView) -> impl Fn(NodeId, &NodeRecord) -> bool {
     move |node, record| {
         let peer = view.nodes.get(&node);
@@ -153,13 +158,13 @@ fn candidates(table: &Membership, view: &LeaderView) -> impl Fn(NodeId, &NodeRec
 
 fn is_stable(table: &Membership, peer: &NodeView) -> bool {
     let stable = table.autopilot().stable;
-    // Nothing is worse than what is in one place alone.
+    // A single voter holds the only copy that commits wait for, so promote sooner.
     let enough = if table.voters().len() == 1 { stable.min(SINGLE_VOTER_STABLE) } else { stable };
     peer.is_reachable() && peer.caught_up.is_some_and(|caught_up| caught_up >= enough)
 }
 
-/// Whether a majority of those who would vote can be reached, and is left when those that drain are stopped; where none is left now, whether
-/// it gets no worse.
+/// Returns whether a majority of the new voters is reachable (M3), and remains once draining nodes are
+/// stopped. If no majority would remain even now, the change must only not make that worse.
 fn is_safe(before: VoterCount, after: VoterCount) -> bool {
     after.has_quorum() && after.tolerance() >= before.tolerance().min(0)
 }

@@ -1,5 +1,7 @@
-//! Plans: what would happen if. One pure function of the table and of what the leader sees; applying a plan is one order with
-//! the revision it was made at.
+//! Previews an operator's change: the resulting voters, the fault tolerance and the safety checks.
+//!
+//! A plan is a pure function of the table and the leader's view. It is applied as one [`ConditionalChange`],
+//! which carries the revision at which the plan was made (M4).
 
 use crate::model::event_log::ids;
 use crate::policy::leader_choice;
@@ -12,76 +14,76 @@ use quorate_domain::{LogTime, NodeId, Span};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
-/// What an operator asks for.
+/// A change that an operator asks to have planned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlanRequest {
-    /// That a node leaves its work.
+    /// Drains a node, with an optional time limit for its requests.
     Drain(NodeId, Option<Span>),
-    /// That it takes work again.
+    /// Returns a node to service.
     Undrain(NodeId),
-    /// That it leaves for good.
+    /// Removes a node permanently.
     Remove(NodeId),
-    /// That one that comes takes its place.
+    /// Marks a node to be replaced by one that joins later.
     Replace(NodeId, Successor),
-    /// That nobody takes its place.
+    /// Cancels a node's replacement.
     Stay(NodeId),
-    /// That it counts as off, having been removed.
+    /// Confirms that a removed node is no longer running.
     ConfirmOff(NodeId),
-    /// That it votes, instead of this one if told.
+    /// Makes the first node a voter, in place of the second if that is given.
     Promote(NodeId, Option<NodeId>),
-    /// That it does not vote.
+    /// Bars a node from voting.
     Demote(NodeId),
-    /// Other settings of the autopilot.
+    /// Replaces the autopilot's settings.
     Autopilot(AutopilotSettings),
-    /// That another node leads.
+    /// Transfers leadership.
     Lead {
-        /// Who was seen to lead, if that matters.
+        /// The leader that the operator expects. `None` accepts any.
         from: Option<NodeId>,
-        /// Who is to lead; the best one if it is not said.
+        /// The next leader. `None` selects the best candidate.
         to: Option<NodeId>,
     },
 }
 
-/// What would happen.
+/// The predicted effect of a [`PlanRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Plan {
-    /// The revision it was made at.
+    /// The revision at which the plan was made.
     pub revision: u64,
-    /// What would change; `None` if it is so already.
+    /// The change to apply, or `None` if there is nothing to change.
     #[serde(skip)]
     pub change: Option<Change>,
-    /// Who votes.
+    /// The current voters.
     pub voters_before: BTreeSet<NodeId>,
-    /// Who would.
+    /// The voters after the change.
     pub voters_after: BTreeSet<NodeId>,
-    /// How many must agree.
+    /// The current size of a quorum.
     pub quorum_before: usize,
-    /// How many would have to.
+    /// The size of a quorum after the change.
     pub quorum_after: usize,
-    /// How many more voters may fail.
+    /// How many more voters may fail before, during and after the change.
     pub tolerance: Tolerance,
-    /// Who would lead instead of whom, if that is what was asked for.
+    /// The leadership transfer, if the change is one.
     pub hand_over: Option<HandOver>,
-    /// What was looked at.
+    /// The results of the safety checks.
     pub checks: Vec<Check>,
 }
 
-/// How many more voters may fail at the same time, by [`VoterCount::tolerance`](crate::VoterCount::tolerance).
+/// The number of further voters that may fail at once. See [`crate::VoterCount::tolerance`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Tolerance {
-    /// Now.
+    /// The tolerance now.
     pub before: i64,
-    /// While voters change: both majorities are needed.
+    /// The tolerance while the voters change, when both the old and the new majority are needed.
     pub during: i64,
-    /// When it is done; of a drain: when the node is stopped.
+    /// The tolerance after the change. For a drain, this assumes that the node has been stopped.
     pub after: i64,
 }
 
 impl Plan {
-    /// Makes the plan.
+    /// Plans a request. An unsafe change still gets a plan, which lists its [refusals](Self::refusals).
     ///
     /// # Errors
-    /// When there is no such node.
+    /// The request names an unknown node, or expects another leader.
     pub fn of(table: &Membership, view: &LeaderView, request: &PlanRequest) -> Result<Self, Rejection> {
         let mut draft = Draft { table, view, checks: Vec::new(), leaving: None };
         let before = table.voters().clone();
@@ -109,14 +111,15 @@ impl Plan {
         })
     }
 
-    /// What applies it, and nothing else; `None` if it is so already.
+    /// Returns the change that applies exactly this plan (M4), or `None` if there is nothing to change. The
+    /// caller must check [`Self::refusals`] first.
     #[must_use]
     pub fn to_change(&self, by: Requester) -> Option<ConditionalChange> {
         let change = self.change.clone()?;
         Some(ConditionalChange { expected: self.revision, by, change })
     }
 
-    /// Why it must not be done, if so.
+    /// Returns the reasons why the plan must not be applied.
     pub fn refusals(&self) -> impl Iterator<Item = &str> {
         let refused = self.checks.iter().filter(|check| check.verdict == Verdict::Refused);
         refused.map(|check| check.text.as_str())
@@ -127,12 +130,12 @@ struct Draft<'a> {
     table: &'a Membership,
     view: &'a LeaderView,
     checks: Vec<Check>,
-    /// The node that will be stopped, though it keeps its vote.
+    /// The node to be drained. It keeps its vote, but is expected to be stopped.
     leaving: Option<NodeId>,
 }
 
 impl<'a> Draft<'a> {
-    /// What would change, and who would vote then. Nothing if it is so already.
+    /// Returns the change, unless there is nothing to change, and the voters after it.
     fn choose(&mut self, request: &PlanRequest) -> Result<(Option<Change>, BTreeSet<NodeId>), Rejection> {
         let same = self.table.voters().clone();
         Ok(match *request {
@@ -192,7 +195,8 @@ impl<'a> Draft<'a> {
         })
     }
 
-    /// The voters without this one: a learner that is caught up takes its seat, or there are fewer, an odd number.
+    /// Returns the voters without `node`. A caught-up learner takes its vote if there is one. Otherwise the
+    /// set shrinks to an odd number (M3).
     fn voters_without(&mut self, node: NodeId) -> BTreeSet<NodeId> {
         let mut voters = self.table.voters().clone();
         if !voters.remove(&node) {
@@ -226,7 +230,7 @@ impl<'a> Draft<'a> {
             voters.remove(&demoted);
             self.fine(format!("{} becomes a learner, to keep the number of voters odd", self.name(demoted)));
         }
-        // The only voter leads, and keeps its seat.
+        // A single voter is the leader and keeps its vote, so a third voter must make the number odd (M3).
         let can_vote = |id, record: &NodeRecord| may_vote(record) && self.is_caught_up(id);
         if let Some(third) = best_learner(self.table, &voters, can_vote).filter(|_| voters.len() == 2) {
             voters.insert(third);
@@ -274,7 +278,7 @@ impl<'a> Draft<'a> {
     }
 }
 
-/// `voters {1,2,3} → {1,2,4}`, or that they stay; `leader 1 → 2`, if that is what would change.
+/// Formats the plan as `voters {1,2,3} → {1,2,4}, …`, or as `leader 1 → 2` for a leadership transfer.
 impl std::fmt::Display for Plan {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if let Some(HandOver { from, to }) = self.hand_over {

@@ -2,23 +2,23 @@
 
 use serde::Serialize;
 
-/// One thing that was looked at.
+/// The result of one safety check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Check {
-    /// What came of it.
+    /// Whether the check allows the change.
     pub verdict: Verdict,
-    /// In words.
+    /// The explanation for the operator.
     pub text: String,
 }
 
-/// What came of a check.
+/// The severity of a [`Check`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// As it should be.
+    /// The check passed.
     Fine,
-    /// Worth knowing.
+    /// The change is allowed, but the operator should know of this.
     Warned,
-    /// Forbids it.
+    /// The change must not be applied.
     Refused,
 }

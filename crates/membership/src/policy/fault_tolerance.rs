@@ -1,36 +1,39 @@
-//! How many more voters may fail. Plans, the autopilot, probes, metrics and commands look from different places, and all count by this.
+//! Computes how many more voters may fail. Plans, the autopilot, probes, metrics and the CLI all use this
+//! arithmetic, each with its own view of reachability.
 
 use crate::{Membership, NodeState};
 use quorate_domain::{NodeId, Span};
 
-/// Of whom nothing was heard for so long is not counted on: a few elections.
+/// The silence after which a node counts as unreachable. It is long enough for a few elections.
 pub const UNREACHABLE_AFTER: Span = Span::from_millis(5_000);
 
-/// Whether a voter can be counted on.
+/// The availability of a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// Nobody reaches it.
+    /// The voter is unreachable.
     Missing,
-    /// It drains or has drained: it is about to be stopped.
+    /// The voter is reachable, but is draining, drained or removed, and so is about to be stopped.
     Leaving,
-    /// It is there, and stays.
+    /// The voter is reachable and serving.
     Staying,
 }
 
-/// Counted voters.
+/// The number of voters, by availability.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct VoterCount {
-    /// All.
+    /// All voters.
     pub voters: usize,
-    /// Those that can be reached.
+    /// The reachable voters.
     pub reachable: usize,
-    /// Those of them that stay.
+    /// The reachable voters that are not leaving.
     pub staying: usize,
 }
 
 impl Presence {
-    /// Of a voter, by what it is for and by whether it is reached from where somebody looks. One that is no member any more is on its way
-    /// out; the founder votes before the table has it.
+    /// Classifies a voter by its state in the table, and by whether the caller `reaches` it.
+    ///
+    /// A removed node is leaving. A node that the table does not have yet is staying, because the founder
+    /// votes before it is in the table.
     #[must_use]
     pub fn of(table: &Membership, node: NodeId, reaches: impl Fn(NodeId) -> bool) -> Self {
         match table.get(node).map(|record| &record.standing) {
@@ -43,19 +46,19 @@ impl Presence {
 }
 
 impl VoterCount {
-    /// How many must agree.
+    /// Returns the size of a majority.
     #[must_use]
     pub const fn quorum(self) -> usize {
         self.voters / 2 + 1
     }
 
-    /// Whether enough can be reached now to agree on anything.
+    /// Returns whether a majority is reachable.
     #[must_use]
     pub const fn has_quorum(self) -> bool {
         self.reachable >= self.quorum()
     }
 
-    /// What counts, for people; `found` says how it was looked: "heard", "answer".
+    /// Describes the count for an operator. `found` is the verb for the reachable voters, such as "respond".
     #[must_use]
     pub fn describe(self, found: &str) -> String {
         let leaving = match self.reachable - self.staying {
@@ -66,7 +69,8 @@ impl VoterCount {
         format!("{reachable} of {voters} voters {found}{leaving}; {spare} more may fail")
     }
 
-    /// How many more may fail at the same time. Who leaves counts as gone; below zero there is no quorum once it is.
+    /// Returns how many more voters may fail at once. Leaving voters count as failed, so a negative result
+    /// means that no quorum remains once they are stopped.
     #[must_use]
     pub fn tolerance(self) -> i64 {
         let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);

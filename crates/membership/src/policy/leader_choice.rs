@@ -1,29 +1,31 @@
-//! Who should lead next. There is one rule for whoever leaves the lead, whatever the reason: it goes to a voter against whom less speaks,
-//! so it never goes to and fro.
+//! Chooses the target of a leadership transfer.
+//!
+//! One rule covers every reason for a transfer: the target must have a less serious [`Objection`] than the
+//! leader. Leadership therefore never oscillates.
 
 use crate::{CAUGHT_UP_LAG, Change, Check, HandOver, LeaderView, Membership, NodeView, Rejection, Verdict};
 use quorate_domain::{NodeId, Span};
 use std::fmt;
 
-/// Who was not heard of for so long, a few heartbeats, may have died, though it lacks nothing yet.
+/// A few heartbeats. A node that has been silent for this long may be dead, even if it has no lag yet.
 const RECENT_CONTACT: Span = Span::from_millis(1_500);
 
-/// What speaks against a node in the lead, from the least to the most.
+/// A reason why a node should not lead, ordered from the least to the most serious.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Objection {
-    /// Somebody would rather have another one.
+    /// A transfer to another node was requested.
     Unwanted,
-    /// Its machine is not fit for it.
+    /// The node reports an unhealthy disk or clock.
     Unfit,
-    /// It leaves its work, or has left it.
+    /// The node is draining or drained.
     Leaving,
-    /// It does not vote, or is to lose its seat.
+    /// The node is not a voter, or is about to lose its vote.
     Unseated,
-    /// Nobody hears of it, or will in a moment.
+    /// The node is unreachable, or is about to stop.
     Gone,
 }
 
-/// What speaks against a node, the most serious of it.
+/// Returns the most serious objection to a node as leader, if there is any.
 #[must_use]
 pub fn objection(table: &Membership, view: &LeaderView, node: NodeId) -> Option<Objection> {
     let is_voter = view.voters.contains(&node) && table.voters().contains(&node);
@@ -38,8 +40,10 @@ pub fn objection(table: &Membership, view: &LeaderView, node: NodeId) -> Option<
     }
 }
 
-/// Who should lead instead of `leader`, against whom `reason` speaks: of the voters against whom less does the best one, the nearest to the
-/// end of the log.
+/// Returns the voter that should take over from the leader `from`, which has the objection `reason`.
+///
+/// Only voters with a less serious objection qualify. Of those, the least objection wins, then recent
+/// contact, then the least lag, then the lowest id.
 #[must_use]
 pub fn next_leader(table: &Membership, view: &LeaderView, from: NodeId, reason: Objection) -> Option<NodeId> {
     let others = view.voters.iter().copied().filter(|voter| *voter != from);
@@ -53,7 +57,8 @@ pub fn next_leader(table: &Membership, view: &LeaderView, from: NodeId, reason: 
     nearest.map(|(_, voter)| voter)
 }
 
-/// What a hand-over would change, and what was looked at; nothing changes if the right one leads already. `from` is who was seen to lead.
+/// Plans a leadership transfer, and returns the change with its checks. There is no change if `to` already
+/// leads, or if no voter qualifies. `from` is the leader that the caller expects.
 pub(crate) fn plan(
     table: &Membership,
     view: &LeaderView,
@@ -76,7 +81,7 @@ pub(crate) fn plan(
     Ok((Some(change), vec![check(table, view, to)]))
 }
 
-/// Why none of the other voters can lead.
+/// Explains why none of the other voters can lead.
 fn check_other_voters(table: &Membership, view: &LeaderView) -> Vec<Check> {
     let others = view.voters.iter().copied().filter(|voter| *voter != view.leader);
     let checks: Vec<Check> = others.map(|voter| check(table, view, voter)).collect();

@@ -5,49 +5,49 @@ use quorate_domain::{NodeId, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Within so many entries of the end of the log, a node votes without holding it up.
+/// A node that lags by fewer entries than this is caught up: it can vote without delaying commits.
 pub const CAUGHT_UP_LAG: u64 = 1_000;
 
-/// What the leader sees of a node.
+/// The leader's view of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeView {
-    /// Entries it lacks; `None` while nothing was heard of it.
+    /// The number of entries that the node lacks, or `None` if it has not responded yet.
     pub lag: Option<u64>,
-    /// For how long nothing was heard of it.
+    /// The time since the leader's last contact with the node.
     pub silent: Span,
-    /// For how long it has been caught up; `None` if it is not.
+    /// How long the node has been caught up, or `None` if it is not.
     pub caught_up: Option<Span>,
 }
 
 impl NodeView {
-    /// Whether it can be counted on now.
+    /// Returns whether the last contact was within [`UNREACHABLE_AFTER`].
     #[must_use]
     pub fn is_reachable(&self) -> bool {
         self.silent < UNREACHABLE_AFTER
     }
 }
 
-/// What the leader sees of all.
+/// The leader's view of the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaderView {
-    /// Who leads.
+    /// The leader's own id.
     pub leader: NodeId,
-    /// The voters in force; while they change, those before and those after.
+    /// The voters of Raft's configuration. During a change, these are both the old and the new voters.
     pub voters: BTreeSet<NodeId>,
-    /// The members of Raft's group, the leader too.
+    /// All members of Raft's group, including the leader.
     pub nodes: BTreeMap<NodeId, NodeView>,
-    /// Who says that it should not lead, and why.
+    /// The nodes that report being unfit to lead, with their reasons.
     pub unfit: BTreeMap<NodeId, Unfit>,
 }
 
 impl LeaderView {
-    /// Whether a node can be counted on now.
+    /// Returns whether a node is in Raft's group and reachable.
     #[must_use]
     pub fn reaches(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(NodeView::is_reachable)
     }
 
-    /// Counts these voters, as the leader sees them.
+    /// Counts how many of `voters` are reachable, and how many of those are staying.
     #[must_use]
     pub fn count_voters(&self, table: &Membership, voters: &BTreeSet<NodeId>) -> VoterCount {
         voters.iter().map(|voter| Presence::of(table, *voter, |node| self.reaches(node))).collect()

@@ -1,93 +1,97 @@
-//! What a node shows of itself at every handshake, and whether to believe it.
+//! The identity that a node presents at every handshake, and its verification against the membership.
 
 use crate::{Levels, Membership, StorageId, is_rolled_back};
 use quorate_domain::{BootId, ClusterId, NodeId};
 use serde::{Deserialize, Serialize};
 
-/// What a member shows of itself.
+/// The identity that a node presents to its peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerIdentity {
-    /// Its cluster.
+    /// The node's cluster.
     pub cluster: ClusterId,
-    /// The lineage of it that the node knows.
+    /// The cluster's lineage, as the node knows it.
     pub lineage: u32,
-    /// Its id.
+    /// The node's id.
     pub node: NodeId,
-    /// Its data directory.
+    /// The id of its data directory.
     pub storage: StorageId,
-    /// How often that was started, this time included; more if it was [moved](crate::STARTS_PER_MOVE).
+    /// The directory's start count, including this start, plus [`crate::STARTS_PER_MOVE`] for each move.
     pub starts: u64,
-    /// This start.
+    /// The id of this start.
     pub boot: BootId,
-    /// The last entry of the log on its disk.
+    /// The index of the last log entry on its disk.
     pub last_log: u64,
-    /// The levels its program knows.
+    /// The format levels that its binary supports.
     pub levels: Levels,
-    /// The release of its program.
+    /// The release of its binary.
     pub release: String,
-    /// Where it listens for its peers since this start, `host:port`.
+    /// The `host:port` at which it has listened for peers since this start.
     pub address: String,
 }
 
-/// Why a card is not believed.
+/// The reason why a [`PeerIdentity`] is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum IdentityMismatch {
-    /// It is of another cluster.
+    /// The peer belongs to another cluster.
     #[error("it belongs to cluster {actual:016x}, not to {expected:016x}", actual = actual.get(), expected = expected.get())]
     Cluster {
-        /// The cluster of the card.
+        /// The peer's cluster.
         expected: ClusterId,
-        /// The cluster of whoever judges.
+        /// The verifying node's cluster.
         actual: ClusterId,
     },
-    /// It is of a cluster that was recovered without it.
+    /// The cluster was recovered without the peer.
     #[error("the cluster was recovered without this node: it is at lineage {actual}, not at {expected}")]
     Lineage {
-        /// The lineage of the card.
+        /// The peer's lineage.
         expected: u32,
-        /// The lineage of whoever judges.
+        /// The verifying node's lineage.
         actual: u32,
     },
-    /// It was removed.
+    /// The peer was removed.
     #[error("node {0} was removed from the cluster")]
     Removed(NodeId),
-    /// The id is that of another storage.
+    /// The node id belongs to another data directory.
     #[error("node {node} has another data directory: {storage}")]
     OtherStorage {
-        /// The node.
+        /// The node id that the peer claims.
         node: NodeId,
-        /// The storage that the cluster knows.
+        /// The data directory that the cluster has recorded for it.
         storage: StorageId,
     },
-    /// A copy of the directory has started since.
+    /// Another process has started with the same directory, or with a copy of it.
     #[error("another process has started with the data directory of node {0}, or with a copy of it")]
     Cloned(NodeId),
-    /// The directory is older than what the cluster knows of it.
+    /// The directory is older than the cluster's record of it.
     #[error(
         "the data directory of node {0} is older than the cluster's record of it: it was restored from an \
          old copy"
     )]
     RolledBack(NodeId),
-    /// The leader knows of entries on that disk which are there no more.
+    /// The peer's disk lacks entries that the leader knows it had stored.
     #[error(
         "the data directory of node {0} lacks entries that it had stored: it was restored from an old copy"
     )]
     LostEntries(NodeId),
-    /// Its program does not know what the cluster writes.
+    /// The peer's binary does not support the cluster's format level.
     #[error("the cluster is at format level {level}, but this node's binary supports levels {known}")]
     Level {
-        /// The cluster's.
+        /// The cluster's format level.
         level: u32,
-        /// The program's.
+        /// The levels that the peer's binary supports.
         known: Levels,
     },
 }
 
-/// Whether a card can be believed, by what a member's replica knows. `on_disk` is the last entry that the leader knows to be on
-/// the disk of that node; `is_gone` whether it is out of the table and out of Raft's membership. A node that the replica does not know yet can be.
+/// Verifies a peer's identity against this replica's membership. This keeps a removed node, or a stale copy
+/// of a data directory, from acting as a member (M2).
+///
+/// `is_gone` says that the peer has left both the table and Raft's configuration. `on_disk` is the last entry
+/// that the leader knows to be on the peer's disk. A node that is not in the table yet is accepted, because
+/// this replica may lag.
 ///
 /// # Errors
-/// What does not fit.
+/// The first mismatch that is found.
 pub fn verify_peer(
     identity: &PeerIdentity,
     own: ClusterId,

@@ -1,4 +1,4 @@
-//! Seats: how sets of voters are judged and chosen. What the autopilot and the plans have in common.
+//! Chooses the learner to promote and the voter to demote. The autopilot and the plans share these rules.
 
 use crate::{Eligibility, LeaderView, Membership, NodeRecord};
 use quorate_domain::NodeId;
@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 pub(crate) type Voters = BTreeSet<NodeId>;
 
-/// Whether a node can be given a seat, as far as the table says.
+/// Returns whether a node is eligible, is serving, and takes no part in a replacement.
 pub(crate) fn may_vote(record: &NodeRecord) -> bool {
     record.ballot == Eligibility::Free
         && record.standing.is_serving()
@@ -15,7 +15,7 @@ pub(crate) fn may_vote(record: &NodeRecord) -> bool {
         && record.replaces.is_none()
 }
 
-/// The learner that should have the next seat: of the zone with the fewest voters, then the oldest.
+/// Returns the learner to promote next: one in the zone with the fewest voters, and of those the oldest.
 pub(crate) fn best_learner(
     table: &Membership,
     voters: &Voters,
@@ -26,14 +26,14 @@ pub(crate) fn best_learner(
     learners.min_by_key(|(id, record)| (voters_in_zone(table, voters, record), *id)).map(|(id, _)| id)
 }
 
-/// How many voters stand in the zone of this node. Nodes that name no zone stand together.
+/// Counts the voters in this node's zone. Nodes without a zone count as one zone.
 fn voters_in_zone(table: &Membership, voters: &Voters, record: &NodeRecord) -> usize {
     let zones = voters.iter().filter_map(|voter| table.get(*voter)).map(|voter| &voter.profile.zone);
     zones.filter(|zone| **zone == record.profile.zone).count()
 }
 
-/// The voter that should give its seat up first: one that is not reachable, that does not serve, of the fullest zone, the youngest.
-/// Never the leader.
+/// Returns the voter to demote first, which is never the leader. The criteria are, in order: it is
+/// unreachable, it fails [`may_vote`], its zone has the most voters, and it is the youngest.
 pub(crate) fn weakest_voter(table: &Membership, view: &LeaderView, voters: &Voters) -> Option<NodeId> {
     let others = voters.iter().copied().filter(|voter| *voter != view.leader);
     others.max_by_key(|voter| {
@@ -44,7 +44,8 @@ pub(crate) fn weakest_voter(table: &Membership, view: &LeaderView, voters: &Vote
     })
 }
 
-/// Fewer voters, an odd number of at most so many. `None` if nobody can be left out.
+/// Demotes voters until their number is odd (M3) and at most `most`. Returns `None` if that would leave no
+/// voter or demote the leader.
 pub(crate) fn shrunk(
     table: &Membership,
     view: &LeaderView,
@@ -58,7 +59,7 @@ pub(crate) fn shrunk(
     (!voters.is_empty()).then_some(voters)
 }
 
-/// The same voters, or one fewer if their number is even.
+/// Demotes one voter if their number is even.
 pub(crate) fn make_odd(table: &Membership, view: &LeaderView, voters: Voters) -> Option<Voters> {
     let all = voters.len();
     shrunk(table, view, voters, all)

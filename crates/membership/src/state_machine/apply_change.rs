@@ -1,4 +1,6 @@
-//! Changes by operators and by the autopilot, and what draining nodes report. Every check comes before the first change.
+//! Applies the changes of operators and the autopilot, and the reports of draining nodes.
+//!
+//! Every check comes before the first mutation, so a change is applied completely or not at all (M4).
 
 use super::Membership;
 use crate::{
@@ -9,6 +11,7 @@ use quorate_domain::{BootId, LogTime, NodeId};
 use std::collections::BTreeSet;
 
 impl Membership {
+    /// Applies a change only if the revision is still the one at which it was planned (M4).
     pub(super) fn apply_change(&mut self, at: LogTime, change: ConditionalChange) -> Result<(), Rejection> {
         let ConditionalChange { expected, by, change } = change;
         let revision = self.revision;
@@ -58,7 +61,8 @@ impl Membership {
         Ok(())
     }
 
-    /// What a node says of its drain. A report of an earlier start says nothing of this one.
+    /// Applies a node's report on its drain. A report from another start is ignored, because it says nothing
+    /// about the running process (M6).
     pub(super) fn apply_drain_report(
         &mut self,
         at: LogTime,
@@ -89,12 +93,13 @@ impl Membership {
         self.check_voters(&voters, Some(node))?;
         let gone = self.nodes.remove(&node);
         self.retired.extend(gone.as_ref().map(|record| record.storage));
-        // Also a newcomer that has not said yet that it started: it lets requests in before.
+        // This includes a new node that has not reported its start yet, since it admits requests before that.
         let may_run = |record: &NodeRecord| !matches!(record.standing, NodeState::Drained { .. });
         if gone.as_ref().is_some_and(may_run) {
             self.unheard.insert(node, when.0);
         }
-        // Whoever came for a newcomer that was lost itself takes the place that it had come for.
+        // If the removed node was itself a successor, its own successor inherits the node that it was to
+        // replace.
         let next = gone.and_then(|record| record.replaces);
         let waiting = self.nodes.values_mut().filter(|record| record.replaces == Some(node));
         waiting.for_each(|record| record.replaces = next);
@@ -103,7 +108,7 @@ impl Membership {
         Ok(())
     }
 
-    /// Says who is to take a node's place; `None`: nobody.
+    /// Marks a node for replacement, or clears the mark if `successor` is `None`.
     fn set_replacement(
         &mut self,
         (at, by): (LogTime, Requester),
@@ -142,6 +147,8 @@ impl Membership {
         Ok(())
     }
 
+    /// Checks that there are 1 to [`VOTERS_MAX`] voters, and that all remain members (M3). Plans and the
+    /// autopilot keep their number odd, and check that they are reachable.
     fn check_voters(&self, voters: &BTreeSet<NodeId>, leaving: Option<NodeId>) -> Result<(), Rejection> {
         let stays = |voter: &NodeId| self.nodes.contains_key(voter) && Some(*voter) != leaving;
         let fits = (1..=VOTERS_MAX).contains(&voters.len()) && voters.iter().all(stays);
@@ -168,7 +175,7 @@ impl Membership {
         }
     }
 
-    /// What changed nothing is no event, and leaves plans true.
+    /// Records an event and raises the revision if `changed` is true. A no-op thus leaves plans valid (M4).
     fn record_if(&mut self, changed: bool, (at, by): (LogTime, Requester), kind: EventKind) {
         if changed {
             self.revision += 1;

@@ -1,4 +1,4 @@
-//! How a cluster goes on from one copy of its state: recovered as itself in the next lineage, or founded anew as another.
+//! Continues from one copy of the state, either as the same cluster in its next lineage or as a new cluster.
 
 use super::{FIRST_LINEAGE, Membership};
 use crate::{
@@ -7,11 +7,12 @@ use crate::{
 };
 use quorate_domain::{LogTime, NodeId};
 
-/// So many ids are given to nobody: those that were given after the copy was made are among them.
+/// The number of node ids that a recovery or a restore skips. Ids that were issued after the copy was made
+/// are among them, and so are not reused (M1).
 const IDS_SKIPPED: u64 = 100;
 
 impl Membership {
-    /// Leaves everybody behind but one, who serves and votes.
+    /// Removes and fences every node except the keeper, which becomes a serving node and the only voter.
     pub(super) fn recover(&mut self, at: LogTime, recovery: Recovery) -> Result<(), Rejection> {
         let Recovery { keeper, plan } = recovery;
         if self.fence.plan == Some(plan) {
@@ -31,7 +32,8 @@ impl Membership {
         Ok(())
     }
 
-    /// Becomes another cluster, with one fresh node. What is written stays at its level: the state was.
+    /// Turns this state into a new cluster with one new node. The format level is kept, because the copied
+    /// state was written at that level.
     pub(super) fn refound(&mut self, at: LogTime, founding: Founding) -> Outcome {
         if self.cluster == Some(founding.cluster) {
             return Outcome::Founded(founding.cluster);
@@ -45,7 +47,10 @@ impl Membership {
         founded
     }
 
-    /// Takes the others out of the table for good. Tokens go too: one that was withdrawn or used up since would let somebody in.
+    /// Permanently removes every node except `keeper`, and returns their records.
+    ///
+    /// It also deletes all tokens. One that was withdrawn or used up after the copy was made would otherwise
+    /// admit nodes again (M5).
     fn remove_others(&mut self, at: LogTime, keeper: Option<NodeId>) -> Vec<(NodeId, NodeRecord)> {
         let left: Vec<_> = self.nodes.extract_if(.., |id, _| Some(*id) != keeper).collect();
         self.retired.extend(left.iter().map(|(_, record)| record.storage));

@@ -1,4 +1,4 @@
-//! What the table takes, and what it refuses.
+//! Tests of the commands that the membership table accepts and rejects.
 
 use super::*;
 use crate::{Change, ConditionalChange, Levels, NewToken, PeerIdentity, Phase, Progress, Report};
@@ -65,7 +65,7 @@ pub(crate) fn identity() -> PeerIdentity {
     }
 }
 
-/// What a node asks with. Its key is known by its storage.
+/// Returns a join request whose key is derived from its storage id.
 fn admission(token: u64, storage: u64, profile: Profile) -> Command {
     let key = [u8::try_from(storage % 256).unwrap(); 32];
     Command::Admit(Admission { token: TokenId::new(token), storage: StorageId::new(storage), profile, key })
@@ -318,7 +318,7 @@ fn a_root_rotation_advances_when_every_node_has_finished_the_phase() {
     certify(&mut members, 1, &new);
     certify(&mut members, 2, &new);
     assert_eq!(rotation(&members), (new.id(), 2, Some(Phase::Signing)));
-    // The one that is silent is removed: nobody waits for it.
+    // Removing the silent node ends the wait for it.
     remove(&mut members, 3);
     assert_eq!(rotation(&members), (new.id(), 1, None));
     assert_eq!(members.apply(NOW, Command::Rotate { root: new.clone() }), Outcome::Done);
@@ -412,7 +412,7 @@ fn a_wiped_node_rejoins_only_as_a_replacement() {
     assert_eq!(members.get(old).unwrap().name.as_str(), "node-2");
     let other = again(&mut members, 202, Some("second"));
     assert_eq!(other, Outcome::Rejected(Rejection::NameTaken(new)), "a node is replaced only once");
-    // The old one is not as dead as it was thought to be, and calls itself what it always did.
+    // The old node turns out to be alive, and starts under its original name.
     let (storage, boot) = (StorageId::new(200), BootId::new(5));
     let profile = Profile { release: "1.1.0".to_owned(), ..profile_at(Some("second"), 200) };
     let introduction = NodeStarted { node: old, storage, starts: 1, boot, profile: profile.clone() };

@@ -1,4 +1,4 @@
-//! What the autopilot wishes for.
+//! Tests of the changes that the autopilot proposes.
 
 use crate::cluster_fixture::{Cluster, id, set};
 use quorate_domain::{LogTime, Span};

@@ -1,4 +1,4 @@
-//! What plans say, and what they refuse.
+//! Tests of the changes, warnings and refusals in plans.
 
 use crate::cluster_fixture::{Cluster, id, refusals, set};
 use quorate_membership::PlanRequest::{ConfirmOff, Demote, Drain, Promote, Remove, Replace, Stay};

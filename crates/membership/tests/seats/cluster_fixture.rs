@@ -1,4 +1,4 @@
-//! A table of nodes and what its leader sees of them, both made of words.
+//! A test cluster: a membership table and the leader's view of it, without Raft or a network.
 
 use quorate_domain::{BootId, ClusterId, LogTime, NodeId, Secret, Span};
 use quorate_membership::{
@@ -36,7 +36,7 @@ fn profile(storage: u64, zone: Option<&str>) -> Profile {
 }
 
 impl Cluster {
-    /// Node 1 alone.
+    /// Creates a cluster of node 1 alone.
     pub(crate) fn new() -> Self {
         let root = Root { certificate: vec![1], key: Secret::new(vec![1; 32]), since: NOW, until: NOW };
         let (cluster, storage, trusted) = (ClusterId::new(9), StorageId::new(1), root.id());
@@ -52,7 +52,7 @@ impl Cluster {
         Self { table, view }
     }
 
-    /// So many nodes, of which the first so many vote.
+    /// Creates a cluster of `nodes` nodes, of which the first `voters` vote.
     pub(crate) fn of(nodes: u64, voters: u64) -> Self {
         let mut cluster = Self::new();
         (2..=nodes).for_each(|_| cluster.admit(None));
@@ -60,7 +60,7 @@ impl Cluster {
         cluster
     }
 
-    /// The next node comes, is caught up and well.
+    /// Admits the next node, reachable and caught up.
     pub(crate) fn admit(&mut self, zone: Option<&str>) {
         let storage = self.table.issued_ids().count() as u64 + 1;
         let (token, profile) = (TokenId::new(1), profile(storage, zone));
@@ -69,7 +69,7 @@ impl Cluster {
         self.view.nodes.insert(node, healthy());
     }
 
-    /// Its process has started, and serves.
+    /// Reports a new start of a node.
     pub(crate) fn start(&mut self, node: u64) {
         let record = self.table.get(id(node)).unwrap();
         let (storage, profile, starts) = (record.storage, record.profile.clone(), record.starts + 1);
@@ -83,7 +83,7 @@ impl Cluster {
         self.table.apply(NOW, Command::Change(order))
     }
 
-    /// Raft's membership has followed the table.
+    /// Makes Raft's voters those of the table.
     pub(crate) fn sync_raft_voters(&mut self) {
         self.view.voters = self.table.voters().clone();
     }
@@ -109,7 +109,7 @@ impl Cluster {
         self.view.nodes.insert(id(node), peer);
     }
 
-    /// What the node itself does when it is drained, and says in the end.
+    /// Reports that a node has finished its drain.
     pub(crate) fn finish_drain(&mut self, node: u64) {
         let boot = self.table.get(id(node)).unwrap().boot;
         self.table.apply(NOW, Command::Report { node: id(node), boot, report: Report::Drained });
@@ -128,12 +128,12 @@ impl Cluster {
         self.action_after(0)
     }
 
-    /// What is wished for so long after everything was asked.
+    /// Returns the autopilot's action `millis` after the time of all commands.
     pub(crate) fn action_after(&self, millis: u64) -> Option<AutopilotAction> {
         autopilot_action(&self.table, &self.view, NOW.plus(Span::from_millis(millis)))
     }
 
-    /// Does what the autopilot wishes for, until it wishes for nothing; says which voters there were on the way.
+    /// Applies the autopilot's actions until it has none, and returns the voters after each.
     pub(crate) fn run_autopilot(&mut self) -> Vec<BTreeSet<NodeId>> {
         let mut history = Vec::new();
         while let Some(AutopilotAction { change, .. }) = self.action() {

@@ -1,4 +1,4 @@
-//! Who leads next, whatever the reason.
+//! Tests of the choice of the next leader, for each reason to transfer.
 
 use crate::cluster_fixture::{Cluster, id, refusals};
 use quorate_domain::{NodeId, Span};
@@ -46,7 +46,7 @@ fn a_worse_objection_to_the_leader_allows_a_worse_target() {
     assert_eq!(reasons.map(|reason| next(&cluster, reason)), [None, None, None, None, Some(4)]);
 }
 
-/// In whatever state three voters are, leaders that leave for what speaks against them come to rest.
+/// Checks that transfers end after at most one step, for every combination of states of three voters.
 #[test]
 fn leadership_never_oscillates() {
     for states in 0..64_u32 {

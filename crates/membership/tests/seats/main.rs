@@ -1,4 +1,4 @@
-//! Who votes: what the autopilot wishes for, what plans say, and that no order of changes breaks what both promise.
+//! Tests of voter changes: the autopilot, plans, leadership transfers, and their safety in any order.
 
 #[cfg(test)]
 mod autopilot;

@@ -1,4 +1,4 @@
-//! What holds whatever is asked in whatever order, and whoever is down.
+//! Checks M1, M3, M4 and M6 over random sequences of joins, failures, plans and autopilot actions.
 
 use crate::cluster_fixture::{Cluster, id};
 use proptest::prelude::*;
@@ -47,7 +47,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Whether the plan says that everything stands still for a while: of a lone voter it may.
+/// Returns whether the plan warns of a temporary loss of quorum, which draining a single voter may cause.
 fn warns_of_lost_quorum(plan: &Plan) -> bool {
     plan.checks.iter().any(|check| check.text.starts_with("there is no quorum while"))
 }
@@ -108,7 +108,7 @@ impl Checker {
         voters.iter().filter(|voter| self.cluster.view.reaches(**voter)).count() * 2 > voters.len()
     }
 
-    /// Whether a majority is left once everybody is stopped that was asked to leave its work.
+    /// Returns whether a majority remains once all draining and drained nodes are stopped.
     fn has_quorum_after_drains(&self) -> bool {
         let (table, voters) = (&self.cluster.table, self.cluster.table.voters());
         let serves = |voter: &&NodeId| table.get(**voter).unwrap().standing.is_serving();
@@ -116,7 +116,7 @@ impl Checker {
             > voters.len()
     }
 
-    /// What was planned before something else happened is refused.
+    /// Checks that a plan is rejected if the membership changes before it is applied.
     fn apply_stale_plan(&mut self, request: &PlanRequest) {
         let Ok(plan) = self.cluster.plan(request) else { return };
         let Some(change) = plan.change else { return };
@@ -150,7 +150,7 @@ impl Checker {
         panic!("the autopilot does not converge");
     }
 
-    /// Raft follows, and somebody leads that votes and is reachable.
+    /// Updates Raft's voters from the table, and elects a reachable voter if the leader has lost its vote.
     fn sync_raft_voters(&mut self) {
         self.cluster.sync_raft_voters();
         let (table, view) = (&self.cluster.table, &mut self.cluster.view);

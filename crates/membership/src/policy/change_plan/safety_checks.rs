@@ -1,4 +1,4 @@
-//! What is looked at before a change: who goes on serving, and whether enough voters are left to agree on anything.
+//! The safety checks of a plan: whether other nodes keep serving, and whether a quorum remains.
 
 use super::{Draft, PlanRequest};
 use crate::policy::voter_selection::Voters;
@@ -6,9 +6,11 @@ use crate::{NodeState, Presence, VoterCount};
 use quorate_domain::NodeId;
 
 impl Draft<'_> {
+    /// Adds the checks for a request. A change of voters needs an odd number of them, a reachable majority of
+    /// both the old and the new set, and no other change under way (M3).
     pub(super) fn run_checks(&mut self, request: &PlanRequest, before: &Voters, after: &Voters) {
         match request {
-            // These take nobody's vote and stop nobody.
+            // These requests remove no vote and stop no node.
             PlanRequest::Undrain(_) | PlanRequest::Autopilot(_) | PlanRequest::Lead { .. } => return,
             PlanRequest::Replace(node, _) => return self.check_replacement(*node),
             PlanRequest::Stay(node) => return self.check_stay(*node),
@@ -37,7 +39,8 @@ impl Draft<'_> {
         }
     }
 
-    /// Nothing that is planned uses up the last spare voter while others are away: they may be gone for good, or about to be stopped.
+    /// Refuses to take out a healthy voter if others are unavailable and no spare voter would remain. The
+    /// unavailable voters may be dead, or about to be stopped.
     fn last_spare_is_taken(
         &self,
         request: &PlanRequest,
@@ -62,7 +65,9 @@ impl Draft<'_> {
         ))
     }
 
-    /// A drain is taken back more easily than a vote: of the only voter it is a warning.
+    /// Refuses a change that leaves no reachable quorum (M3), or that makes the tolerance negative or more
+    /// so. A drain is exempt from the second rule, because it is easy to undo: draining the only voter just
+    /// warns.
     fn quorum_would_end(&self, now: VoterCount, left: VoterCount) -> Option<String> {
         let is_worse = left.tolerance() < now.tolerance().min(0) && self.leaving.is_none();
         (!left.has_quorum() || is_worse).then(|| {
@@ -160,7 +165,7 @@ impl Draft<'_> {
         }
     }
 
-    /// The voters that count when it is done: a node that is drained is going to be stopped.
+    /// Counts the voters after the change. A node that is to be drained counts as leaving.
     pub(super) fn count_after(&self, after: &Voters) -> VoterCount {
         after.iter().map(|voter| self.presence_after(*voter)).collect()
     }
@@ -175,7 +180,7 @@ impl Draft<'_> {
         Presence::of(self.table, node, |node| self.view.reaches(node))
     }
 
-    /// What brings nodes back that are away.
+    /// Returns advice on how to bring unavailable nodes back.
     fn remedy(&self, away: &Voters) -> String {
         let (missing, leaving): (Voters, Voters) =
             away.iter().copied().partition(|node| self.presence(*node) == Presence::Missing);
@@ -204,7 +209,7 @@ fn number_is_even(before: &Voters, after: &Voters) -> Option<String> {
     })
 }
 
-/// The node that would count no more.
+/// Returns the node that the request would take out of the quorum, if any.
 const fn subject(request: &PlanRequest) -> Option<NodeId> {
     match request {
         PlanRequest::Drain(node, _) | PlanRequest::Remove(node) | PlanRequest::Demote(node) => Some(*node),
