@@ -1,4 +1,4 @@
-//! What an entry of the log may ask of the records, and what comes of it.
+//! The commands that change the records, and their outcomes.
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
@@ -6,70 +6,70 @@ use crate::{Digest, Owner, RecordId, StoredResponse};
 use quorate_domain::{KeyId, Span};
 use serde::{Deserialize, Serialize};
 
-/// One wish to change the records.
+/// A command that the log carries to [`Records::apply`](crate::Records::apply).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Before anything is sent to a provider.
+    /// Claims a record. It must commit before anything is sent to a provider.
     Begin(Begin),
-    /// Before the client has the last byte.
+    /// Stores the result. It must commit before the client gets the last byte.
     End(End),
 }
 
-/// Claims a name for one execution.
+/// The claim of a record for one execution.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Begin {
-    /// The name.
+    /// The record to claim.
     pub name: RecordId,
-    /// Of method, path and body.
+    /// The digest of the request's method, path and body.
     pub fingerprint: Digest,
-    /// Who executes it.
+    /// The execution that claims it.
     pub owner: Owner,
-    /// How long it is kept, after this and again after its end.
+    /// How long the record is kept, counted from this command and again from its [`End`].
     pub keep: Span,
-    /// How many records there may be, this one included; half of them of one API key.
+    /// The most records that may exist, including this one. One API key may hold half of them.
     pub records_max: u64,
 }
 
-/// Says what came of an execution.
+/// The result of an execution.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
-    /// The name.
+    /// The record to end.
     pub name: RecordId,
-    /// Who executed it. The end of somebody else's record changes nothing.
+    /// The execution that has ended. If another one owns the record, nothing changes.
     pub owner: Owner,
-    /// What came of it.
+    /// How the execution ended.
     pub ending: Ending,
-    /// How many bytes of answers may be kept, this one included; half of them of one API key.
+    /// The most bytes of responses that may be stored, including this one. One API key may hold half of them.
     pub bytes_max: u64,
 }
 
-/// How an execution ended.
+/// The way in which an execution ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ending {
-    /// Nothing was executed: the name is as free as if it had never been begun.
+    /// Nothing was executed, so the record is deleted and can be claimed again.
     Released,
-    /// It was executed, and this is what its caller was told.
+    /// The request was executed, and the client received this response.
     Kept(StoredResponse),
-    /// It was executed, and its answer is too large to be kept.
+    /// The request was executed, but its response is too large to store.
     NotKept,
-    /// It may have been executed, and nobody knows what the answer was.
+    /// The request may have been executed, and its response is unknown.
     Unknown,
 }
 
-/// What came of a command.
+/// The result of a [`Command`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// The name is the owner's: it may send the request.
+    /// The owner holds the record, and may send the request.
     Begun,
-    /// There is a record of that name. What it says, the records show.
+    /// The record already exists. [`Records::lookup`](crate::Records::lookup) returns its state.
     Found,
-    /// There are as many records as there may be.
+    /// The table is full, or the key or one of its tenants has used up its share.
     Full,
-    /// The owner's session is over: nothing begins in its name.
+    /// The owner's session has ended, so it cannot claim a record.
     OwnerGone,
-    /// It is ended, by this command or by an earlier copy of it.
+    /// The record was ended, by this command or by an earlier copy of it.
     Ended,
-    /// There is no such record of this owner.
+    /// The record does not exist, or has another owner.
     NotYours,
 }
 
@@ -81,7 +81,8 @@ impl Command {
         name.key
     }
 
-    /// Whether applying it twice is the same as applying it once. A second `Begin` might come after its own end.
+    /// Returns whether applying it twice equals applying it once. A duplicate `Begin` does not qualify,
+    /// because it could arrive after its own `End`.
     #[must_use]
     pub const fn is_idempotent(&self) -> bool {
         match self {

@@ -1,8 +1,18 @@
-//! What becomes of requests that carry an `Idempotency-Key`: each is begun in the log before anything is sent to a provider, and
-//! ended there before its client has the last byte. Pure: log time comes with the command, and who owns the ledger says
-//! which sessions live.
+//! The replicated records that execute a request with an `Idempotency-Key` at most once (I14).
 //!
-//! Start with [`Command`], then [`Records::apply`] and [`Records::lookup`]. Why it is so is in docs/adr/0018-idempotency.md.
+//! A node commits a [`Begin`] before it sends anything to a provider, and an [`End`] before the client gets
+//! the last byte. A retry finds the record with [`Records::lookup`]. The crate is pure: the caller passes in
+//! log time, and tells it which of the ledger's sessions are live.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `record_table` | Applies commands ([`Records::apply`]), expires records and evicts responses |
+//! | `command` | Defines [`Command`] and its [`Outcome`] |
+//! | `record` | Defines one record, with its id and its owner |
+//! | `tenant_shares` | Limits each key, team and organisation to a share of the table |
+//! | `stored_response`, `request_digest` | Define the response to replay, and the hash of a request |
+//!
+//! The reasons for this design are in docs/adr/0018-idempotency.md.
 
 mod command;
 mod deprecated_rust_aliases;

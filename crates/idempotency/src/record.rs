@@ -1,27 +1,27 @@
-//! One record: what is known of the request that carries a certain key.
+//! The record of one request with an `Idempotency-Key`.
 
 use crate::tenant_shares::Share;
 use crate::{Digest, StoredResponse};
 use quorate_domain::{BootId, KeyId, LogTime, SessionId, Span};
 use serde::{Deserialize, Serialize};
 
-/// What a record is known by: no API key ever sees a record of another.
+/// The id of a record. It includes the API key, so one key never sees another's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RecordId {
     /// The API key.
     pub key: KeyId,
-    /// Of the header's text.
+    /// The digest of the `Idempotency-Key` header.
     pub text: Digest,
 }
 
-/// Who executes a request. No two executions have the same.
+/// The id of one execution of a request. No two executions have the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owner {
-    /// The session it spends in: when that is over, nobody ends the record any more.
+    /// The ledger session that pays for it. Once that has ended, the record is not expected to be ended.
     pub session: SessionId,
-    /// The process.
+    /// The process that executes it.
     pub boot: BootId,
-    /// Its requests are numbered.
+    /// The request's number within that process.
     pub number: u64,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Record {
 pub(crate) enum State {
     InFlight,
     Kept {
-        /// Numbers kept answers, the oldest first.
+        /// The sequence number of the stored response. Lower numbers are evicted first.
         place: u64,
         answer: StoredResponse,
     },
@@ -47,19 +47,20 @@ pub(crate) enum State {
 }
 
 impl Record {
-    /// Returns what it takes of the table.
+    /// Returns this record's contribution to the shares of its key and tenants.
     pub(crate) fn share(&self) -> Share {
         let share = Share { records: 1, ..Share::default() };
         let State::Kept { place, answer } = &self.state else { return share };
         Share { bytes: answer.size(), answers: [*place].into(), ..share }
     }
 
-    /// Whether it counts no more. One that is executed by a live session never expires: it would be executed twice.
+    /// Returns whether the record has expired. A running one never does, because its request could then be
+    /// executed twice (I14).
     pub(crate) fn is_expired(&self, now: LogTime, is_live: &dyn Fn(SessionId) -> bool) -> bool {
         self.expires <= now && !self.is_running(is_live)
     }
 
-    /// Whether somebody is there who will end it.
+    /// Returns whether the request is in flight in a live session, which will end the record.
     pub(crate) fn is_running(&self, is_live: &dyn Fn(SessionId) -> bool) -> bool {
         self.state == State::InFlight && is_live(self.owner.session)
     }

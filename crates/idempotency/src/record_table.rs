@@ -1,4 +1,4 @@
-//! All records: applies one committed command after the other, and says what is known of a name.
+//! The table of records: applies committed commands, expires records, evicts responses and serves lookups.
 
 use crate::record::{Record, State};
 use crate::tenant_shares::{KeyTenants, Share, TenantShares, TenantsByKey};
@@ -7,52 +7,55 @@ use quorate_domain::{KeyId, LogTime, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// So many expired records are dropped at a time: as many as an entry of the log can bring, so that they do not pile up, and
-/// no more, so that readers do not wait.
+/// The most expired records that one call handles. It matches the most that one log entry can create, so they
+/// do not pile up. A larger number would make readers wait.
 const DROPPED_MAX: usize = 1_024;
 
-/// The records of all requests with an `Idempotency-Key`. The same log gives the same records on every node (I9).
+/// The records of all requests with an `Idempotency-Key`. The same log gives the same records on every node
+/// (I9).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Records {
     time: LogTime,
     records: BTreeMap<RecordId, Record>,
-    /// When which record expires.
+    /// The index of records by expiry time.
     expiries: BTreeSet<(LogTime, RecordId)>,
-    /// Kept answers, the oldest first.
+    /// The index of stored responses by sequence number, the oldest first.
     answers: BTreeMap<u64, RecordId>,
     last_place: u64,
     bytes: u64,
     /// The share of each API key.
     shares: BTreeMap<KeyId, Share>,
-    /// Not part of the stored layout, which is frozen.
+    /// The shares of tenants. They are skipped because the stored layout is frozen.
     #[serde(skip)]
     tenants: TenantShares,
 }
 
-/// What is known of a name.
+/// The result of [`Records::lookup`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lookup<'a> {
-    /// Nothing: it can be begun.
+    /// There is no record, so the request can begin.
     Nothing,
-    /// It names another request.
+    /// The same idempotency key was used for a different request.
     OtherRequest,
-    /// It is being executed, and will be ended.
+    /// The request is being executed in a live session.
     InFlight,
-    /// It was executed, and this is the answer.
+    /// The request was executed, and this is its response.
     Kept(&'a StoredResponse),
-    /// It was executed, and the answer was not kept.
+    /// The request was executed, but its response was too large or has been evicted.
     NotKept,
-    /// It may have been executed, and nobody will ever tell.
+    /// The request may have been executed. Its owner has died, or reported an unknown result.
     Unknown,
 }
 
-/// An index that does not tell what the records do.
+/// The name of an index that disagrees with the records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexMismatch(pub &'static str);
 
 impl Records {
-    /// Applies one committed command. Total and deterministic. `at` never regresses; `is_live` says which sessions may spend, as the
-    /// ledger stood before this command.
+    /// Applies one committed command. Every command has an outcome, and it is the same on every replica (I9).
+    ///
+    /// `at` never decreases. `is_live` says which sessions may spend, according to the ledger before this
+    /// command.
     pub fn apply(&mut self, at: LogTime, command: Command, is_live: &dyn Fn(SessionId) -> bool) -> Outcome {
         self.apply_with_tenants(at, command, is_live, KeyTenants::default())
     }
@@ -78,7 +81,7 @@ impl Records {
         &self.tenants.by_key
     }
 
-    /// Completes records that were read from a snapshot.
+    /// Restores the shares of tenants after the records were read from a snapshot.
     #[must_use]
     pub fn with_tenants(mut self, by_key: TenantsByKey) -> Self {
         by_key
@@ -87,7 +90,8 @@ impl Records {
         self
     }
 
-    /// Lets time pass: drops what has expired.
+    /// Advances log time, and deletes expired records. A record that is still running is renewed instead
+    /// (I14).
     pub fn advance(&mut self, at: LogTime, is_live: &dyn Fn(SessionId) -> bool) {
         self.time = self.time.max(at);
         for _ in 0..DROPPED_MAX {
@@ -103,7 +107,7 @@ impl Records {
         }
     }
 
-    /// What is known of a name that stands for a request with this fingerprint.
+    /// Returns the state of the record `name`, for a request with this fingerprint.
     #[must_use]
     pub fn lookup(
         &self,
@@ -124,28 +128,28 @@ impl Records {
         }
     }
 
-    /// How many records there are.
+    /// Returns the number of records.
     #[must_use]
     pub fn len(&self) -> usize {
         self.records.len()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no records.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.records.is_empty()
     }
 
-    /// What kept answers take, in bytes.
+    /// Returns the total size of the stored responses, in bytes.
     #[must_use]
     pub const fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// Holds the indices against the records.
+    /// Rebuilds the indices from the records, and compares them with the maintained ones.
     ///
     /// # Errors
-    /// The first index that tells something else.
+    /// The first index that differs.
     pub fn validate(&self) -> Result<(), IndexMismatch> {
         let mut rebuilt = Self { time: self.time, last_place: self.last_place, ..Self::default() };
         for (name, record) in &self.records {
@@ -163,13 +167,14 @@ impl Records {
         mismatch.map_or(Ok(()), |(index, _)| Err(IndexMismatch(index)))
     }
 
+    /// Claims a record for an owner. An unexpired record is never given to a second owner (I14).
     fn begin(&mut self, begin: &Begin, is_live: &dyn Fn(SessionId) -> bool, tenants: KeyTenants) -> Outcome {
         let Begin { name, fingerprint, owner, keep, records_max } = *begin;
         if !is_live(owner.session) {
             return Outcome::OwnerGone;
         }
         match self.records.get(&name) {
-            // Time has ended it, and not this command.
+            // The record has expired, but `advance` has not reached it yet.
             Some(record) if record.is_expired(self.time, is_live) => self.remove(&name),
             Some(record) if record.owner == owner && record.state == State::InFlight => {
                 return Outcome::Begun;
@@ -188,6 +193,7 @@ impl Records {
         Outcome::Begun
     }
 
+    /// Ends a record for its owner. Only [`Ending::Released`] frees it before it expires (I14).
     fn end(&mut self, end: End) -> Outcome {
         let End { name, owner, ending, bytes_max } = end;
         match self.records.get(&name) {
@@ -217,7 +223,8 @@ impl Records {
         self.last_place
     }
 
-    /// Drops the oldest answers until what is left fits, never that they were given.
+    /// Evicts the oldest responses until the key, its tenants and the table are within their limits. The
+    /// records stay, so their requests are not executed again (I14).
     fn evict_responses(&mut self, key: KeyId, bytes_max: u64) {
         while let Some(share) = self.shares.get(&key)
             && share.bytes > bytes_max.div_ceil(2)
@@ -260,7 +267,7 @@ impl Records {
         }
     }
 
-    /// Enters a record, and all that the indices say of it.
+    /// Adds a record to the table and to every index.
     fn insert(&mut self, name: RecordId, record: Record) {
         self.expiries.insert((record.expires, name));
         let part = record.share();
@@ -271,7 +278,7 @@ impl Records {
         self.records.insert(name, record);
     }
 
-    /// Takes a record out, and all that the indices say of it.
+    /// Removes a record from the table and from every index.
     fn take(&mut self, name: &RecordId) -> Option<Record> {
         let record = self.records.remove(name)?;
         self.expiries.remove(&(record.expires, *name));

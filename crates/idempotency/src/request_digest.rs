@@ -1,16 +1,16 @@
-//! A SHA-256: names of any length become names of one length.
+//! The SHA-256 digest that gives idempotency keys and request fingerprints a fixed size.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 
-/// A digest of what a client sent.
+/// A SHA-256 digest of data that a client sent.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Digest([u8; 32]);
 
 impl Digest {
-    /// The digest of these parts, in this order. Where one ends and the next begins counts.
+    /// Hashes `parts` in order. Each is prefixed with its length, so their boundaries affect the result.
     #[must_use]
     pub fn of(parts: &[&[u8]]) -> Self {
         let mut sum = Sha256::new();
@@ -21,7 +21,7 @@ impl Digest {
         Self(sum.finalize().into())
     }
 
-    /// As a part of another one.
+    /// Returns the bytes, for use as a part of another digest.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8] {
         &self.0

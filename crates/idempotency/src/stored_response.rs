@@ -1,24 +1,24 @@
-//! What the first caller was told, to be told again.
+//! The response that is stored for replay to a client's retries.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// An answer as its first caller got it; of a stream, all of it.
+/// A response as the first client received it. For a stream, this is the whole stream.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredResponse {
     /// The HTTP status.
     pub status: u16,
-    /// What the body is.
+    /// The `Content-Type` header.
     pub content_type: Option<String>,
-    /// To how many tokens it was cut because a budget had no more left, if it was.
+    /// The output limit in tokens, if a nearly spent budget lowered it.
     pub cut_to: Option<u64>,
     /// The body, byte for byte.
     pub body: Bytes,
 }
 
 impl StoredResponse {
-    /// What it takes to keep it, in bytes.
+    /// Returns the bytes that it counts against the table's limit.
     #[must_use]
     pub fn size(&self) -> u64 {
         let text = self.content_type.as_ref().map_or(0, String::len);
@@ -26,7 +26,7 @@ impl StoredResponse {
     }
 }
 
-/// Says how much there is, not what: it is between a client and its model.
+/// Shows only the status and the size, because the body is private to the client.
 impl fmt::Debug for StoredResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Answer({}, {} bytes)", self.status, self.body.len())

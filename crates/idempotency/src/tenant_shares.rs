@@ -1,4 +1,4 @@
-//! Counts what each key, team and organisation holds of the table, so that none of them can fill it.
+//! Counts the records and bytes of each key, team and organisation, so that none of them can fill the table.
 
 use quorate_domain::KeyId;
 use serde::{Deserialize, Serialize};
@@ -16,12 +16,12 @@ pub struct KeyTenants {
 /// The tenants of each key that has records. Snapshots store them as a section, from cluster level 4.
 pub type TenantsByKey = BTreeMap<KeyId, KeyTenants>;
 
-/// What the records of one key or tenant take.
+/// The records and bytes that one key or tenant holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Share {
     pub(crate) records: u64,
     pub(crate) bytes: u64,
-    /// Places of its answers.
+    /// The sequence numbers of its stored responses.
     pub(crate) answers: BTreeSet<u64>,
 }
 
@@ -33,8 +33,10 @@ pub(crate) struct TenantShares {
 }
 
 impl KeyTenants {
-    /// Returns each tenant with its weight: it may hold that many times what it leaves free. Alone, a team reaches half
-    /// of the table and an organisation three quarters, so one team leaves room for the others of its organisation.
+    /// Returns each tenant with its weight. A tenant may hold that many times as much as remains free.
+    ///
+    /// Alone, a team reaches half of the table and an organisation three quarters, so one team leaves room
+    /// for the others of its organisation.
     fn weighted(&self) -> impl Iterator<Item = (&String, u64)> {
         self.team
             .iter()
@@ -49,7 +51,7 @@ impl Share {
         self.answers.extend(&more.answers);
     }
 
-    /// Takes a part out of a share in a table. An empty share leaves the table.
+    /// Subtracts `part` from the share of `key`, and removes that share once it is empty.
     pub(crate) fn subtract<K: Ord>(table: &mut BTreeMap<K, Self>, key: &K, part: &Self) {
         let Some(share) = table.get_mut(key) else { return };
         (share.records, share.bytes) = (share.records - part.records, share.bytes - part.bytes);
@@ -90,7 +92,8 @@ impl TenantShares {
         tenants.weighted().all(|(tenant, weight)| held(tenant) < free.saturating_mul(weight))
     }
 
-    /// Returns the place of the oldest answer of a key's tenant that holds more bytes than its share.
+    /// Returns the sequence number of the oldest response of a tenant of `key` that exceeds its share of
+    /// bytes.
     pub(crate) fn oldest_excess(&self, key: KeyId, bytes_max: u64) -> Option<u64> {
         self.by_key.get(&key)?.weighted().find_map(|(tenant, weight)| {
             let share = self.shares.get(tenant)?;

@@ -1,4 +1,4 @@
-//! What holds for every log: whatever is sent twice, comes late or in another order, and whoever dies.
+//! Checks I14 and I9 over random logs with duplicate, late and reordered commands, and with dying owners.
 
 #![expect(clippy::unwrap_used, reason = "a test that finds something else has failed")]
 
@@ -15,7 +15,7 @@ const KEEP_MS: u64 = 50;
 const RECORDS_MAX: u64 = 8;
 const BYTES_MAX: u64 = 40;
 
-/// What happens next, as small numbers, so that the same names and owners meet again and again.
+/// One step of a random log. The ranges are small, so that the same records and owners recur.
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Begin {
@@ -34,7 +34,7 @@ enum Event {
     SessionDies {
         session: u8,
     },
-    /// An earlier command comes once more, as late as it likes.
+    /// A duplicate of an earlier command, after any delay.
     Duplicate {
         which: usize,
     },
@@ -77,12 +77,12 @@ fn end((of, by, ending): (u8, u8, u8)) -> Command {
     Command::End(End { name: name(of), owner: owner(by), ending, bytes_max: BYTES_MAX })
 }
 
-/// What a name's clients were promised, as a client would remember it.
+/// The state that clients may expect from the outcomes so far.
 #[derive(Debug, Default)]
 struct Expected {
-    /// Who was told to execute, and was not released since.
+    /// The owner and start time of each execution that has begun and not ended.
     executes: BTreeMap<RecordId, (Owner, u64)>,
-    /// What was executed, and when; the status of what was kept.
+    /// The end time of each finished execution, with the status of its response if that was stored.
     done: BTreeMap<RecordId, (u64, Option<u16>)>,
 }
 
@@ -110,7 +110,7 @@ impl Model {
             }
             Event::Duplicate { which } if !self.log.is_empty() => {
                 let command = self.log[which % self.log.len()].clone();
-                // The log remembers operations that are not idempotent (crate `consensus`).
+                // The `consensus` crate drops duplicates of commands that are not idempotent.
                 if command.is_idempotent() {
                     self.commit(command);
                 }
@@ -166,7 +166,8 @@ impl Model {
         self.check_finished_requests();
     }
 
-    /// Until it expires, what was executed is never unknown as such, and its answer is the one that was given.
+    /// Checks that each finished request keeps its record until it expires, and that a stored response is its
+    /// own.
     fn check_finished_requests(&self) {
         for (name, (at, status)) in &self.expected.done {
             if self.now >= at + KEEP_MS {

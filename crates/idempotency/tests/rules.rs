@@ -1,4 +1,4 @@
-//! The rules of records, as scripts and outcomes.
+//! Scripted tests of a record's life: begin, end, lookup, expiry and eviction.
 
 #![expect(clippy::unwrap_used, reason = "a test that finds something else has failed")]
 
@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 
 const KEEP: Span = Span::from_millis(1_000);
 
-/// Records, the time, and which sessions live: all up to the last one that died.
+/// A table with a clock and a transcript of outcomes. Sessions with ids up to `dead` have died.
 struct Model {
     records: Records,
     at: u64,

@@ -1,4 +1,4 @@
-//! The shares of teams and organisations.
+//! Tests of the shares of teams and organisations.
 
 #![expect(clippy::unwrap_used, reason = "a test that finds something else has failed")]
 
@@ -19,7 +19,7 @@ struct Table {
 }
 
 impl Table {
-    /// Stores a response of this size. Returns its name, or `None` if the table refused it.
+    /// Stores a response of this size. Returns its record's id, or `None` if the table is full.
     fn store(&mut self, organisation: &str, team: &str, size: usize) -> Option<RecordId> {
         self.requests += 1;
         let name = RecordId { key: KeyId::new(self.requests), text: Digest::of(&[]) };

@@ -1,20 +1,22 @@
-//! Who has left the cluster, and may be fresh for a while still.
+//! Tracks the nodes that have left the cluster but may still hold a lease.
 
 use crate::RevocationBound;
 use quorate_domain::{MonoTime, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Who has left the cluster, and since when this node has known it: nobody is told when a node left, only that it did.
+/// The nodes that have left the cluster, each with the time at which this node first noticed.
 ///
-/// Whoever left while this node did not run, or did not look, counts as having left when it looked again. Its lease was
-/// asked for before, so that it has ended a whole bound later.
+/// A node learns only that another has left, not when. A departure that happened while this node was down, or
+/// between two checks, therefore counts from the next check. The departed node requested its lease before
+/// that, so the lease has ended one full wait later (G3).
 #[derive(Debug, Default)]
 pub struct Departures {
     gone: BTreeMap<NodeId, MonoTime>,
 }
 
 impl Departures {
-    /// Notes who is gone now: all who ever belonged to the cluster and do so no more, by entries that are committed.
+    /// Records the nodes that are gone now. `gone` must hold every former member, according to committed
+    /// entries.
     pub fn note(&mut self, gone: &BTreeSet<NodeId>, now: MonoTime) {
         self.gone.retain(|node, _| gone.contains(node));
         for node in gone {
@@ -22,7 +24,7 @@ impl Departures {
         }
     }
 
-    /// Those whose leases may last still, if no lease lasts longer than this.
+    /// Returns the departed nodes that may still hold a lease, given that no node uses a longer `bound`.
     pub fn maybe_fresh(&self, bound: RevocationBound, now: MonoTime) -> impl Iterator<Item = NodeId> {
         self.gone.iter().filter(move |(_, since)| bound.wait_end(**since) > now).map(|(node, _)| *node)
     }

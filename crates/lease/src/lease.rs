@@ -1,28 +1,30 @@
-//! The lease itself: one number that every request looks at; and log time as it goes on once the lease has ended.
+//! The lease that every admission checks, and the estimate of log time after the lease has ended.
 
 use quorate_domain::{LogTime, MonoTime, Span};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 const MICROS_PER_MILLI: u64 = 1_000;
-/// Stands for no difference: log time, which counts from 1970, is decades ahead of a process's own.
+/// The value of `ahead` before the first renewal. No real offset has it, since log time counts from 1970 and
+/// so is decades ahead of a process's monotonic clock.
 const NEVER_RENEWED: u64 = u64::MAX;
 
-/// Until when, on its own clock, a node may admit requests by what it knows of keys. It only ever gets longer.
+/// The time, on a node's own clock, until which it may admit requests from its copy of the keys (G3). It only
+/// moves later.
 #[derive(Debug)]
 pub struct Lease {
     end: AtomicU64,
-    /// Log time less the node's own time, in microseconds, when the lease was last renewed.
+    /// Log time minus the node's monotonic time at the last renewal, in microseconds.
     ahead: AtomicU64,
 }
 
-/// A lease as it was when somebody took hold of it. A later renewal does not lengthen it: what was read under it may be
-/// older than what the renewal stands for.
+/// The end of a [`Lease`] at one moment. A later renewal does not extend it, because a key that was read
+/// under the snapshot may be older than the entries which that renewal confirms (G3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseSnapshot(MonoTime);
 
 impl LeaseSnapshot {
-    /// Whether it has lasted until now, so that what was read since was fresh.
+    /// Returns whether the snapshot has not expired, so that every key read since it was taken is fresh.
     #[must_use]
     pub fn is_fresh(self, now: MonoTime) -> bool {
         now < self.0
@@ -30,42 +32,43 @@ impl LeaseSnapshot {
 }
 
 impl Lease {
-    /// A lease that never ends, for a world in which nobody else can revoke anything.
+    /// Returns a lease that never ends, for a setup in which no other node can revoke a key.
     #[must_use]
     pub const fn unlimited() -> Self {
         Self { end: AtomicU64::new(MonoTime::NEVER.micros()), ahead: AtomicU64::new(NEVER_RENEWED) }
     }
 
-    /// Takes hold of it as it is now, to see later whether it has lasted all the while. One load.
+    /// Takes a snapshot, to check later that the lease has lasted throughout. This costs one atomic load.
     #[must_use]
     pub fn snapshot(&self) -> LeaseSnapshot {
         LeaseSnapshot(self.end())
     }
 
-    /// Whether it lasts. One load.
+    /// Returns whether the lease has not ended. This costs one atomic load.
     #[must_use]
     pub fn is_fresh(&self, now: MonoTime) -> bool {
         self.snapshot().is_fresh(now)
     }
 
-    /// How much of it is left; nothing once it has ended.
+    /// Returns the remaining time, which is zero once the lease has ended.
     #[must_use]
     pub fn left(&self, now: MonoTime) -> Duration {
         self.end().since(now)
     }
 
-    /// When it ends, as things are.
+    /// Returns the current end of the lease.
     #[must_use]
     pub fn end(&self) -> MonoTime {
         MonoTime::from_micros(self.end.load(Ordering::Acquire))
     }
 
-    /// Lets it last until then, unless it lasts longer anyway: answers may come in any order.
+    /// Extends the lease to `end`. It never shortens it, because responses may arrive in any order.
     pub(crate) fn extend(&self, end: MonoTime) {
         self.end.fetch_max(end.micros(), Ordering::AcqRel);
     }
 
-    /// Notes what log time is at a renewal, read before `now`. Nothing is learned from it once the lease has ended.
+    /// Records the log time at a renewal. `log` must have been read before `now`. The call is ignored once
+    /// the lease has ended, because the log may have stalled on this node.
     pub fn record_log_time(&self, log: LogTime, now: MonoTime) {
         if self.is_fresh(now) {
             let ahead = log.millis().saturating_mul(MICROS_PER_MILLI).wrapping_sub(now.micros());
@@ -73,9 +76,11 @@ impl Lease {
         }
     }
 
-    /// What log time is, as far as this node can tell that has applied the log up to `applied`. While the lease lasts nothing else counts. After that the log may
-    /// stand still here, and time goes on by the node's own clock: what expires by itself expires on a node that is cut off, too. The time of day is
-    /// looked at nowhere.
+    /// Returns this node's estimate of log time, given the time of the last `applied` entry.
+    ///
+    /// While the lease lasts, that is `applied`. Afterwards the log may have stalled on this node, so time
+    /// advances by its monotonic clock, and expiry times pass on a partitioned node too. The wall clock is
+    /// never used.
     #[must_use]
     pub fn log_time(&self, applied: LogTime, now: MonoTime) -> LogTime {
         let ahead = self.ahead.load(Ordering::Acquire);
@@ -88,7 +93,7 @@ impl Lease {
 }
 
 impl Default for Lease {
-    /// One that has ended already: of a node that asked nobody yet.
+    /// Returns an expired lease, for a node that has not renewed yet.
     fn default() -> Self {
         Self { end: AtomicU64::default(), ahead: AtomicU64::new(NEVER_RENEWED) }
     }

@@ -1,8 +1,17 @@
-//! The freshness lease: how long a node may go on by what it knows of keys, and when a revocation holds on every node.
+//! The freshness lease, which bounds how long any node can admit a revoked key (G3, I10).
 //!
-//! Knows no message and no clock: it is told when something was sent, what was answered and what time it is. A node asks
-//! through [`Renewals`] and looks at its [`Lease`] before each admission; who revokes a key waits for a [`RevocationWait`].
-//! Why the two fit together is in docs/adr/0010-freshness-lease.md; `tests/cluster.rs` holds them against each other.
+//! A node admits requests only under a lease, and a revocation returns only when each node has applied it or
+//! has lost its lease. The crate has no I/O and no clock: the caller passes in messages and times.
+//!
+//! | Type | Job |
+//! |---|---|
+//! | [`RevocationBound`] | Derives the lease length and the wait from the bound T and the clock drift ρ |
+//! | [`Renewals`] | Extends the lease once the node has applied the commit index that the leader confirmed |
+//! | [`Lease`] | Tells each admission whether the node's keys are still fresh |
+//! | [`RevocationWait`] | Tells the revoking node when the revocation holds on every node |
+//! | [`Departures`] | Lists the removed nodes that may still hold a lease |
+//!
+//! The argument is in docs/adr/0010-freshness-lease.md. `tests/revocation_bound` checks it in a simulation.
 
 mod departed_nodes;
 mod deprecated_rust_aliases;

@@ -1,28 +1,30 @@
-//! How a node keeps its lease: it asks, is answered with an index of the log, and is fresh once it has applied it.
+//! Renews a node's lease. The node asks the leader for its commit index, and extends the lease once it has
+//! applied that index.
 
 use crate::{Lease, RevocationBound};
 use quorate_domain::{MonoTime, Span};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// So many answers may wait for their entries. More wait only on a node that is far behind; the earliest come true first.
+/// The most responses that may wait for their entries. Only a node that is far behind has more. It keeps the
+/// earliest, because their entries are applied first.
 const AWAITED_MAX: usize = 64;
 
-/// A question to the leader that has been sent, and when.
+/// The send time of a renewal request to the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RenewalRequest(MonoTime);
 
-/// The leader's answer: a majority confirmed it as the leader after the question had come, and by then this was
-/// committed. No time of day and no point in time is in it: they would be another clock's.
+/// The leader's response to a renewal request. A majority confirmed its leadership after the request arrived.
+/// The response carries no timestamp, because that would come from another node's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RenewalResponse {
-    /// The last entry that was committed then.
+    /// The commit index at that confirmation.
     pub index: u64,
-    /// The bound that the leader keeps to.
+    /// The leader's revocation bound.
     pub bound: Span,
 }
 
-/// The renewals of one node's lease.
+/// The renewal state of one node's lease.
 #[derive(Debug)]
 pub struct Renewals {
     bound: RevocationBound,
@@ -38,19 +40,24 @@ struct Awaited {
 }
 
 impl Renewals {
-    /// Renewals of a lease, none of them made yet.
+    /// Creates the state for a node that has not renewed `lease` yet.
     #[must_use]
     pub const fn new(bound: RevocationBound, lease: Arc<Lease>) -> Self {
         Self { bound, lease, applied: 0, awaited: VecDeque::new() }
     }
 
-    /// Begins a renewal. Must be called before the question is sent: the lease counts from here.
+    /// Begins a renewal. Call this before sending the request, because the lease counts from `now`. Any
+    /// revocation that the response misses was then committed after the start of the lease (G3).
     #[must_use]
     pub const fn begin(&self, now: MonoTime) -> RenewalRequest {
         RenewalRequest(now)
     }
 
-    /// Takes an answer, however late. A leader with another bound gives the shorter lease of the two.
+    /// Handles the leader's response, however late it is. The lease is extended only once the node has
+    /// applied the confirmed index (G3).
+    ///
+    /// If the leader has another bound, the shorter one applies. A response with a bound below
+    /// [`RevocationBound::MIN`] is ignored.
     pub fn on_response(&mut self, request: RenewalRequest, response: RenewalResponse) {
         let bound = RevocationBound::new(response.bound.min(self.bound.span()));
         let Some(bound) = bound else { return };
@@ -62,7 +69,8 @@ impl Renewals {
         }
     }
 
-    /// Notes that the node has applied the log up to here, and its catalogue shows it.
+    /// Records that the node has applied the log up to `index`, and extends the lease by the responses that
+    /// were waiting for that. The node's catalogue must already show those entries (G3).
     pub fn applied(&mut self, index: u64) {
         self.applied = self.applied.max(index);
         let (applied, lease) = (self.applied, &self.lease);
@@ -75,7 +83,7 @@ impl Renewals {
         });
     }
 
-    /// Whether an answer waits for entries that are still to be applied.
+    /// Returns whether a response is waiting for entries that have not been applied yet.
     #[must_use]
     pub fn awaits_entries(&self) -> bool {
         !self.awaited.is_empty()

@@ -1,61 +1,64 @@
-//! The revocation bound, and the lengths of time that follow from it.
+//! The revocation bound T, and the lease length, wait and intervals that derive from it.
 
 use quorate_domain::{MonoTime, Span};
 
-/// For how long after its revocation a key may be admitted by a node that hears nothing of it. The same on all nodes.
+/// The bound T of G3: how long a partitioned node may still admit a revoked key. It should be the same on all
+/// nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RevocationBound(Span);
 
-/// A renewal is tried so often in the life of a lease: one that is lost, and one that is late, do not end it.
+/// The renewals per lease length. One lost and one late renewal do not end a lease.
 const RENEWALS_PER_LEASE: u64 = 4;
-/// The leader's rounds are no further apart than this: short against a beat, so that an answer comes well before the next
-/// question, and never so short that rounds are all that a leader does.
+/// The leader's ReadIndex rounds per renewal interval. A response then arrives well before the next request,
+/// and rounds are still too rare to keep the leader busy.
 const ROUNDS_PER_RENEWAL: u64 = 4;
 const ROUND_INTERVAL_MAX_MS: u64 = 100;
-/// Clocks may run fast or slow by one part in so many. A lease ends this much early and a wait takes twice this much
-/// longer, so that no pair of such clocks can disagree.
+/// The inverse of ρ: a clock may run fast or slow by one part in this many. A lease ends ρ early and a wait
+/// ends 2ρ late, so a lease on a slow clock cannot outlast a wait on a fast one.
 const DRIFT: u64 = 1_000;
 
 impl RevocationBound {
-    /// A shorter one would leave no time for a round to the leader and back on a busy machine.
+    /// The shortest bound. Less would leave no time for a round trip to the leader on a busy machine.
     pub const MIN: Span = Span::from_millis(500);
-    /// Whoever revokes a key waits for as long, and tools do not wait for ever.
+    /// The longest bound. A revocation may wait this long, and admin clients time out.
     pub const MAX: Span = Span::from_millis(20_000);
-    /// Twice as long as it takes to elect a leader.
+    /// The default bound, which is twice the time that a leader election takes.
     pub const DEFAULT: Self = Self(Span::from_millis(2_000));
 
-    /// A bound of this length; `None` if it is not between [`Self::MIN`] and [`Self::MAX`].
+    /// Returns a bound of this length, or `None` if it is not between [`Self::MIN`] and [`Self::MAX`].
     #[must_use]
     pub fn new(span: Span) -> Option<Self> {
         (Self::MIN..=Self::MAX).contains(&span).then_some(Self(span))
     }
 
-    /// Its length.
+    /// Returns T.
     #[must_use]
     pub const fn span(self) -> Span {
         self.0
     }
 
-    /// Between two renewals.
+    /// Returns the time between two of a node's renewal requests.
     #[must_use]
     pub const fn renewal_interval(self) -> Span {
         Span::from_millis(self.0.millis() / RENEWALS_PER_LEASE)
     }
 
-    /// From one round of the leader to the next. A question waits for as long.
+    /// Returns the time between two of the leader's rounds. A renewal request may wait this long for the
+    /// next.
     #[must_use]
     pub const fn round_interval(self) -> Span {
         let millis = self.renewal_interval().millis() / ROUNDS_PER_RENEWAL;
         Span::from_millis(if millis < ROUND_INTERVAL_MAX_MS { millis } else { ROUND_INTERVAL_MAX_MS })
     }
 
-    /// The end of a lease that was asked for at `sent`: T(1−ρ) later.
+    /// Returns the end of a lease that was requested at `sent`, which is T(1−ρ) later (G3).
     #[must_use]
     pub const fn lease_end(self, sent: MonoTime) -> MonoTime {
         MonoTime::from_micros(sent.micros().saturating_add(self.micros() - self.drift()))
     }
 
-    /// When every lease has ended that was asked for before `since`, on whatever node: T(1+2ρ) later.
+    /// Returns when every lease that any node requested before `since` has ended, which is T(1+2ρ) later
+    /// (G3).
     #[must_use]
     pub const fn wait_end(self, since: MonoTime) -> MonoTime {
         MonoTime::from_micros(since.micros().saturating_add(self.micros() + 2 * self.drift()))

@@ -1,41 +1,41 @@
-//! When what was withdrawn, as by the revocation of a key, is withdrawn on every node.
+//! Decides when a committed revocation, or any other withdrawal of access, holds on every node.
 
 use crate::RevocationBound;
 use quorate_domain::{MonoTime, NodeId};
 use std::collections::BTreeSet;
 
-/// The wait of whoever withdrew something, from its commit on.
+/// The wait between the commit of a revocation and the return of its call (G3, I10).
 #[derive(Clone, Debug)]
 pub struct RevocationWait {
     pending: BTreeSet<NodeId>,
     deadline: MonoTime,
 }
 
-/// Whether a node may still go by what was withdrawn.
+/// The progress of a [`RevocationWait`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RevocationStatus {
-    /// Some node may, until then at the latest.
+    /// Some node may still admit the key, until this time at the latest.
     Open(MonoTime),
-    /// No node does: each has said that it has applied the withdrawal.
+    /// Every node has acknowledged that it applied the revocation.
     Acknowledged,
-    /// No node can: these said nothing, and their leases have ended.
+    /// These nodes did not acknowledge it, but every lease from before the commit has ended.
     WaitedOut(BTreeSet<NodeId>),
 }
 
 impl RevocationWait {
-    /// A withdrawal that was committed at `since` or before, and the members that have not said yet that they applied
-    /// it. `bound` is the longest that any of them may keep to.
+    /// Starts the wait for a revocation that was committed at or before `since`. `members` are the nodes that
+    /// have not acknowledged it yet, and `bound` is the longest that any of them may use.
     #[must_use]
     pub const fn new(members: BTreeSet<NodeId>, bound: RevocationBound, since: MonoTime) -> Self {
         Self { pending: members, deadline: bound.wait_end(since) }
     }
 
-    /// A node has applied it.
+    /// Records that a node has applied the revocation.
     pub fn acknowledged(&mut self, node: NodeId) {
         self.pending.remove(&node);
     }
 
-    /// How it stands.
+    /// Returns the progress at `now`. The revocation call must not return while it is `Open` (G3).
     #[must_use]
     pub fn status(&self, now: MonoTime) -> RevocationStatus {
         if self.pending.is_empty() {

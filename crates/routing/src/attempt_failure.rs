@@ -1,76 +1,78 @@
-//! How an attempt failed, and whether another attempt can do better.
+//! Classifies a failed attempt: which retry may help, and which circuit breaker counts the failure.
 
 use quorate_catalog::RetryRule;
 use std::time::Duration;
 
-/// An attempt that did not bring an answer.
+/// An attempt that brought no usable response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttemptFailure {
-    /// What went wrong.
+    /// The cause of the failure.
     pub cause: Cause,
-    /// How long the provider asked us to stay away.
+    /// The pause that the provider asked for.
     pub retry_after: Option<Duration>,
-    /// Whether the provider can be asked at once by another credential, with which it may go better.
+    /// Whether the provider has another credential that can be tried at once and may succeed.
     pub has_spare: bool,
 }
 
-/// What went wrong with an attempt.
+/// The cause of a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// This node cannot use the target at all, as when its credential cannot be read here. Nothing was sent.
+    /// This node cannot use the target, for example because it cannot read the credential. Nothing was sent.
     Unusable,
-    /// The target has no word for what is asked. Nothing was sent.
+    /// The request cannot be translated for the target. Nothing was sent.
     Unsuited,
-    /// No connection. Nothing was sent.
+    /// The connection could not be opened. Nothing was sent.
     Connect,
-    /// No answer in time, or not all of it.
+    /// The response did not arrive, or did not finish, in time.
     Timeout,
-    /// The connection broke before the first byte.
+    /// The connection broke, or the response was invalid, before the client had any content.
     Broken,
-    /// The provider answered with this status.
+    /// The provider responded with this status.
     Status(u16),
-    /// The provider answered with a status for which it has a rule of its own.
+    /// The provider responded with a status for which it has a configured retry rule.
     Ruled(RetryRule),
-    /// The request is longer than the context of the model.
+    /// The request exceeds the model's context window.
     TooLong,
-    /// The provider's policy forbids what the request says.
+    /// The provider's content policy forbids the request.
     Forbidden,
-    /// A budget does not cover a whole answer of the model, and there are cheaper ones. Nothing was sent.
+    /// A budget does not cover the model's full output, and there are cheaper fallbacks. Nothing was sent.
     OverBudget,
-    /// This node cannot prove who it is by the credential. Nothing was sent.
+    /// This node could not obtain a temporary credential from the identity service. Nothing was sent.
     Unproven,
-    /// The provider does not accept our credential, or its account is empty: not the caller's 401.
+    /// The provider rejects the gateway's credential, or its account has no funds. This is not the client's
+    /// 401.
     CredentialsRefused,
-    /// The provider accepts our credential, but not for this: a 403.
+    /// The provider accepts the gateway's credential, but not for this request (403).
     NotPermitted,
-    /// The answer was an error inside a good status, before any content; its code, where it is a status.
+    /// A response with a success status held an error before any content. Holds its code, if that is a
+    /// status.
     ErrorInside(Option<u16>),
-    /// The model gave up before the client had anything of its answer. A prompt can bring that about.
+    /// The model aborted before the client had any content. A prompt can cause this.
     BrokenOff,
-    /// The answer had begun: what the client has cannot be taken back.
+    /// The response failed after content had reached the client, which cannot be taken back.
     AfterContent,
-    /// The time for the whole request is over, whoever is asked.
+    /// The time limit of the whole request has passed, so no target can help.
     OutOfTime,
     /// The request has encrypted reasoning that another account produced. The provider did no work.
     OtherAccount,
 }
 
-/// What a failure leaves to do.
+/// The kind of further attempt that may succeed after a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Remedy {
-    /// Another target, or the same one after this pause: surely it did no work.
+    /// Another target, or the same one after this pause, since it certainly did no work.
     AnyTarget { pause: Duration },
-    /// The same target at once, by another credential.
+    /// The same target at once, with another credential.
     OtherCredential,
     /// Another target only.
     OtherTarget,
-    /// A model that the route names for this reason.
+    /// One of the route's fallback models for this reason.
     Fallback(Reason),
-    /// Nothing: the next attempt would fail the same way, or come too late.
+    /// No attempt, because it would fail in the same way or come too late.
     None,
 }
 
-/// Why a model does not serve a request that another one may.
+/// The reason why a model cannot serve a request that a fallback model may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reason {
     ContextWindow,
@@ -78,40 +80,43 @@ pub(crate) enum Reason {
     Budget,
 }
 
-/// Who is to blame for a failure.
+/// The circuit breaker that counts a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Blame {
     Provider,
     Model,
     Credential,
-    /// Providers limit each account by itself, and in it the use of each model.
+    /// One credential at one model, since providers set rate limits per account and model.
     CredentialAtModel,
     Nobody,
 }
 
-/// A refused connection is often a restart: long enough for one, short enough not to be noticed.
+/// The pause after a refused connection, which often means a restart. It is long enough for one, and short
+/// enough for the client not to notice.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
 
 impl Cause {
-    /// Whether the provider has refused us, rather than a request.
+    /// Returns whether the provider rejected the gateway's credential, rather than the request.
     #[must_use]
     pub const fn is_auth_rejection(self) -> bool {
         matches!(self, Self::CredentialsRefused | Self::NotPermitted)
     }
 
-    /// Whether the provider limits how often it is asked.
+    /// Returns whether the provider's rate limit was hit.
     pub(crate) const fn is_rate_limit(self) -> bool {
         matches!(self, Self::Status(429) | Self::ErrorInside(Some(429)))
     }
 
-    /// Whether it may go better with another credential.
+    /// Returns whether another credential may succeed.
     #[must_use]
     pub const fn is_credential_specific(self) -> bool {
         self.is_auth_rejection() || self.is_rate_limit() || matches!(self, Self::Unproven)
     }
 
-    /// Whether it is the provider's own word, which it would give to other nodes as well. A connection may fail from here alone; a
-    /// credential that is wrong on this machine alone has a name that others do not know.
+    /// Returns whether the provider itself reported the failure, and would report it to other nodes too.
+    ///
+    /// A connection may fail from this node alone. A credential that is wrong only on this machine has an id
+    /// that other nodes do not know, so a notice about it is harmless.
     pub(crate) const fn applies_to_all_nodes(self) -> bool {
         match self {
             Self::Status(_) | Self::Ruled(_) | Self::ErrorInside(_) | Self::CredentialsRefused => true,
@@ -140,7 +145,7 @@ impl From<Cause> for AttemptFailure {
 }
 
 impl AttemptFailure {
-    /// Whether no other attempt can follow it, so that it is what the client hears.
+    /// Returns whether no attempt can follow, so that the client receives this failure.
     #[must_use]
     pub fn is_final(self) -> bool {
         self.remedy() == Remedy::None
@@ -182,11 +187,11 @@ impl AttemptFailure {
         }
     }
 
-    /// Of whom it says something, rather than of the request.
+    /// Returns which circuit breaker counts this failure, if any.
     pub(crate) fn blame(self) -> Blame {
         match self.cause {
             Cause::Connect | Cause::Timeout | Cause::Broken | Cause::AfterContent => Blame::Provider,
-            // Whoever issues proofs is asked again and again by itself.
+            // The credential refresher retries the identity service on its own.
             Cause::Unproven if !self.has_spare => Blame::Nobody,
             Cause::CredentialsRefused | Cause::Unproven => Blame::Credential,
             Cause::NotPermitted | Cause::Status(429) | Cause::ErrorInside(Some(429)) => {
@@ -196,7 +201,7 @@ impl AttemptFailure {
             Cause::Status(409) | Cause::ErrorInside(Some(409)) => Blame::Nobody,
             Cause::Status(_) | Cause::ErrorInside(_) if self.remedy() != Remedy::None => Blame::Provider,
             Cause::Status(_) | Cause::ErrorInside(_) => Blame::Nobody,
-            // It is the request that does not fit, nothing was sent, or it was the client who waited no longer.
+            // The request itself is at fault, nothing was sent, or the client's time ran out.
             Cause::Ruled(RetryRule::Never) | Cause::TooLong | Cause::Forbidden | Cause::BrokenOff => {
                 Blame::Nobody
             }

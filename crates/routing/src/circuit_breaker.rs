@@ -1,43 +1,46 @@
-//! The failures of one provider or model, and for how long they keep requests from it.
+//! The circuit breaker of one provider, model or credential.
 //!
-//! *Closed*, everybody is let through. *Open*, nobody is until it has cooled down. Then it is tried: by one request at first, by twice
-//! as many with each second in which none of them failed. An answer may take a minute, and a provider that works again is not to
-//! wait for it.
+//! A *closed* breaker lets requests through, except during a pause such as a `Retry-After`. An *open* one
+//! lets none through until its cool-down ends. A trial then admits one request, and doubles the total with
+//! each second without a failure. The trial does not wait for responses, because one may take a minute, and a
+//! provider that has recovered should not stay idle that long.
 
 use crate::{AttemptFailure, Cause};
 use quorate_domain::{MonoTime, Span};
 use std::time::Duration;
 
-/// One failure is an accident. So many in a row, and nothing else for so long, are a state: where many ask, some failures are
-/// always next to each other.
+/// The breaker opens after this many consecutive failures that span at least `FAILING_FOR`. The count alone
+/// would not do, because under heavy traffic some failures are always adjacent.
 const FAILURES_MIN: u32 = 3;
 const FAILING_FOR: Duration = Duration::from_secs(1);
 const COOL_DOWN_MS_MIN: u64 = 1_000;
-/// A credential that is refused while there are others is missed by nobody.
+/// The first cool-down of a rejected credential that has a spare. It can be long, since no request waits for
+/// it.
 const REFUSED_MS_MIN: u64 = 10_000;
-/// Nobody is kept away for longer, whatever a provider asks for.
+/// The longest cool-down, even if a provider's `Retry-After` is longer.
 const COOL_DOWN_MS_MAX: u64 = 60_000;
-/// Requests that fail together each make a pause a little longer.
+/// A cool-down must grow by more than this to cause another notice, since concurrent failures each extend it
+/// a little.
 const NOTICE_MIN_EXTENSION: Span = Span::from_millis(250);
 const TRIAL_STEP: Duration = Duration::from_secs(1);
-/// A provider that nobody has asked for so long is as one that never failed. Perhaps it is gone.
+/// A breaker is forgotten this long after its cool-down ended. Its target may no longer exist.
 const OUTDATED_AFTER: Duration = Duration::from_secs(600);
 
-/// Why a request is kept away, and for how long yet.
+/// The reason why a request is held back, with the remaining time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CoolDown {
-    /// What it failed with last.
+    /// The cause of the latest failure.
     pub cause: Cause,
-    /// How long it lasts.
+    /// The time until a request may be sent.
     pub left: Duration,
 }
 
-/// How far a stream has come without a failure.
+/// The point that a stream has reached without a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamPart {
-    /// To its first content.
+    /// The first content has arrived.
     Beginning,
-    /// To its end.
+    /// The stream has ended.
     End,
 }
 
@@ -47,11 +50,11 @@ pub(crate) struct Breaker {
     n_in_a_row: u32,
     failing_since: MonoTime,
     last_cause: Cause,
-    /// Whether one of the failures in a row was after content.
+    /// Whether one of the consecutive failures came after content had begun.
     has_cut_stream: bool,
-    /// Only ever moves later.
+    /// The end of the cool-down. It only moves later.
     cool_until: MonoTime,
-    /// Until when other nodes leave it in peace, as far as this one has told them, or was told.
+    /// The end of the cool-down that other nodes know of, from a notice that this node sent or received.
     shared_until: MonoTime,
 }
 
@@ -68,7 +71,8 @@ enum Trial {
 }
 
 impl Breaker {
-    /// The first failure.
+    /// Creates a closed breaker at its first failure. The caller still reports that failure to
+    /// [`Self::failed`].
     pub(crate) const fn new(failure: AttemptFailure, now: MonoTime) -> Self {
         Self {
             circuit: Circuit::Closed,
@@ -81,13 +85,15 @@ impl Breaker {
         }
     }
 
-    /// Another node was asked for a pause. Whether it works afterwards each finds out by itself.
+    /// Applies a pause that another node reported. The circuit is unchanged, because each node finds out for
+    /// itself whether the target works afterwards.
     pub(crate) fn apply_notice(&mut self, pause: Span, now: MonoTime) {
         self.cool_down(pause.millis(), now);
         self.shared_until = self.shared_until.max(self.cool_until);
     }
 
-    /// For how long others should leave it in peace, too, if they do not know yet.
+    /// Returns the remaining cool-down if other nodes should observe it and do not know of it yet, and marks
+    /// it as shared.
     pub(crate) fn take_notice(&mut self, now: MonoTime) -> Option<Span> {
         let is_new = self.cool_until > self.shared_until.plus(NOTICE_MIN_EXTENSION) && self.cool_until > now;
         if !is_new || !self.last_cause.applies_to_all_nodes() {
@@ -97,13 +103,13 @@ impl Breaker {
         Some(Span::of(self.cool_until.since(now)))
     }
 
-    /// Whether a request would be let through.
+    /// Checks whether a request would be let through, without counting it.
     pub(crate) fn check(&self, now: MonoTime) -> Result<(), CoolDown> {
         let left = if now < self.cool_until { self.cool_until.since(now) } else { self.trial_left(now) };
         if left.is_zero() { Ok(()) } else { Err(CoolDown { cause: self.last_cause, left }) }
     }
 
-    /// Counts one that was let through.
+    /// Counts a request that was let through.
     pub(crate) fn enter(&mut self, now: MonoTime) {
         if let Circuit::Open { trial, .. } = &mut self.circuit {
             *trial = match *trial {
@@ -113,7 +119,7 @@ impl Breaker {
         }
     }
 
-    /// How long until another request may try it.
+    /// Returns the time until the trial admits another request.
     fn trial_left(&self, now: MonoTime) -> Duration {
         let Circuit::Open { trial: Trial::Begun { at, n_sent }, .. } = self.circuit else {
             return Duration::ZERO;
@@ -128,12 +134,14 @@ impl Breaker {
         }
     }
 
-    /// Learns of a failure of a request that was sent at `sent`. Says whether it has opened for that.
+    /// Records the failure of a request that was sent at `sent`. Returns whether this opened or reopened the
+    /// breaker.
     pub(crate) fn failed(&mut self, failure: AttemptFailure, sent: MonoTime, now: MonoTime) -> bool {
         self.last_cause = failure.cause;
         self.has_cut_stream |= failure.cause == Cause::AfterContent;
         let pause_ms = failure.retry_after.map(|pause| Span::of(pause).millis());
-        // Nobody has to wait for it while there is another credential.
+        // Without `Retry-After`, pause a rate-limited credential only if it has a spare, so that no request
+        // waits.
         let default_ms =
             if failure.has_spare && failure.cause.is_rate_limit() { COOL_DOWN_MS_MIN } else { 0 };
         let pause_ms = pause_ms.unwrap_or(default_ms);
@@ -143,7 +151,7 @@ impl Breaker {
         }
         self.n_in_a_row = self.n_in_a_row.saturating_add(1);
         let times = match self.circuit {
-            // It says nothing new: it was under way when the others failed.
+            // The request was already in flight when the breaker opened, so its failure is no new evidence.
             Circuit::Open { since, .. } if sent < since => return false,
             Circuit::Open { times, .. } => times.saturating_add(1),
             Circuit::Closed if self.is_failing(now) || opens_at_once(failure) => 1,
@@ -164,12 +172,13 @@ impl Breaker {
         self.cool_until = self.cool_until.max(until);
     }
 
-    /// Whether nothing but failures is known of it since it was last left in peace for them.
+    /// Returns whether the breaker has opened, and no request sent since has succeeded.
     pub(crate) const fn is_open(&self) -> bool {
         matches!(self.circuit, Circuit::Open { .. })
     }
 
-    /// Learns of an answer to a request that was sent at `sent`.
+    /// Records the success of a request that was sent at `sent`. This closes the breaker, unless the request
+    /// was sent before it opened.
     pub(crate) fn succeeded(&mut self, sent: MonoTime) {
         match self.circuit {
             Circuit::Open { since, .. } if sent < since => {}
@@ -180,22 +189,25 @@ impl Breaker {
         }
     }
 
-    /// Learns that a stream has come so far. It makes up for failures at the same part of an answer: one that begins says nothing
-    /// of a provider that cuts streams, and one that ends nothing of whether another can begin.
+    /// Records that a stream has reached `part`, which clears only failures of the same part.
+    ///
+    /// A stream that begins does not show that the provider has stopped cutting streams. A stream that ends
+    /// does not show that a new one can begin.
     pub(crate) fn streamed(&mut self, part: StreamPart, sent: MonoTime) {
         if self.has_cut_stream == (part == StreamPart::End) {
             self.succeeded(sent);
         }
     }
 
-    /// Whether nothing of it matters any more.
+    /// Returns whether the breaker can be dropped, because it is healthy or outdated.
     pub(crate) fn is_obsolete(&self, now: MonoTime) -> bool {
         let is_healthy = matches!(self.circuit, Circuit::Closed) && self.n_in_a_row == 0;
         is_healthy && now >= self.cool_until || now.since(self.cool_until) > OUTDATED_AFTER
     }
 }
 
-/// Whether one failure is enough to go on without it: it is no accident, and there is another credential.
+/// Returns whether a single failure opens the breaker: authentication failed, and there is a spare
+/// credential.
 const fn opens_at_once(failure: AttemptFailure) -> bool {
     failure.has_spare && matches!(failure.cause, Cause::CredentialsRefused | Cause::Unproven)
 }

@@ -1,28 +1,29 @@
-//! The credentials of a provider: whose turn it is, and which are put aside.
+//! Chooses among a provider's credentials, and keeps a circuit breaker for each one that fails.
 
 use crate::circuit_breaker::{Breaker, CoolDown};
 use crate::session_affinity::Affinity;
 use quorate_domain::{CredentialId, MonoTime, Name};
 use std::collections::BTreeMap;
 
-/// By what a request chooses among the credentials of a provider.
+/// The inputs with which a request chooses among a provider's credentials.
 #[derive(Clone, Copy, Debug)]
 pub struct CredentialChoice<'a> {
-    /// With which requests it belongs together. They have the same credential, whose account knows their prompts from its cache.
+    /// The request's session affinity. A session keeps one credential, whose account has its prompts cached.
     pub affinity: Affinity,
-    /// Those that it was sent with already. Others come before them.
+    /// The credentials that the request has already tried. Untried ones are preferred.
     pub tried: &'a [CredentialId],
 }
 
-/// What failed with which credentials: whatever was asked, or one model alone.
+/// The breakers of credentials, each for all models or for one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CredentialBreakers(BTreeMap<(CredentialId, Option<Name>), Breaker>);
 
 impl CredentialBreakers {
-    /// The place of the credential that is next for a model. Without any there is nothing to choose.
+    /// Returns the index of the credential to use for a model, or 0 if there are no credentials.
     ///
     /// # Errors
-    /// All are put aside. Says of the first one that may come back why, and for how long.
+    /// All credentials are cooling down. The error is the cool-down that ends first, preferring credentials
+    /// that were not rejected.
     pub(crate) fn choose(
         &self,
         credentials: &[CredentialId],
@@ -37,12 +38,12 @@ impl CredentialBreakers {
             return Ok(index);
         }
         let cool_downs = ids.filter_map(|id| self.check(id, model, now).err());
-        // One that is refused does not come back by itself.
+        // A rejected credential does not recover by itself, so report it last.
         let first = cool_downs.min_by_key(|cool_down| (cool_down.cause.is_auth_rejection(), cool_down.left));
         first.map_or(Ok(0), Err)
     }
 
-    /// Whether there is one that may be asked and was not tried yet.
+    /// Returns whether an untried credential is available.
     pub(crate) fn has_other(
         &self,
         credentials: &[CredentialId],
@@ -54,7 +55,7 @@ impl CredentialBreakers {
         others.any(|id| self.check(*id, model, now).is_ok())
     }
 
-    /// Whether nothing is sent with a credential for now, be it to one model alone; or it has done nothing but fail since it last was so.
+    /// Returns whether a credential is cooling down or has an open breaker, for any model.
     pub(crate) fn is_suspended(&self, credential: CredentialId, now: MonoTime) -> bool {
         let of_it = self.0.range((credential, None)..).take_while(|((id, _), _)| *id == credential);
         of_it.map(|(_, breaker)| breaker).any(|breaker| breaker.is_open() || breaker.check(now).is_err())
@@ -69,7 +70,7 @@ impl CredentialBreakers {
         cool_downs.max_by_key(|cool_down| cool_down.left).map_or(Ok(()), Err)
     }
 
-    /// Does something to all that is remembered of a credential and a model.
+    /// Applies `change` to the credential's breakers for all models and for `model`.
     pub(crate) fn each(&mut self, credential: CredentialId, model: &Name, change: impl Fn(&mut Breaker)) {
         for part in uses(credential, model) {
             self.0.get_mut(&part).into_iter().for_each(&change);

@@ -1,19 +1,23 @@
-//! How hard a prompt seems, by its text alone: questions of knowledge are made of long words, problems of short ones. No model is asked.
+//! Estimates a prompt's difficulty from its text alone, without calling a model. Knowledge questions tend to
+//! have long words, and reasoning problems short ones.
 //!
-//! `measure_difficulty.py` beside this folder finds the weights, and tells what comes of them; what it says is in `docs/routing.md`.
+//! The crate's `measure_difficulty.py` fits the weights and measures their effect. See `docs/routing.md`.
 
-/// So much of a prompt is looked at, so that a book takes no longer than a page.
+/// The most characters that are read, so that a book takes no longer than a page.
 const CHARS_READ: usize = 4 << 10;
-/// Prompts of 256 bytes are long: beyond that they are harder still, but cost as much more at the strong model.
+/// Length stops counting at 2^8 bytes. Longer prompts are harder still, but their cost at the strong model
+/// grows as much.
 const LONG_BITS: u32 = 8;
-/// In hundredths of a letter, on average. The bounds keep languages with longer words from seeming easy altogether.
+/// The bounds on the mean word length, in hundredths of a letter. They keep languages with long words from
+/// always scoring as easy.
 const LETTERS_FEW: u32 = 420;
 const LETTERS_MANY: u32 = 500;
-/// Points that a prompt has less for each halving of its length, and for each letter that its words have more.
+/// The points that are subtracted for each halving of the length, and for each extra letter per word.
 const PER_HALVING: u32 = 15;
 const PER_LETTER: u32 = 85;
 
-/// How hard a prompt seems, from 0 to 100. A longer one is never easier, if its words are as long. It takes microseconds, and allocates nothing.
+/// Returns a prompt's estimated difficulty, from 0 to 100. At equal word length, a longer prompt never scores
+/// lower. This takes microseconds, and does not allocate.
 #[must_use]
 pub fn difficulty(prompt: &str) -> u8 {
     let halvings = LONG_BITS.saturating_sub(prompt.len().saturating_add(1).ilog2());
@@ -22,8 +26,10 @@ pub fn difficulty(prompt: &str) -> u8 {
     u8::try_from(100_u32.saturating_sub(easier)).unwrap_or(100)
 }
 
-/// On average, in hundredths. Only letters that can be large or small count: other scripts have no spaces, or words that cannot be
-/// compared. A prompt without any has no long words, and is taken for hard.
+/// Returns the mean word length, in hundredths of a letter.
+///
+/// Only cased letters count, because other scripts have no spaces or have words of incomparable length. A
+/// prompt without cased letters has no long words, and so counts as hard.
 fn letters_of_a_word(prompt: &str) -> u32 {
     let (mut n_letters, mut n_words, mut is_word) = (0, 0_u32, false);
     for char in prompt.chars().take(CHARS_READ) {

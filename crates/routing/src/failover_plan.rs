@@ -1,4 +1,4 @@
-//! The order in which a request tries the targets of its route.
+//! The failover plan of one request: which target it tries next, when it waits, and when it gives up.
 
 use crate::attempt_failure::{Reason, Remedy};
 use crate::circuit_breaker::CoolDown;
@@ -8,78 +8,82 @@ use quorate_catalog::RouteSpec;
 use quorate_domain::Name;
 use std::time::Duration;
 
-/// How much a request may try.
+/// The limits on one request's attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Policy {
-    /// Attempts in all, the first included.
+    /// The most attempts, including the first.
     pub attempts_max: u8,
-    /// How long all pauses before further attempts may be together.
+    /// The total time that the request may spend pausing before retries and queueing at targets.
     pub patience: Duration,
 }
 
 impl Default for Policy {
-    /// SDKs retry twice on their own: more of ours would multiply theirs.
+    /// Allows few attempts, because SDKs retry twice on their own and so multiply them.
     fn default() -> Self {
         Self { attempts_max: 4, patience: Duration::from_secs(2) }
     }
 }
 
-/// A pause is made longer by up to this part of it, so that those who wait do not all come back at once.
+/// A pause is lengthened at random by up to one part in this many, so that waiting requests do not all retry
+/// at once.
 const JITTER: u64 = 4;
-/// A shorter pause is not worth asking again.
+/// The shortest wait for a cool-down. Checking again sooner is not worthwhile.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 
-/// What the caller must do next.
+/// The caller's next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Send to the model at this place of [`RouteSpec::models`], then tell what came of it if it failed.
+    /// Send to the model at this index of [`RouteSpec::models`], and report a failure to [`Plan::failed`].
     Send(usize),
-    /// Wait this long, then ask again.
+    /// Wait this long, then call [`Plan::next_step`] again.
     Wait(Duration),
-    /// Answer the client.
+    /// Respond to the client with an error.
     GiveUp(GiveUp),
 }
 
-/// Why there is no further attempt.
+/// The reason why there is no further attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GiveUp {
-    /// The request wants none of the targets.
+    /// The request excludes every target.
     NoTarget,
-    /// No target may be asked now. The first of them may be after so long.
+    /// All targets are cooling down. The first becomes available after this time.
     CoolingDown(Duration),
-    /// No target accepts our credentials.
+    /// No target accepts the gateway's credentials.
     CredentialsRefused,
-    /// No other attempt could do better than the last one, which failed like this.
+    /// The last attempt failed in this way, and no other attempt could do better.
     Useless(AttemptFailure),
-    /// Every target failed, or the attempts are used up; the last one failed like this, our credentials aside.
+    /// Every target has failed, or the attempts are used up. Holds the last failure that was not a rejection
+    /// of the gateway's credentials.
     Exhausted(AttemptFailure),
 }
 
-/// The attempts of one request: made for it, asked for the next step, told of each failure.
+/// The state of one request's attempts. The caller alternates between [`Self::next_step`] and reporting the
+/// result.
 #[derive(Clone, Debug)]
 pub struct Plan {
     policy: Policy,
     rng: SeededRng,
     order: TargetOrder,
-    /// Where a hedge may go. Who is faster for being weaker would always win.
+    /// The targets for a hedge. Those too weak for the prompt are left out, since they are faster and would
+    /// always win.
     hedged: TargetOrder,
-    /// What takes the place of `order` when a model refuses for one of these reasons.
+    /// The fallback orders that replace `order` for each [`Reason`].
     too_long: TargetOrder,
     forbidden: TargetOrder,
     cheaper: TargetOrder,
     n_tried: usize,
-    /// The places that had the request, as bits.
+    /// One bit for each index to which the request has been sent.
     sent_mask: u64,
     n_attempts: u8,
     current: usize,
     last: Option<AttemptFailure>,
-    /// What it comes to if nothing more can be done.
+    /// The result if no further attempt is possible.
     end: GiveUp,
-    /// Whether the target that failed last is asked at once by another credential.
+    /// Whether the target that just failed is retried at once with another credential.
     retry_same_target: bool,
-    /// The target that may be tried once more when all have failed.
+    /// The target to try once more after all others have failed.
     retry: Option<Retry>,
-    /// The target that was passed over because the request's hedge was asking it.
+    /// The target that was skipped because the request's hedge was using it.
     deferred: Option<usize>,
 }
 
@@ -91,9 +95,9 @@ struct Retry {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Delay {
-    /// It had the request already: a repeat.
+    /// The target has already had the request, so this takes a retry from the [`RetryBudget`].
     Repeat(Duration),
-    /// It was not asked yet.
+    /// The target was cooling down, and was not sent the request.
     CoolDown(Duration),
     Now,
 }
@@ -108,7 +112,7 @@ impl Delay {
 }
 
 impl Plan {
-    /// The attempts of a request that chooses like this among the models of its route. One without an outlook it never comes to.
+    /// Plans a request's attempts on `route`. A model for which `stats` returns `None` is never tried.
     pub fn new(
         route: &RouteSpec,
         policy: Policy,
@@ -124,7 +128,8 @@ impl Plan {
             Breadth::One => TargetOrder::default(),
         };
         let too_long = fallbacks(&route.fallbacks.context_window);
-        // Nobody has to be asked who would refuse. If nobody else is there, the client hears it from the provider.
+        // Skip the targets that would reject the prompt as too long. Without a fallback, keep them, so that
+        // the client gets the provider's own error.
         let order = if order.is_too_small && !too_long.is_empty() { too_long } else { order };
         let order = if choice.breadth == Breadth::One { order.first() } else { order };
         let is_too_weak =
@@ -154,20 +159,22 @@ impl Plan {
         }
     }
 
-    /// The plan of a hedge: one attempt, at another target than the first; `None` if no other is up to the prompt, or the route has no hedge.
+    /// Returns the plan for a hedge: one attempt at a target other than the first. Returns `None` if the
+    /// route has no hedge, or if no other target suits the prompt's difficulty.
     #[must_use]
     pub fn for_hedge(&self) -> Option<Self> {
         (!self.hedged.is_empty()).then(|| Self { order: self.hedged, ..self.clone() }.once())
     }
 
-    /// The same plan, for one attempt alone.
+    /// Limits the plan to one attempt, without waiting.
     #[must_use]
     pub const fn once(mut self) -> Self {
         (self.policy.attempts_max, self.policy.patience) = (1, Duration::ZERO);
         self
     }
 
-    /// What to do now. `budget` are what the node has saved up.
+    /// Returns the caller's next action. Retrying a target after a pause takes one retry from the node's
+    /// `budget`.
     pub fn next_step(&mut self, budget: &RetryBudget) -> Step {
         if let Some(failure) = self.last.filter(|failure| failure.is_final()) {
             return Step::GiveUp(GiveUp::Useless(failure));
@@ -195,7 +202,7 @@ impl Plan {
         }
     }
 
-    /// Tells how the attempt that [`Plan::next_step`] asked for failed.
+    /// Records the failure of the attempt that [`Plan::next_step`] returned.
     pub fn failed(&mut self, failure: AttemptFailure) {
         self.last = Some(failure);
         if failure.cause == Cause::OtherAccount {
@@ -204,7 +211,7 @@ impl Plan {
             return;
         }
         if matches!(failure.cause, Cause::Unsuited | Cause::Unusable) {
-            // Nothing was sent, and the next target may be the first that can take it.
+            // Nothing was sent, so this does not count as an attempt.
             self.n_attempts -= 1;
         }
         self.end = self.end.most_informative(if failure.cause.is_auth_rejection() {
@@ -222,17 +229,17 @@ impl Plan {
         }
     }
 
-    /// Tells that the last failure came too late for another attempt, on whichever route.
+    /// Records that the last failure came too late for another attempt on any route.
     pub fn too_late(&mut self) {
         self.last = Some(Cause::OutOfTime.into());
     }
 
-    /// Tells that a target had the request stand in line for so long.
+    /// Records that the request queued at a target for `wait`.
     pub const fn waited(&mut self, wait: Duration) {
         self.policy.patience = self.policy.patience.saturating_sub(wait);
     }
 
-    /// Tells that the target that [`Plan::next_step`] asked for is left in peace for now: nothing was sent.
+    /// Records that the target which [`Plan::next_step`] returned is cooling down. Nothing was sent.
     pub fn held_back(&mut self, cool_down: CoolDown) {
         self.n_attempts -= 1;
         if cool_down.cause.is_auth_rejection() {
@@ -243,20 +250,22 @@ impl Plan {
         self.schedule_retry(cool_down.left.max(PAUSE_MIN), Delay::CoolDown);
     }
 
-    /// Tells that the target that [`Plan::next_step`] asked for is being asked the same already: nothing was sent.
+    /// Skips the target that [`Plan::next_step`] returned, because the hedge is using it. Nothing was sent.
     pub const fn defer(&mut self) {
         self.n_attempts -= 1;
         self.sent_mask &= !(1 << self.current);
         self.deferred = Some(self.current);
     }
 
-    /// After [`Step::GiveUp`]: makes the target that was put off the next one, and says whether there is such a one.
+    /// Makes the deferred target the next one after a [`Step::GiveUp`]. Returns whether there is such a
+    /// target.
     pub fn resume_deferred(&mut self) -> bool {
         self.retry = self.deferred.take().map(|target| Retry { target, delay: Delay::Now });
         self.retry.is_some()
     }
 
-    /// Keeps the target for later, if no other can be tried again sooner.
+    /// Schedules a retry of the current target, unless the pause exceeds the remaining wait time or another
+    /// target can be retried as soon.
     fn schedule_retry(&mut self, pause: Duration, delay: impl Fn(Duration) -> Delay) {
         if pause > self.policy.patience || self.retry.is_some_and(|other| other.delay.pause() <= pause) {
             return;
@@ -266,13 +275,14 @@ impl Plan {
         self.retry = Some(Retry { target: self.current, delay: delay(pause.min(self.policy.patience)) });
     }
 
-    /// Goes on with these models alone: what is left would refuse as well.
+    /// Continues with only these fallbacks, because the remaining targets would reject the request too.
     fn switch_to(&mut self, fallbacks: TargetOrder) {
         self.order = fallbacks.without(|index| self.sent_mask >> index & 1 == 1);
         (self.n_tried, self.retry, self.deferred) = (0, None, None);
     }
 
-    /// Tries cheaper models first. If none of them answers, this one is to give what the budget covers.
+    /// Tries the cheaper models first. If all of them fail, the current model is tried with the output limit
+    /// that the budget covers.
     fn switch_to_cheaper(&mut self) {
         self.n_attempts -= 1;
         self.sent_mask &= !(1 << self.current);
@@ -282,13 +292,14 @@ impl Plan {
         self.n_tried = 0;
     }
 
-    /// How long the attempt that was just asked for may stand in line at its target: not at all while another one may have room.
+    /// Returns how long the current attempt may queue at its target. This is zero while an untried target
+    /// remains, since that one may have capacity.
     #[must_use]
     pub fn queue_timeout(&self) -> Duration {
         if self.n_tried < self.order.indices().len() { Duration::ZERO } else { self.policy.patience }
     }
 
-    /// How many attempts were begun.
+    /// Returns the number of attempts that count against the limit.
     #[must_use]
     pub const fn n_attempts(&self) -> u8 {
         self.n_attempts
@@ -303,7 +314,8 @@ impl Plan {
 }
 
 impl GiveUp {
-    /// What says more to the client: a failure more than a pause, and that more than what only operators can mend.
+    /// Returns the reason that is more useful to the client: a failure before a cool-down, and a cool-down
+    /// before rejected credentials, which only an operator can fix.
     fn most_informative(self, other: Self) -> Self {
         match (self, other) {
             (Self::CoolingDown(one), Self::CoolingDown(other)) => Self::CoolingDown(one.min(other)),

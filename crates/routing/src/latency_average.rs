@@ -1,20 +1,20 @@
-//! How long a target lately took to its first content.
+//! The moving average of a target's time to first content.
 
 use quorate_domain::MonoTime;
 use std::time::Duration;
 
-/// What was seen longer ago than this counts for little.
+/// The time constant with which older samples lose their weight.
 const DECAY_TIME: Duration = Duration::from_secs(10);
 
-/// A moving average that follows a slower answer at once and a faster one little by little, so that a target that begins to
-/// struggle is left before it has kept many waiting. Source: Finagle, "Peak EWMA".
+/// A moving average that jumps to a slower sample at once, and decays gradually towards faster ones. Requests
+/// thus leave a struggling target before many are waiting for it. Source: Finagle, "Peak EWMA".
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Latency {
     latest: Option<(Duration, MonoTime)>,
 }
 
 impl Latency {
-    /// Learns from an answer that began after `took`.
+    /// Records a response whose first content arrived after `took`.
     pub fn observe(&mut self, took: Duration, now: MonoTime) {
         let average = match self.latest {
             Some((average, at)) if took < average => {
@@ -26,7 +26,7 @@ impl Latency {
         self.latest = Some((average, now));
     }
 
-    /// The average; `None` while no answer was seen.
+    /// Returns the average, or `None` before the first sample.
     #[must_use]
     pub fn average(&self) -> Option<Duration> {
         self.latest.map(|(average, _)| average)

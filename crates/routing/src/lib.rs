@@ -1,6 +1,17 @@
-//! Which target next, after which failure. Pure.
+//! Decides which target a request tries next: load balancing, failover, retries and circuit breakers.
 //!
-//! The plan decides; the caller sends, waits, and tells it what happened. Start with [`Plan::next_step`].
+//! The crate is pure. The caller sends, waits and reports each result. Start with [`Plan::next_step`].
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `failover_plan` | Steps one request through its attempts, retries and fallbacks |
+//! | `target_order` | Sorts a route's targets by health, preference and the route's strategy |
+//! | `provider_preferences`, `session_affinity` | Supply the client's inputs to that order |
+//! | `difficulty`, `latency_average` | Measure prompts and targets for that order |
+//! | `attempt_failure` | Classifies a failure: which retry may help, and which breaker counts it |
+//! | `target_health` | Holds a node's circuit breakers and failed health checks |
+//! | `circuit_breaker`, `credential_pool` | Implement one breaker, and the choice of a credential |
+//! | `retry_budget`, `seeded_rng` | Limit a node's retries, and supply reproducible random numbers |
 
 mod attempt_failure;
 mod circuit_breaker;

@@ -1,39 +1,39 @@
-//! Which providers a request wants to be answered by: `provider` in its body, in the form that `OpenRouter` gave it.
+//! A request's provider preferences: the `provider` field of its body, in `OpenRouter`'s format.
 
 use quorate_catalog::{ModelSpec, Strategy};
 use quorate_domain::{Name, PicoUsdPerToken};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-/// What a request wants of its providers. It can only choose among the targets of its route.
+/// A request's preferences among providers. They can only filter and order the targets of its route.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProviderPreferences {
-    /// These first, in this order.
+    /// The providers to try first, in this order.
     #[serde(deserialize_with = "or_default")]
     order: Vec<Name>,
-    /// No others than these.
+    /// The only providers that are allowed.
     only: Option<Vec<Name>>,
-    /// None of these.
+    /// The providers that are excluded.
     #[serde(deserialize_with = "or_default")]
     ignore: Vec<Name>,
-    /// By what the others are put in order, in place of the strategy of the route.
+    /// The order of the other targets. It replaces the route's strategy.
     sort: Option<Sort>,
-    /// No model that costs more.
+    /// The highest prices that are allowed.
     #[serde(deserialize_with = "or_default")]
     max_price: MaxPrice,
-    /// Whether others may answer than those in `order`, or than the one that comes first.
+    /// Whether providers outside `order` may be used, or without `order`, any target but the first.
     allow_fallbacks: Option<bool>,
-    /// Whether nothing may be kept.
+    /// Whether zero data retention is required.
     zdr: Option<bool>,
-    /// Whether something may be collected.
+    /// Whether the provider may collect the request's data.
     data_collection: Option<DataCollection>,
-    /// Where the model must be.
+    /// The region that the model must be in.
     region: Option<Name>,
-    /// Whether a provider keeps what the request names.
+    /// Whether the request refers to an object that a provider stores.
     #[serde(skip)]
     names_kept: bool,
-    /// The provider that is tried first, if it is wanted at all.
+    /// The provider to try first, unless it is excluded.
     #[serde(skip)]
     preferred: Option<Name>,
 }
@@ -45,7 +45,7 @@ enum DataCollection {
     Deny,
 }
 
-/// By what a request wants the targets of its route put in order.
+/// The criterion by which a request sorts its route's targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Sort {
@@ -56,7 +56,8 @@ pub enum Sort {
 }
 
 impl Sort {
-    /// A model's name without its suffix, and what that asks for: `chat:floor`, `chat:nitro`. Other endings belong to the name, as in `llama3:70b`.
+    /// Splits the suffix off `chat:floor` or `chat:nitro`, and returns the name with the order that the
+    /// suffix selects. Any other ending belongs to the name, as in `llama3:70b`.
     #[must_use]
     pub fn of_suffix(model: &str) -> Option<(&str, Self)> {
         match model.rsplit_once(':')? {
@@ -67,7 +68,7 @@ impl Sort {
     }
 }
 
-/// In US dollars per million tokens.
+/// The price limits, in US dollars per million tokens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct MaxPrice {
@@ -77,17 +78,17 @@ struct MaxPrice {
     completion: Option<PicoUsdPerToken>,
 }
 
-/// How many targets a request may go to.
+/// The number of targets that a request may try.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Breadth {
-    /// One after the other.
+    /// All targets, one after another.
     All,
-    /// The first alone.
+    /// Only the first target.
     One,
 }
 
 impl ProviderPreferences {
-    /// The strategy that is wanted, if one is.
+    /// Returns the strategy that replaces the route's, if the request has a sort order.
     #[must_use]
     pub const fn strategy(&self) -> Option<Strategy> {
         match self.sort {
@@ -97,24 +98,28 @@ impl ProviderPreferences {
         }
     }
 
-    /// From now on it wants this order, unless it has said another one.
+    /// Sets the sort order, unless the request already has one.
     pub fn sort_by(&mut self, sort: Sort) {
         self.sort.get_or_insert(sort);
     }
 
-    /// Where the model must be, if that matters.
+    /// Returns the region that the model must be in, if there is one.
     #[must_use]
     pub const fn region(&self) -> Option<&Name> {
         self.region.as_ref()
     }
 
-    /// Whether nothing of the request may be kept. Who keeps nothing collects nothing either, and of others nobody here knows what they do with it.
+    /// Returns whether the request requires zero data retention.
+    ///
+    /// Denying data collection requires it too. A provider that retains nothing collects nothing, and the
+    /// gateway does not know how the others use the data.
     #[must_use]
     pub fn zero_retention(&self) -> bool {
         self.zdr == Some(true) || self.data_collection == Some(DataCollection::Deny)
     }
 
-    /// From now on it wants this provider and no other, which keeps what the request names; nobody, if that one was not wanted.
+    /// Restricts the request to the provider that stores an object which it refers to. If `only` excludes
+    /// that provider, none remains.
     pub fn pin_to(&mut self, provider: Name) {
         let is_wanted = self.only.as_ref().is_none_or(|only| only.contains(&provider));
         self.only = Some(is_wanted.then_some(provider).into_iter().collect());
@@ -126,19 +131,19 @@ impl ProviderPreferences {
         self.preferred = Some(provider);
     }
 
-    /// Whether it names something that its provider keeps.
+    /// Returns whether [`Self::pin_to`] has restricted the request to one provider.
     #[must_use]
     pub const fn is_pinned(&self) -> bool {
         self.names_kept
     }
 
-    /// How many targets may be tried.
+    /// Returns how many targets may be tried.
     #[must_use]
     pub fn breadth(&self) -> Breadth {
         if self.is_closed() && self.order.is_empty() { Breadth::One } else { Breadth::All }
     }
 
-    /// How early a model is wanted, the least first; `None` if it is not wanted at all.
+    /// Returns a model's rank, where lower is better, or `None` if the request excludes it.
     #[must_use]
     pub fn rank(&self, model: &ModelSpec) -> Option<usize> {
         let is_in = |list: &[Name]| list.contains(&model.provider);
@@ -163,12 +168,12 @@ impl ProviderPreferences {
     }
 }
 
-/// `null` says as much as nothing.
+/// Deserialises `null` as the default value.
 fn or_default<'de, T: Deserialize<'de> + Default, D: Deserializer<'de>>(input: D) -> Result<T, D::Error> {
     Option::deserialize(input).map(Option::unwrap_or_default)
 }
 
-/// People write prices as numbers or as texts.
+/// Deserialises a price from a number or a string.
 fn price<'de, D: Deserializer<'de>>(input: D) -> Result<Option<PicoUsdPerToken>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
@@ -193,7 +198,7 @@ mod tests {
         serde_json::from_value(input).unwrap()
     }
 
-    /// How the providers a, b and c rank, whose models cost one, two and three dollars.
+    /// Returns the ranks of the providers a, b and c, whose models cost one, two and three dollars.
     fn ranks(input: Value) -> [Option<usize>; 3] {
         let preferences = preferences(input);
         [("a", "1"), ("b", "2"), ("c", "3")].map(|(provider, price)| {

@@ -1,13 +1,15 @@
-//! How often a node may send a request to the same target again: a share of its requests, so that an outage is not multiplied.
+//! Limits a node's retries at the same target to a share of its requests, so that they do not amplify an
+//! outage.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// So many requests earn one repeat.
+/// The number of requests that earn one retry.
 const REQUESTS_PER_RETRY: u64 = 5;
-/// What is saved up at most, and there at the start: for a provider that restarts while little is asked.
+/// The largest and initial balance. It covers a provider's restart while traffic is low.
 const SAVED_MAX: u64 = 20 * REQUESTS_PER_RETRY;
 
-/// The repeats that a node has saved up. Going to another target takes none: each target has the request once.
+/// The retries that a node has saved up. Failing over to another target takes none, because each target gets
+/// the request only once.
 #[derive(Debug)]
 pub struct RetryBudget {
     saved: AtomicU64,
@@ -20,15 +22,15 @@ impl Default for RetryBudget {
 }
 
 impl RetryBudget {
-    /// Earns a share of a repeat by a request.
+    /// Credits one request's fraction of a retry.
     pub fn earn(&self) {
-        // Two at the same time may save one too many.
+        // Concurrent calls may exceed the maximum slightly.
         if self.saved.load(Ordering::Relaxed) < SAVED_MAX {
             self.saved.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// Takes a repeat, if there is one.
+    /// Takes one retry, and returns whether there was one.
     pub(crate) fn take(&self) -> bool {
         let rest = |saved: u64| saved.checked_sub(REQUESTS_PER_RETRY);
         self.saved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, rest).is_ok()

@@ -1,17 +1,17 @@
-//! Lots: numbers that follow from a seed alone, spread evenly over all of `u64`.
+//! A small seeded random number generator, uniform over `u64`.
 
-/// A row of lots. The same seed gives the same row.
+/// A sequence of pseudorandom numbers. The same seed gives the same sequence.
 #[derive(Clone, Copy, Debug)]
 pub struct SeededRng(u64);
 
 impl SeededRng {
-    /// The row of the request with this number: consecutive numbers have nothing in common.
+    /// Seeds a generator with a request's number. Consecutive numbers give unrelated sequences.
     #[must_use]
     pub const fn of_request(number: u64) -> Self {
         Self(mix(number))
     }
 
-    /// Whether the next lot is one of so many in a hundred.
+    /// Returns true with a probability of `percent` in 100.
     pub fn sample_percent(&mut self, percent: u8) -> bool {
         self.below(100) < u64::from(percent)
     }
@@ -21,7 +21,7 @@ impl SeededRng {
         mix(self.0)
     }
 
-    /// A number below `end`; zero, if there is none.
+    /// Returns a number below `end`, or zero if `end` is zero.
     pub(crate) fn below(&mut self, end: u64) -> u64 {
         // The high half of the product is uniform.
         let product = u128::from(self.draw()) * u128::from(end);
@@ -29,7 +29,9 @@ impl SeededRng {
     }
 }
 
-/// Source: Steele, Lea, Flood, "Fast splittable pseudorandom number generators", one step of `SplitMix64`.
+/// Mixes the bits of a number with one step of `SplitMix64`.
+///
+/// Source: Steele, Lea, Flood, "Fast splittable pseudorandom number generators".
 pub(crate) const fn mix(number: u64) -> u64 {
     let mut mixed = number.wrapping_add(1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

@@ -1,4 +1,4 @@
-//! What a node remembers of its providers' failures, and whom it leaves in peace for that.
+//! A node's circuit breakers and failed health checks, and the cool-down notices that it shares with others.
 
 use crate::attempt_failure::Blame;
 use crate::circuit_breaker::{Breaker, CoolDown, StreamPart};
@@ -8,77 +8,78 @@ use quorate_domain::{CredentialId, MonoTime, Name, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How a target stands. The healthy come first.
+/// The health of a target, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TargetHealth {
-    /// Nothing speaks against it.
+    /// The target can be used.
     Healthy,
-    /// Its provider fails its health checks. It is asked when the healthy have not answered.
+    /// Its provider fails its health checks. It is tried only after the healthy targets.
     Down,
-    /// Nothing is sent to it for now: others are tried before it is waited for.
+    /// A breaker holds its requests back. Other targets are tried before the request waits for it.
     CoolingDown,
 }
 
-/// A model at its provider.
+/// The names that select a target's circuit breakers.
 #[derive(Clone, Copy, Debug)]
 pub struct TargetKey<'a> {
-    /// Who serves it.
+    /// The provider that serves the model.
     pub provider: &'a Name,
-    /// The model.
+    /// The model's name.
     pub model: &'a Name,
-    /// By which credentials the provider can be asked, as far as that is known.
+    /// The provider's credentials, as far as they are known.
     pub credentials: &'a [CredentialId],
 }
 
-/// The failures of all providers, and of models where these alone are meant, as one node sees them. Grows only with those that
-/// failed.
+/// One node's circuit breakers for providers, models and credentials. Only those that have failed take
+/// memory.
 #[derive(Clone, Debug, Default)]
 pub struct Health {
     providers: BTreeMap<Name, Breaker>,
     models: BTreeMap<Name, Breaker>,
     credentials: CredentialBreakers,
-    /// How many health checks in a row each provider has failed.
+    /// The number of consecutive health checks that each provider has failed.
     failed_checks: BTreeMap<Name, u8>,
 }
 
-/// What a failure taught.
+/// The effects of recording a failure.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FailureEffects {
-    /// Whether the target is left in peace from now on because it does nothing but fail.
+    /// Whether the failure opened a circuit breaker.
     pub opens: bool,
-    /// What other nodes should know as well.
+    /// The notice to send to other nodes, if there is one.
     pub notice: Option<CooldownNotice>,
 }
 
-/// What one node tells the others: a provider wants a pause, from whoever asks.
+/// A message to other nodes that a provider, model or credential needs a pause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CooldownNotice {
-    /// Who is to be left in peace.
+    /// The provider, model or credential to pause.
     pub about: NoticeSubject,
-    /// For how long, from when it is heard.
+    /// The length of the pause, counted from the notice's arrival.
     pub pause: Span,
 }
 
-/// Whom a notice is about.
+/// The subject of a [`CooldownNotice`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NoticeSubject {
     /// A provider with all its models.
     Provider(Name),
-    /// One model alone.
+    /// One model.
     Model(Name),
-    /// A credential, for all models or for one alone.
+    /// A credential, for all models or for the named one.
     Credential(CredentialId, Option<Name>),
 }
 
-/// A node whose address a provider does not take believes that a credential is dead. Others do without it for no longer.
+/// The longest pause that other nodes observe for a rejected credential. The provider may be rejecting only
+/// this node's address, which looks the same.
 const SHARED_REJECTION_MAX: Span = Span::from_millis(10_000);
 
-/// One check that fails is an accident.
+/// The consecutive failed checks after which a provider is down. A single failure may be chance.
 const FAILED_CHECKS_MIN: u8 = 2;
 
 impl Health {
-    /// How a target stands at `now`.
+    /// Returns a target's health at `now`.
     #[must_use]
     pub fn status(&self, key: TargetKey<'_>, now: MonoTime) -> TargetHealth {
         let choice = CredentialChoice { affinity: Affinity::from_random(0), tried: &[] };
@@ -89,10 +90,10 @@ impl Health {
         }
     }
 
-    /// Lets a request through to a target, or says for how long nobody is. Returns the place of the credential that it is sent with.
+    /// Lets a request through to a target, and returns the index of the credential to use.
     ///
     /// # Errors
-    /// It is cooling down, be it with all of its credentials, or others are trying whether it works again.
+    /// The target or all of its credentials are cooling down, or its trial admits no more requests yet.
     pub fn enter(
         &mut self,
         key: TargetKey<'_>,
@@ -117,7 +118,7 @@ impl Health {
         self.credentials.choose(key.credentials, key.model, choice, now)
     }
 
-    /// Whether a request that failed for this reason may go better at once with a credential that it has not tried.
+    /// Returns whether a request that failed with `cause` can be retried at once with an untried credential.
     #[must_use]
     pub fn has_spare(&self, key: TargetKey<'_>, cause: Cause, tried: &[CredentialId], now: MonoTime) -> bool {
         cause.is_credential_specific()
@@ -125,7 +126,7 @@ impl Health {
             && self.credentials.has_other(key.credentials, key.model, tried, now)
     }
 
-    /// Whether a credential is put aside, or was when it was last tried.
+    /// Returns whether a credential is cooling down or has an open breaker, for any model.
     #[must_use]
     pub fn is_suspended(&self, id: CredentialId, now: MonoTime) -> bool {
         self.credentials.is_suspended(id, now)
@@ -141,7 +142,7 @@ impl Health {
         self.providers.get_mut(key.provider).into_iter().chain(self.models.get_mut(key.model))
     }
 
-    /// Whether nothing is remembered, so that asking and telling of success can be spared.
+    /// Returns whether no failure is recorded, so that callers can skip checks and success reports.
     #[must_use]
     pub fn is_clean(&self) -> bool {
         self.providers.is_empty()
@@ -150,25 +151,26 @@ impl Health {
             && self.failed_checks.is_empty()
     }
 
-    /// Whether a provider fails its health checks.
+    /// Returns whether a provider is failing its health checks.
     #[must_use]
     pub fn is_down(&self, provider: &Name) -> bool {
         self.failed_checks.get(provider).is_some_and(|n_failed| *n_failed >= FAILED_CHECKS_MIN)
     }
 
-    /// Learns that a provider has failed a health check. Says whether it is down because of this one.
+    /// Records a failed health check. Returns whether this one marked the provider as down.
     pub fn check_failed(&mut self, provider: &Name) -> bool {
         let n_failed = self.failed_checks.entry(provider.clone()).or_default();
         *n_failed = n_failed.saturating_add(1);
         *n_failed == FAILED_CHECKS_MIN
     }
 
-    /// Forgets the checks that a provider has failed: it has passed one, or is checked no more. Says whether it was down.
+    /// Clears a provider's failed checks, because it has passed one or is no longer checked. Returns whether
+    /// it was down.
     pub fn forget_checks(&mut self, provider: &Name) -> bool {
         self.failed_checks.remove(provider).is_some_and(|n_failed| n_failed >= FAILED_CHECKS_MIN)
     }
 
-    /// Learns of the failure of a request that was sent at `sent`, by this credential.
+    /// Records the failure of a request that was sent at `sent` with the credential `id`.
     pub fn failed(
         &mut self,
         (key, id): (TargetKey<'_>, CredentialId),
@@ -190,7 +192,7 @@ impl Health {
         FailureEffects { opens, notice: pause.map(|pause| CooldownNotice { about, pause }) }
     }
 
-    /// Goes by what another node was told.
+    /// Applies a cool-down that another node reported.
     pub fn apply_notice(&mut self, notice: &CooldownNotice, now: MonoTime) {
         let cause = match notice.about {
             NoticeSubject::Credential(_, None) => Cause::CredentialsRefused,
@@ -212,12 +214,12 @@ impl Health {
         breakers.entry(name.clone()).or_insert_with(|| Breaker::new(failure, now))
     }
 
-    /// Learns of an answer to a request that was sent at `sent`, by this credential.
+    /// Records the success of a request that was sent at `sent` with the credential `id`.
     pub fn succeeded(&mut self, key: TargetKey<'_>, id: CredentialId, sent: MonoTime, now: MonoTime) {
         self.record_success((key, id), now, |breaker| breaker.succeeded(sent));
     }
 
-    /// Learns that a stream has come so far, which was asked for at `sent` by this credential.
+    /// Records that a stream, which was requested at `sent`, has reached `part`.
     pub fn streamed(
         &mut self,
         attempt: (TargetKey<'_>, CredentialId),

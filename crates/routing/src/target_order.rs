@@ -1,48 +1,48 @@
-//! Which target comes first: what a request knows of each, and what the strategy of its route makes of that.
+//! Load balancing: sorts a route's targets for one request by health, preference and the route's strategy.
 
 use crate::session_affinity::Affinity;
 use crate::{Breadth, SeededRng, TargetHealth};
 use quorate_catalog::{RouteSpec, Strategy, Target};
 use quorate_domain::Name;
 
-/// What a request knows of a target before it chooses.
+/// The facts about one target that decide its position in the order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TargetStats {
-    /// Whether the prompt is surely too long for it.
+    /// Whether the prompt certainly exceeds its context window.
     pub is_too_small: bool,
-    /// Whether it is left in peace for now.
+    /// Its health on this node.
     pub standing: TargetHealth,
-    /// How early the request itself wants it, the least first.
+    /// Its rank in the request's provider preferences. Lower is better.
     pub rank: usize,
-    /// What the strategy goes by, the less the better: time to the first content, requests in flight, or money. `None` if
-    /// nobody knows, or the strategy goes by nothing of the kind.
+    /// The strategy's metric: time to first content, requests in flight, or cost. Lower is better. It is
+    /// `None` if it is unknown, or if the strategy uses no metric.
     pub measure: Option<u64>,
 }
 
-/// By what a request chooses.
+/// The inputs with which one request orders its targets.
 #[derive(Clone, Copy, Debug)]
 pub struct TargetChoice {
-    /// How.
+    /// The load-balancing strategy.
     pub strategy: Strategy,
-    /// Decide where the strategy does not. Fresh ones for each request.
+    /// The source of random choices. Each request has its own.
     pub lots: SeededRng,
-    /// With which requests it belongs together, if it says so.
+    /// The request's session affinity, if it names a session or an end user.
     pub affinity: Option<Affinity>,
-    /// How many targets it may go to.
+    /// How many targets the request may try.
     pub breadth: Breadth,
-    /// How hard its prompt seems, as [`difficulty`](crate::difficulty) says.
+    /// The prompt's [`difficulty`](crate::difficulty).
     pub difficulty: u8,
 }
 
-/// Of so many requests one goes to whichever target is drawn, so that one that has become faster is noticed.
+/// One request in this many goes to a random target, so that a target that has become faster is noticed.
 const EXPLORE_ONE_IN: u64 = 16;
 
-/// Places in a route, best first.
+/// Indices into [`RouteSpec::models`], the best first.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TargetOrder {
     indices: [u8; RouteSpec::TARGETS_MAX],
     length: usize,
-    /// Whether the prompt is surely too long for all of them.
+    /// Whether the prompt certainly exceeds the context window of all of them.
     pub(crate) is_too_small: bool,
 }
 
@@ -55,29 +55,29 @@ impl TargetOrder {
         &self.indices[..self.length]
     }
 
-    /// Where the models of a list stand in a route.
+    /// Returns the indices of `models` in the route, in the given order.
     pub(crate) fn of_fallbacks<'a>(route: &RouteSpec, models: impl Iterator<Item = &'a Name>) -> Self {
         let index_of =
             |model| (0..).zip(route.models()).find_map(|(index, other)| (other == model).then_some(index));
         Self::of(models.filter_map(index_of))
     }
 
-    /// The same without the places that `is_out` names.
+    /// Returns this order without the indices for which `is_out` is true.
     pub(crate) fn without(&self, is_out: impl Fn(u8) -> bool) -> Self {
         Self::of(self.indices().iter().copied().filter(|index| !is_out(*index)))
     }
 
-    /// These places, and then the others.
+    /// Returns this order followed by `others`.
     pub(crate) fn then(&self, others: impl Iterator<Item = u8>) -> Self {
         Self::of(self.indices().iter().copied().chain(others))
     }
 
-    /// All places but the first.
+    /// Returns this order without its first index.
     pub(crate) fn but_first(&self) -> Self {
         Self::of(self.indices().iter().copied().skip(1))
     }
 
-    /// The first place alone.
+    /// Returns only the first index.
     pub(crate) fn first(&self) -> Self {
         Self::of(self.indices().iter().copied().take(1))
     }
@@ -92,30 +92,32 @@ impl TargetOrder {
     }
 }
 
-/// A target as it is sorted. Among equals the route's order counts.
+/// The sort key of a target. Fields compare in order, so the route's order breaks ties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     is_too_small: bool,
     standing: TargetHealth,
     rank: usize,
-    /// By how much the prompt is too hard for it.
+    /// The amount by which the prompt's difficulty exceeds the target's maximum.
     excess: u8,
     score: Score,
     index: u8,
 }
 
-/// How good a target is by the strategy; the best are the least.
+/// The strategy's score for a target. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Score {
     Known(u64),
     Unknown,
-    /// Its weight is zero.
+    /// The target's weight is zero.
     FallbackOnly,
 }
 
 impl TargetChoice {
-    /// Orders the targets that have an outlook: those that are cooling down after all others, then as the request wants it, then
-    /// those that are up to its prompt, then by the strategy. Those that are surely too small for it are left out, unless all are.
+    /// Orders the targets for which `stats` returns a value: by health, then by the request's preference,
+    /// then by fitness for the prompt's difficulty, and then by the strategy.
+    ///
+    /// Targets whose context window is certainly too small are left out, unless all of them are.
     pub(crate) fn order(
         mut self,
         targets: &[Target],
@@ -150,12 +152,12 @@ impl TargetChoice {
         TargetOrder { is_too_small: n_fit == 0 && length > 0, ..order }
     }
 
-    /// By how much the prompt is too hard for a target.
+    /// Returns the amount by which the prompt's difficulty exceeds a target's maximum.
     pub(crate) fn excess(&self, target: &Target) -> u8 {
         self.difficulty.saturating_sub(target.difficulty_max.unwrap_or(u8::MAX))
     }
 
-    /// Whether the request wants the first of the list, or the cheapest, and no other, however that stands.
+    /// Returns whether the request accepts only the first or the cheapest target, regardless of its health.
     fn is_bound_to_first(&self) -> bool {
         self.breadth == Breadth::One && matches!(self.strategy, Strategy::Ordered | Strategy::Cheapest)
     }
@@ -170,13 +172,13 @@ impl TargetChoice {
         if target.weight == 0 { Score::FallbackOnly } else { measure.map_or(Score::Unknown, Score::Known) }
     }
 
-    /// How busy a target would be with one request more. Those that are equally busy are told apart by lot.
+    /// Returns a target's load per weight with one more request. The low byte is random, to break ties.
     fn busy(&mut self, n_in_flight: u64, weight: u32) -> u64 {
         let load = (n_in_flight.min(u64::from(u32::MAX)) + 1) << 31;
         ((load / u64::from(weight)) & !0xFF) | self.lots.below(0x100)
     }
 
-    /// Puts one of the candidates in front, drawn by weight.
+    /// Moves one candidate to the front, drawn at random by weight.
     fn draw_first(&mut self, targets: &[Target], candidates: &mut [Candidate]) {
         let weight = |candidate: &Candidate| u64::from(targets[usize::from(candidate.index)].weight);
         let mut ticket = self.lots.below(candidates.iter().map(weight).sum());
@@ -190,8 +192,8 @@ impl TargetChoice {
         }
     }
 
-    /// Puts the better of two that are drawn in front. Were it always the best of all, every node would send everything
-    /// there at the same time.
+    /// Moves the better of two random candidates to the front (power of two choices). Always taking the best
+    /// would make every node send all its requests to one target at the same time.
     fn draw_two(&mut self, candidates: &mut [Candidate]) {
         let may_begin = |candidate: &&Candidate| candidate.score != Score::FallbackOnly;
         let n_drawn = candidates.iter().take_while(may_begin).count();

@@ -1,8 +1,9 @@
-//! A cluster in miniature, held against the promise: nodes with clocks of their own that drift and pause, leaders that
-//! do not know that they were deposed, messages that are late or lost, and a key that is revoked.
+//! Checks G3 and I10 in a simulated cluster that revokes a key. Clocks drift, nodes pause, deposed leaders
+//! keep acting, and messages are delayed or lost.
 //!
-//! The judge reads no lease: it knows real time, and compares each admission with the commit and the return of the
-//! revocation. Every mistake that the arithmetic is there to prevent must be found by it.
+//! The checker does not rely on the lease arithmetic. It compares the real time of each admission with the
+//! commit and the return of the revocation. It must detect every mistake that the arithmetic exists to
+//! prevent.
 
 mod simulated_cluster;
 

@@ -1,4 +1,5 @@
-//! The miniature: five nodes, one log, one key. Time is real time in microseconds, of which no node knows.
+//! Simulates five nodes with one log and one key. Times are real time in microseconds, which no node can
+//! read.
 
 use quorate_domain::{MonoTime, NodeId, Span};
 use quorate_lease::{
@@ -10,25 +11,26 @@ use std::sync::Arc;
 const NODES: usize = 5;
 const STEP_US: u64 = 2_000;
 const END_US: u64 = 9_000_000;
-/// The entry that revokes the key.
+/// The index of the entry that revokes the key.
 const REVOCATION: u64 = 10;
 const BOUND: RevocationBound = RevocationBound::DEFAULT;
-/// What the promise allows in real time: T(1+2ρ).
+/// The real time that G3 allows: T(1+2ρ).
 const ALLOWED_US: u64 = 2_004_000;
 
-/// What the cluster does wrong.
+/// A bug that is planted in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mistake {
     None,
-    /// The lease counts from the answer instead of the question.
+    /// The lease counts from the response instead of the request.
     CountsFromAnswer,
-    /// A leader answers without asking a majority whether it still is one.
+    /// A leader responds without confirming its leadership with a majority.
     NoRound,
-    /// A node calls itself fresh before it has applied what the answer names.
+    /// A node extends its lease before it has applied the confirmed index.
     DoesNotApply,
-    /// Who revokes waits as long as a lease lasts by its own clock, though others may run slow.
+    /// The revoking node waits only about one lease length by its own clock, though other clocks may be
+    /// slower.
     WaitsTooShort,
-    /// Who revokes waits for a majority only.
+    /// The revoking node waits for only some of the nodes.
     WaitsForSome,
 }
 
@@ -37,7 +39,7 @@ impl Mistake {
         [Self::CountsFromAnswer, Self::NoRound, Self::DoesNotApply, Self::WaitsTooShort, Self::WaitsForSome];
 }
 
-/// What the judge saw.
+/// The checker's counts over one or more runs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) after_commit: u64,
@@ -64,15 +66,15 @@ impl Findings {
 struct Node {
     renewals: Renewals,
     lease: Arc<Lease>,
-    /// Parts in a million that its clock runs fast or slow.
+    /// The drift of its clock, in parts per million.
     drift_ppm: i64,
     offset_us: u64,
     paused_until: u64,
-    /// Until when neither messages nor entries reach it.
+    /// The time until which it receives neither messages nor entries.
     cut_off_until: u64,
     next_renewal: u64,
     applied: u64,
-    /// Since when it believes to lead; a deposed leader goes on believing for a while.
+    /// The time until which it acts as leader. A deposed leader continues for a while.
     leads_until: u64,
 }
 
@@ -159,7 +161,7 @@ impl Cluster {
         cluster
     }
 
-    /// SplitMix64.
+    /// Returns a random number below `bound`, from SplitMix64.
     fn below(&mut self, bound: u64) -> u64 {
         self.random = self.random.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.random;
@@ -172,7 +174,7 @@ impl Cluster {
         usize::try_from(self.below(bound as u64)).unwrap_or_default()
     }
 
-    /// What the node's own clock shows: up to a thousandth fast or slow.
+    /// Returns a node's own clock, which is up to a thousandth fast or slow.
     fn clock(&self, index: usize) -> MonoTime {
         let node = &self.nodes[index];
         let drifted = i64::try_from(self.now).unwrap_or(i64::MAX) * node.drift_ppm / 1_000_000;
@@ -187,7 +189,7 @@ impl Cluster {
         self.is_awake(index) && self.nodes[index].cut_off_until <= self.now
     }
 
-    /// Pauses, cuts and elections, each about once in two seconds.
+    /// Injects pauses, partitions and elections, each about once in two or three seconds.
     fn inject_faults(&mut self) {
         if self.below(1_000) == 0 {
             let (index, length) = (self.choice(NODES), self.below(4_000_000));
@@ -225,7 +227,8 @@ impl Cluster {
         self.wait = Some(RevocationWait::new(members, bound, self.clock(index)));
     }
 
-    /// Often somebody's lease was renewed just before the commit, and then it hears nothing any more.
+    /// Sets up the worst case in up to half of the runs: a node renews just before the commit, and is then
+    /// partitioned.
     fn renew_at_the_last_moment(&mut self) {
         let index = self.choice(NODES);
         if self.below(2) == 0 || !self.is_reached(index) || !self.is_reached(self.leader) {
@@ -237,7 +240,7 @@ impl Cluster {
         self.nodes[index].cut_off_until = self.now + 3_000_000;
     }
 
-    /// Most messages take a moment, some take seconds, some are lost.
+    /// Sends a message. Most take milliseconds, some take seconds, and some are lost.
     fn send(&mut self, from: usize, to: usize, message: Message) {
         let delay = match self.below(20) {
             0 => return,
@@ -258,7 +261,7 @@ impl Cluster {
                 continue;
             }
             if !self.is_awake(sent.to) {
-                // It waits in a socket until the process runs again.
+                // The message waits in the socket until the process resumes.
                 self.network.push(sent);
                 continue;
             }
@@ -285,14 +288,14 @@ impl Cluster {
         }
     }
 
-    /// Who believes to lead answers, once a majority has confirmed it: which it does for nobody but the leader.
+    /// Responds to a renewal request. Only the real leader does, since a majority confirms no other node.
     fn serve_renewal(&mut self, index: usize, from: usize, request: RenewalRequest) {
         let acts_as_leader = self.nodes[index].leads_until > self.now;
         let is_leader = self.leader == index;
         if !acts_as_leader || !(is_leader || self.mistake == Mistake::NoRound) {
             return;
         }
-        // A deposed leader knows of nothing that was committed without it.
+        // A deposed leader does not know the entries that were committed without it.
         let committed = if is_leader { self.committed } else { self.committed.min(REVOCATION - 1) };
         let response = RenewalResponse { index: committed, bound: BOUND.span() };
         self.send(index, from, Message::Response { to: from, request, response });
@@ -313,7 +316,7 @@ impl Cluster {
         self.step_revocation(index);
     }
 
-    /// The key is admitted by whoever is fresh and has not applied its revocation. The judge is here.
+    /// Admits the key if the node has a lease and has not applied the revocation, and counts any violation.
     fn admit(&mut self, index: usize) {
         let node = &self.nodes[index];
         let (true, Some(committed_at)) = (node.applied < REVOCATION, self.committed_at) else { return };
@@ -338,7 +341,8 @@ impl Cluster {
         node.renewals.applied(committed);
     }
 
-    /// Each node that has applied the revocation says so, again and again; the revoker counts.
+    /// Resends a node's acknowledgement once it has applied the revocation. On the revoking node, also checks
+    /// whether the wait is over.
     fn step_revocation(&mut self, index: usize) {
         if self.committed_at.is_none() || self.returned_at.is_some() {
             return;

@@ -1,4 +1,4 @@
-//! Who is let through when, and that no deadline ever moves back.
+//! Tests of when a breaker lets requests through, and that no deadline moves earlier.
 
 use super::*;
 use proptest::prelude::{any, prop, prop_assert, prop_oneof, proptest};
@@ -19,14 +19,14 @@ fn busy(pause_ms: u64) -> AttemptFailure {
     }
 }
 
-/// One that failed at these times, in milliseconds, each time at once.
+/// Returns a breaker with an immediate failure at each of these times, in milliseconds.
 fn failed_at(times: &[u64]) -> Breaker {
     let mut breaker = Breaker::new(BROKEN, at(times[0]));
     times.iter().for_each(|time| _ = breaker.failed(BROKEN, at(*time), at(*time)));
     breaker
 }
 
-/// For how many milliseconds nobody is let through yet.
+/// Returns the milliseconds until the breaker lets a request through.
 fn left(breaker: &Breaker, millis: u64) -> u128 {
     breaker.check(at(millis)).err().map_or(0, |cool_down| cool_down.left.as_millis())
 }

@@ -1,4 +1,4 @@
-//! Which target comes when, and when to stop.
+//! Tests of the order of attempts, the pauses between them, and when a plan gives up.
 
 use super::*;
 use crate::{Breadth, Cause, CoolDown, RetryBudget, SeededRng, TargetHealth};
@@ -42,7 +42,7 @@ fn plan(route: &RouteSpec, policy: Policy, stats: impl Fn(&Name) -> Option<Targe
     Plan::new(route, policy, choice(route.strategy, Breadth::All), stats)
 }
 
-/// Plays a plan against attempts that fail as listed, and compares the steps.
+/// Runs a plan whose attempts fail as listed, and compares its steps with `expected`.
 fn check(n_targets: usize, failures: &[AttemptFailure], expected: &Expect) {
     let mut plan = plan(&route(Strategy::Ordered, &vec![1; n_targets]), POLICY, healthy);
     play(&mut plan, failures, |plan, failure| plan.failed(*failure), expected);
@@ -204,7 +204,7 @@ fn a_cooling_target_comes_last_but_is_not_left_out() {
     }
 }
 
-/// Plays a plan in which targets are left in peace as listed, and compares the steps.
+/// Runs a plan whose targets are cooling down as listed, and compares its steps with `expected`.
 fn check_held_back(cool_downs: &[(Cause, u64)], expected: &Expect) {
     let mut plan = plan(&route(Strategy::Ordered, &[1, 1]), POLICY, healthy);
     let hold_back = |plan: &mut Plan, &(cause, millis): &(Cause, u64)| {
@@ -301,7 +301,7 @@ fn an_outage_causes_no_retries_beyond_the_retry_budget() {
     assert_eq!((0..1_000).map(attempts).sum::<u32>(), 1_000 + 219);
 }
 
-/// The places that have a request, each of which refuses it for this reason.
+/// Returns the indices that a request is sent to, if its attempts fail with `causes`.
 fn refused(route: &RouteSpec, causes: &[Cause], breadth: Breadth) -> Vec<usize> {
     let is_wanted = |model: &Name| healthy(model).filter(|_| model.as_str() != "unwanted");
     let mut plan = Plan::new(route, POLICY, choice(route.strategy, breadth), is_wanted);

@@ -1,4 +1,4 @@
-//! Who is blamed for a failure, what is told to other nodes, and which credential is next.
+//! Tests of which breaker counts a failure, which notices are shared, and which credential is chosen.
 
 use super::*;
 use std::time::Duration;
@@ -19,7 +19,8 @@ fn busy(seconds: u64) -> AttemptFailure {
     AttemptFailure { retry_after: Some(Duration::from_secs(seconds)), ..Cause::Status(429).into() }
 }
 
-/// How models `a` and `b` of one provider stand after failures of `a`, one each half second, and how `a` does elsewhere.
+/// Fails model `a` `count` times, half a second apart. Returns the health of `a`, of `b` at the same
+/// provider, and of `b` at another provider.
 fn after(failure: AttemptFailure, count: u64) -> [TargetHealth; 3] {
     let [here, there, a, b] = names(["here", "there", "a", "b"]);
     let mut health = Health::default();
@@ -87,7 +88,7 @@ fn a_success_clears_the_breakers() {
     assert!(health.is_clean());
 }
 
-/// A node that asks model `m` of a provider with three credentials, for requests that have nothing in common.
+/// A node that sends requests without a session to model `m` of a provider with three credentials.
 #[derive(Default)]
 struct Node {
     health: Health,
@@ -102,7 +103,7 @@ impl Node {
         with_key(TargetKey { provider: &provider, model: &model, credentials: &Self::POOL })
     }
 
-    /// Which credentials 100 requests would begin with, and how many of them with each; or why none does.
+    /// Counts how many of 100 requests would begin with each credential. Fails if all are cooling down.
     fn shares(&mut self, now: MonoTime) -> Result<[u32; 3], CoolDown> {
         let mut shares = [0; 3];
         for _ in 0..100 {
@@ -113,7 +114,7 @@ impl Node {
         Ok(shares)
     }
 
-    /// A credential fails. Says whether another one is worth trying, and what others are told.
+    /// Records a credential's failure. Returns whether it has a spare, and the notice for other nodes.
     fn fails(
         &mut self,
         credential: CredentialId,

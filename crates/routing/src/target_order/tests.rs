@@ -1,4 +1,4 @@
-//! What each strategy puts first.
+//! Tests of the order that each strategy gives.
 
 use super::*;
 use proptest::prelude::{any, prop, prop_assert, prop_assert_eq, proptest};
@@ -36,7 +36,7 @@ fn healthy(measure: Option<u64>) -> Option<TargetStats> {
     Some(TargetStats { is_too_small: false, standing: TargetHealth::Healthy, rank: 0, measure })
 }
 
-/// How many of four thousand requests begin with each target.
+/// Counts how many of 4,000 requests try each target first.
 fn firsts(strategy: Strategy, weights: &[u32], measures: &[Option<u64>]) -> Vec<u32> {
     let targets = targets(weights);
     let mut counts = vec![0; targets.len()];
@@ -143,7 +143,7 @@ fn requests_without_a_session_are_spread_at_random() {
     assert_shares(&firsts(Strategy::Consistent, &[1, 3], &[]), &[1_000, 3_000]);
 }
 
-/// What a request knows of a target, drawn at random; `None` if it does not want it.
+/// Generates a target's stats, or `None` for a target that the request excludes.
 fn stats() -> impl proptest::strategy::Strategy<Value = Option<TargetStats>> {
     let standing = any::<bool>()
         .prop_map(|is_healthy| if is_healthy { TargetHealth::Healthy } else { TargetHealth::CoolingDown });
