@@ -1,9 +1,9 @@
-//! The account of one window of one budget: who was granted how much, and what became of it.
+//! The account of one window of one budget: each session's grants, spending and returns.
 //!
-//! Invariants, for the limit L in force (docs/INVARIANTS.md):
-//! - I1: `Σ(granted − returned) + closed + overrun + overspend + free = L`, and `free ≥ 0` unless the limit was cut, a
-//!   provider overran or a node overspent; each holding keeps `used + returned ≤ granted`.
-//! - I4: granted, used and returned of a holding never decrease.
+//! The account keeps two invariants, where L is the limit in force:
+//! - I1: `Σ(granted − returned) + closed + overrun + overspend + free = L`. `free ≥ 0` unless the limit was
+//!   lowered, a provider overran or a node overspent. Each holding keeps `used + returned ≤ granted`.
+//! - I4: the granted, used and returned amounts of a holding never decrease.
 
 mod grant_and_recall;
 pub(crate) mod holding;
@@ -17,13 +17,14 @@ use crate::{Holding, QueueEntry, RecallState, RoundEvidence, SpendingReport, Wat
 use quorate_domain::{Amount, Round, SessionId, Window};
 use serde::{Deserialize, Serialize};
 
-/// How a window is handed out.
+/// The way in which a window's budget is granted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mode {
-    /// In slices that nodes spend by themselves.
+    /// Nodes get slices, which they spend locally.
     #[default]
     Grant,
-    /// Request by request: holders return at once what was not granted to a request of theirs by name.
+    /// Unused grants are recalled, and the ledger grants request by request. Holders at once return any
+    /// amount that is not designated for one of their queued requests.
     Central(RecallState),
 }
 
@@ -32,40 +33,40 @@ pub enum Mode {
 pub struct Account {
     window: Window,
     mode: Mode,
-    /// Requests that wait. Empty in grant mode.
+    /// The queued requests of all sessions. Empty in grant mode.
     line: RequestQueue,
-    /// The number of the latest round, of all spells of central mode.
+    /// The number of the latest recall round. It keeps rising from one period of central mode to the next.
     last_round: Round,
-    /// How often it was changed: tells a newer view from an older one.
+    /// The number of changes, which lets a wallet tell a newer view from an older one.
     version: u64,
     holdings: VecMap<SessionId, Holding>,
-    /// `Σ(granted − returned)` over the holdings plus `closed_used`: all that is not in the pool for good or for now.
+    /// `Σ(granted − returned)` over the holdings, plus `closed_used`: the amount that has left the pool.
     committed: Amount,
-    /// Spent by sessions that are closed.
+    /// The spending of closed sessions.
     closed_used: Amount,
-    /// Part of `closed_used` that was charged because a node died, without proof that it was spent.
+    /// The part of `closed_used` that was charged for a crash, without proof that it was spent (I6).
     crash_charged: Amount,
-    /// Billed beyond what was reserved, by all sessions.
+    /// The amount billed above reservations, over all sessions.
     overrun: Amount,
-    /// Spent without a grant, by nodes without a quorum for keys that may, as far as it was told while the window was open.
+    /// The amount that nodes spent without a grant, as far as they reported it while this window was open.
     overspend: Amount,
 }
 
-/// What an account cannot know of itself: the limit in force, and who may still spend.
+/// The facts that an account needs from the ledger: the limit in force, and which sessions are live.
 #[derive(Clone, Copy)]
 pub(crate) struct Terms<'a> {
     pub(crate) limit: Amount,
     pub(crate) is_live: &'a dyn Fn(SessionId) -> bool,
 }
 
-/// What is known of a dead session's spending in one window. Nothing is: it never spent.
+/// Evidence of a dead session's spending in one window. The default says that it spent nothing.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Proof {
-    /// No more than this was spent.
+    /// The most that the session can have spent.
     pub(crate) spent_bound: Amount,
-    /// At least this was.
+    /// The least that it spent.
     pub(crate) settled: Amount,
-    /// At least this was billed beyond what was reserved.
+    /// The least that it was billed above its reservations.
     pub(crate) overrun: Amount,
 }
 
@@ -92,113 +93,115 @@ impl Account {
         }
     }
 
-    /// The stretch of log time it is for.
+    /// Returns the period of log time that the account covers.
     #[must_use]
     pub const fn window(&self) -> Window {
         self.window
     }
 
-    /// How it is handed out now.
+    /// Returns the current mode.
     #[must_use]
     pub const fn mode(&self) -> &Mode {
         &self.mode
     }
 
-    /// How often it was changed.
+    /// Returns the number of changes so far.
     #[must_use]
     pub const fn version(&self) -> u64 {
         self.version
     }
 
-    /// What each session holds.
+    /// Returns each session's holding.
     pub fn holdings(&self) -> impl Iterator<Item = (SessionId, &Holding)> {
         self.holdings.iter().map(|(session, holding)| (*session, holding))
     }
 
-    /// What one session holds; `None` if it never asked.
+    /// Returns one session's holding, or `None` if it has none.
     #[must_use]
     pub fn holding(&self, session: SessionId) -> Option<&Holding> {
         self.holdings.get(&session)
     }
 
-    /// How many requests wait in line.
+    /// Returns the number of queued requests.
     #[must_use]
     pub fn queue_len(&self) -> usize {
         self.line.len()
     }
 
-    /// Who stands in line: the session, and its request.
+    /// Returns the queued requests in order, each with its session.
     pub fn queue(&self) -> impl Iterator<Item = (SessionId, QueueEntry)> {
         self.line.all().map(|queued| (queued.session, queued.place))
     }
 
-    /// All that was reported as spent or charged for the dead, overrun apart.
+    /// Returns the amount reported as spent or charged for dead sessions, without overrun.
     #[must_use]
     pub fn used(&self) -> Amount {
         self.holdings.values().fold(self.closed_used, |sum, holding| sum.saturating_add(holding.used))
     }
 
-    /// Part of [`Account::used`] that was charged for nodes that died, without proof that it was spent.
+    /// Returns the part of [`Account::used`] that was charged for crashes, without proof that it was spent.
     #[must_use]
     pub const fn crash_charged(&self) -> Amount {
         self.crash_charged
     }
 
-    /// Billed beyond what was reserved.
+    /// Returns the amount billed above reservations.
     #[must_use]
     pub const fn overrun(&self) -> Amount {
         self.overrun
     }
 
-    /// Spent without a grant by nodes that reached no majority, for keys that may.
+    /// Returns the amount that nodes without a quorum spent without a grant, for keys that allow it.
     #[must_use]
     pub const fn overspend(&self) -> Amount {
         self.overspend
     }
 
-    /// All that was spent and never granted.
+    /// Returns the amount spent but never granted: overrun plus overspend.
     #[must_use]
     pub const fn beyond_grants(&self) -> Amount {
         self.overrun.saturating_add(self.overspend)
     }
 
-    /// Granted and neither reported as spent nor given back, by all sessions.
+    /// Returns the amount granted and neither reported as spent nor returned, over all sessions.
     #[must_use]
     pub fn outstanding(&self) -> Amount {
         self.holdings.values().fold(Amount::ZERO, |sum, holding| sum.saturating_add(holding.outstanding()))
     }
 
-    /// What may still be granted under this limit.
+    /// Returns the pool: the amount that can still be granted under `limit`.
+    ///
+    /// Outstanding grants count in full, whether their holders are live or dead (G1, I3).
     #[must_use]
     pub const fn free(&self, limit: Amount) -> Amount {
         limit.saturating_sub(self.committed).saturating_sub(self.beyond_grants())
     }
 
-    /// By how much grants and what was spent beyond them exceed this limit: more than zero only after a cut, an overrun or an
-    /// overspend.
+    /// Returns the amount by which grants, overrun and overspend exceed `limit`. It is zero unless the limit
+    /// was lowered, a provider overran or a node overspent.
     #[must_use]
     pub const fn excess(&self, limit: Amount) -> Amount {
         self.committed.saturating_add(self.beyond_grants()).saturating_sub(limit)
     }
 
-    /// Whether no session that lives has anything outstanding, so that nobody will say anything about it any more once its
-    /// window is over.
+    /// Returns whether no live session has an outstanding grant. Once the window has ended, no further report
+    /// is then expected.
     pub(crate) fn is_settled(&self, is_live: &dyn Fn(SessionId) -> bool) -> bool {
         self.holdings.iter().all(|(session, holding)| holding.outstanding().is_zero() || !is_live(*session))
     }
 
-    /// The first round that begins after now: what it shows holds for every request that waits already.
+    /// Returns the next recall round to begin. Its evidence applies to every request that is already queued.
     #[must_use]
     pub const fn next_round(&self) -> Round {
         Round::new(self.last_round.get() + 1)
     }
 
-    /// What is known of instants after the beginning of round `from`.
+    /// Returns the evidence from round `from` and later rounds. See [`RecallState::evidence_from`].
     pub fn evidence_from(&self, from: Round) -> impl Iterator<Item = RoundEvidence<'_>> {
         self.central().into_iter().flat_map(move |central| central.evidence_from(from))
     }
 
-    /// Central mode, if it is in it.
+    /// Returns the state of the recall, or `None` in grant mode.
     #[must_use]
     pub const fn central(&self) -> Option<&RecallState> {
         match &self.mode {
@@ -207,7 +210,7 @@ impl Account {
         }
     }
 
-    /// The round under way or the latest, in central mode.
+    /// Returns the current or latest recall round, or `None` in grant mode.
     #[must_use]
     pub const fn round(&self) -> Option<Round> {
         match &self.mode {
@@ -216,35 +219,35 @@ impl Account {
         }
     }
 
-    /// Whether a round waits for answers.
+    /// Returns whether a recall round is waiting for acknowledgements.
     #[must_use]
     pub fn is_round_under_way(&self) -> bool {
         self.central().is_some_and(RecallState::is_under_way)
     }
 
-    /// Whether another round begins as soon as the one under way is complete.
+    /// Returns whether another round will begin as soon as the current one completes.
     #[must_use]
     pub fn is_round_called(&self) -> bool {
         self.central().is_some_and(RecallState::is_called)
     }
 
-    /// Whether the round under way waits for this session's answer.
+    /// Returns whether the current recall round is waiting for this session's acknowledgement.
     #[must_use]
     pub fn awaits_ack(&self, session: SessionId) -> bool {
         self.central().is_some_and(|central| central.awaits_ack(session))
     }
 
-    /// Whether it is handed out request by request.
+    /// Returns whether the window is in central mode.
     #[must_use]
     pub const fn is_central(&self) -> bool {
         matches!(self.mode, Mode::Central(_))
     }
 
-    // What happens to it. Each ends with `advance`.
+    // Changes. Each one that can free budget or complete a round ends with `advance`.
 
-    /// The limit was changed from `old`. More granted than it allows is called back at once.
+    /// Applies a change of the limit from `old`. If the grants exceed the new limit, recalls them at once.
     pub(crate) fn limit_changed(&mut self, old: Amount, terms: &Terms<'_>) {
-        // What goes into a debt is not there for anybody.
+        // The part of an increase that pays off debt is not available to requests.
         let grown = self.free(terms.limit).saturating_sub(self.free(old));
         if let Mode::Central(central) = &mut self.mode {
             central.add_unreserved(grown);
@@ -254,13 +257,13 @@ impl Account {
         self.advance(terms);
     }
 
-    /// So much more was spent without a grant. If less is left than is granted, it is called back at once.
+    /// Adds overspend. If the grants now exceed the remaining budget, recalls them at once.
     pub(crate) fn add_overspend(&mut self, by: Amount, terms: &Terms<'_>) {
         self.overspend = self.overspend.saturating_add(by);
         self.recall_excess(terms);
     }
 
-    /// Raises what is used to this amount, as if a closed session had spent the difference.
+    /// Raises the used amount to `spent`, as if a closed session had spent the difference.
     pub(crate) fn raise_used_to(&mut self, spent: Amount, terms: &Terms<'_>) {
         let more = spent.saturating_sub(self.used());
         self.closed_used = self.closed_used.saturating_add(more);
@@ -275,8 +278,11 @@ impl Account {
         self.advance(terms);
     }
 
-    /// Takes a report: the larger of what was known and what is said, so that old copies change nothing.
-    /// `false` if it contradicts the grants; nothing is changed then.
+    /// Merges a session's report into its holding. Each total keeps its larger value, so an old copy changes
+    /// nothing (I4).
+    ///
+    /// Returns `false`, and changes nothing, if the session would have used and returned more than it was
+    /// granted (I1).
     pub(crate) fn record_report(
         &mut self,
         session: SessionId,
@@ -297,7 +303,8 @@ impl Account {
         self.clear_silent(session);
         let granted = merged.granted;
         self.replace(session, &known, merged);
-        // What it returns with its answer belongs to the round; what it returns later was reserved when it answered.
+        // Count the return before the acknowledgement, so that it belongs to the round. Any later return was
+        // still reserved when the session acknowledged.
         if let (Some(ack), Mode::Central(central)) = (report.heard, &mut self.mode) {
             central.acknowledge(session, ack.round, ack.granted == granted);
         }
@@ -305,7 +312,7 @@ impl Account {
         true
     }
 
-    /// The window is over: nothing more is granted in it, so nobody waits for it either.
+    /// Ends the window and empties its queue, because it grants nothing more.
     pub(crate) fn end(&mut self) {
         self.line = RequestQueue::default();
         self.version += 1;
@@ -317,7 +324,7 @@ impl Account {
         }
     }
 
-    /// A session that died has overrun so much, as is known now.
+    /// Raises a dead session's overrun to the total that its journal shows.
     pub(crate) fn raise_overrun(&mut self, session: SessionId, overrun: Amount, terms: &Terms<'_>) {
         let Some(known) = self.holdings.get(&session).cloned() else { return };
         let overrun = known.overrun.max(overrun);
@@ -325,13 +332,13 @@ impl Account {
         self.advance(terms);
     }
 
-    /// The same of one that holds nothing any more: its doubt has ended.
+    /// Adds overrun for a dead session whose doubt was already resolved, so that it has no holding.
     pub(crate) fn add_overrun(&mut self, more: Amount, terms: &Terms<'_>) {
         self.overrun = self.overrun.saturating_add(more);
         self.advance(terms);
     }
 
-    /// A session is dead. What it holds is in doubt, and its requests are gone.
+    /// Removes a dead session from the queue and the current round. Its grant stays outstanding.
     pub(crate) fn drop_session(&mut self, session: SessionId, terms: &Terms<'_>) {
         self.line.drop_session(session);
         if let Mode::Central(central) = &mut self.mode {
@@ -340,8 +347,10 @@ impl Account {
         self.advance(terms);
     }
 
-    /// Ends a session's holding with the proof its journal gives: above the bound nothing was spent.
-    /// Held between what was reported and what was granted, so that nothing returned is counted twice (I4).
+    /// Settles a dead session's holding: charges it up to the proven bound and returns the rest (G4).
+    ///
+    /// The charge is clamped between the reported spending and the unreturned grant, so that no return counts
+    /// twice (I4). The part that is not known to be settled counts as `crash_charged` (I6).
     pub(crate) fn close(&mut self, session: SessionId, proof: &Proof, terms: &Terms<'_>) {
         let known = self.holdings.get(&session).cloned().unwrap_or_default();
         let within = |spent: Amount| spent.min(known.kept()).max(known.used);
@@ -359,7 +368,7 @@ impl Account {
         self.drop_session(session, terms);
     }
 
-    /// Takes back what a session holds above a bound, and leaves it the rest.
+    /// Returns the part of a session's grant above `bound` to the pool. The rest stays outstanding.
     pub(crate) fn return_above(&mut self, session: SessionId, bound: Amount, terms: &Terms<'_>) {
         let Some(known) = self.holdings.get(&session).cloned() else { return };
         let returned = known.returned.max(known.granted.saturating_sub(bound.max(known.used)));
@@ -370,17 +379,18 @@ impl Account {
         self.advance(terms);
     }
 
-    /// Of a session's requests only these are there still: nothing more is granted to the others, and no round counts them.
+    /// Dequeues the session's requests that are not in `entries`. They get no grant, and later rounds ignore
+    /// them.
     pub(crate) fn retain_queued(&mut self, session: SessionId, entries: &[QueueEntry]) {
         self.line.retain(session, entries);
     }
 
-    /// A session's requests are gone: nothing more is granted to them.
+    /// Dequeues all of a session's requests, so that they get no grant.
     pub(crate) fn dequeue_session(&mut self, session: SessionId) {
         self.line.drop_session(session);
     }
 
-    /// Adds a session's spending to the closed sum and forgets the session. Only when it has nothing outstanding.
+    /// Adds a session's spending to `closed_used` and removes its holding, if nothing is outstanding.
     pub(crate) fn fold(&mut self, session: SessionId) {
         let is_over = self.holdings.get(&session).is_some_and(|holding| holding.outstanding().is_zero());
         if is_over && let Some(holding) = self.holdings.remove(&session) {
@@ -388,14 +398,15 @@ impl Account {
         }
     }
 
-    /// The sum of what is kept, counted anew, and whether every holding is in order (I1).
+    /// Checks I1: `committed` must equal a fresh sum of the holdings, and each holding must be consistent.
     pub(crate) fn is_balanced(&self) -> bool {
         let kept =
             self.holdings.values().fold(self.closed_used, |sum, holding| sum.saturating_add(holding.kept()));
         kept == self.committed && self.holdings.values().all(Holding::is_consistent)
     }
 
-    /// Whatever happened: serves the line, and concludes rounds until one waits for answers.
+    /// Completes a change: serves the queue, then concludes rounds until one has to wait or no further one is
+    /// requested.
     fn advance(&mut self, terms: &Terms<'_>) {
         self.version += 1;
         self.serve_queue(terms);

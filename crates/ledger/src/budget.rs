@@ -1,4 +1,4 @@
-//! Budgets: a limit for a subject, and one account for each window of it.
+//! A budget: a limit for one subject, with an account for each window.
 
 pub(crate) mod end_user_shares;
 pub(crate) mod end_user_template;
@@ -24,23 +24,25 @@ use std::collections::VecDeque;
 pub struct Budget {
     spec: BudgetSpec,
     revision: Revision,
-    /// The open window, and earlier ones that are not settled yet, oldest first; never empty.
+    /// The open window and the earlier ones that are still kept, oldest first. Never empty.
     accounts: VecMap<WindowId, Account>,
-    /// What has leaked, if it is a bucket.
+    /// The refill so far, if this is a rate limit.
     leak: Option<RefillState>,
-    /// Doubt that was resolved, the latest last; so many as are kept.
+    /// The latest `RESOLUTIONS_KEPT` resolutions of doubt, oldest first.
     resolutions: VecDeque<Resolution>,
-    /// The window after the open one, once somebody was granted of it ahead. Nothing of it is spent before it begins.
+    /// The next window, once a session has requested an advance grant. Nothing is spent in it before it
+    /// begins (I15).
     next: Option<Box<Account>>,
-    /// The template it was made from, if nobody wrote it.
+    /// The template, if this budget is a copy of one.
     origin: Option<Origin>,
 }
 
-/// How long before a window begins its first grants may be asked for: so that nobody has to wait for one when it does.
+/// The time before a window begins from which its grants may be requested, so that no request has to wait at
+/// the start.
 pub const NEXT_WINDOW_LEAD: Span = Span::from_millis(30_000);
 
 impl Budget {
-    /// A new budget, of which nothing is spent.
+    /// Creates a budget with nothing spent.
     pub(crate) fn new(spec: BudgetSpec, revision: Revision, at: LogTime, zones: &TimeZones) -> Self {
         let window = zones.window(&spec.kind, at);
         let mut accounts = VecMap::new();
@@ -49,81 +51,83 @@ impl Budget {
         Self { spec, revision, accounts, leak: state, resolutions: VecDeque::new(), next: None, origin: None }
     }
 
-    /// What it limits.
+    /// Returns the definition.
     #[must_use]
     pub const fn spec(&self) -> &BudgetSpec {
         &self.spec
     }
 
-    /// The number of the change that last wrote it.
+    /// Returns the revision of the last write.
     #[must_use]
     pub const fn revision(&self) -> Revision {
         self.revision
     }
 
-    /// The account of the open window.
+    /// Returns the account of the open window.
     #[must_use]
     pub fn current(&self) -> &Account {
         self.accounts().next_back().expect("a budget has an open window from its creation on")
     }
 
-    /// The account of one window, if it is still kept, or granted of ahead.
+    /// Returns the account of a window, if it is still kept or has advance grants.
     #[must_use]
     pub fn account(&self, window: WindowId) -> Option<&Account> {
         self.accounts.get(&window).or_else(|| self.next().filter(|next| next.window().id == window))
     }
 
-    /// The account of the window that follows the open one, once somebody was granted of it ahead.
+    /// Returns the account of the next window, once a session has requested an advance grant.
     #[must_use]
     pub fn next(&self) -> Option<&Account> {
         self.next.as_deref()
     }
 
-    /// All accounts that are kept, oldest first. The last one is open.
+    /// Returns the accounts that are kept, oldest first. The last one is open.
     pub fn accounts(&self) -> impl DoubleEndedIterator<Item = &Account> {
         self.accounts.values()
     }
 
-    /// What may still be granted in the open window (the pool, `Fr` in the protocol's formulas).
+    /// Returns the pool: the amount that can still be granted in the open window.
     #[must_use]
     pub fn free(&self) -> Amount {
         self.current().free(self.limit())
     }
 
-    /// The same at a later time, if nothing happens until then.
+    /// Returns the pool at a later time, if nothing happens until then.
     #[must_use]
     pub fn free_at(&self, at: LogTime) -> Amount {
         self.current().free(self.limit_at(at))
     }
 
-    /// The most that may be spent in the open window in all: of a bucket, what it holds and what has leaked.
+    /// Returns the total that may be spent in the open window. For a rate limit, that is the capacity plus
+    /// the refill so far.
     #[must_use]
     pub fn limit(&self) -> Amount {
         self.spec.limit.saturating_add(self.refilled())
     }
 
-    /// The same at a later time, if nothing happens until then.
+    /// Returns [`Budget::limit`] at a later time, if nothing happens until then.
     #[must_use]
     pub fn limit_at(&self, at: LogTime) -> Amount {
         self.spec.limit.saturating_add(self.refilled_at(at))
     }
 
-    /// The most that it can be so long after `at`, whatever is spent until then: that leaks too.
+    /// Returns the highest limit possible `within` after `at`. Spending in between refills too.
     pub(crate) fn limit_at_most(&self, at: LogTime, within: Span) -> Amount {
         let level = self.level();
         let leaked = self.leak.map(|state| state.at(at, level).at_most(at.plus(within), level).refilled());
         self.spec.limit.saturating_add(leaked.unwrap_or_default())
     }
 
-    /// How long it takes from `at` until so much more has leaked: nothing but a bucket leaks, and of what is not spent
-    /// nothing does.
+    /// Returns the time from `at` until `more` has refilled. Returns `None` if this is not a rate limit, or
+    /// if that much will never refill because only spending does.
     #[must_use]
     pub fn refills_in(&self, more: Amount, at: LogTime) -> Option<Span> {
         let level = self.level();
         self.leak?.at(at, level).time_for(more, level)
     }
 
-    /// How long it takes from `at` until all that is known as spent has leaked; `None` if it is no bucket.
+    /// Returns the time from `at` until all known spending has refilled, or `None` if this is not a rate
+    /// limit.
     #[must_use]
     pub fn is_full_in(&self, at: LogTime) -> Option<Span> {
         self.refills_in(self.level().spent.saturating_sub(self.refilled_at(at)), at)
@@ -143,7 +147,8 @@ impl Budget {
         BucketLevel { capacity: self.spec.limit, spent }
     }
 
-    /// Lets leak what has leaked by now. Before anything is changed: what an entry tells leaks only from then on.
+    /// Applies the refill up to `at`. Call it before any other change, because the spending that an entry
+    /// reports refills only from then on (I12).
     pub(crate) fn apply_refill(&mut self, at: LogTime, is_live: &dyn Fn(SessionId) -> bool) {
         let Some(state) = self.leak else { return };
         let before = self.limit();
@@ -156,19 +161,20 @@ impl Budget {
         }
     }
 
-    /// The account of the window that contains `at`: empty if nobody has asked for any of it yet.
+    /// Returns the account of the window that contains `at`. It is empty if that window has had no grant
+    /// request yet.
     pub(crate) fn account_at(&self, at: LogTime, zones: &TimeZones) -> Cow<'_, Account> {
         let kept = [Some(self.current()), self.next()].into_iter().flatten();
         let open = kept.into_iter().find(|account| !account.window().has_ended_at(at));
         open.map_or_else(|| Cow::Owned(Account::new(self.next_window(at, zones))), Cow::Borrowed)
     }
 
-    /// Doubt that was resolved lately, the latest last.
+    /// Returns the recent resolutions of doubt, oldest first.
     pub fn resolutions(&self) -> impl Iterator<Item = &Resolution> {
         self.resolutions.iter()
     }
 
-    /// The template it was made from; `None` if somebody wrote it.
+    /// Returns the template that this budget was copied from, or `None` if it was written explicitly.
     #[must_use]
     pub const fn origin(&self) -> Option<Origin> {
         self.origin
@@ -178,8 +184,8 @@ impl Budget {
         self.origin = origin;
     }
 
-    /// Whether one that is made now would be the same: nothing counts in it any more, nobody waits for it, and nobody who
-    /// lives holds anything of it.
+    /// Returns whether a new budget would be equivalent: no spending still counts, no request is queued, and
+    /// no live session holds a grant.
     pub(crate) fn is_unused_at(&self, at: LogTime, is_live: &dyn Fn(SessionId) -> bool) -> bool {
         let is_quiet = |account: &Account| account.queue_len() == 0 && account.is_settled(is_live);
         let open = self.current();
@@ -197,7 +203,7 @@ impl Budget {
         self.resolutions.push_back(resolution);
     }
 
-    /// Sets what can change of it. If more is granted than it allows, holders must return what they have not spent.
+    /// Updates the mutable settings. If the grants exceed the new limit, they are recalled.
     pub(crate) fn set(&mut self, spec: &BudgetSpec, revision: Revision, is_live: &dyn Fn(SessionId) -> bool) {
         let old = self.limit();
         self.spec.limit = spec.limit;
@@ -218,7 +224,8 @@ impl Budget {
         self.accounts.get_mut(&window).or(next)
     }
 
-    /// Opens the window that contains `at` if the open one is over, with what was granted of it ahead.
+    /// Opens the window that contains `at` if the current one has ended. Advance grants carry over into their
+    /// window.
     pub(crate) fn roll(&mut self, at: LogTime, zones: &TimeZones) {
         while self.current().window().has_ended_at(at) {
             let ahead = self.next.take().map(|next| *next);
@@ -230,8 +237,8 @@ impl Budget {
         }
     }
 
-    /// The window that an ask is about: the open one, or the one after it if that begins soon. `None` if the window asked for
-    /// is neither.
+    /// Returns the window for a grant request: the open one, or the next one if it begins soon. Returns
+    /// `None` if `wanted` is neither.
     pub(crate) fn requested_window(
         &mut self,
         wanted: Option<WindowId>,
@@ -244,21 +251,22 @@ impl Budget {
         Some(self.next.get_or_insert_with(|| Box::new(Account::new(next))).window())
     }
 
-    /// The window after the open one, once it may be asked for.
+    /// Returns the next window, once its grants may be requested.
     pub(crate) fn upcoming(&self, at: LogTime, zones: &TimeZones) -> Option<Window> {
         let open = self.current().window();
         let end = open.end.filter(|end| !open.has_ended_at(at) && end.since(at) <= NEXT_WINDOW_LEAD)?;
         Some(self.next().map_or_else(|| self.next_window(end, zones), Account::window))
     }
 
-    /// The window that contains `at`, which is after the open one. If the rules of its zone were replaced meanwhile, it has
-    /// what the open one leaves: windows never overlap, and their ids rise.
+    /// Returns the window that contains `at`, a time after the open window. If the time zone's rules have
+    /// changed, the window is trimmed, so that windows never overlap and their ids rise.
     fn next_window(&self, at: LogTime, zones: &TimeZones) -> Window {
         zones.window(&self.spec.kind, at).after(self.current().window())
     }
 
-    /// Forgets finished windows of which nobody who lives holds anything, but for the latest, which people want to look
-    /// at. With them goes what the dead held of them: it was counted as spent to the end.
+    /// Removes the ended windows in which no live session holds a grant, and returns their ids. The latest
+    /// ended window stays for operators to inspect. Grants of dead sessions go with their window, having
+    /// counted as spent until its end.
     pub(crate) fn forget_settled_windows(&mut self, is_live: &dyn Fn(SessionId) -> bool) -> Vec<WindowId> {
         let finished = self.accounts.len().saturating_sub(WINDOWS_KEPT);
         let over = self.accounts.iter().take(finished);
@@ -268,5 +276,5 @@ impl Budget {
     }
 }
 
-/// The open window and the one before it are kept even when nothing can change in them any more.
+/// The open window and the previous one are kept even if they can no longer change.
 const WINDOWS_KEPT: usize = 2;

@@ -1,37 +1,39 @@
-//! A budget as people want to see it: where every unit of its limit is.
+//! Reports for operators, which account for every unit of a budget's limit.
 
 use crate::{Account, Budget, BudgetSpec, Ledger, RecallState, Reserve, Resolution, SessionState};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Revision, SessionId, UtcOffset, Window};
 use serde::{Deserialize, Serialize};
 
-/// Where every unit of one window of a budget is: `used + outstanding + overrun + overspend + free = limit`, unless the limit
-/// was cut below what was granted already; then `excess` says by how much.
+/// The balances of one window of a budget.
+///
+/// `used + outstanding + overrun + overspend + free = limit` (I1), unless the left side exceeds the limit.
+/// Then `excess` is the difference.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BudgetReport {
     /// Its id.
     pub budget: BudgetId,
-    /// Whose spending it limits, and to how much.
+    /// Its definition.
     pub spec: BudgetSpec,
-    /// The number of the change that last wrote it.
+    /// The revision of its last write.
     pub revision: Revision,
     /// The window reported on.
     pub window: Window,
-    /// How far local time is from UTC when that window ends.
+    /// The offset of local time from UTC at the window's end.
     pub offset_at_end: UtcOffset,
-    /// Whether it is handed out request by request, because little is left.
+    /// Whether the window is in central mode, because little is left.
     pub is_central: bool,
-    /// How many requests wait for it in line.
+    /// The number of requests in the ledger's queue.
     pub waiting: usize,
-    /// Of a bucket: spent longer ago, and counted no more in what follows.
+    /// A rate limit's refill so far. The amounts below exclude it.
     pub leaked: Amount,
-    /// Spent: reported by nodes, or charged for nodes that died. Where requests reserve what they are expected to use, also what
-    /// they used beyond.
+    /// The amount reported as spent or charged for dead nodes. If requests reserve estimates, it includes
+    /// their usage above the estimate.
     pub used: Amount,
     /// Part of `used` that was charged for nodes that died, without proof that it was spent.
     pub crash_charged: Amount,
     /// Billed by providers beyond the bounds that were reserved.
     pub overrun: Amount,
-    /// Spent without a grant by nodes that reached no majority, for keys that may.
+    /// The amount that nodes without a quorum spent without a grant, for keys that allow it.
     pub overspend: Amount,
     /// Granted to nodes and not yet reported as spent or returned.
     pub outstanding: Amount,
@@ -41,49 +43,50 @@ pub struct BudgetReport {
     pub free: Amount,
     /// By how much grants exceed the limit, after a cut or because of a debt.
     pub excess: Amount,
-    /// More can never have been spent, whatever the doubt turns out to be: used, outstanding, overrun and overspend.
+    /// The most that can have been spent, however any doubt is resolved: `used + outstanding + overrun +
+    /// overspend`.
     pub spent_at_most: Amount,
-    /// Node by node.
+    /// The holdings, by session.
     pub holdings: Vec<HoldingReport>,
-    /// The template it was made from, if nobody wrote it.
+    /// The template, if this budget is a copy of one.
     pub made_from: Option<BudgetId>,
-    /// Of a template: for whom budgets are made from it.
+    /// The number of copies, if this budget is a template.
     pub end_users: Option<EndUsers>,
 }
 
-/// For how many end users budgets are made from a template.
+/// The number of end users with a copy of a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndUsers {
-    /// So many are there now.
+    /// The current number.
     pub count: usize,
-    /// There are never more.
+    /// The maximum.
     pub most: u32,
 }
 
-/// What is known of a session that holds something.
+/// The state of a session that has a holding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HolderState {
     /// It may spend.
     Live,
-    /// It may, but kept a round waiting in vain, and has said nothing since.
+    /// It may spend, but it missed a recall round and has not synced since.
     Silent,
-    /// It reported the impossible.
+    /// It reported more than it was granted.
     Frozen,
-    /// It is dead, and nobody knows what of its grant it spent.
+    /// It is dead, and its spending is unknown.
     InDoubt,
 }
 
-/// What one session holds.
+/// One session's balances in a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldingReport {
     /// The node.
     pub node: NodeId,
     /// Its session.
     pub session: SessionId,
-    /// What is known of the session.
+    /// The session's state.
     pub state: HolderState,
-    /// Log time since which it lives, or is dead.
+    /// The log time at which the session opened, or at which it died.
     pub since: LogTime,
     /// Granted so far.
     pub granted: Amount,
@@ -91,15 +94,15 @@ pub struct HoldingReport {
     pub used: Amount,
     /// Given back.
     pub returned: Amount,
-    /// Neither.
+    /// Granted and neither reported as spent nor returned.
     pub outstanding: Amount,
-    /// More than this it can never have spent: used and outstanding.
+    /// The most that it can have spent: `used + outstanding`.
     pub spent_at_most: Amount,
 }
 
 impl BudgetReport {
-    /// Where requests reserve what they are expected to use: by how much more was used than it holds. So much must leak before
-    /// anything is granted, whatever comes back.
+    /// Returns the usage above the capacity, if requests reserve estimates. This much must refill before
+    /// anything is granted, even if all grants are returned.
     #[must_use]
     pub const fn debt(&self) -> Amount {
         match self.spec.reserve {
@@ -119,15 +122,15 @@ impl HolderState {
 }
 
 impl Ledger {
-    /// Where every unit of the open window of a budget is.
+    /// Returns the report of a budget's current window.
     #[must_use]
     pub fn report(&self, id: BudgetId) -> Option<BudgetReport> {
         let budget = self.budget(id)?;
         Some(self.report_on(id, budget, &budget.account_at(self.time(), self.zones())))
     }
 
-    /// The same of earlier windows that are kept, oldest first: the latest, and those of which somebody who lives has yet
-    /// to report.
+    /// Returns the reports of the ended windows that are still kept, oldest first. These are the latest one,
+    /// and those in which a live session still has a grant.
     #[must_use]
     pub fn earlier_reports(&self, id: BudgetId) -> Vec<BudgetReport> {
         let Some(budget) = self.budget(id) else { return Vec::new() };
@@ -135,7 +138,7 @@ impl Ledger {
         budget.accounts().filter(is_over).map(|account| self.report_on(id, budget, account)).collect()
     }
 
-    /// Doubt of a budget that was resolved lately, the latest first.
+    /// Returns a budget's recent resolutions of doubt, newest first.
     #[must_use]
     pub fn resolutions(&self, id: BudgetId) -> Vec<Resolution> {
         let kept = self.budget(id).map(|budget| budget.resolutions().cloned().collect::<Vec<_>>());

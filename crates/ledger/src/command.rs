@@ -1,6 +1,6 @@
-//! What can be asked of the ledger. Every command is an entry of the replicated log.
+//! The ledger's commands. Each is an entry of the replicated log.
 //!
-//! The order of variants and fields is a stored format: add at the end, never reorder.
+//! The order of variants and fields is a stored format: add at the end, and never reorder.
 
 use crate::{BudgetSpec, Evidence, Increase, Sync, Watermark};
 use quorate_domain::{
@@ -11,54 +11,57 @@ use serde::{Deserialize, Serialize};
 /// A command to the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Nothing but the passing of log time.
+    /// Advances log time.
     Tick,
     /// Creates a budget or changes one.
     PutBudget(PutBudget),
-    /// Forgets a budget: what its subject spends is limited by it no more.
+    /// Deletes a budget, which then no longer limits its subject.
     RemoveBudget {
         /// The budget.
         budget: BudgetId,
         /// The revision the caller saw.
         expected: Expected,
     },
-    /// Begins a node's new life as a holder of grants, and ends its earlier ones.
+    /// Opens a new session for a node, and ends the node's earlier sessions.
     OpenSession(OpenSession),
-    /// A node's report of spending and its wish for grants. The one hot command.
+    /// Reports a session's spending and requests grants. This is the only frequent command.
     Sync(Sync),
-    /// Ends a session that holds nothing any more.
+    /// Closes a session that has no outstanding grant.
     CloseSession {
         /// The session.
         session: SessionId,
     },
-    /// Declares a session dead. What it holds stays counted as spent, in doubt, until it is resolved.
+    /// Declares a session dead. Its grants are in doubt, and count as spent until they are resolved.
     ExpireSession {
         /// The session.
         session: SessionId,
     },
-    /// Settles what a dead session may have spent.
+    /// Settles a dead session's grant that is in doubt.
     Resolve(Resolve),
-    /// Tells the rules of a time zone, unless newer ones are known. Open windows keep their ends.
+    /// Stores the rules of a time zone, unless newer ones are stored. Open windows keep their end times.
     PutTimeZone(TimeZone),
-    /// The same as [`Command::PutBudget`] for all end users of an organisation, and for how many.
+    /// Like [`Command::PutBudget`], for the template of an organisation's end users. Also limits their
+    /// number.
     PutTemplate(PutTemplate),
-    /// An end user was seen: makes the budgets that he has not yet by the templates of his organisation.
+    /// Creates an end user's missing budgets from the organisation's templates.
     MeetEndUser(ProvisionEndUser),
-    /// Part of what a node's journal proves, ahead of [`Command::OpenSession`], where all of it does not fit into one entry.
+    /// Uploads part of a node's journal before [`Command::OpenSession`], if the journal does not fit in one
+    /// entry.
     TellMarks(UploadWatermarks),
-    /// A copy of the ledger goes on without the original: its counters leave out so many that no revision, budget or session is given
-    /// a number a second time.
+    /// Skips ids and revisions after a recovery from a copy, so that no number that the original ledger
+    /// issued is reused.
     GoOn {
-        /// So many are left out.
+        /// The count of numbers to skip.
         left_out: u64,
     },
     /// Raises a budget's limit for a time, in place of its earlier increase. Needs cluster level 3.
     Increase(Increase),
     /// Creates or changes several budgets, all or none. Needs cluster level 3.
     ///
-    /// Afterwards each open window has used at least the amount beside it, which another gateway may have spent.
+    /// Each open window's used amount is raised to the given amount, which another gateway may have spent.
+    /// Rate limits and concurrency limits ignore the amount.
     PutBudgets(Vec<(BudgetSpec, Amount)>),
-    /// The same as [`Command::MeetEndUser`], within the share of a team or a user. Needs cluster level 4.
+    /// Like [`Command::MeetEndUser`], within the share of a team or a user. Needs cluster level 4.
     MeetEndUserOf(ProvisionEndUser, Subject),
 }
 
@@ -72,7 +75,8 @@ impl Command {
             || matches!(self, Self::PutBudgets(budgets) if budgets.iter().any(|(spec, _)| is_new(spec)))
     }
 
-    /// Whether applying the command twice is the same as applying it once, so that a retry needs no operation id.
+    /// Returns whether applying the command twice equals applying it once, so that a retry needs no operation
+    /// id.
     #[must_use]
     pub const fn is_idempotent(&self) -> bool {
         match self {
@@ -96,71 +100,71 @@ impl Command {
     }
 }
 
-/// What the caller believes is stored, so that two writers cannot overwrite each other unseen.
+/// A precondition on the stored budget, which keeps two writers from overwriting each other unnoticed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Expected {
     /// Nothing is stored yet.
     Absent,
-    /// Whatever is stored may be overwritten.
+    /// Any stored budget may be overwritten.
     Any,
     /// Exactly this revision is stored.
     Revision(Revision),
 }
 
-/// Creates a budget, or changes the limit of one.
+/// A write that creates or changes a budget.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutBudget {
-    /// The subject, unit and kind name the budget; there is at most one of each. A zone it follows must be there already.
+    /// The definition. Its subject, unit and kind identify the budget. Its time zone must already be stored.
     pub spec: BudgetSpec,
-    /// What the caller believes is stored under that name.
+    /// The precondition on the stored budget.
     pub expected: Expected,
 }
 
-/// Creates or changes a budget of all end users of an organisation.
+/// A write that creates or changes the template for an organisation's end users.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutTemplate {
     /// The budget.
     pub put: PutBudget,
-    /// For how many end users budgets are made from it. Of another subject's budget it says nothing.
+    /// The maximum number of end users with a copy. It is ignored if the budget is not a template.
     pub end_users_max: u32,
 }
 
-/// An end user who was seen.
+/// An end user whose budgets are to be created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProvisionEndUser {
-    /// Whose end user.
+    /// The end user's organisation.
     pub organisation: Name,
-    /// What it calls him.
+    /// The organisation's id for the end user.
     pub end_user: EndUserId,
 }
 
-/// Begins a session.
+/// A node's request to open a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenSession {
     /// The node that will hold the grants.
     pub node: NodeId,
-    /// This start of its process: a retry of the command names the same.
+    /// The id of this run of the node's process. A retry carries the same id.
     pub boot: BootId,
-    /// The node's latest session, of which the evidence speaks. If there is a later one by now, the command comes from an
-    /// earlier life of the node, and its evidence says nothing about that one.
+    /// The node's latest session, which the evidence covers. If the node has opened a later one, the command
+    /// is stale and is rejected, because its evidence says nothing about that session (G1).
     pub previous: SessionId,
-    /// What the node's journal proves about its earlier sessions.
+    /// The evidence from the node's journal about its earlier sessions.
     pub evidence: Evidence,
 }
 
-/// Part of what a node's journal proves. It counts when this start of its process opens a session with the rest.
+/// A batch of watermarks from a node's journal. It takes effect when the same process opens a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UploadWatermarks {
     /// The node.
     pub node: NodeId,
-    /// This start of its process.
+    /// The id of this run of the node's process.
     pub boot: BootId,
-    /// As in [`Evidence::Intact`].
+    /// The watermarks, as in [`Evidence::Intact`].
     pub marks: Vec<Watermark>,
 }
 
-/// An operator's or a rule's word on what a dead session spent.
+/// A decision, by an operator or a rule, on the amount that a dead session spent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resolve {
     /// The dead session.
@@ -169,10 +173,10 @@ pub struct Resolve {
     pub budget: BudgetId,
     /// The window.
     pub window: WindowId,
-    /// What it spent in all: from what it reported to what it was granted and did not return.
+    /// The session's total spending. It must lie between the reported spending and the unreturned grant.
     pub spent: Amount,
-    /// Who says so.
+    /// The operator or rule that decided.
     pub actor: String,
-    /// Why.
+    /// The reason for the decision.
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! The ledger itself: applies one committed command after the other.
+//! The ledger's state, the dispatch of commands, and the lifecycle of budgets and sessions.
 
 mod crash_settlement;
 mod grant_and_report;
@@ -31,37 +31,38 @@ pub struct Ledger {
     budgets: BudgetTable,
     sessions: BTreeMap<SessionId, Session>,
     nodes: BTreeMap<NodeId, NodeRecord>,
-    /// Budgets whose open window is handed out request by request: holders look here for what to return at once.
+    /// The budgets whose open window is in central mode. Wallets watch this set to learn of recalls.
     central: BTreeSet<BudgetId>,
     zones: TimeZones,
     templates: BTreeMap<BudgetId, Template>,
     /// Not part of the stored layout, which is frozen.
     #[serde(skip)]
     increases: Increases,
-    /// The same.
+    /// Not part of the stored layout either.
     #[serde(skip)]
     end_user_shares: EndUserShares,
 }
 
-/// A broken invariant. The node that finds one must stop: its replica can no longer be trusted.
+/// A broken invariant. A replica that has one can no longer be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invariant {id} is broken: {what}")]
 pub struct Violation {
     /// The id in docs/INVARIANTS.md.
     pub id: &'static str,
-    /// What was found.
+    /// A description of the finding.
     pub what: String,
 }
 
 impl Ledger {
-    /// Applies one committed command. Total and deterministic: a command that cannot be carried out is answered, and
-    /// changes nothing but what is over by then: windows, and budgets made for end users that would be made anew the same. `at` never
-    /// regresses.
+    /// Applies one committed command at log time `at`. An earlier `at` does not move the ledger's time back.
+    ///
+    /// The function is total and deterministic (I9): an invalid command yields [`Outcome::Rejected`]. Even
+    /// then, expired state may be cleaned up, such as ended windows and unused copies of templates.
     pub fn apply(&mut self, at: LogTime, command: Command) -> Outcome {
         self.time = self.time.max(at);
         self.end_expired_increases();
         let outcome = match command {
-            // Windows are closed at the first ask after their end: no storm over all budgets at midnight.
+            // Windows roll lazily, at their next use, so that midnight does not touch every budget at once.
             Command::Tick => Ok(Outcome::Done),
             Command::PutBudget(put) => self.put_budget(put, None),
             Command::PutTemplate(PutTemplate { put, end_users_max }) => {
@@ -87,55 +88,53 @@ impl Ledger {
         outcome.unwrap_or_else(Outcome::Rejected)
     }
 
-    /// Log time of the latest command.
+    /// Returns the log time of the latest command.
     #[must_use]
     pub const fn time(&self) -> LogTime {
         self.time
     }
 
-    /// One budget.
+    /// Returns one budget.
     #[must_use]
     pub fn budget(&self, id: BudgetId) -> Option<&Budget> {
         self.budgets.get(&id)
     }
 
-    /// All budgets.
+    /// Returns all budgets.
     pub fn budgets(&self) -> impl Iterator<Item = (BudgetId, &Budget)> {
         self.budgets.range(..)
     }
 
-    /// The budgets from an id on, for a reader that releases its lock between parts.
+    /// Returns the budgets from an id on, for a reader that releases its lock between batches.
     pub fn budgets_from(&self, first: BudgetId) -> impl Iterator<Item = (BudgetId, &Budget)> {
         self.budgets.range(first..)
     }
 
-    /// The budgets that limit a subject, in the order of their ids.
+    /// Returns the budgets that limit a subject, sorted by id.
     #[must_use]
     pub fn budgets_of(&self, subject: &Subject) -> &[BudgetId] {
         self.budgets.of_subject(subject)
     }
 
-    /// The window that follows the open one of a budget, once it may be asked for (see [`NEXT_WINDOW_LEAD`]).
-    ///
-    /// [`NEXT_WINDOW_LEAD`]: crate::ASKED_AHEAD
+    /// Returns a budget's next window, once its grants may be requested. See [`crate::NEXT_WINDOW_LEAD`].
     #[must_use]
     pub fn upcoming(&self, budget: BudgetId) -> Option<Window> {
         self.budget(budget)?.upcoming(self.time, &self.zones)
     }
 
-    /// The budgets that are handed out request by request now.
+    /// Returns the budgets that are in central mode, whose unused grants are recalled.
     #[must_use]
     pub const fn central(&self) -> &BTreeSet<BudgetId> {
         &self.central
     }
 
-    /// What is known of a time zone.
+    /// Returns the stored rules of a time zone.
     #[must_use]
     pub fn time_zone(&self, name: &ZoneName) -> Option<&TimeZone> {
         self.zones.get(name)
     }
 
-    /// All time zones that budgets follow or followed.
+    /// Returns all stored time zones.
     pub fn time_zones(&self) -> impl Iterator<Item = &TimeZone> {
         self.zones.iter()
     }
@@ -144,39 +143,40 @@ impl Ledger {
         &self.zones
     }
 
-    /// One session, unless it ended without doubt.
+    /// Returns a session, unless it has ended without leaving doubt.
     #[must_use]
     pub fn session(&self, id: SessionId) -> Option<&Session> {
         self.sessions.get(&id)
     }
 
-    /// Whether a session may spend. One that may not never will again.
+    /// Returns whether a session may spend. A session that is not live never becomes live again.
     #[must_use]
     pub fn is_live(&self, session: SessionId) -> bool {
         is_live(&self.sessions, session)
     }
 
-    /// The latest session of a node, perhaps long over; the lowest id if it never had one.
+    /// Returns a node's latest session, which may have ended. Returns the lowest id if the node never had
+    /// one.
     #[must_use]
     pub fn latest_session(&self, node: NodeId) -> SessionId {
         self.nodes.get(&node).map(|record| record.latest).unwrap_or_default()
     }
 
-    /// How far the journal of a node had come when the ledger last heard of it, in generations.
+    /// Returns the latest journal generation that a node has reported.
     #[must_use]
     pub fn journal_generation(&self, node: NodeId) -> u64 {
         self.nodes.get(&node).map(|record| record.generation).unwrap_or_default()
     }
 
-    /// All sessions that are open or in doubt.
+    /// Returns all sessions that are live, frozen or in doubt.
     pub fn sessions(&self) -> impl Iterator<Item = (SessionId, &Session)> {
         self.sessions.iter().map(|(id, session)| (*id, session))
     }
 
-    /// Checks what must hold at every log index.
+    /// Checks I1 for every account. It must hold at every log index.
     ///
     /// # Errors
-    /// The first invariant found broken.
+    /// [`Violation`] names the first account that does not balance.
     pub fn validate(&self) -> Result<(), Violation> {
         for (id, budget) in self.budgets() {
             for account in budget.accounts().chain(budget.next()) {
@@ -203,7 +203,7 @@ impl Ledger {
         self.zones.check(&put.spec.kind)?;
         let is_copy = |id: &BudgetId| self.budgets.get(id).is_some_and(|found| found.origin().is_some());
         let budget = match (self.budgets.find(put.spec.key()), put.expected) {
-            // Nobody wrote it: whoever does so now begins with what is spent of it.
+            // An explicit write takes over a template's copy, and keeps its spending.
             (Some(copy), Expected::Absent) if is_copy(&copy) => {
                 self.set_budget(copy, &put.spec, Expected::Any)?
             }
@@ -295,7 +295,8 @@ impl Ledger {
         let mut record = self.nodes.get(&open.node).cloned().unwrap_or_default();
         let uploaded = std::mem::take(&mut record.told).remove(&open.boot).unwrap_or_default();
         let generation = self.settle_earlier_sessions(open, &uploaded, &record);
-        // Whatever its journal had to say of them it has said.
+        // The journal has now said all that it can about the unproven holdings. The new session id is higher
+        // than every earlier one (I4).
         record.unproven.clear();
         let session = SessionId::new(self.last_session.get() + 1);
         self.last_session = session;
@@ -312,8 +313,10 @@ impl Ledger {
         Ok(Outcome::SessionOpened { session })
     }
 
-    /// The session that the same command has opened before. A process that names the session itself as the one before opens another: it has settled with that
-    /// one, and has forgotten what it spent.
+    /// Returns the session that an earlier copy of this command opened.
+    ///
+    /// A process that names its own session as `previous` is not retrying. It has finished with that session
+    /// and forgotten its spending, so it needs a new one.
     fn session_of_boot(&self, open: &OpenSession) -> Option<SessionId> {
         let latest = self.nodes.get(&open.node)?.latest;
         let session = self.sessions.get(&latest)?;
@@ -327,7 +330,7 @@ impl Ledger {
         self.forget_if_empty(session);
     }
 
-    /// A live session is alive no longer. What it holds stays counted as spent.
+    /// Ends a live session, which fences it (I4). Its grants still count as spent (G1).
     fn end_session(&mut self, session: SessionId, state: SessionState) {
         let Some(info) = self.sessions.get_mut(&session) else { return };
         if info.state != SessionState::Live {
@@ -341,15 +344,17 @@ impl Ledger {
 
     fn close_holding(&mut self, session: SessionId, budget: BudgetId, window: WindowId, proof: &Proof) {
         let unit = self.budgets.get(&budget).map(|budget| budget.spec().unit);
-        // What leaks at this instant must not be granted to it first: its journal may hold a bound from before it gave back.
+        // Dequeue first, so that the refill grants nothing to this session. Its journal may hold a watermark
+        // from before a return, which would then charge the new grant.
         self.with_account(budget, window, |account, _| account.dequeue_session(session));
         self.apply_refill(budget);
-        // Nothing runs any more that a dead process had begun.
+        // A dead process runs no request, so all of its permits return (I11).
         let proof = if unit == Some(Unit::Permits) { &Proof::default() } else { proof };
         self.with_account(budget, window, |account, terms| account.close(session, proof, terms));
     }
 
-    /// Lets a bucket leak until now. Before anything more is known as spent of it: that leaks from now on.
+    /// Applies a rate limit's refill up to now. Call it before recording more spending, which must refill
+    /// only from now on (I12).
     fn apply_refill(&mut self, id: BudgetId) {
         let sessions = &self.sessions;
         if let Some(budget) = self.budgets.get_mut(&id) {
@@ -373,7 +378,7 @@ impl Ledger {
         Some(changed)
     }
 
-    /// Keeps `central` true after a change of a budget.
+    /// Updates `central` after a budget has changed.
     fn update_central_index(&mut self, id: BudgetId) {
         let is_central = self.budgets.get(&id).is_some_and(|budget| budget.current().is_central());
         if is_central {
@@ -383,7 +388,7 @@ impl Ledger {
         }
     }
 
-    /// Opens the window of a budget that contains the present.
+    /// Opens the budget's window for the current log time, and removes settled windows.
     fn roll_window(&mut self, id: BudgetId) {
         let Some(budget) = self.budgets.get_mut(&id) else { return };
         budget.roll(self.time, &self.zones);
@@ -430,7 +435,7 @@ impl Ledger {
         }
     }
 
-    /// A window is forgotten: nobody holds anything of it any more.
+    /// Removes all references to a window that is no longer kept.
     fn release_all(&mut self, budget: BudgetId, window: WindowId) {
         for info in self.sessions.values_mut() {
             info.holds.remove(&(budget, window));

@@ -1,9 +1,64 @@
-//! The replicated quota state machine: budgets, sessions, grants. Commands in, outcomes out.
+//! The replicated quota state machine: budgets, sessions and grants.
 //!
-//! Pure: it reads no clock, draws no random number and does no I/O, so every replica computes the same balances.
-//! It never learns what a request is; it only hands slices of budgets (grants) to sessions of nodes and counts
-//! what they report. Start with [`Command`], then [`Ledger::apply`], then [`Account`]; how a denial is proven is in
-//! [`RecallState`].
+//! The ledger hands slices of a budget, called *grants*, to the sessions of nodes, and counts the spending
+//! that they report. A *session* is one run of a node. The node's side of the protocol is in `quorate-wallet`
+//! (`crates/wallet/src/lib.rs`), and `docs/quotas.md` describes it for operators. Ids such as G1 refer to
+//! `docs/INVARIANTS.md`.
+//!
+//! The crate is pure. It reads no clock, draws no random numbers and does no I/O, so every replica computes
+//! the same balances (I9). [`Ledger::apply`] takes one [`Command`] from the log and returns an [`Outcome`].
+//!
+//! # The life of a grant
+//!
+//! ```text
+//!            node (wallet)                        ledger
+//!                 |                                  |
+//! 1. made         |-- Sync: GrantRequest ----------->|  pool -> granted
+//!                 |<- GrantResponse -----------------|
+//! 2. spent        | journal a watermark,             |
+//!                 | then reserve and settle below it |
+//! 3. reported     |-- Sync: SpendingReport --------->|  granted -> used
+//! 4. recalled     |<- a round begins (in the log) ---|  the pool is low
+//!                 |-- Sync: returned, RecallAck ---->|  granted -> pool
+//! 5. crash        X                                  |
+//!                 |-- OpenSession: watermarks ------>|  up to the watermark -> used
+//!                 |                                  |  the rest -> pool
+//! ```
+//!
+//! 1. **Made.** A session sends a [`GrantRequest`] in a [`Sync`](struct@Sync) message, which `Ledger::sync`
+//!    in `ledger/grant_and_report.rs` applies. `Account::grant` in `account/grant_and_recall.rs` grants
+//!    enough for the queued requests, plus at most a fair share of the pool. The amount is added to the
+//!    session's [`Holding`] and leaves [`Account::free`] at once.
+//! 2. **Spent.** The node spends the grant locally, and the ledger sees no single request. Before it spends,
+//!    the node writes a [`Watermark`] to its journal: the most that it may spend of the grant.
+//! 3. **Reported.** Later messages carry a [`SpendingReport`] with the totals used and returned.
+//!    `Account::record_report` in `account.rs` keeps the larger of the stored and the reported total, so a
+//!    repeated or late report changes nothing (I4).
+//! 4. **Recalled.** When the pool runs low or the grants exceed the limit, `Account::begin_recall` in
+//!    `account/grant_and_recall.rs` puts the window into [`Mode::Central`]. Each holder sees this in its
+//!    replica, returns its unused grant and sends a [`RecallAck`]. `Account::serve_queue`, in the same file,
+//!    then grants request by request. [`RecallState`] adds up the returns of each recall round, and
+//!    [`Ledger::availability`] uses that total to prove a denial (G2).
+//! 5. **Lost in a crash.** The restarted node sends its journal as [`Evidence`] in [`Command::OpenSession`].
+//!    `Ledger::settle_earlier_sessions` in `ledger/crash_settlement.rs` charges each grant up to its
+//!    watermark, and returns the rest to the pool (G4). Without a trustworthy journal the grant is in
+//!    [`Doubt`] until its window ends or [`Command::Resolve`] settles it.
+//!
+//! # Why a crash cannot overspend
+//!
+//! A grant counts against the limit from the moment when it is made, not from the moment when it is reported
+//! (I1). A node that crashes with unreported spending has therefore spent only an amount that no other node
+//! can be granted. Silence never returns that amount to the pool, because a silent node may still be
+//! spending. Only the node's own report or journal does.
+//!
+//! The journal is safe evidence, because a node spends only below a watermark that is already on its disk
+//! (I2). Anything above the watermark was never spent. A journal that is lost, copied or older than the
+//! generation that the ledger last saw releases no such grant. The old session is also fenced, so its late
+//! messages have no effect (I4). A crash can therefore waste budget, but cannot make providers bill more than
+//! the limit (G1, I3).
+//!
+//! There are two deliberate exceptions. An operator can resolve a doubt with too low an amount, and a budget
+//! can opt into [`AutoResolve::AsReportedMayOverspend`].
 
 mod account;
 mod budget;

@@ -1,15 +1,16 @@
-//! What comes of a command. A refusal is an outcome like any other: it is replicated, and the same everywhere.
+//! The results of commands. A rejection is an ordinary outcome, which every replica computes alike.
 //!
-//! The order of variants and fields is a stored format (retries are answered from it): add at the end, never reorder.
+//! The order of variants and fields is a stored format, because retries get the stored outcome. Add at the
+//! end, and never reorder.
 
 use crate::Account;
 use quorate_domain::{Amount, BudgetId, NodeId, PlaceId, Revision, Round, SessionId, Span, Window, ZoneName};
 use serde::{Deserialize, Serialize};
 
-/// What came of a command.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// It was done, and there is nothing to tell.
+    /// The command succeeded and has no result.
     Done,
     /// The budget is stored.
     BudgetStored {
@@ -23,73 +24,74 @@ pub enum Outcome {
         /// Its id; higher than every earlier one.
         session: SessionId,
     },
-    /// The report was taken; one answer to each ask, in order.
+    /// The sync message was applied.
     Synced {
-        /// The answers.
+        /// One response per grant request, in order.
         answers: Vec<GrantResponse>,
     },
-    /// The session is not alive: its node must stop spending at once and open a new one.
+    /// The session is not live. Its node must stop spending at once and open a new session (I4).
     Fenced,
-    /// Nothing was changed.
+    /// The command was rejected.
     Rejected(Rejection),
 }
 
-/// The answer to one ask.
+/// The response to one grant request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GrantResponse {
-    /// What the session holds in the current window after the ask.
+    /// The session's holding in the requested window, after the request.
     Holds {
         /// The budget.
         budget: BudgetId,
-        /// The current window, as the session sees it.
+        /// The window, as the session sees it.
         view: View,
-        /// How long the grant is good for, counted from when the ask was sent; for ever in a lifetime budget.
+        /// The grant's validity, counted from when the request was sent. It is unlimited in a lifetime
+        /// budget.
         valid_for: Span,
-        /// The first round that shows something about the requests of this ask.
+        /// The first recall round that can justify denying the listed requests (G2).
         proves_from: Round,
     },
-    /// The window asked for is over; ask again for this one.
+    /// The requested window is not available. The session should request the current one.
     WindowOver {
         /// The budget.
         budget: BudgetId,
         /// The window that is open now.
         current: Window,
     },
-    /// There is no such budget any more: its subject is free of it.
+    /// The budget was deleted, and no longer limits its subject.
     UnknownBudget {
         /// The budget.
         budget: BudgetId,
     },
 }
 
-/// A window as one session sees it: what it holds there, and how the window is handed out. The newer version counts.
+/// One session's view of a window: its grants and the window's mode. A higher version replaces a lower one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct View {
     /// The window.
     pub window: Window,
     /// Rises with each change of the account.
     pub version: u64,
-    /// Everything granted to the session so far.
+    /// The total granted to the session so far.
     pub granted: Amount,
-    /// Requests of the session that were granted what they need, and how much that is, as far as it mentioned them last.
+    /// The served requests among those that the session last listed, with their amounts.
     pub served: Vec<(PlaceId, Amount)>,
-    /// In central mode: which spell of it, and which round.
+    /// The state of the recall, in central mode.
     pub central: Option<RecallView>,
 }
 
-/// Central mode as one session sees it.
+/// One session's view of a recall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecallView {
-    /// The round with which it began: another number is another spell.
+    /// The first round of this period of central mode. A different value means a different period.
     pub since: Round,
-    /// The round under way, or the latest.
+    /// The current or latest round.
     pub round: Round,
-    /// Whether that round waits for the session's answer.
+    /// Whether that round is waiting for the session's acknowledgement.
     pub is_asked: bool,
 }
 
 impl View {
-    /// The window as this session sees it.
+    /// Returns a session's view of an account.
     #[must_use]
     pub fn of(account: &Account, session: SessionId) -> Self {
         let holding = account.holding(session);
@@ -107,7 +109,7 @@ impl View {
     }
 }
 
-/// Why a command changed nothing.
+/// The reason why a command was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejection {
     /// No budget has this id.
@@ -119,7 +121,7 @@ pub enum Rejection {
     /// There is no budget of this subject, unit and kind to change.
     #[error("there is no budget of this subject, unit and kind to change")]
     BudgetAbsent,
-    /// Somebody else changed the budget first.
+    /// Another writer changed the budget first.
     #[error("budget {budget} is at revision {stored} now; read it again and repeat the change")]
     RevisionMismatch {
         /// The budget.
@@ -141,13 +143,16 @@ pub enum Rejection {
     /// The session still holds grants.
     #[error("session {0} still holds grants; report and return them first")]
     StillHolding(SessionId),
-    /// Only what a dead session holds can be resolved.
+    /// The session is live, and only a dead session's grants can be resolved.
     #[error("session {0} is alive; only the grants of a dead session can be resolved")]
     SessionAlive(SessionId),
-    /// The session never held anything there.
+    /// The session has no grant in doubt in that window.
     #[error("session {0} holds no grant of that budget and window")]
     NothingHeld(SessionId),
-    /// The report contradicts what was granted: more spent and returned than was ever held.
+    /// The session reported more spent and returned than it was granted.
+    ///
+    /// Unlike other rejections, this one takes effect: the session is frozen, and the earlier parts of its
+    /// message stay applied.
     #[error("session {session} reports more of budget {budget} than it was granted; it is frozen")]
     Inconsistent {
         /// The session.
@@ -155,17 +160,18 @@ pub enum Rejection {
         /// The budget.
         budget: BudgetId,
     },
-    /// A dead session cannot have spent that.
+    /// The amount is outside the range that the dead session can have spent.
     #[error("the amount that session {session} spent of that budget must be between {least} and {most}")]
     SpentOutOfRange {
         /// The session.
         session: SessionId,
-        /// It reported as much.
+        /// Its reported spending.
         least: Amount,
-        /// It was granted, and did not return, no more.
+        /// Its unreturned grant.
         most: Amount,
     },
-    /// What a dead session holds of a bucket leaks once it is taken as spent, and it may still spend it.
+    /// The dead session may still spend its grant of a rate limit. Resolving the grant now would let it
+    /// refill too early (I12).
     #[error(
         "session {session} may spend its share of that rate limit for another {left_ms} ms if its node is \
          still running; after that the share counts as spent automatically"
@@ -173,18 +179,18 @@ pub enum Rejection {
     MaySpendYet {
         /// The session.
         session: SessionId,
-        /// How much longer, in milliseconds of log time.
+        /// The remaining wait, in milliseconds of log time.
         left_ms: u64,
     },
-    /// The budget would follow a time zone whose rules nobody told the ledger.
+    /// The ledger has no rules for the budget's time zone.
     #[error("the rules of time zone {0} are not in the ledger yet")]
     UnknownTimeZone(ZoneName),
-    /// A template has made budgets for as many end users as it may.
+    /// A template, or a tenant's share of it, has no slot for another end user.
     #[error("budget {budget} has reached its limit of {most} end users (end_users_max)")]
     TooManyEndUsers {
         /// The template.
         budget: BudgetId,
-        /// How many it may have.
+        /// The template's maximum number of end users.
         most: u32,
     },
 }

@@ -1,74 +1,81 @@
-//! What a request that waits may still hope for. Decided on one replica, without a word to the log.
+//! Decides whether a queued request can still be served, or may be denied (G2).
+//!
+//! This reads one replica and writes nothing to the log.
 
 use crate::{Account, Budget, Ledger, RoundEvidence};
 use quorate_domain::{Amount, BudgetId, PlaceId, Round, SessionId, Span, WindowId};
 
-/// What a request that waits for an amount of a budget may hope for.
+/// The availability of an amount of a budget to a queued request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Availability {
-    /// It is larger than the whole budget.
+    /// The amount exceeds the whole budget.
     TooBig,
-    /// The budget is spent: even if everyone returned everything, it would not be enough.
+    /// The budget is spent. Even the return of all grants would not cover the amount.
     Spent,
-    /// Even if all that live returned everything, it would not be enough: only with what dead sessions hold.
+    /// The amount could be covered only with the grants of dead sessions.
     InDoubt,
-    /// Others hold what it would need. A round has shown that at an instant not enough was unreserved, but for what the
-    /// doubtful hold, who have not answered.
+    /// Other requests hold the amount. A recall round showed that too little was unreserved at one instant,
+    /// apart from these grants.
     Held {
-        /// Granted to sessions about which the round proves nothing.
+        /// The grants of sessions about which the round proves nothing.
         doubtful: Amount,
-        /// Granted to sessions that were dead when it began.
+        /// The grants of other dead sessions.
         lost: Amount,
     },
-    /// Perhaps enough is unreserved, or will be.
+    /// Enough may be unreserved, now or later.
     Open,
 }
 
-/// Where a request stands in line.
+/// The identity of a queued request, for looking it up in the evidence of recall rounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QueuePosition {
     /// The window it waits for.
     pub window: WindowId,
-    /// The first round that shows something about it.
+    /// The first round that can justify denying it.
     pub proves_from: Round,
     /// Its session.
     pub session: SessionId,
-    /// Its name.
+    /// Its id within the session.
     pub id: PlaceId,
 }
 
-/// How long a request waits, and behind whom. Nothing but a bucket fills again meanwhile.
+/// The time that a request may wait, and the demand ahead of it. It matters only for rate limits, which
+/// refill meanwhile.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WaitLimit {
-    /// So long it may wait from any instant after it came.
+    /// The time that the request may wait, counted from any instant after its arrival.
     pub within: Span,
-    /// What those take who are served before it.
+    /// The amount needed by the requests that are served before it.
     pub ahead: Amount,
 }
 
-/// Where the units of a window are, as far as a denial is concerned.
+/// The balances of a window that explain a denial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shortage {
     /// The limit of the budget.
     pub limit: Amount,
-    /// Left in the pool.
+    /// The amount in the pool.
     pub free: Amount,
-    /// Granted to live sessions and not reported as spent: reserved, or on its way back.
+    /// The outstanding grants of live sessions, which may yet be returned.
     pub held: Amount,
-    /// Granted to dead sessions: counted as spent until it is resolved.
+    /// The outstanding grants of dead sessions. They count as spent until they are resolved.
     pub in_doubt: Amount,
-    /// Granted and spent beyond the limit: as much must come back, or leak, before anything is there.
+    /// The amount granted or spent above the limit. It must be returned or refill before anything is
+    /// available.
     pub owed: Amount,
-    /// Of a bucket: what has leaked by the time until which it would be waited. Where others stand before the request, the most
-    /// that can have: what they spend leaks too.
+    /// A rate limit's refill within the request's wait. If other requests are ahead, this is the largest
+    /// possible refill, because their spending refills too.
     pub coming: Amount,
-    /// Of a bucket: how long it takes from now until enough has leaked, if nothing that is held comes back.
+    /// The time until a rate limit has refilled enough, if no grant is returned.
     pub refills_in: Option<Span>,
 }
 
 impl Ledger {
-    /// What a request for `need` may hope for; without its place in line, only what no return can change. True of the instant
-    /// this replica shows.
+    /// Returns the availability of `need`, as of this replica's log index. Returns `None` if the budget does
+    /// not exist.
+    ///
+    /// Without a `position`, recall rounds are ignored, and only a shortage that no return can cure is
+    /// reported.
     #[must_use]
     pub fn availability(
         &self,
@@ -84,7 +91,8 @@ impl Ledger {
         Some((denial.unwrap_or_else(|| self.denial_by_round(&account, need, position)), shortage))
     }
 
-    /// Of a bucket nobody is called hopeless who could be served now, nor who could be served in its turn within its patience.
+    /// Returns a denial that no return by a live session could prevent. A rate limit does not deny a request
+    /// that could be served now, or in queue order within its wait (G2).
     fn certain_denial(&self, need: Amount, ahead: Amount, shortage: &Shortage) -> Option<Availability> {
         if need > shortage.limit {
             return Some(Availability::TooBig);
@@ -94,7 +102,7 @@ impl Ledger {
         let then = all.saturating_add(shortage.coming).saturating_sub(shortage.owed);
         let in_turn = if shortage.coming.is_zero() { need } else { need.saturating_add(ahead) };
         let is_denied = need > now && in_turn > then;
-        // The cause is doubt if the request could be served, now or in its turn, with what dead sessions hold.
+        // The cause is doubt if the grants of dead sessions would cover the request, now or in queue order.
         let with_doubt = all.saturating_add(shortage.in_doubt);
         let is_in_doubt = need <= with_doubt.saturating_sub(shortage.owed)
             || in_turn <= with_doubt.saturating_add(shortage.coming).saturating_sub(shortage.owed);
@@ -145,7 +153,7 @@ impl Ledger {
         }
     }
 
-    /// What dead sessions hold.
+    /// Returns the outstanding grants of dead sessions.
     fn dead_holdings(&self, account: &Account) -> impl Iterator<Item = (SessionId, Amount)> {
         let held = account.holdings().map(|(session, holding)| (session, holding.outstanding()));
         held.filter(|(session, _)| !self.is_live(*session))

@@ -1,4 +1,4 @@
-//! Sessions: one life of one node as a holder of grants.
+//! Sessions. A session is one run of a node as a holder of grants.
 
 pub(crate) mod grants_in_doubt;
 pub(crate) mod journal_evidence;
@@ -8,54 +8,54 @@ use quorate_domain::{Amount, BootId, BudgetId, LogTime, NodeId, SessionId, Windo
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Whether a session may spend.
+/// The state of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SessionState {
-    /// It may.
+    /// It may spend.
     Live,
-    /// It reported the impossible; it gets nothing more and what it holds stays counted as spent.
+    /// It reported more than it was granted. It gets no more grants, and its outstanding ones count as spent.
     Frozen,
-    /// It is gone and left no proof of what it spent; what it holds stays counted as spent until resolved.
+    /// It died without proof of its spending. Its outstanding grants count as spent until they are resolved.
     InDoubt,
 }
 
-/// One life of one node as a holder of grants. A session that ended without doubt is not kept.
+/// One run of a node as a holder of grants. A session that ended without doubt is not kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
     /// The node.
     pub node: NodeId,
-    /// The start of its process.
+    /// The id of the run of the node's process.
     pub boot: BootId,
     /// Whether it may spend.
     pub state: SessionState,
-    /// The highest number of its messages that was heard.
+    /// The highest sequence number of its sync messages so far.
     pub sequence: u64,
-    /// Where it holds something, so that closing a session does not search every budget.
+    /// The windows in which it has requested grants, so that closing it need not search every budget.
     pub holds: BTreeSet<(BudgetId, WindowId)>,
-    /// Log time since which it is in its state.
+    /// The log time at which it entered its state.
     pub since: LogTime,
 }
 
-/// What a start of a node's process has told of its journal.
+/// The watermarks that one process has uploaded before opening its session.
 pub(crate) type Uploaded = BTreeMap<(SessionId, BudgetId, WindowId), Watermark>;
 
-/// What a dead session held of one window, once its doubt has ended.
+/// The key of a dead session's holding whose doubt was resolved without the journal.
 pub(crate) type Unproven = (BudgetId, WindowId, SessionId);
 
-/// What the ledger remembers of a node from session to session.
+/// The state that the ledger keeps for a node across its sessions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
     /// Its latest session.
     pub latest: SessionId,
-    /// The highest generation of its journal heard of; a lower one means that the disk was rolled back.
+    /// The highest journal generation reported. A lower one means that the disk was rolled back.
     pub generation: u64,
-    /// What it told that it has overspent, by budget, since the node was founded: a report that comes again adds nothing.
+    /// The node's total reported overspend by budget. A repeated report therefore adds nothing.
     pub overspent: BTreeMap<BudgetId, Amount>,
-    /// What each start of its process has told of its journal, until one of them opens a session: what an earlier one has told may come
-    /// late.
+    /// The uploaded watermarks, until a process opens a session. They are kept by process, because an earlier
+    /// process's upload may arrive late.
     pub(crate) told: BTreeMap<BootId, Uploaded>,
-    /// Of what its dead sessions held and was settled without the word of its journal: how much went beyond grants, as far as was known.
-    /// The journal may know of more, and tells it when the node opens its next session.
+    /// The known overrun of each holding that was resolved without the journal. The journal may show more
+    /// when the node opens its next session.
     pub(crate) unproven: BTreeMap<Unproven, Amount>,
 }

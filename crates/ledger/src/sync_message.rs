@@ -5,106 +5,120 @@
 use quorate_domain::{Amount, BudgetId, PlaceId, Round, SessionId, WindowId};
 use serde::{Deserialize, Serialize};
 
-/// So many requests of one session stand in the line of one window; the session keeps the others in its own.
+/// The maximum number of one session's requests in a window's queue. The session keeps any others in its
+/// local queue.
 pub const QUEUE_ENTRIES_MAX: usize = 64;
 
-/// Spending of one session, cumulative since the session began, and its wishes. Duplicates and old copies are harmless:
-/// of reports the larger number counts, and wishes count once.
+/// A session's sync message: its cumulative spending and its grant requests.
+///
+/// Duplicates and old copies are harmless. The larger of two reported totals counts, and a grant request is
+/// applied only once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sync {
-    /// The session that speaks. One that was fenced is answered [`crate::Outcome::Fenced`].
+    /// The sender. A session that is not live gets [`crate::Outcome::Fenced`].
     pub session: SessionId,
-    /// Rises with each message of the session. Wishes of one that comes after a higher number are not heard.
+    /// A number that rises with each message of the session. The grant requests and recall acknowledgements
+    /// of a repeated or overtaken message are not applied.
     pub sequence: u64,
-    /// How far the journal of the node has come, in [`Evidence::Intact`]'s numbers: an older disk is known by it.
+    /// The generation of the node's journal, as in [`crate::Evidence::Intact`]. It lets the ledger detect a
+    /// rolled-back disk.
     pub generation: u64,
-    /// What was spent and given back.
+    /// The amounts spent and returned.
     pub reports: Vec<SpendingReport>,
-    /// What is wanted. Answered one by one, in this order.
+    /// The grant requests. Each gets one response, in this order.
     pub asks: Vec<GrantRequest>,
-    /// What was spent without grants.
+    /// The amounts spent without a grant.
     pub overspent: Vec<Overspent>,
 }
 
-/// What a node spent of a budget without a grant, for keys that may, while it reached no majority.
+/// A node's overspend on one budget: spending without a grant, for keys that allow it, while the node had no
+/// quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Overspent {
     /// The budget.
     pub budget: BudgetId,
-    /// Since the node was founded, in all its sessions. It counts in the window that is open when the ledger hears of it.
+    /// The total over all sessions of the node. An increase counts in the window that is open when it is
+    /// reported.
     pub total: Amount,
 }
 
-/// What a session spent in one window of one budget.
+/// A session's cumulative spending in one window of one budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpendingReport {
     /// The budget.
     pub budget: BudgetId,
     /// The window in which the spending was reserved.
     pub window: WindowId,
-    /// Settled since the session began.
+    /// The amount settled since the session began.
     pub used: Amount,
-    /// Given back since the session began.
+    /// The amount returned since the session began.
     pub returned: Amount,
-    /// Billed beyond what was reserved since the session began: a provider broke its own limit.
+    /// The amount billed above reservations since the session began.
     pub overrun: Amount,
-    /// In central mode: the round that is answered with this report.
+    /// The acknowledgement of a recall round, in central mode.
     pub heard: Option<RecallAck>,
 }
 
-/// The answer to a round: nothing is unreserved here that is not in `returned`, and nothing will be spent that was not
-/// granted to a request by name.
+/// A session's acknowledgement of a recall round.
+///
+/// It promises that the report's `returned` includes every unreserved amount, and that the session will spend
+/// only grants designated for its queued requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecallAck {
     /// The round.
     pub round: Round,
-    /// Everything granted to the session, as far as it knew. If there is more, the answer does not count.
+    /// The total granted to the session, as far as it knew. If the ledger has granted more, the
+    /// acknowledgement does not count.
     pub granted: Amount,
 }
 
-/// A wish for grants. A request is granted what it needs once, however often it is mentioned.
+/// A session's request for a grant. A queued request is granted its need once, however often it is listed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GrantRequest {
     /// The budget.
     pub budget: BudgetId,
-    /// The window the node has an account for; `None` if it has none and takes the current one.
+    /// The window of the node's account. `None` means that the node has no account and takes the current
+    /// window.
     pub window: Option<WindowId>,
-    /// All requests of the session that wait for this budget, first come first, up to [`crate::QUEUE_ENTRIES_MAX`]. In line
-    /// are these and no others.
+    /// The session's requests that are queued for this budget, in order, up to [`QUEUE_ENTRIES_MAX`]. The
+    /// list replaces the session's earlier one.
     pub places: Vec<QueueEntry>,
-    /// Welcome beyond their needs, as a target for everything granted so far; as far as the ledger sees fit.
+    /// A target for the total granted to the session, including extra for later requests. The ledger may
+    /// grant less.
     pub want: Amount,
-    /// Whether proof is needed that nothing is left.
+    /// Whether the session needs a recall round.
     pub urgency: Urgency,
 }
 
-/// How much a session needs proof that nothing unreserved is left.
+/// A session's need for a recall round, which would prove that too little is unreserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Urgency {
-    /// Its requests have patience.
+    /// No new round is needed.
     #[default]
     CanWait,
-    /// The patience of a request is over: a round should begin.
+    /// A request's wait timeout has expired, so a round should begin.
     Proof,
-    /// The same, and this round was waited for in vain: another one should begin without those who do not answer.
+    /// Like [`Urgency::Proof`], but this round has timed out. Another should begin, and the holders that did
+    /// not acknowledge count as silent.
     Overdue(Round),
 }
 
-/// A request in line, as its session names it.
+/// A queued request, as its session describes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueEntry {
-    /// Its name.
+    /// The request's id within its session.
     pub id: PlaceId,
-    /// What it needs: less is of no use to it now.
+    /// The least that the request accepts for now.
     pub need: Amount,
-    /// What it takes if there is so much.
+    /// The amount that it takes if the pool has that much.
     pub most: Amount,
-    /// Its patience is over: it goes ahead of all who may still wait, to be served or refused now.
+    /// Whether its wait timeout has expired. A last call goes ahead of all other requests, to be served or
+    /// denied now.
     pub is_last_call: bool,
 }
 
 impl QueueEntry {
-    /// What it takes of so much: nothing, if that is less than it needs.
+    /// Returns the amount to grant from `pool`, or `None` if the pool is below the request's need (I13).
     pub(crate) fn grant_from(&self, pool: Amount) -> Option<Amount> {
         (self.need <= pool).then(|| self.most.max(self.need).min(pool))
     }

@@ -1,6 +1,7 @@
 //! A sorted map for a few large entries.
 //!
-//! A `BTreeMap` allocates room for eleven entries at once, and most budgets have one account with one holding.
+//! A `BTreeMap` allocates room for eleven entries at once, and most budgets have one account with one
+//! holding.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;

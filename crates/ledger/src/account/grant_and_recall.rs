@@ -7,19 +7,20 @@ use super::{Account, Mode, Terms};
 use crate::{GrantRequest, Holding, QueueEntry, Urgency};
 use quorate_domain::{Amount, SessionId};
 
-/// Part of the pool that one grant may take beyond its need: half, shared among the holders. Grants so shrink
-/// geometrically towards exhaustion (guided self-scheduling) instead of leaving everything with the first to ask.
+/// Beyond its need, a grant takes at most half of the pool, divided among the holders. Grants therefore
+/// shrink geometrically as the budget runs out (guided self-scheduling), and the first session to ask cannot
+/// take it all.
 const SHARE_OF_POOL: u64 = 2;
 
-/// A pool whose fair share covers fewer requests than this is handed out request by request.
+/// Central mode begins when the fair share covers fewer requests than this.
 const CENTRAL_BELOW_REQUESTS: u64 = 2;
 
-/// And goes back to grants when the fair share covers this many, so that the mode does not flap.
+/// Grant mode resumes when the fair share covers this many requests. The gap keeps the mode from flapping.
 const GRANT_FROM_REQUESTS: u64 = 4;
 
 impl Account {
-    /// Grants what the session's requests need, or puts them in line; and what is welcome beyond it, as far as it is
-    /// fair.
+    /// Grants enough for the session's queued requests, plus the extra that it wants, up to its fair share.
+    /// In central mode, queues the requests instead.
     pub(crate) fn request_grant(&mut self, session: SessionId, request: &GrantRequest, terms: &Terms<'_>) {
         self.clear_silent(session);
         self.forget_served(session, request);
@@ -27,7 +28,8 @@ impl Account {
         self.choose_mode(session, &new, terms);
         match &self.mode {
             Mode::Grant => self.grant(session, &new, request.want, terms),
-            // Who was served in grant mode, and waits still, waits like everybody.
+            // Recompute the list, because a recall voids the grants to requests that were served in grant
+            // mode.
             Mode::Central(_) => self.line.update(session, &self.unserved(session, request)),
         }
         self.advance(terms);
@@ -39,7 +41,8 @@ impl Account {
         let known = self.holdings.get(&session).cloned().unwrap_or_default();
         let need = sum_of(new);
         let fair = self.fair_share(session, terms);
-        // The want is a target for everything granted so far, so that a repeated ask grants nothing twice.
+        // `want` is a target for the total granted, so a repeated request is not granted twice. The cap at
+        // `left` keeps the grant within the pool, and `choose_mode` has checked that the need fits (G1).
         let left = self.free(terms.limit).saturating_sub(need);
         let extra = want.saturating_sub(known.granted).saturating_sub(need).min(fair).min(left);
         let mut holding =
@@ -48,7 +51,7 @@ impl Account {
         self.replace(session, &known, holding);
     }
 
-    /// Grants to the first in line what they need, as long as the pool has it.
+    /// Grants to queued requests in order, until the pool cannot cover the next one (L3).
     pub(super) fn serve_queue(&mut self, terms: &Terms<'_>) {
         let Some(since) = self.central().map(RecallState::since) else { return };
         while let Some(served) = self.next_in_queue()
@@ -59,15 +62,15 @@ impl Account {
             let mut holding = Holding { granted: known.granted.saturating_add(amount), ..known.clone() };
             holding.served.insert(served.place.id, amount);
             if known.outstanding().is_zero() {
-                // It had nothing to spend by itself; with this grant it learns of central mode.
+                // The session had no grant to spend locally, and it learns of the recall with this one.
                 holding.heard = holding.heard.max(since);
             }
             self.replace(served.session, &known, holding);
         }
     }
 
-    /// Whose turn it is: nobody may be waiting any more for what would be granted to a silent session, and who cannot be met
-    /// holds up nobody.
+    /// Returns the next request to serve. Requests of silent sessions are skipped, because they may be gone.
+    /// Denied requests are skipped so that they block no others (L3).
     fn next_in_queue(&self) -> Option<QueuedRequest> {
         self.line.all().find(|queued| !self.is_skipped(queued.session, &queued.place)).copied()
     }
@@ -77,7 +80,7 @@ impl Account {
         self.line.all().all(|queued| is_silent(queued.session))
     }
 
-    /// Whether those behind a request in line are served before it.
+    /// Returns whether later requests may overtake this one.
     fn is_skipped(&self, session: SessionId, entry: &QueueEntry) -> bool {
         self.central().is_some_and(|central| central.is_silent(session) || central.has_denied(session, entry))
     }
@@ -89,7 +92,8 @@ impl Account {
         request.places.iter().filter(|entry| !is_served(entry)).copied().collect()
     }
 
-    /// What a session does not mention any more it knows of, or has no use for.
+    /// Forgets served requests that the session no longer lists. It has either seen their grants or no longer
+    /// needs them.
     fn forget_served(&mut self, session: SessionId, request: &GrantRequest) {
         if let Some(holding) = self.holdings.get_mut(&session) {
             holding.served.retain(|served, _| request.places.iter().any(|entry| entry.id == *served));
@@ -123,8 +127,8 @@ impl Account {
         }
     }
 
-    /// The mode changes. What was granted to requests by name in one mode means nothing in the other: there it is part
-    /// of a grant that anybody may have spent from.
+    /// Forgets which requests were served, when the mode changes. In grant mode their amounts are part of a
+    /// slice that any request may have spent.
     fn forget_all_served(&mut self) {
         self.holdings.values_mut().for_each(|holding| holding.served.clear());
     }
@@ -133,7 +137,7 @@ impl Account {
         self.forget_all_served();
         self.last_round = self.next_round();
         let (free, holders) = (self.free(terms.limit), self.holders(terms));
-        // The line begins with central mode.
+        // The queue is empty in grant mode, so the first snapshot is too.
         self.mode =
             Mode::Central(RecallState::begin(self.last_round, free, &holders, QueueSnapshot::default()));
     }
@@ -159,7 +163,8 @@ impl Account {
         }
     }
 
-    /// Sessions that may have something unreserved: whoever has reported and returned everything has not.
+    /// Returns the live sessions with an outstanding grant. No other live session can have an unreserved
+    /// amount.
     fn holders(&self, terms: &Terms<'_>) -> Vec<Holder> {
         let holding = |(session, holding): (&SessionId, &Holding)| Holder {
             session: *session,

@@ -1,34 +1,37 @@
-//! What one session was granted in one window, and what became of it.
+//! One session's grants, spending and returns in one window.
 
 use quorate_domain::{Amount, PlaceId, Round};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What one session was granted in one window, and what became of it. The amounts only rise (I4).
+/// One session's totals in one window. The amounts only rise (I4).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holding {
-    /// Handed to the session.
+    /// The amount granted to the session.
     pub granted: Amount,
-    /// Reported as spent.
+    /// The amount reported as spent.
     pub used: Amount,
-    /// Given back to the pool.
+    /// The amount returned to the pool.
     pub returned: Amount,
-    /// Billed beyond what was reserved.
+    /// The amount billed above reservations.
     pub overrun: Amount,
-    /// The latest round that the session has answered: it knows that the window is handed out request by request.
+    /// The latest recall round that the session has acknowledged. It shows whether the session knows of the
+    /// current recall.
     pub heard: Round,
-    /// Requests that were granted what they needed, and how much that was, until the session stops mentioning them.
+    /// The queued requests that were served, with their amounts. An entry stays until the session stops
+    /// listing the request.
     pub served: BTreeMap<PlaceId, Amount>,
 }
 
 impl Holding {
-    /// Granted, and neither reported as spent nor given back. Counted as spent until it is.
+    /// Returns the amount granted and neither reported as spent nor returned. It counts against the limit
+    /// (I3), and falls to zero once the session has reported and returned everything (I5).
     #[must_use]
     pub fn outstanding(&self) -> Amount {
         self.kept().saturating_sub(self.used)
     }
 
-    /// Granted and not given back: what the holding takes out of the pool.
+    /// Returns the amount granted and not returned, which the holding takes out of the pool.
     pub(crate) fn kept(&self) -> Amount {
         self.granted.saturating_sub(self.returned)
     }
@@ -37,7 +40,7 @@ impl Holding {
         self.used.checked_add(self.returned).is_some_and(|gone| gone <= self.granted)
     }
 
-    /// Whether the session never had anything to do with the window.
+    /// Returns whether the holding records nothing at all.
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }

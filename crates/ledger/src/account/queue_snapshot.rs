@@ -1,12 +1,13 @@
-//! Whose turn it was when a round began: what those who stood before a request in line would have left for it.
+//! The queue at the start of a recall round, which bounds the amount left for each request (G2).
 //!
-//! A request is not turned away wrongly because something was unreserved that others had come for before it.
+//! A denial is justified even if something was unreserved, as long as requests ahead in the queue would have
+//! taken it.
 
 use crate::account::request_queue::RequestQueue;
 use quorate_domain::{Amount, PlaceId, SessionId};
 use serde::{Deserialize, Serialize};
 
-/// The last calls in line at one instant, in their order. Those who may still wait stand behind all of them.
+/// The last calls in the queue at one instant, in order. All other requests are behind them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueSnapshot(Vec<LastCall>);
 
@@ -18,7 +19,7 @@ struct LastCall {
 }
 
 impl LastCall {
-    /// What it leaves of no more than `left`.
+    /// Returns the most that this request can leave, if at most `left` is available.
     fn remainder_of(&self, left: Amount) -> Amount {
         match left.checked_sub(self.need) {
             Some(rest) => rest.max(self.need.saturating_sub(Amount::new(1))),
@@ -28,7 +29,7 @@ impl LastCall {
 }
 
 impl QueueSnapshot {
-    /// As the line stands now, those of silent sessions apart.
+    /// Takes a snapshot of the queue, without the requests of silent sessions.
     pub(crate) fn of(queue: &RequestQueue, is_silent: impl Fn(SessionId) -> bool) -> Self {
         let calls = queue.all().take_while(|queued| queued.place.is_last_call);
         let snapshot = calls.filter(|queued| !is_silent(queued.session)).map(|queued| LastCall {
@@ -39,16 +40,17 @@ impl QueueSnapshot {
         Self(snapshot.collect())
     }
 
-    /// The most that those who stood before a request can have left of what was there, if that was `at_most`.
+    /// Returns the most that the requests ahead of this one can have left, if at most `at_most` was
+    /// unreserved.
     ///
-    /// How much was there is not known, but for that bound. Where it was less than the next one needs, that one took
-    /// nothing, and all of it was left: so one that is too large takes nobody down with it.
+    /// Only the bound is known, not the true amount. If the true amount was below a request's need, that
+    /// request took nothing. So a request that is too large causes no denial of those behind it.
     #[must_use]
     pub fn left_for(&self, session: SessionId, id: PlaceId, at_most: Amount) -> Amount {
         self.before(session, id).iter().fold(at_most, |left, call| call.remainder_of(left))
     }
 
-    /// Those who stood here for whom too little was left, each with how much that was at most.
+    /// Returns the requests for which too little was left, each with the most that was left for it.
     pub(crate) fn denied(&self, at_most: Amount) -> impl Iterator<Item = ((SessionId, PlaceId), Amount)> {
         let left = self.0.iter().scan(at_most, |left, call| {
             let before = *left;
@@ -59,7 +61,8 @@ impl QueueSnapshot {
         denied.map(|(call, left)| ((call.session, call.id), left))
     }
 
-    /// One that the session had not mentioned, or that had patience still, stood behind those that it had.
+    /// Returns the last calls ahead of a request. A request that is not in the snapshot, because it was
+    /// unlisted or not yet a last call, is behind the earlier last calls of its own session.
     fn before(&self, session: SessionId, id: PlaceId) -> &[LastCall] {
         let itself = self.0.iter().position(|call| (call.session, call.id) == (session, id));
         let own = |call: &LastCall| call.session == session && call.id < id;

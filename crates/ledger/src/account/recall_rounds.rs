@@ -1,14 +1,19 @@
-//! Central mode: a budget near exhaustion is handed out request by request, and a denial needs proof.
+//! Recall rounds, which collect unused grants and prove that a denial is justified (G2).
 //!
-//! What is unreserved at an instant is spread over the cluster: in the pool, in grants that nobody uses, in refunds on
-//! their way. A *round* collects it. It begins with an entry of the log; every holder that applies the entry gives back
-//! whatever it does not need for a request that was granted to it by name, and answers. Holders in central mode admit
-//! nothing by themselves, so what was unreserved at the first answer has all arrived in the pool by the last one: it is
-//! at most what was in the pool when the round began, and what arrived since from those who had not answered yet. That
-//! sum is the [`RoundTotal`].
+//! Near exhaustion a budget is in central mode, and the ledger grants request by request. At any instant the
+//! unreserved amount is spread over the pool, unused grants and refunds in transit. A *round* collects it:
 //!
-//! A holder that had not heard of central mode when the round began may have spent from its grant meanwhile, unseen:
-//! such a round proves nothing about it, and the next one does. (G2 in docs/quotas.md.)
+//! 1. The round begins with a log entry.
+//! 2. Each holder that applies the entry returns everything that is not reserved or designated for a queued
+//!    request, and acknowledges the round.
+//! 3. Holders in central mode admit no request on their own. So everything that was unreserved at the first
+//!    acknowledgement has reached the pool by the last one.
+//!
+//! That amount is at most the pool at the start of the round, plus the later returns of holders that had not
+//! yet acknowledged. This sum is the [`RoundTotal`].
+//!
+//! A holder that did not know of the recall when the round began may have spent from its grant in the
+//! meantime. The round proves nothing about that holder, but the next round does.
 
 use crate::QueueEntry;
 use crate::account::queue_snapshot::QueueSnapshot;
@@ -16,89 +21,89 @@ use quorate_domain::{Amount, PlaceId, Round, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The state of a window that is handed out request by request.
+/// The state of a window in central mode: its current recall round and the result of the last complete one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecallState {
-    /// The first round of this spell of central mode.
+    /// The first round of this period of central mode.
     since: Round,
-    /// The round under way, or the latest.
+    /// The current or latest round.
     round: Round,
-    /// In the pool when the round began, and returned to it since by those who had not answered yet.
+    /// The pool at the start of the round, plus later returns from holders that had not acknowledged or are
+    /// unproven.
     arrived: Amount,
-    /// Those who have not answered the round, and what they held when it began.
+    /// The holders that have not acknowledged the round, with their outstanding grants at its start.
     unanswered: BTreeMap<SessionId, Amount>,
-    /// Those about whom the round proves nothing, and what they held when it began: they did not know of central mode
-    /// then, or died since.
+    /// The holders about which the round proves nothing, with their outstanding grants at its start. They did
+    /// not know of the recall then, or have died since.
     unproven: BTreeMap<SessionId, Amount>,
-    /// Who stood in line when it began.
+    /// The last calls that were queued when the round began.
     turns: QueueSnapshot,
-    /// Somebody wants another round after this one.
+    /// Whether a session has requested another round after this one.
     is_called: bool,
-    /// What the latest round that is complete has shown.
+    /// The result of the latest complete round.
     tally: Option<Box<RoundTotal>>,
-    /// Those in line for whom the latest round has left too little, and how much that was at most.
+    /// The queued requests for which the latest round left too little, with the most that it left for each.
     denied: BTreeMap<(SessionId, PlaceId), Amount>,
-    /// Those who kept a round waiting in vain, and have said nothing since: nothing is granted to their requests, which
-    /// nobody may wait for any more.
+    /// The sessions that missed a round and have not synced since. Their requests get no grants, because they
+    /// may be gone.
     silent: BTreeSet<SessionId>,
 }
 
-/// What a round has shown: at an instant after it began, no more than this was unreserved in the whole cluster, but for
-/// what the doubtful hold.
+/// The result of a complete recall round: a bound on the amount that was unreserved in the whole cluster at
+/// one instant after the round began.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoundTotal {
     /// The round.
     pub round: Round,
-    /// No more than this was unreserved.
+    /// The bound. It excludes the grants of the `doubtful` sessions.
     pub at_most: Amount,
-    /// Sessions about which the round proves nothing, and what they held when it began.
+    /// The sessions about which the round proves nothing, with their outstanding grants at its start.
     pub doubtful: BTreeMap<SessionId, Amount>,
-    /// Who stood in line when it began.
+    /// The last calls that were queued when the round began.
     pub turns: QueueSnapshot,
 }
 
-/// What is known of an instant while a round was under way.
+/// The evidence of a complete or partial recall round about one instant during that round.
 #[derive(Clone, Copy, Debug)]
 pub struct RoundEvidence<'a> {
-    /// No more than this was unreserved, but for what the doubtful hold.
+    /// The most that was unreserved, excluding the grants of doubtful sessions.
     pub at_most: Amount,
     turns: &'a QueueSnapshot,
     doubtful: [&'a BTreeMap<SessionId, Amount>; 2],
 }
 
 impl RoundEvidence<'_> {
-    /// The most that was unreserved and not owed to those who stood in line before a request.
+    /// Returns the most that was unreserved and not owed to requests ahead of this one.
     #[must_use]
     pub fn left_for(&self, session: SessionId, id: PlaceId) -> Amount {
         self.turns.left_for(session, id, self.at_most)
     }
 
-    /// Sessions about which nothing is shown, and what they held.
+    /// Returns the sessions that the evidence does not cover, with their outstanding grants.
     pub fn doubtful(&self) -> impl Iterator<Item = (SessionId, Amount)> {
         let [first, second] = self.doubtful;
         let more = second.iter().filter(|(session, _)| !first.contains_key(session));
         first.iter().chain(more).map(|(session, held)| (*session, *held))
     }
 
-    /// Whether nothing is shown about a session.
+    /// Returns whether the evidence does not cover this session.
     #[must_use]
     pub fn is_doubtful(&self, session: SessionId) -> bool {
         self.doubtful.iter().any(|sessions| sessions.contains_key(&session))
     }
 }
 
-/// A session that holds something when a round begins.
+/// A session with an outstanding grant at the start of a round.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Holder {
     pub(crate) session: SessionId,
-    /// The latest round it has answered.
+    /// The latest round that it has acknowledged.
     pub(crate) heard: Round,
-    /// What it holds.
     pub(crate) outstanding: Amount,
 }
 
 impl RecallState {
-    /// Begins central mode, with its first round.
+    /// Begins central mode and its first recall round.
     pub(crate) fn begin(round: Round, free: Amount, holders: &[Holder], snapshot: QueueSnapshot) -> Self {
         let mut central = Self {
             since: round,
@@ -116,43 +121,43 @@ impl RecallState {
         central
     }
 
-    /// The first round of this spell of central mode.
+    /// Returns the first round of this period of central mode.
     #[must_use]
     pub const fn since(&self) -> Round {
         self.since
     }
 
-    /// The round under way, or the latest.
+    /// Returns the current or latest round.
     #[must_use]
     pub const fn round(&self) -> Round {
         self.round
     }
 
-    /// Who has not answered it.
+    /// Returns the holders that have not acknowledged the round.
     pub fn unanswered(&self) -> impl Iterator<Item = SessionId> {
         self.unanswered.keys().copied()
     }
 
-    /// Whether the round under way waits for an answer of this session.
+    /// Returns whether the round is waiting for this session's acknowledgement.
     #[must_use]
     pub fn awaits_ack(&self, session: SessionId) -> bool {
         self.unanswered.contains_key(&session)
     }
 
-    /// Whether the round waits for answers.
+    /// Returns whether the round is waiting for any acknowledgement.
     #[must_use]
     pub fn is_under_way(&self) -> bool {
         !self.is_complete()
     }
 
-    /// Whether another round begins as soon as this one is complete.
+    /// Returns whether another round will begin as soon as this one completes.
     #[must_use]
     pub const fn is_called(&self) -> bool {
         self.is_called
     }
 
-    /// What is known of instants after the beginning of round `from`: by the latest round that is complete, and by the
-    /// one under way.
+    /// Returns the evidence of the latest complete round and of the round in progress, omitting rounds before
+    /// `from`.
     pub fn evidence_from(&self, from: Round) -> impl Iterator<Item = RoundEvidence<'_>> {
         let complete = self.tally.as_ref().filter(|total| total.round >= from).map(|total| RoundEvidence {
             at_most: total.at_most,
@@ -167,39 +172,44 @@ impl RecallState {
         complete.into_iter().chain(so_far)
     }
 
-    /// Whether the latest round that ended has shown that a request cannot be met, but for what silent sessions hold. It is told so,
-    /// and nobody behind it waits until it has heard it.
+    /// Returns whether the last round to end showed that a request cannot be served, apart from the grants of
+    /// silent sessions. Its node will deny it, and later requests need not wait for that (L3).
     pub(crate) fn has_denied(&self, session: SessionId, entry: &QueueEntry) -> bool {
         self.denied.get(&(session, entry.id)).is_some_and(|left| entry.need > *left)
     }
 
-    /// The round has ended. If nobody was unaware of central mode, who gave no answer is all that is not known. Otherwise it
-    /// judges nobody: whom an earlier one denied would never hear of it, now that this one's tally is told.
+    /// Records the requests that the ending round denies.
+    ///
+    /// If no holder is unproven, only the missing acknowledgements are unknown. Otherwise the round denies no
+    /// request. It also clears earlier denials, because its total replaces the evidence from which their
+    /// nodes would learn of them.
     fn record_denials(&mut self) {
         let is_conclusive = self.unproven.is_empty();
         self.denied = if is_conclusive { self.turns.denied(self.arrived).collect() } else { BTreeMap::new() };
     }
 
-    /// Whether a session kept a round waiting in vain, and has said nothing since.
+    /// Returns whether a session missed a round and has not synced since.
     #[must_use]
     pub fn is_silent(&self, session: SessionId) -> bool {
         self.silent.contains(&session)
     }
 
-    /// A session says something. If it was silent, what it holds may be there for those who were denied without it.
+    /// Records that a session has synced. If it was silent, its grant may now serve requests that were denied
+    /// without it.
     pub(crate) fn clear_silent(&mut self, session: SessionId) {
         if self.silent.remove(&session) {
             self.denied.clear();
         }
     }
 
-    /// The pool grew by this much.
     pub(crate) fn add_unreserved(&mut self, amount: Amount) {
         self.arrived = self.arrived.saturating_add(amount);
     }
 
-    /// A session that held so much has ended. Rounds that counted it as in doubt show nothing any more: whether it turned out to be
-    /// spent or was taken to be, it may have been unreserved all the time, and no denial could name it now.
+    /// Records that `amount` of a dead session's grant is no longer in doubt.
+    ///
+    /// Rounds that counted it as lost no longer prove anything. It may have been unreserved all along, even
+    /// if it is now charged as spent, and a denial could no longer report it as doubtful.
     pub(crate) fn settle_session(&mut self, session: SessionId, amount: Amount) {
         if amount.is_zero() {
             return;
@@ -212,23 +222,25 @@ impl RecallState {
         }
     }
 
-    /// This much came back to the pool from a session. Whoever has answered had nothing unreserved then, so that what
-    /// comes back from it later was reserved at the first answer, or was in the pool.
+    /// Counts a session's return towards the round, unless the session has validly acknowledged. Such a
+    /// session had nothing unreserved, so its later returns were reserved or in the pool at the first
+    /// acknowledgement.
     pub(crate) fn count_return(&mut self, session: SessionId, amount: Amount) {
         if self.unanswered.contains_key(&session) || self.unproven.contains_key(&session) {
             self.add_unreserved(amount);
         }
     }
 
-    /// A session answers a round. `is_complete`: it knew of everything that was granted to it.
+    /// Records a session's acknowledgement of the current round. It counts only if `is_complete`, which means
+    /// that the session knew of all its grants.
     pub(crate) fn acknowledge(&mut self, session: SessionId, round: Round, is_complete: bool) {
         if is_complete && round == self.round {
             self.unanswered.remove(&session);
         }
     }
 
-    /// A session is dead: no answer is to be expected of it. The round proves nothing about what it held, which may have
-    /// been unreserved when it began; the next round begins without it.
+    /// Stops waiting for a dead session. The round proves nothing about its grant, which may have been
+    /// unreserved at the start. The next round begins without the session.
     pub(crate) fn drop_session(&mut self, session: SessionId) {
         self.silent.remove(&session);
         if let Some(held) = self.unanswered.remove(&session) {
@@ -236,7 +248,8 @@ impl RecallState {
         }
     }
 
-    /// Somebody wants a round that begins after now; `overdue` is one that was waited for in vain.
+    /// Requests a round that begins after now. If `overdue` is the current round, gives up on it and marks
+    /// the holders that it awaits as silent (L2).
     pub(crate) fn request_round(&mut self, overdue: Option<Round>) -> RoundStart {
         if self.is_complete() {
             return RoundStart::BeginNow;
@@ -250,7 +263,7 @@ impl RecallState {
         RoundStart::AfterThis
     }
 
-    /// Takes down what a complete round has shown. `true` if another one should begin now.
+    /// Records the total of a complete round. Returns whether another round should begin now.
     pub(crate) fn conclude(&mut self) -> bool {
         if !self.is_complete() {
             return false;
@@ -285,7 +298,7 @@ impl RecallState {
     }
 }
 
-/// When a round that was called for begins.
+/// The time at which a requested round begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RoundStart {
     BeginNow,

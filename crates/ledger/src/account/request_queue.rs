@@ -1,20 +1,20 @@
-//! The line of a window: requests of all nodes that wait for what comes back, first come first served.
+//! The queue of one window in central mode. It serves the requests of all nodes in order of arrival (L3).
 
 use crate::QueueEntry;
 use quorate_domain::{PlaceId, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 
-/// A request in line, and whose it is.
+/// A queued request and its session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct QueuedRequest {
     pub(crate) session: SessionId,
     pub(crate) place: QueueEntry,
-    /// Who came earlier has a lower number.
+    /// The position in the order of arrival.
     arrival: u64,
 }
 
-/// The line.
+/// The queued requests: last calls first, and otherwise in order of arrival.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RequestQueue {
     arrivals: u64,
@@ -34,7 +34,8 @@ impl RequestQueue {
         self.waiting.retain(|queued| queued != served);
     }
 
-    /// The session's requests in line are these and no others. Who stands in line already keeps the place.
+    /// Replaces a session's queued requests with `entries`. A request that is already queued keeps its order
+    /// of arrival.
     pub(crate) fn update(&mut self, session: SessionId, entries: &[QueueEntry]) {
         let mut listed: BTreeMap<PlaceId, QueueEntry> =
             entries.iter().map(|entry| (entry.id, *entry)).collect();
@@ -53,7 +54,7 @@ impl RequestQueue {
         self.waiting.make_contiguous().sort_by_key(order);
     }
 
-    /// Of the session's requests in line only these are there still.
+    /// Removes the session's requests that are not in `entries`.
     pub(crate) fn retain(&mut self, session: SessionId, entries: &[QueueEntry]) {
         let is_present = |queued: &QueuedRequest| entries.iter().any(|entry| entry.id == queued.place.id);
         self.waiting.retain(|queued| queued.session != session || is_present(queued));

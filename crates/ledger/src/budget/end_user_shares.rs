@@ -1,11 +1,12 @@
-//! Counts the end users that each team or user has brought to a template, so that none takes all its slots.
+//! Counts each team's or user's copies of a template, so that no tenant takes all of its slots.
 
 use crate::Template;
 use quorate_domain::{BudgetId, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A tenant gets a slot while it holds fewer than this many times the free ones. Alone, it reaches three quarters.
+/// A tenant gets a slot while it holds fewer than this many times the free ones. Alone, it reaches three
+/// quarters.
 const HELD_PER_FREE_SLOT: usize = 3;
 
 /// A template and a tenant.

@@ -1,31 +1,32 @@
-//! A template: a budget of which nothing is spent, from which each end user of an organisation has one of his own.
+//! End-user templates. A template is a budget that is never spent from, and each end user of its organisation
+//! gets a copy.
 
 use quorate_domain::{BudgetId, LogTime};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-/// For so many end users a template makes budgets, if it says nothing.
+/// The default maximum number of end users per template.
 pub const END_USERS_MAX_DEFAULT: u32 = 10_000;
 
-/// So many made budgets are looked at in turn, whenever one is made: whether they can be forgotten.
+/// The number of copies that are checked for eviction each time an end user is provisioned.
 const EVICTION_BATCH: usize = 64;
 
-/// What a template has made.
+/// The state of a template: its copies and their maximum number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Template {
     end_users_max: u32,
     made: BTreeSet<BudgetId>,
-    /// The last that was looked at.
+    /// The last copy that was checked for eviction.
     looked_at: BudgetId,
 }
 
-/// Where a budget comes from that nobody wrote.
+/// The origin of a budget that was copied from a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     /// The template.
     pub template: BudgetId,
-    /// When it was made.
+    /// The time of the copy.
     pub since: LogTime,
 }
 
@@ -34,24 +35,23 @@ impl Template {
         Self { end_users_max, made: BTreeSet::new(), looked_at: BudgetId::new(0) }
     }
 
-    /// For how many end users it makes budgets at most.
+    /// Returns the maximum number of copies.
     #[must_use]
     pub const fn end_users_max(&self) -> u32 {
         self.end_users_max
     }
 
-    /// The budgets made from it.
+    /// Returns the budgets copied from the template.
     #[must_use]
     pub const fn copies(&self) -> &BTreeSet<BudgetId> {
         &self.made
     }
 
-    /// Whether it makes no more.
     pub(crate) fn is_full(&self) -> bool {
         self.free_slots() == 0
     }
 
-    /// Returns for how many more end users it makes budgets.
+    /// Returns the number of further copies allowed.
     pub(crate) fn free_slots(&self) -> usize {
         usize::try_from(self.end_users_max).unwrap_or(usize::MAX).saturating_sub(self.made.len())
     }
@@ -68,7 +68,7 @@ impl Template {
         self.made.remove(&budget);
     }
 
-    /// Those whose turn it is to be looked at.
+    /// Returns the next copies to check for eviction, in round-robin order.
     pub(crate) fn next_eviction_batch(&mut self) -> Vec<BudgetId> {
         let later = self.made.range((Bound::Excluded(self.looked_at), Bound::Unbounded));
         let next: Vec<_> =

@@ -1,6 +1,7 @@
 //! All budgets, by id and by subject.
 //!
-//! Copies share each budget until one of them changes it. A snapshot therefore stops the ledger only to copy pointers.
+//! Copies share each budget until one of them changes it. A snapshot therefore stops the ledger only to copy
+//! pointers.
 
 use crate::budget::spec::Key;
 use crate::{Budget, Kind};
@@ -19,7 +20,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BudgetTable {
     by_id: BTreeMap<BudgetId, Arc<Budget>>,
-    /// No list is empty, and each is in the order of the ids.
+    /// No list is empty, and each is sorted by id.
     by_subject: BTreeMap<Subject, SmallVec<[BudgetId; 2]>>,
 }
 
@@ -67,7 +68,8 @@ impl BudgetTable {
     }
 }
 
-/// The frozen layout has three maps: budgets by id, ids by key, and ids by subject. Older releases need all of them.
+/// The frozen layout has three maps: budgets by id, ids by key, and ids by subject. Older releases need all
+/// of them.
 impl Serialize for BudgetTable {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (&self.by_id, IdsByKey(self), IdsBySubject(self)).serialize(serializer)

@@ -1,26 +1,29 @@
-//! Buckets: what was spent leaks out again, at an even rate.
+//! The refill of a rate limit, modelled as a [leaky bucket].
 //!
-//! A bucket has one account for ever. What it lets be spent in all is its capacity C and all that has leaked, `C + leaked`, and only
-//! what is known as spent leaks. So, however much of it nodes hold, and however late they report, what is admitted between
-//! two instants of log time is no more than `C + rate · Δ` (I12): when the interval begins, no more has leaked than was
-//! spent; of what is spent in it nothing leaks before an entry of the log tells of it, and from then on at the rate. (The
-//! arrival curve of a leaky bucket, <https://en.wikipedia.org/wiki/Generic_cell_rate_algorithm>.)
+//! A rate limit has a single account that never ends. Its total limit is `C + leaked`, where C is the
+//! capacity and `leaked` is the amount refilled so far. Only spending that the ledger knows of refills.
+//!
+//! This keeps I12, however much the nodes hold and however late they report: an interval Δ of log time admits
+//! at most `C + rate · Δ`. When the interval begins, no more has refilled than was spent. Spending within the
+//! interval refills only after a log entry reports it, and then at the rate.
+//!
+//! [leaky bucket]: https://en.wikipedia.org/wiki/Generic_cell_rate_algorithm
 
 use quorate_domain::{Amount, LogTime, Refill, Span};
 use serde::{Deserialize, Serialize};
 
-/// What has leaked out of a bucket.
+/// The total refill of a rate limit up to some log time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RefillState {
     refill: Refill,
-    /// In whole units.
+    /// The whole units refilled.
     leaked: Amount,
-    /// What has leaked beyond it, in parts of a unit: one of so many as the refill has milliseconds.
+    /// The fraction of a further unit. Its denominator is the refill period in milliseconds.
     parts: u64,
     as_of: LogTime,
 }
 
-/// What a bucket is measured by: how much it holds, and how much was spent of it since it was made.
+/// A rate limit's capacity, and its total spending since it was created.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BucketLevel {
     pub(crate) capacity: Amount,
@@ -32,12 +35,12 @@ impl RefillState {
         Self { refill, leaked: Amount::ZERO, parts: 0, as_of: at }
     }
 
-    /// Whole units that have leaked.
+    /// Returns the whole units refilled.
     pub(crate) const fn refilled(&self) -> Amount {
         self.leaked
     }
 
-    /// The same at a later time: what leaks is what was known as spent until then, and no more.
+    /// Returns the state at a later time. The refill never exceeds the known spending (I12).
     #[must_use]
     pub(crate) fn at(self, at: LogTime, level: BucketLevel) -> Self {
         let whole = u128::from(self.refill.span().millis());
@@ -54,13 +57,13 @@ impl RefillState {
         }
     }
 
-    /// The same, if ever more is spent until then: the most that can have leaked.
+    /// Returns the largest refill possible by `at`, assuming unlimited further spending.
     #[must_use]
     pub(crate) fn at_most(self, at: LogTime, level: BucketLevel) -> Self {
         self.at(at, BucketLevel { spent: Amount::new(u64::MAX), ..level })
     }
 
-    /// How long it takes until `more` has leaked, if so much is known as spent; `None` if never.
+    /// Returns the time until `more` has refilled, or `None` if the capacity is zero or too little was spent.
     pub(crate) fn time_for(self, more: Amount, level: BucketLevel) -> Option<Span> {
         if more.is_zero() {
             return Some(Span::default());

@@ -4,23 +4,23 @@ use crate::AutoResolve;
 use quorate_domain::{Amount, Calendar, Period, Refill, Subject, Unit, Weekday, ZoneName};
 use serde::{Deserialize, Serialize};
 
-/// When a budget starts anew.
+/// The rule by which a budget resets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// Never: what is spent stays spent.
+    /// It never resets.
     Lifetime,
-    /// At the beginning of each window of the calendar in UTC, with weeks from Monday.
+    /// It resets at the start of each calendar window in UTC. Weeks start on Monday.
     Fixed(Period),
-    /// At the beginning of each window of another calendar.
+    /// It resets at the start of each window of another calendar.
     Local(Calendar),
-    /// Little by little: what is spent leaks out again.
+    /// It is a rate limit: spending refills continuously.
     Bucket(Refill),
 }
 
 impl Kind {
-    /// The kind with the windows of this calendar: each calendar has one, so that two budgets with the same windows are
-    /// known as such.
+    /// Returns the kind for a calendar. Each calendar maps to one kind, so budgets with the same windows
+    /// compare equal.
     #[must_use]
     pub fn windowed(calendar: Calendar) -> Self {
         if calendar.zone().is_utc() && calendar.week_starts() == Weekday::Monday {
@@ -29,7 +29,7 @@ impl Kind {
         Self::Local(calendar)
     }
 
-    /// The time zone whose rules the ledger must know for it.
+    /// Returns the time zone whose rules the ledger needs for this kind.
     #[must_use]
     pub const fn zone(&self) -> Option<&ZoneName> {
         match self {
@@ -38,7 +38,7 @@ impl Kind {
         }
     }
 
-    /// In what time it is full again, if it is a bucket.
+    /// Returns the refill period, if this is a rate limit.
     #[must_use]
     pub const fn refill(&self) -> Option<Refill> {
         match self {
@@ -48,45 +48,48 @@ impl Kind {
     }
 }
 
-/// What a request reserves of a budget.
+/// The amount that a request reserves from a budget.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reserve {
-    /// The most it can cost: no more is ever spent than the limit.
+    /// The most that the request can cost, so that spending never exceeds the limit.
     #[default]
     Bound,
-    /// What it is expected to use. What it uses beyond is debt. Only of buckets of tokens: of nothing else a debt is paid.
+    /// The request's expected usage. Usage above it is debt. Only token rate limits may use this, because no
+    /// other budget pays off debt.
     Estimate,
 }
 
-/// What a budget limits, and to how much.
+/// The definition of a budget.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BudgetSpec {
-    /// Whose spending.
+    /// The subject whose spending is limited.
     pub subject: Subject,
-    /// Counted in what.
+    /// The unit of the limit.
     pub unit: Unit,
-    /// Over which stretch of time.
+    /// The rule by which the budget resets.
     pub kind: Kind,
-    /// The most that may be spent in that stretch. Hard: never exceeded. Of a bucket: how much it holds, and how much
-    /// leaks out of it in the time of its refill.
+    /// The hard limit for one window. For a rate limit, this is both the capacity and the amount that refills
+    /// in one period.
     pub limit: Amount,
-    /// What becomes of doubt, if it is for ever and of something that can be spent.
+    /// The rule for resolving doubt. It applies only to lifetime budgets that do not count permits.
     pub auto_resolve: AutoResolve,
-    /// What requests reserve of it.
+    /// The amount that requests reserve.
     pub reserve: Reserve,
 }
 
-/// The stored name of a budget: one subject has one budget of each unit and kind.
+/// The unique key of a budget. A subject has at most one budget of each unit and kind.
 pub(crate) type Key<'a> = (&'a Subject, Unit, &'a Kind);
 
 impl BudgetSpec {
-    /// The rule by which its doubt ends, if it does not end with a window.
+    /// Returns the rule that resolves this budget's doubt. A windowed budget has none, because its doubt ends
+    /// with the window.
     #[must_use]
     pub const fn rule(&self) -> AutoResolve {
         match &self.kind {
             Kind::Lifetime => self.auto_resolve,
-            // Its grants are good for no longer: what a dead session spent of them it has spent by then.
+            // A rate limit's grants lapse within one period, so by then a dead session can spend no more
+            // (I12).
             Kind::Bucket(refill) => AutoResolve::AsSpent { after: refill.span() },
             Kind::Fixed(_) | Kind::Local(_) => AutoResolve::Never,
         }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 pub struct Increase {
     /// The budget.
     pub budget: BudgetId,
-    /// What is added to its limit.
+    /// The amount added to its limit.
     pub amount: Amount,
     /// The log time at which the limit falls back.
     pub until: LogTime,
@@ -36,8 +36,8 @@ impl Increases {
         self.by_budget.get(&budget).copied()
     }
 
-    /// Returns the part of a budget's limit that will be gone when a later window begins. It must not be granted
-    /// in advance.
+    /// Returns the part of a budget's limit that will be gone when a later window begins. It must not be
+    /// granted in advance.
     pub(crate) fn gone_by(&self, budget: BudgetId, window: WindowId) -> Amount {
         self.of(budget).filter(|it| it.until <= window.start()).map(|it| it.amount).unwrap_or_default()
     }

@@ -1,17 +1,19 @@
-//! The time zones that budgets follow, each as a table that came with a command: to look one up here would give replicas
-//! with different databases different windows.
+//! The time zones that budgets follow.
+//!
+//! The rules arrive as tables in commands. A lookup in the local database could give replicas different
+//! windows (I9).
 
 use crate::{Kind, Rejection};
 use quorate_domain::{LogTime, TimeZone, UtcOffset, Window, ZoneName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// All zones that some budget follows or followed. None is ever removed: there are a few hundred in the world.
+/// The stored time zones. None is ever removed, because only a few hundred exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TimeZones(BTreeMap<ZoneName, TimeZone>);
 
 impl TimeZones {
-    /// Takes a table, unless one that is as new is there: nodes with an older database change nothing.
+    /// Stores a zone's rules if they are newer, so that a node with an older database changes nothing.
     pub(crate) fn put(&mut self, zone: TimeZone) {
         if self.0.get(&zone.name).is_none_or(|known| zone.is_newer_than(known)) {
             self.0.insert(zone.name.clone(), zone);
@@ -26,7 +28,7 @@ impl TimeZones {
         self.0.values()
     }
 
-    /// Refuses what follows a zone of which there is no table.
+    /// Rejects a kind whose time zone is not stored.
     pub(crate) fn check(&self, kind: &Kind) -> Result<(), Rejection> {
         match kind.zone() {
             Some(name) if !self.0.contains_key(name) => Err(Rejection::UnknownTimeZone(name.clone())),
@@ -34,7 +36,7 @@ impl TimeZones {
         }
     }
 
-    /// The window that contains `at`.
+    /// Returns the window that contains `at`.
     pub(crate) fn window(&self, kind: &Kind, at: LogTime) -> Window {
         match kind {
             Kind::Lifetime | Kind::Bucket(_) => Window::LIFETIME,
@@ -43,7 +45,7 @@ impl TimeZones {
         }
     }
 
-    /// The offset of local time from UTC at a time.
+    /// Returns the offset of local time from UTC at `at`.
     pub(crate) fn offset(&self, kind: &Kind, at: LogTime) -> UtcOffset {
         match kind {
             Kind::Lifetime | Kind::Fixed(_) | Kind::Bucket(_) => UtcOffset::ZERO,

@@ -1,4 +1,4 @@
-//! What the journals of nodes prove about sessions that are over.
+//! Settles a crashed node's sessions from the watermarks in its journal (G4).
 
 use super::Ledger;
 use crate::account::Proof;
@@ -7,7 +7,7 @@ use crate::{Doubt, Evidence, NodeRecord, OpenSession, Outcome, SessionState, Upl
 use quorate_domain::{Amount, BootId, BudgetId, NodeId, SessionId, Unit, WindowId};
 use std::collections::BTreeMap;
 
-/// What a journal proves, by what it is about.
+/// A journal's watermarks, by session, budget and window.
 type Watermarks<'a> = BTreeMap<(SessionId, BudgetId, WindowId), &'a Watermark>;
 
 const fn key_of(mark: &Watermark) -> (SessionId, BudgetId, WindowId) {
@@ -15,8 +15,8 @@ const fn key_of(mark: &Watermark) -> (SessionId, BudgetId, WindowId) {
 }
 
 impl Ledger {
-    /// Whether a line of a node's journal may say anything new: its session holds what the line is about, or did when it died, and
-    /// was settled without it.
+    /// Returns whether a watermark can tell the ledger anything new. It can if its session still holds that
+    /// window, or if the holding was resolved without the journal.
     #[must_use]
     pub fn may_learn_from(&self, node: NodeId, mark: &Watermark) -> bool {
         let (session, budget, window) = key_of(mark);
@@ -27,13 +27,13 @@ impl Ledger {
                 .is_some_and(|record| record.unproven.contains_key(&(budget, window, session)))
     }
 
-    /// Dead sessions of a node that were settled without the word of its journal, which may still come.
+    /// Returns a node's dead sessions whose doubt was resolved without its journal, which may still arrive.
     pub fn unproven_sessions(&self, node: NodeId) -> impl Iterator<Item = SessionId> {
         let unproven = self.nodes.get(&node).into_iter().flat_map(|record| record.unproven.keys());
         unproven.map(|(_, _, session)| *session)
     }
 
-    /// Doubt is about to end without the word of the journal.
+    /// Remembers the known overrun of a doubt that is about to be resolved without the journal.
     pub(super) fn remember_unproven(&mut self, doubt: &Doubt) {
         let Doubt { node, session, budget, window, .. } = *doubt;
         let account = self.budget(budget).and_then(|budget| budget.account(window));
@@ -50,15 +50,17 @@ impl Ledger {
         }
     }
 
-    /// Keeps part of a journal until its node opens a session with the rest.
+    /// Stores a batch of watermarks until the node opens a session.
     pub(super) fn store_watermarks(&mut self, upload: UploadWatermarks) -> Outcome {
         let uploaded = self.nodes.entry(upload.node).or_default().told.entry(upload.boot).or_default();
         uploaded.extend(upload.marks.into_iter().map(|mark| (key_of(&mark), mark)));
         Outcome::Done
     }
 
-    /// Ends the node's earlier sessions by what its journal proves, and returns the generation seen now. A journal
-    /// that had come further when the ledger last heard of it has been rolled back with its disk: it proves no more than what went beyond grants.
+    /// Ends the node's earlier sessions according to its journal, and returns the generation to store.
+    ///
+    /// A journal that is older than the last reported generation was rolled back with its disk. Like a copied
+    /// or lost journal, it proves only overrun, and the grants stay in doubt (G1).
     pub(super) fn settle_earlier_sessions(
         &mut self,
         open: &OpenSession,
@@ -89,8 +91,8 @@ impl Ledger {
         seen.unwrap_or(known)
     }
 
-    /// The journal knows of more that went beyond grants than was known when doubt ended: whatever became of the grants, a client may
-    /// have been told of it (G1).
+    /// Charges overrun that the journal shows but that was unknown when the doubt was resolved. However the
+    /// grant was resolved, a client may have seen that response (G1).
     fn charge_unproven(&mut self, record: &NodeRecord, marks: &Watermarks<'_>) {
         for ((budget, window, session), known) in &record.unproven {
             let Some(mark) = marks.get(&(*session, *budget, *window)) else { continue };
@@ -102,8 +104,11 @@ impl Ledger {
         }
     }
 
-    /// Whatever its disk says, nothing was spent of windows that have not begun. An earlier process that held permits is dead;
-    /// the same process, which lost its session and opens another, may still run what it began.
+    /// Releases the grants that need no evidence.
+    ///
+    /// Nothing was spent in a window that has not begun (I6, I15). Permits of an earlier process are free,
+    /// because that process is dead. Permits of the same process are not, because its requests may still run
+    /// (I11).
     fn release_unspent(&mut self, session: SessionId, boot: BootId) {
         let Some(info) = self.sessions.get(&session) else { return };
         let is_unspent = |(budget, window): &&(BudgetId, WindowId)| {
@@ -120,7 +125,7 @@ impl Ledger {
         self.budgets.get(&budget).is_some_and(|budget| budget.spec().unit == Unit::Permits)
     }
 
-    /// What went beyond grants is in no doubt.
+    /// Charges the overrun in a session's watermarks. Overrun is certain even if the grant is in doubt.
     fn charge_overrun(&mut self, session: SessionId, marks: &Watermarks<'_>) {
         let holds = self.sessions.get(&session).map(|info| info.holds.clone()).unwrap_or_default();
         for (budget, window) in holds {
@@ -132,11 +137,12 @@ impl Ledger {
         }
     }
 
-    /// `boot` is the process that tells the journal.
+    /// Charges a session up to its watermarks, and returns the rest of its grants to the pool. `boot` is the
+    /// process that sent the journal.
     fn settle_by_journal(&mut self, (session, boot): (SessionId, BootId), marks: &Watermarks<'_>) {
         let Some(info) = self.sessions.get(&session) else { return };
         if info.state != SessionState::Live {
-            // Doubt was declared already, for a reason the journal does not know of.
+            // The session was already expired or frozen, for a reason that the journal does not know.
             self.charge_overrun(session, marks);
             return;
         }
@@ -154,7 +160,8 @@ impl Ledger {
         self.put_in_doubt(session);
     }
 
-    /// Permits below the bound may be those of requests that still run: they stay in doubt until the process has ended (I11).
+    /// Returns the permits above `bound`. Those below may belong to running requests, so they stay in doubt
+    /// until the process ends (I11).
     fn return_above(&mut self, session: SessionId, (budget, window): (BudgetId, WindowId), bound: Amount) {
         self.with_account(budget, window, |account, terms| {
             account.dequeue_session(session);

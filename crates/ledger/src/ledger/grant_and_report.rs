@@ -21,11 +21,12 @@ impl Ledger {
         }
         sync.overspent.iter().for_each(|total| self.overspend(node, *total));
         if is_new {
-            // First: what it reports may end a round, and whoever has left keeps nobody from being served.
+            // Dequeue first. The reports may complete a round or return budget, and requests that have left
+            // must neither block others nor be served.
             sync.asks.iter().for_each(|request| self.dequeue_departed(sync.session, request));
         }
         for report in &sync.reports {
-            // An old answer to a round is no answer: something may have been granted since.
+            // Ignore the acknowledgement in an old message, because more may have been granted since.
             let ack = report.heard.filter(|_| is_new);
             self.record_report(sync.session, &SpendingReport { heard: ack, ..*report })?;
         }
@@ -36,7 +37,8 @@ impl Ledger {
     fn record_report(&mut self, session: SessionId, report: &SpendingReport) -> Result<(), Rejection> {
         let (budget, window) = (report.budget, report.window);
         if self.budget(budget).and_then(Budget::next).is_some_and(|next| next.window().id == window) {
-            // Who was granted of a window ahead does not ask when it begins.
+            // A session with an advance grant sends no request when the window begins, so its report opens
+            // it.
             self.roll_window(budget);
         }
         self.apply_refill(budget);
@@ -49,7 +51,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Takes those out of the line whom an ask does not mention any more.
+    /// Dequeues the session's requests that `request` no longer lists.
     fn dequeue_departed(&mut self, session: SessionId, request: &GrantRequest) {
         let open = self.budget(request.budget).map(|budget| budget.current().window().id);
         if let Some(window) = request.window.or(open) {
@@ -78,22 +80,23 @@ impl Ledger {
         GrantResponse::Holds { budget: id, view, valid_for, proves_from }
     }
 
-    /// How long a grant is good without another word. That of a bucket for half a refill: what a session that is dead for a whole
-    /// one ever spends it has spent, whatever the drift of its clock, so that it may leak.
+    /// Returns how long a grant is valid without renewal.
+    ///
+    /// A rate limit's grant lasts half a refill period. A session that has been dead for a whole period has
+    /// therefore stopped spending, even if its clock drifts, and its grant may refill (I12).
     fn grant_validity(&self, id: BudgetId, window: Window) -> Span {
         let refill = self.budgets.get(&id).and_then(|budget| budget.spec().kind.refill());
         let until_end = window.end.map(|end| end.since(self.time));
         until_end.or_else(|| refill.map(Refill::half)).unwrap_or(Span::FOREVER)
     }
 
-    /// The account of a window that was asked for.
     fn requested_account(&self, budget: BudgetId, window: Window) -> &Account {
         let account = self.budgets.get(&budget).and_then(|budget| budget.account(window.id));
         account.expect("the account was just found, and a grant request removes no budget or window")
     }
 
     fn apply_request(&mut self, session: SessionId, request: &GrantRequest, window: WindowId) {
-        // Whoever asks may be served at any time from now on.
+        // Record the holding now, because a queued request may be served by any later entry.
         if let Some(info) = self.sessions.get_mut(&session) {
             info.holds.insert((request.budget, window));
         }

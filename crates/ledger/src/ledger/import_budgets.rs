@@ -1,4 +1,4 @@
-//! Writes many budgets in one entry, with what was spent of them before an import.
+//! Writes many budgets in one entry, with their spending from before an import.
 
 use super::Ledger;
 use crate::{BudgetSpec, Expected, Outcome, PutBudget, Rejection};

@@ -1,11 +1,11 @@
-//! Budgets that nobody wrote: made for each end user from an organisation's templates, and forgotten.
+//! Copies an organisation's templates for each new end user, and evicts unused copies.
 
 use super::{Ledger, is_live};
 use crate::budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin};
 use crate::{BudgetSpec, EndUserShares, Outcome, ProvisionEndUser, Rejection, Template};
 use quorate_domain::{BudgetId, EndUserId, Name, Revision, Span, Subject};
 
-/// Whoever was met finds his budget for at least so long, though he has not spent of it yet.
+/// The minimum time for which a new copy is kept, even if nothing has been spent from it.
 const COPY_AGE_MIN: Span = Span::from_millis(60_000);
 
 impl Ledger {
@@ -21,13 +21,13 @@ impl Ledger {
         Self { end_user_shares, ..self }
     }
 
-    /// What a template has made; `None` if the budget is none.
+    /// Returns a template's state, or `None` if the budget is not a template.
     #[must_use]
     pub fn template(&self, id: BudgetId) -> Option<&Template> {
         self.templates.get(&id)
     }
 
-    /// Whether budgets limit end users of an organisation, so that it matters who they are.
+    /// Returns whether any budget limits the organisation's end users, so that their identity matters.
     #[must_use]
     pub fn limits_end_users(&self, organisation: &Name) -> bool {
         let default = Subject::EndUserDefault(organisation.clone());
@@ -44,7 +44,7 @@ impl Ledger {
             || matches!(next, Some(Subject::EndUser(of, _)) if of == organisation)
     }
 
-    /// Templates by which an end user has no budget yet, neither made nor written.
+    /// Returns the templates for which an end user has neither a copy nor an explicit budget.
     pub fn missing_templates<'a>(
         &'a self,
         organisation: &Name,
@@ -62,7 +62,8 @@ impl Ledger {
         templates.iter().filter(move |template| !known.iter().any(|it| is_alike(it, template))).copied()
     }
 
-    /// Makes what an end user has not yet. What can be forgotten is forgotten first, also if he is refused.
+    /// Creates an end user's missing budgets. Unused copies are evicted first, even if the command is then
+    /// rejected.
     pub(super) fn provision(
         &mut self,
         user: ProvisionEndUser,
@@ -96,7 +97,7 @@ impl Ledger {
         tenant.into_iter().for_each(|tenant| self.end_user_shares.add(copy, (template, tenant.clone())));
     }
 
-    /// Forgets made budgets that would be the same if they were made anew, of those whose turn it is.
+    /// Checks the template's next batch of copies, and evicts those that equal a fresh copy.
     fn evict_unused_copies(&mut self, template: BudgetId) {
         let next = self.templates.get_mut(&template).map(Template::next_eviction_batch).unwrap_or_default();
         let idle: Vec<_> = next.into_iter().filter(|copy| self.is_evictable(*copy)).collect();
@@ -113,21 +114,22 @@ impl Ledger {
         })
     }
 
-    /// A budget was written: what was made from it follows, and what was made and is written now stands for itself.
+    /// Applies a template's new settings to its copies. If the written budget is itself a copy, detaches it
+    /// from its template.
     pub(super) fn propagate_write(&mut self, id: BudgetId, spec: &BudgetSpec, revision: Revision) {
         let copies = self.templates.get(&id).map(|template| template.copies().clone()).unwrap_or_default();
         copies.into_iter().for_each(|copy| self.apply_spec(copy, spec, revision));
         self.detach_from_template(id);
     }
 
-    /// What was made from a template is there without it no more; it is one no longer if it was one.
+    /// Deletes a template's copies and its state. Does nothing for other budgets.
     pub(super) fn remove_copies(&mut self, id: BudgetId) {
         let template = self.templates.remove(&id);
         let copies = template.map(|template| template.copies().clone()).unwrap_or_default();
         copies.into_iter().for_each(|copy| self.drop_budget(copy));
     }
 
-    /// A budget belongs to its template no more.
+    /// Makes a copy independent of its template.
     pub(super) fn detach_from_template(&mut self, id: BudgetId) {
         let Some(budget) = self.budgets.get_mut(&id) else { return };
         if let Some(origin) = budget.origin() {
@@ -137,7 +139,8 @@ impl Ledger {
         }
     }
 
-    /// A budget of all end users is a template, for as many as it says, or as it said before.
+    /// Registers a budget as a template if its subject is an organisation's end-user default. Without
+    /// `end_users_max`, the previous or default maximum applies.
     pub(super) fn register_template(&mut self, id: BudgetId, end_users_max: Option<u32>) {
         let is_default = |it: &crate::Budget| matches!(it.spec().subject, Subject::EndUserDefault(_));
         if !self.budgets.get(&id).is_some_and(is_default) {

@@ -1,18 +1,19 @@
-//! What nodes spent without grants, for keys that may, while they reached no majority (docs/adr/0021-overspend.md).
+//! Records spending without a grant, which some keys allow on a node without a quorum
+//! (docs/adr/0021-overspend.md).
 
 use super::Ledger;
 use crate::Overspent;
 use quorate_domain::NodeId;
 
 impl Ledger {
-    /// What a node told that it has overspent, by budget, since it was founded.
+    /// Returns a node's reported overspend by budget, over all of its sessions.
     pub fn overspent_by(&self, node: NodeId) -> impl Iterator<Item = Overspent> {
         let reported = self.nodes.get(&node).into_iter().flat_map(|record| &record.overspent);
         reported.map(|(budget, total)| Overspent { budget: *budget, total: *total })
     }
 
-    /// Counts what a node has overspent in the window that is open now: the one it was spent in may be long forgotten. Of a budget
-    /// that was removed nothing counts.
+    /// Adds a node's new overspend to the open window, because the window in which it was spent may be gone
+    /// (G1). Overspend on a deleted budget is ignored.
     pub(super) fn overspend(&mut self, node: NodeId, reported: Overspent) {
         let (Some(record), true) = (self.nodes.get_mut(&node), self.budgets.get(&reported.budget).is_some())
         else {

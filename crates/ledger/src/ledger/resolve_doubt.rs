@@ -1,15 +1,16 @@
-//! The end of doubt, by somebody's word or by a budget's rule.
+//! Resolves grants in doubt, by an operator's decision or by a budget's rule.
 
 use super::Ledger;
 use crate::account::Proof;
 use crate::{Doubt, Outcome, Rejection, Resolution, Resolve, Session, SessionState};
 use quorate_domain::{Amount, BudgetId, LogTime, SessionId, Unit, WindowId};
 
-/// Who resolves by a budget's rule.
+/// The actor that is recorded when a rule resolves a doubt.
 const RULE: &str = "rule";
 
 impl Ledger {
-    /// All doubt there is. What dead sessions held of windows that are over is none: it counts for nothing any more.
+    /// Returns all grants in doubt. Grants in ended windows are omitted, because they no longer limit
+    /// anything.
     pub fn doubts(&self) -> impl Iterator<Item = Doubt> {
         let dead = self.sessions.iter().filter(|(_, info)| info.state != SessionState::Live);
         dead.flat_map(|(session, info)| {
@@ -19,8 +20,8 @@ impl Ledger {
         })
     }
 
-    /// What the rules of budgets say is to be resolved now. Each is due until it is applied, and then no more; that two
-    /// leaders say it changes nothing.
+    /// Returns the resolutions that the budgets' rules call for now. Each stays due until it is applied. It
+    /// is harmless if two leaders propose the same one.
     pub fn due_resolutions(&self) -> impl Iterator<Item = Resolve> {
         self.doubts().filter_map(|doubt| self.by_rule(&doubt))
     }
@@ -28,7 +29,7 @@ impl Ledger {
     fn by_rule(&self, doubt: &Doubt) -> Option<Resolve> {
         let spec = self.budget(doubt.budget)?.spec();
         let rule = spec.rule();
-        // In a bucket also what a frozen session holds: it can spend it no longer either.
+        // In a rate limit the rule also covers a frozen session, whose grant has lapsed too.
         let may_end = doubt.state == SessionState::InDoubt || spec.kind.refill().is_some();
         let is_ruled = spec.unit != Unit::Permits && may_end;
         let spent = rule.spent(doubt, self.time).filter(|_| is_ruled)?;
@@ -105,7 +106,7 @@ impl Ledger {
         });
     }
 
-    /// A dead session whose every unit of a window is accounted for leaves no doubt there.
+    /// Releases a dead session's holdings that have nothing outstanding, since they leave no doubt.
     pub(super) fn release_settled_holdings(&mut self, session: SessionId) {
         let Some(info) = self.sessions.get(&session) else { return };
         let is_settled = |(budget, window): &&(BudgetId, WindowId)| {
@@ -120,7 +121,7 @@ impl Ledger {
         }
     }
 
-    /// Dead sessions are kept for their doubt, which may have died with a window.
+    /// Removes dead sessions that hold nothing, for example because the window of their doubt is gone.
     pub(super) fn remove_empty_sessions(&mut self) {
         self.sessions.retain(|_, info| info.state == SessionState::Live || !info.holds.is_empty());
     }

@@ -1,33 +1,34 @@
-//! Doubt: what a dead session holds and may have spent, and how it ends: with its window, by an operator's word, or by a
-//! rule of the budget.
+//! Grants in doubt: a dead session held them and may have spent them.
+//!
+//! Doubt ends with its window, by an operator's decision, or by the budget's rule.
 
 use crate::SessionState;
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, SessionId, Span, WindowId};
 use serde::{Deserialize, Serialize};
 
-/// So many resolutions are kept of each budget, to be looked at; and by these a repeated one is known.
+/// The number of resolutions kept per budget, for display and to recognise a retry.
 pub(crate) const RESOLUTIONS_KEPT: usize = 16;
 
-/// What becomes of doubt in a lifetime budget if nobody resolves it.
+/// The rule that resolves doubt in a lifetime budget if no operator does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AutoResolve {
-    /// It stays until somebody does.
+    /// The doubt stays until an operator resolves it.
     #[default]
     Never,
-    /// All of it is taken as spent. Nothing can be overspent.
+    /// The whole grant is charged as spent. This cannot overspend.
     AsSpent {
-        /// So long after the session died.
+        /// The delay after the session died.
         after: Span,
     },
-    /// Nothing beyond what the session had reported is taken as spent. What it spent and did not report is spent twice.
+    /// Only the reported spending is charged. Any unreported spending is granted, and spent, a second time.
     AsReportedMayOverspend {
-        /// So long after the session died.
+        /// The delay after the session died.
         after: Span,
     },
 }
 
 impl AutoResolve {
-    /// What is taken as spent of this doubt at this time; `None` if it is left alone.
+    /// Returns the amount that the rule charges for `doubt`, or `None` if the rule is not due at `now`.
     pub(crate) fn spent(self, doubt: &Doubt, now: LogTime) -> Option<Amount> {
         let is_due = |after| now >= doubt.since.plus(after);
         match self {
@@ -37,7 +38,7 @@ impl AutoResolve {
         }
     }
 
-    /// The reason that is written down when it comes to that.
+    /// Returns the reason that is recorded when the rule resolves a doubt.
     #[must_use]
     pub fn reason(self) -> String {
         match self {
@@ -50,7 +51,7 @@ impl AutoResolve {
     }
 }
 
-/// What one dead session holds of one window.
+/// One dead session's outstanding grant in one window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Doubt {
     /// The budget.
@@ -61,17 +62,17 @@ pub struct Doubt {
     pub session: SessionId,
     /// Its node.
     pub node: NodeId,
-    /// Why it may spend no more.
+    /// The reason why the session may no longer spend.
     pub state: SessionState,
-    /// Log time of its end.
+    /// The log time at which the session died.
     pub since: LogTime,
-    /// It spent at least this: it said so.
+    /// The least that it spent: its reported spending.
     pub least: Amount,
-    /// And no more than this: it had no more.
+    /// The most that it can have spent: its unreturned grant.
     pub most: Amount,
 }
 
-/// Doubt that ended, and by whose word.
+/// The record of a resolved doubt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resolution {
     /// Log time.
@@ -82,12 +83,12 @@ pub struct Resolution {
     pub node: NodeId,
     /// The window.
     pub window: WindowId,
-    /// What it is taken to have spent in all.
+    /// The total that was charged as the session's spending.
     pub spent: Amount,
-    /// What went back to the pool.
+    /// The amount that returned to the pool.
     pub released: Amount,
-    /// Who said so.
+    /// The operator or rule that decided.
     pub actor: String,
-    /// Why.
+    /// The reason for the decision.
     pub reason: String,
 }

@@ -1,24 +1,25 @@
-//! How far log time had come for a session, as its node's journal has it: of windows that begin later nothing was spent.
+//! The evidence that a node's journal gives about the spending of its earlier sessions.
 
 use quorate_domain::{Amount, BudgetId, LogTime, SessionId, WindowId};
 use serde::{Deserialize, Serialize};
 
-/// What a node knows of its earlier sessions' spending.
+/// A node's evidence about the spending of its earlier sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Evidence {
-    /// The watermark journal was read in full: what lies above a mark was never spent.
+    /// The journal was read in full, so nothing above a watermark was spent (I2).
     Intact {
-        /// Raised with every write. One that is below what the ledger has heard of means that the disk was rolled back.
+        /// The journal's generation, which rises with each write. A value below the last reported one means
+        /// that the disk was rolled back.
         generation: u64,
-        /// Upper bounds of spending. What is neither mentioned here nor was told before was never spent from.
+        /// The watermarks. A grant without one, here or in an earlier upload, was never spent from.
         marks: Vec<Watermark>,
     },
-    /// The journal may end before those sessions did, as that of a copy, or is lost: everything outstanding stays in doubt. What is said here
-    /// to have gone beyond grants did so all the same.
+    /// The journal is lost, or is a copy that may end before those sessions did. All outstanding grants stay
+    /// in doubt, but the overrun in these watermarks is still charged.
     Old(Vec<Watermark>),
 }
 
-/// One line of the watermark journal: session, budget and window have spent no more than `spent_bound` and `overrun`.
+/// A journal record that bounds one session's spending in one window of one budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Watermark {
     /// The session that spent.
@@ -27,25 +28,29 @@ pub struct Watermark {
     pub budget: BudgetId,
     /// The window of the budget.
     pub window: WindowId,
-    /// No more than this was spent or reserved, ever.
+    /// An upper bound on the amount settled plus reserved.
     pub spent_bound: Amount,
-    /// At least this was settled.
+    /// A lower bound on the amount settled.
     pub settled: Amount,
-    /// Billed beyond what was reserved, as far as the session knew.
+    /// The amount billed above reservations, as far as the session knew.
     pub overrun: Amount,
 }
 
-/// A line of the watermark journal beside the marks: what one session knew of log time.
+/// A journal record of the log time that a session had seen.
+///
+/// A session spends nothing in a window that begins later (I15), so a crash charges nothing to such a window
+/// (I6).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeMark {
     /// The session.
     pub session: SessionId,
-    /// It spends nothing of windows that begin after this.
+    /// The session spends nothing in windows that begin after this time.
     pub upto: LogTime,
 }
 
 impl TimeMark {
-    /// Whether anything may have been spent below a mark. Of other sessions it says nothing.
+    /// Returns whether anything can have been spent below `mark`. This is always true for another session's
+    /// watermark.
     #[must_use]
     pub fn allows(&self, mark: &Watermark) -> bool {
         mark.session != self.session || mark.window.start() <= self.upto

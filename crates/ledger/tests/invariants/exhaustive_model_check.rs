@@ -1,5 +1,5 @@
-//! All lives of a few honest nodes within small bounds: the checker takes every step from every state, so that within the
-//! bounds nothing is left to chance. Ledger, nodes and checks are those of the random lives.
+//! Explores every run of a small cluster within fixed bounds. The ledger, nodes and checks are those of the
+//! random runs.
 
 use crate::model_cluster::{Cluster, Delivery, Step, Verdict};
 use crate::model_node::Bug;
@@ -9,38 +9,38 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
 use std::hash::{Hash, Hasher};
 
-/// How often something may happen, over all nodes.
+/// The number of times that each kind of event may happen, over all nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Bounds {
-    /// Requests that come.
+    /// Request arrivals.
     requests: u8,
     /// Messages that nodes send.
     messages: u8,
-    /// Messages and answers that are lost, late or come twice.
+    /// Lost, late or repeated messages and responses.
     faults: u8,
-    /// Deaths with a journal.
+    /// Crashes that keep the journal.
     crashes: u8,
-    /// Deaths without one.
+    /// Crashes that lose it.
     lost_disks: u8,
-    /// Sessions that are declared dead while they live.
+    /// Expiries of sessions that are still running.
     expiries: u8,
 }
 
-/// A small cluster and what is to happen to it.
+/// A small cluster and the bounds of its runs.
 #[derive(Clone, Copy, Debug)]
 struct Scenario {
     n_nodes: usize,
     limit: u64,
-    /// What requests may need.
+    /// The amounts that a request may need.
     needs: &'static [u64],
     bounds: Bounds,
     bug: Option<Bug>,
 }
 
-/// What nodes want beyond what their requests need.
+/// The extra amount that nodes request beyond the needs of their queues.
 const EXTRA: u64 = 1;
 
-/// A state, and what may still happen.
+/// A cluster's state and its remaining bounds.
 #[derive(Clone, Debug, PartialEq)]
 struct ModelState {
     cluster: Cluster,
@@ -48,7 +48,7 @@ struct ModelState {
     broken: Option<String>,
 }
 
-/// States are told apart by all that is in them.
+/// Hashes the whole state through its debug text.
 impl Hash for ModelState {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         write!(Text(hasher), "{self:?}").expect("a hasher takes everything");
@@ -64,7 +64,7 @@ impl<H: Hasher> fmt::Write for Text<'_, H> {
     }
 }
 
-/// What may happen must be paid for.
+/// Uses up one event of a bound. Returns `None` if none is left.
 fn pay(left: &mut u8) -> Option<()> {
     *left = left.checked_sub(1)?;
     Some(())
@@ -138,7 +138,7 @@ impl Model for Scenario {
         next.left.pay(&step)?;
         next.cluster.take(&step);
         if let Step::Arrive { node, .. } = step {
-            // Nobody has patience: a denial is sought at once.
+            // Every request is a last call at once, so that denials occur within few steps.
             next.cluster.take(&Step::LastCall { node });
         }
         if next.cluster == state.cluster {
@@ -173,7 +173,7 @@ impl Model for Scenario {
 }
 
 impl ModelState {
-    /// Once nobody says anything any more, all that nobody needs comes back.
+    /// Checks I5 once no message is left to send.
     fn check_the_end(&self) -> Verdict {
         if self.left.messages > 0 { Ok(()) } else { self.cluster.clone().check_quiescence() }
     }
@@ -188,17 +188,17 @@ impl ModelState {
 }
 
 impl Bounds {
-    /// Without optimisation the checker takes a tenth of the steps in the same time: bounds are narrower then.
+    /// Returns bounds without faults. A debug build is ten times slower, so it gets one message fewer.
     const fn of(requests: u8, messages: u8) -> Self {
         let messages = if cfg!(debug_assertions) { messages - 1 } else { messages };
         Self { requests, messages, faults: 0, crashes: 0, lost_disks: 0, expiries: 0 }
     }
 }
 
-/// Two nodes, of whose requests one can be served and one cannot.
+/// Two nodes and two requests, of which only one fits the limit.
 const TWO: Scenario = Scenario { n_nodes: 2, limit: 3, needs: &[2], bounds: Bounds::of(2, 3), bug: None };
 
-/// Takes every step from every state, and finds that all promises hold, and that what should come about does.
+/// Explores all states. Asserts that every invariant holds and that each `reachable` property occurs.
 fn explore(text: &str, scenario: Scenario, reachable: &[&'static str]) {
     let checker = scenario.checker().spawn_bfs().join();
     let (states, depth) = (checker.unique_state_count(), checker.max_depth());
@@ -258,7 +258,7 @@ fn all_lives_with_a_session_that_is_declared_dead() {
     explore("an expiry", Scenario { bounds, ..TWO }, &["something is in doubt"]);
 }
 
-/// The checker finds what breaks the promise.
+/// Asserts that the checker finds a violation of invariant `id` when nodes have this bug.
 fn find(id: &'static str, bug: Bug, scenario: Scenario) {
     let first = HasDiscoveries::AnyOf(BTreeSet::from([id]));
     let scenario = Scenario { bug: Some(bug), ..scenario };

@@ -1,7 +1,7 @@
-//! Random lives of honest nodes over a log that repeats, delays and loses their messages, and all small ones: G1, G2, I1, I3,
-//! I4, I5 and I6 must hold.
+//! Checks G1, G2, I1, I3, I4, I5 and I6 on random runs, and on all small runs, of correct nodes. Their
+//! messages are repeated, delayed and lost.
 //!
-//! The nodes keep their own truth of what they spent; the ledger never sees it, only reports and journals.
+//! Each node tracks its true spending. The ledger sees only reports and journals.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that finds something else has failed")]
 

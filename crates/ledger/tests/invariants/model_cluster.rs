@@ -1,4 +1,5 @@
-//! A ledger, its nodes, the messages on their way, and the truth that nobody in the cluster knows.
+//! A model cluster: a ledger, its nodes, the messages in transit, and the true bills that the invariants are
+//! checked against.
 
 use crate::model_node::{BUDGET, LocalAccount, Node, Request};
 use quorate_domain::{Amount, BootId, LogTime, NodeId, PlaceId, SessionId, Subject, Unit, WindowId};
@@ -7,57 +8,57 @@ use std::collections::BTreeMap;
 
 const QUEUE_MAX: usize = 6;
 
-/// What becomes of a message.
+/// The way in which a message is delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Delivery {
     Answered,
-    /// It is heard, and its answer is lost. A copy may come later.
+    /// The message is applied, and its response is lost. A copy may arrive later.
     AnswerLost,
-    /// It is heard, and its answer is on its way for a while: others may overtake it.
+    /// The message is applied, and its response is delayed, so that others may overtake it.
     AnswerLate,
-    /// It is not heard now, and perhaps later.
+    /// The message is not applied now, but may arrive later.
     Late,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A request comes that has to wait.
+    /// A request arrives and queues.
     Arrive { node: usize, need: u64 },
-    /// A node asks for all that wait, and for this much beyond.
+    /// A node requests a grant for its queue, plus `extra`.
     RequestGrant { node: usize, extra: u64, delivery: Delivery },
-    /// A node waits no longer for silent holders, or does again.
+    /// A node starts or stops reporting rounds as overdue.
     ToggleOverdue { node: usize },
-    /// The patience of a node's first request that had any is over.
+    /// The wait timeout expires for a node's first request that is not yet a last call.
     LastCall { node: usize },
     /// A node's first request gives up.
     Leave { node: usize },
-    /// A node looks at its replica.
+    /// A node reads its replica.
     ReadReplica { node: usize },
-    /// A node serves one that waits.
+    /// A node serves one queued request.
     Serve { node: usize },
     /// A node reserves from its grant, after raising its watermark by `headroom` beyond.
     Reserve { node: usize, size: u64, headroom: u64 },
-    /// A request of a node ends, and its provider bills this much of what was reserved.
+    /// A request ends, and its provider bills `spent` of the reservation.
     Settle { node: usize, spent: u64 },
-    /// A provider bills more than was reserved; the journal holds it before anybody hears of the end.
+    /// A provider bills more than was reserved. The overrun is journalled before the response ends.
     Overrun { node: usize, size: u64 },
-    /// A node without a quorum spends what nobody granted; its journal holds it before.
+    /// A node without a quorum journals an amount and spends it without a grant.
     Overspend { node: usize, size: u64 },
-    /// A node reports, and answers a round.
+    /// A node reports, and acknowledges any recall round.
     Report { node: usize, delivery: Delivery },
     /// An old message arrives again.
     Redeliver { which: usize },
-    /// An answer arrives that was on its way for a while.
+    /// A delayed response arrives.
     DeliverResponse { which: usize },
-    /// The opening of a session arrives again, perhaps of an earlier life.
+    /// An `OpenSession` command arrives again, perhaps from an earlier process.
     Reopen { which: usize },
-    /// A node gives back what is idle.
+    /// A node returns its unused grants.
     Return { node: usize },
-    /// A node dies and comes back with its journal. Providers bill all that was under way.
+    /// A node crashes and restarts with its journal. Providers bill all requests in flight.
     Restart { node: usize },
     /// A node dies and its journal is gone.
     LoseDisk { node: usize },
-    /// A node that lives is declared dead.
+    /// A running node is declared dead.
     Expire { node: usize },
     /// Log time passes.
     Pass { millis: u64 },
@@ -65,7 +66,7 @@ pub(crate) enum Step {
     Raise { by: u64 },
 }
 
-/// An answer on its way, and the asks it answers.
+/// A delayed response, with its grant requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Late {
     session: SessionId,
@@ -83,19 +84,19 @@ pub(crate) struct Cluster {
     copies: Vec<Sync>,
     late: Vec<Late>,
     openings: Vec<OpenSession>,
-    /// What providers billed, window by window: the truth.
+    /// The true bill of each window.
     billed: BTreeMap<WindowId, u64>,
-    /// The part of it beyond what was reserved.
+    /// The part of the bill above reservations.
     overran: BTreeMap<WindowId, u64>,
-    /// The part of it for requests whose end no journal knows of.
+    /// The part of the bill for requests that a crash cut off.
     cut_off: BTreeMap<WindowId, u64>,
-    /// Whether a disk was lost or a session ended by decree, and with it perhaps the only word of an overrun.
+    /// Whether a disk was lost or a session expired. Either may lose the only record of an overrun.
     lost_evidence: bool,
-    /// The first promise that was found broken.
+    /// The first violation found.
     broken: Option<String>,
 }
 
-/// What holds, or which promise is broken.
+/// The result of a check. An error starts with the id of the broken invariant.
 pub(crate) type Verdict = Result<(), String>;
 
 fn ensure(holds: bool, text: impl FnOnce() -> String) -> Verdict {
@@ -231,7 +232,7 @@ impl Cluster {
         None
     }
 
-    /// How many messages and answers may still arrive.
+    /// Returns the numbers of messages and of responses that may still arrive.
     pub(crate) fn in_transit(&self) -> (usize, usize) {
         (self.copies.len(), self.late.len())
     }
@@ -251,7 +252,8 @@ impl Cluster {
         }
     }
 
-    /// It goes on, until it hears of it. What it holds is in doubt.
+    /// Expires a node's session, which puts its grants in doubt. The node keeps running until it learns of
+    /// this.
     fn expire(&mut self, node: usize) {
         self.lost_evidence = true;
         let session = self.nodes[node].session;
@@ -274,7 +276,7 @@ impl Cluster {
         }
     }
 
-    /// Whatever it says, it ends no life that has begun since it was made.
+    /// Repeats an `OpenSession` command, and checks that it does not end a later session.
     fn reopen(&mut self, which: usize) {
         let open = self.openings[which % self.openings.len()].clone();
         let latest = self.ledger.latest_session(open.node);
@@ -303,7 +305,7 @@ impl Cluster {
         let info = &mut self.nodes[node];
         let (Some(window), Some(local)) = (info.window, info.local()) else { return };
         if local.granted == 0 {
-            // Nothing was reserved, so nobody was sent to a provider.
+            // Without a grant, no request reached a provider.
             return;
         }
         local.overrun += size;
@@ -315,7 +317,7 @@ impl Cluster {
         self.die(node);
         let mut marks = self.nodes[node].marks();
         let generation = self.nodes[node].boot + 1;
-        // Every other journal is told in two parts, the first of them twice.
+        // Every second journal is uploaded in two parts, and the first part is sent twice.
         let rest = if generation.is_multiple_of(2) {
             marks.split_off(marks.len().div_ceil(2))
         } else {
@@ -331,7 +333,7 @@ impl Cluster {
     fn lose_disk(&mut self, node: usize) {
         self.die(node);
         self.lost_evidence = true;
-        // What it had not told is lost with the disk; it goes on from there.
+        // Unreported overspend is lost with the disk, so the node continues from the ledger's total.
         self.nodes[node].overspent = self.reported_overspend(node);
         self.open(node, Evidence::Old(vec![]));
     }
@@ -343,7 +345,7 @@ impl Cluster {
         }
     }
 
-    // The truth.
+    // The true state, and the checks against it.
 
     pub(crate) fn is_all_billed(&self) -> bool {
         self.billed.values().sum::<u64>() == self.limit
@@ -357,8 +359,8 @@ impl Cluster {
         self.ledger.report(BUDGET).unwrap().crash_charged
     }
 
-    /// What is in the pool, or with a live session and neither spent, nor reserved, nor granted to a request by name; less what
-    /// was billed beyond all that, which has to come back first.
+    /// Returns the pool plus the live sessions' grants that are not spent, reserved or designated. Any excess
+    /// over the limit is deducted, because it must be covered first.
     fn unreserved(&self) -> u64 {
         let report = self.ledger.report(BUDGET).unwrap();
         let account = self.ledger.budget(BUDGET).unwrap().account(report.window.id);
@@ -377,7 +379,7 @@ impl Cluster {
         (holding.granted.get() - holding.returned.get()).saturating_sub(gone + named.sum::<u64>())
     }
 
-    /// What those who stand before a request in line leave of what is unreserved, each taking all it needs or nothing.
+    /// Returns the part of `unreserved` that the requests ahead leave. Each takes its whole need or nothing.
     fn left_for(&self, session: SessionId, id: PlaceId, unreserved: u64) -> u64 {
         let account = self.ledger.budget(BUDGET).unwrap().current();
         let is_silent = |session| account.central().is_some_and(|central| central.is_silent(session));
@@ -385,7 +387,7 @@ impl Cluster {
             account.queue().filter(|(session, it)| it.is_last_call && !is_silent(*session)).collect();
         let itself = calls.iter().position(|(it, entry)| (*it, entry.id) == (session, id));
         let local = |(it, entry): &(SessionId, QueueEntry)| *it == session && entry.id < id;
-        // One that was not mentioned stands behind those of its node that were.
+        // An unlisted request is behind the earlier listed requests of its node.
         let behind = || Some(calls.iter().rposition(local)? + 1);
         let count = itself.or_else(behind).unwrap_or(0);
         let take = |left: u64, (_, entry): &(SessionId, QueueEntry)| {
@@ -394,7 +396,7 @@ impl Cluster {
         calls[..count].iter().fold(unreserved, take)
     }
 
-    /// Whether a request was granted what it needs by name, whether its node knows it already or not.
+    /// Returns whether the ledger has designated a grant for a request, even if its node does not know yet.
     fn is_named(&self, node: &Node, request: &Request) -> bool {
         let account = self.ledger.budget(BUDGET).unwrap().current();
         let holding = account.holding(node.session).filter(|_| account.is_central());
@@ -417,8 +419,8 @@ impl Cluster {
         self.check_denials()
     }
 
-    /// I3: what was billed in a window never exceeds the limit but by overrun, and what was billed within reservations
-    /// never exceeds what the ledger counts as gone. I1: nor is more granted than there is.
+    /// Checks I3: apart from overrun, a window's bill exceeds neither the limit nor the amount used or
+    /// outstanding. Also checks I1: grants do not exceed the limit.
     fn check_bill(&self) -> Verdict {
         let budget = self.ledger.budget(BUDGET).unwrap();
         for account in budget.accounts() {
@@ -437,7 +439,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// G2: whoever is denied without a doubt needed more than was unreserved at an instant while it waited.
+    /// Checks G2: a request denied without doubt needed more than was available at some instant while it
+    /// waited.
     fn check_denials(&self) -> Verdict {
         for (node, request) in self.waiting() {
             let (outcome, least, need) = (self.availability(node, request), request.least, request.need);
@@ -448,7 +451,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Requests that wait at nodes which may spend, but for those that were granted what they need by name.
+    /// Returns the queued requests of live sessions that have no designated grant.
     fn waiting(&self) -> impl Iterator<Item = (&Node, &Request)> {
         let nodes = self.nodes.iter().filter(|node| self.is_live(node.session));
         let queue = nodes.flat_map(|node| node.queue.iter().map(move |request| (node, request)));
@@ -462,13 +465,14 @@ impl Cluster {
         self.ledger.availability(BUDGET, need, WaitLimit::default(), position).unwrap().0
     }
 
-    /// Why requests would be turned away now.
+    /// Returns the denials that queued requests would get now.
     pub(crate) fn denials(&self) -> impl Iterator<Item = Availability> {
         let outcomes = self.waiting().map(|(node, request)| self.availability(node, request));
         outcomes.filter(|outcome| is_denial(*outcome))
     }
 
-    /// I5: when everyone has reported and returned, what is not free is what was billed, or charged for the dead.
+    /// Checks I5: after all nodes have reported and returned their grants, only bills and charges for dead
+    /// sessions are missing from the pool.
     pub(crate) fn check_quiescence(&mut self) -> Verdict {
         let n_nodes = self.nodes.len();
         for node in 0..n_nodes {
@@ -479,7 +483,7 @@ impl Cluster {
                 *self.billed.entry(window).or_default() += billed;
             }
         }
-        // The first word empties the line, the second returns what the first was answered with.
+        // The first pass empties the queues. The second returns the grants made during the first.
         for node in (0..n_nodes).chain(0..n_nodes) {
             self.ask(node, 0, Delivery::Answered);
             self.nodes[node].accounts.values_mut().for_each(LocalAccount::give_back);
@@ -515,7 +519,7 @@ impl Cluster {
         self.ledger.overspent_by(NodeId::new(node as u64)).map(|reported| reported.total.get()).sum()
     }
 
-    /// G1 and I6: all that was overspent is counted, once.
+    /// Checks G1 and I6: all overspend is counted exactly once.
     fn check_overspending(&self, in_the_open_window: Amount) -> Verdict {
         let reported: u64 = (0..self.nodes.len()).map(|node| self.reported_overspend(node)).sum();
         let overspent: u64 = self.nodes.iter().map(|node| node.overspent).sum();
@@ -536,7 +540,7 @@ fn is_denial(outcome: Availability) -> bool {
     }
 }
 
-/// I4.
+/// Checks I4.
 fn check_that_nothing_decreases(before: &Ledger, after: &Ledger) -> Verdict {
     let is_less = |old: &Holding, new: &Holding| {
         new.granted < old.granted

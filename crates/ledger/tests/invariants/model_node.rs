@@ -1,4 +1,4 @@
-//! An honest node, as the protocol wants it: what it knows it was granted, spent, gave back, and wrote to its journal.
+//! A model of a correct node: its view of its grants, spending, returns and journal.
 
 use quorate_domain::{Amount, BudgetId, PlaceId, Round, SessionId, WindowId};
 use quorate_ledger::*;
@@ -6,20 +6,20 @@ use std::collections::BTreeMap;
 
 pub(crate) const BUDGET: BudgetId = BudgetId::new(1);
 
-/// What a node can get wrong. A test that finds none of these would find nothing.
+/// A bug that can be planted in a node, to show that the checks detect it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
-    /// Its journal holds what was settled, and not what may be spent.
+    /// The journal holds the settled amount instead of the watermark.
     JournalsTooLate,
-    /// It goes on with the grants of its earlier life after the ledger has settled that.
+    /// The node keeps spending its previous session's grants after the ledger has settled them.
     KeepsItsGrants,
-    /// It reports what was spent since its last report, instead of since the session began.
+    /// The node reports the spending since its last report instead of the total.
     ReportsDifferences,
-    /// It answers a round and keeps what it has no use for.
+    /// The node acknowledges a recall but keeps its unused grant.
     KeepsWhatIsRecalled,
 }
 
-/// What a node knows of one window.
+/// A node's account of one window.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LocalAccount {
     version: u64,
@@ -28,18 +28,18 @@ pub(crate) struct LocalAccount {
     pub(crate) returned: u64,
     pub(crate) watermark: u64,
     pub(crate) overrun: u64,
-    /// Kept by mistake.
+    /// The amount kept because of [`Bug::KeepsItsGrants`].
     kept: u64,
-    /// The last report told so much.
+    /// The spending as of the last report.
     reported: u64,
-    /// Reservations under way.
+    /// The reservations in flight.
     reservations: Vec<u64>,
     recall: Option<Recall>,
-    /// Nobody waits for it any more, whatever answers still come.
+    /// Whether the window has ended, so that late responses designate nothing.
     is_over: bool,
 }
 
-/// Central mode, as a node knows it.
+/// A node's state during a recall.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Recall {
     round_view: RecallView,
@@ -68,7 +68,7 @@ impl LocalAccount {
         self.watermark = self.watermark.min(self.gone() + self.designated());
     }
 
-    /// Takes in what the ledger shows.
+    /// Applies the ledger's view.
     fn follow(&mut self, view: &View, queue: &[Request], bug: Option<Bug>) {
         if view.version < self.version {
             return;
@@ -79,7 +79,7 @@ impl LocalAccount {
             self.recall = None;
             return;
         };
-        // What was granted by name in another spell of central mode became part of a grant in between.
+        // Grants designated in an earlier recall have since become part of an ordinary grant.
         let same_recall = self.recall.take().filter(|recall| recall.round_view.since == round_view.since);
         let mut designated = same_recall.map(|recall| recall.designated).unwrap_or_default();
         let is_served =
@@ -92,7 +92,7 @@ impl LocalAccount {
         }
     }
 
-    /// The journal holds a watermark above it before it is reserved.
+    /// Reserves `amount`, and raises the watermark to cover it plus `headroom`.
     fn reserve(&mut self, amount: u64, headroom: u64) {
         self.reservations.push(amount);
         let bound = (self.gone() + headroom).min(self.granted - self.returned);
@@ -127,15 +127,15 @@ impl LocalAccount {
     }
 }
 
-/// A request that waits.
+/// A queued request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     pub(crate) id: PlaceId,
     pub(crate) need: u64,
     pub(crate) is_last_call: bool,
-    /// The first round that shows something about it.
+    /// The first round that can justify denying it.
     pub(crate) proves_from: Option<(WindowId, Round)>,
-    /// The least that was unreserved since it came: the truth.
+    /// The true minimum that was available to it since it arrived.
     pub(crate) least: u64,
 }
 
@@ -148,15 +148,15 @@ pub(crate) struct Node {
     pub(crate) window: Option<WindowId>,
     pub(crate) accounts: BTreeMap<WindowId, LocalAccount>,
     pub(crate) queue: Vec<Request>,
-    /// What it spent without grants in all its lives, as its journal says.
+    /// The journalled overspend, over all sessions.
     pub(crate) overspent: u64,
-    /// It has no patience with silent holders.
+    /// Whether the node reports the current round as overdue instead of waiting for silent holders.
     pub(crate) flags_overdue: bool,
     pub(crate) bug: Option<Bug>,
 }
 
 impl Node {
-    /// A new life: nothing of the earlier one is known.
+    /// Returns the node after a restart, without the accounts of its previous session.
     pub(crate) fn restarted(&self, session: SessionId) -> Self {
         let &Self { boot, overspent, flags_overdue, bug, .. } = self;
         let restarted = Self { session, boot, overspent, flags_overdue, bug, ..Self::default() };
@@ -199,7 +199,7 @@ impl Node {
         recall.is_some_and(|recall| recall.designated.contains_key(&id))
     }
 
-    /// Reserves for the first request that may: in central mode for one that was served by name.
+    /// Reserves for the first queued request, or in central mode for the first one with a designated grant.
     pub(crate) fn serve(&mut self) {
         let Some(window) = self.window else { return };
         let Some(local) = self.accounts.get_mut(&window) else { return };
@@ -216,7 +216,7 @@ impl Node {
         local.reserve(request.need, 0);
     }
 
-    /// Reserves from the grant, as requests do that need not wait.
+    /// Reserves from the grant without queueing.
     pub(crate) fn reserve(&mut self, size: u64, headroom: u64) {
         if let Some(local) = self.local().filter(|local| local.recall.is_none()) {
             let size = size.min(local.free());
@@ -226,19 +226,20 @@ impl Node {
         }
     }
 
-    /// Settles the latest reservation of any window. What was billed, and in which window.
+    /// Settles the latest reservation of the first window that has one. Returns the window and the amount
+    /// billed.
     pub(crate) fn settle(&mut self, spent: u64) -> Option<(WindowId, u64)> {
         let (window, local) = self.accounts.iter_mut().find(|(_, local)| !local.reservations.is_empty())?;
         Some((*window, local.settle(spent)))
     }
 
     pub(crate) fn follow(&mut self, view: &View) {
-        // An answer that was late may be of an earlier window.
+        // A late response may be for an earlier window.
         self.window = self.window.max(Some(view.window.id));
         self.accounts.entry(view.window.id).or_default().follow(view, &self.queue, self.bug);
     }
 
-    /// Only what it has an account of.
+    /// Applies the replica's view of the node's current window, if it has one.
     pub(crate) fn read_replica(&mut self, ledger: &Ledger) {
         let account = self.window.and_then(|window| ledger.budget(BUDGET)?.account(window));
         if let Some(account) = account {

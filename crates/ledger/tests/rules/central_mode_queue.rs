@@ -1,10 +1,10 @@
-//! Central mode: when it begins and ends, and who is served when.
+//! Central mode: its start, its end, and the order in which queued requests are served.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Period, PlaceId};
 use quorate_ledger::*;
 
-/// A budget of a hundred that one session holds all of, so that the others wait.
+/// Returns a budget of 100 that the first session holds entirely, so that the others must queue.
 fn spent_out<const N: usize>() -> (Fixture, [quorate_domain::SessionId; N]) {
     let (mut fixture, sessions) = Fixture::with_sessions::<N>(100);
     fixture.ask(sessions[0], 100, 100);
@@ -16,7 +16,7 @@ fn central_mode_begins_when_the_fair_share_covers_fewer_than_two_requests() {
     let (mut fixture, [a]) = Fixture::with_sessions(100);
     fixture.send(a, queued(&[entry(1, 25)]));
     assert!(!fixture.is_central());
-    // Of the 75 that are left, 37 are fair.
+    // The fair share of the remaining 75 is 37.
     fixture.send(a, queued(&[entry(2, 19)]));
     assert!(fixture.is_central());
     assert_eq!(fixture.balances(), (0, 44, 56));
@@ -180,7 +180,8 @@ fn a_queued_request_keeps_a_budget_in_central_mode() {
     assert_eq!(fixture.granted(a), 100, "the first request is not overtaken");
 }
 
-/// A session asks again before it hears that its requests were served meanwhile, and the pool has recovered.
+/// A session repeats its request before it learns that its queue was served, and the pool has recovered by
+/// then.
 #[test]
 fn leaving_central_mode_grants_nothing_twice_and_stays_within_the_pool() {
     let (mut fixture, [a, b]) = Fixture::with_sessions(400);

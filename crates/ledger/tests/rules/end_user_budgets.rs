@@ -1,4 +1,4 @@
-//! Budgets that nobody wrote: made when an end user is first seen, changed with their template, and forgotten.
+//! End-user budgets: copied from a template on first use, changed with it, and evicted when unused.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{
@@ -7,7 +7,7 @@ use quorate_domain::{
 use quorate_ledger::*;
 
 const TEMPLATE: BudgetId = BudgetId::new(1);
-/// A minute and a bit: longer than who was met is kept without having spent.
+/// A time just above the minimum age of an unused copy.
 const LATER: u64 = 61_000;
 
 fn acme() -> Name {
@@ -26,7 +26,7 @@ fn put(subject: Subject, kind: Kind, limit: u64, expected: Expected) -> PutBudge
     PutBudget { spec: spec(subject, Unit::Tokens, kind, limit), expected }
 }
 
-/// A template of ten for so many end users, and two sessions.
+/// Returns a template with a limit of 10 for up to `end_users_max` end users, and two sessions.
 fn fixture(kind: Kind, end_users_max: u32) -> (Fixture, [SessionId; 2]) {
     let mut fixture = Fixture::empty(1_000, Unit::Tokens);
     let put = put(Subject::EndUserDefault(acme()), kind, 10, Expected::Absent);
@@ -53,7 +53,7 @@ fn balances(fixture: &Fixture, budget: BudgetId) -> (u64, u64, u64) {
     (report.used.get(), report.outstanding.get(), report.free.get())
 }
 
-/// What a session gets of a budget for one request.
+/// Requests a grant for one queued request.
 fn ask(fixture: &mut Fixture, session: SessionId, budget: BudgetId, need: u64) -> GrantResponse {
     fixture.send(session, GrantRequest { budget, ..queued(&[entry(need, need)]) })
 }

@@ -77,7 +77,7 @@ fn a_restart_is_charged_up_to_its_watermark_and_the_rest_returns_to_the_pool() {
     fixture.report(a, 10, 5);
     let b = fixture.open(1, 2, journal(mark(a, 25, 15)));
     assert!(b > a);
-    // (G4): what lay between the settlements and the watermark is lost to the budget, and nothing more.
+    // G4: the budget loses only the gap between the settlements and the watermark.
     assert_eq!(fixture.balances(), (25, 0, 75));
     assert_eq!(fixture.ledger.report(BUDGET).unwrap().crash_charged.get(), 10);
     assert_eq!(fixture.report(a, 60, 0), Outcome::Fenced);
@@ -111,7 +111,8 @@ fn a_retried_opening_is_the_same_session() {
     assert_eq!(opened[0], opened[1]);
 }
 
-/// As after a drain that could not close its session: the process has forgotten what it spent, and its journal has not.
+/// This happens after a drain that could not close its session. The process has forgotten its spending, but
+/// its journal has not.
 #[test]
 fn a_process_that_opens_another_session_settles_its_last_one_by_the_journal() {
     let (mut fixture, [a]) = Fixture::with_sessions(100);
@@ -226,7 +227,7 @@ fn finished_windows_are_forgotten_once_they_are_settled() {
         fixture.at = minute * 60_000;
         fixture.send(b, queued(&[]));
     }
-    // The first window is still kept, because ten tokens of it are outstanding; then the latest two.
+    // The first window is kept because ten tokens are outstanding in it. The latest two are always kept.
     assert_eq!(fixture.ledger.budget(BUDGET).unwrap().accounts().count(), 3);
     fixture.apply(Command::ExpireSession { session: a });
     fixture.send(b, queued(&[]));

@@ -1,4 +1,4 @@
-//! Doubt: what dead sessions hold, and how it ends.
+//! Grants in doubt, and their resolution.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{Amount, LogTime, NodeId, Period, Refill, SessionId, Span, Unit, WindowId};
@@ -6,7 +6,7 @@ use quorate_ledger::*;
 
 const HOUR_MS: u64 = 3_600_000;
 
-/// A budget for ever with this rule, and a session that was granted sixty of its hundred, said that it used ten, and died.
+/// Returns a lifetime budget of 100 with this rule, and a session that was granted 60, reported 10 and died.
 fn doubt(auto_resolve: AutoResolve) -> (Fixture, SessionId) {
     let mut fixture = Fixture::with_budget(100, Kind::Lifetime);
     rule(&mut fixture, auto_resolve);
@@ -24,7 +24,7 @@ fn rule(fixture: &mut Fixture, auto_resolve: AutoResolve) {
     assert!(matches!(fixture.apply(put), Outcome::BudgetStored { .. }));
 }
 
-/// What a leader does: lets time pass and proposes what is due. How much there was.
+/// Acts as the leader: advances log time and applies the due resolutions. Returns their number.
 fn resolve_due(fixture: &mut Fixture, at: u64) -> usize {
     fixture.tick(at);
     let due: Vec<_> = fixture.ledger.due_resolutions().collect();
@@ -93,7 +93,7 @@ fn by_the_dangerous_rule_what_was_not_reported_comes_back() {
     assert_eq!(done.reason, "auto_resolve as_reported_may_overspend after 3600000 ms");
 }
 
-/// What the journal of the dead session's node says when the node is back.
+/// Returns the evidence that the dead session's node sends when it restarts.
 fn journal(session: SessionId, overrun: u64) -> Evidence {
     let mark = Watermark { overrun: Amount::new(overrun), ..mark(session, 30, 30) };
     Evidence::Intact { generation: 1, marks: vec![mark] }
@@ -137,7 +137,7 @@ fn reported_overrun_is_not_charged_again() {
     assert_eq!(overrun(&fixture), 12);
 }
 
-/// Bounded: nothing is kept of what can count no more.
+/// This bounds the ledger's memory.
 #[test]
 fn unproven_holdings_are_forgotten_with_their_budget_or_window() {
     let (mut fixture, a) = doubt(AutoResolve::AsSpent { after: Span::from_millis(0) });
@@ -162,7 +162,7 @@ fn unproven_holdings_are_forgotten_with_their_budget_or_window() {
     assert!(!fixture.ledger.may_learn_from(NodeId::new(1), &mark), "the window is forgotten");
 }
 
-/// A bucket that goes by estimates: what was used beyond them has to leak before anything is granted.
+/// In a rate limit that reserves estimates, usage above them must refill before anything is granted.
 #[test]
 fn a_debt_outlives_the_session_that_made_it() {
     let mut fixture = Fixture::with_budget(60, Kind::Bucket(Refill::Minute));

@@ -1,4 +1,4 @@
-//! Spend from before an import raises what a budget has used, and never lowers it.
+//! Imported spend raises a budget's used amount, and never lowers it.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Unit};

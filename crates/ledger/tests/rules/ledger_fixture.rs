@@ -1,4 +1,4 @@
-//! What the rules are told with: a ledger, and sessions that speak to it.
+//! The fixture of the rule tests: a ledger, and functions that send it the messages of sessions.
 
 use quorate_domain::{
     Amount, BootId, BudgetId, LogTime, NodeId, PlaceId, Round, SessionId, Subject, Unit, WindowId,
@@ -12,10 +12,10 @@ pub(crate) struct Fixture {
     pub(crate) ledger: Ledger,
     pub(crate) at: u64,
     unit: Unit,
-    /// The number of each session's latest message.
+    /// The sequence number of each session's latest message.
     sequences: BTreeMap<SessionId, u64>,
     last_entry: u64,
-    /// How far the journals of all nodes have come.
+    /// The journal generation that all sessions report.
     pub(crate) journal: u64,
 }
 
@@ -35,7 +35,7 @@ impl Fixture {
         Self { ledger, at, unit, sequences, last_entry: 1_000, journal: 0 }
     }
 
-    /// A budget for ever, and sessions of so many nodes.
+    /// Returns a lifetime budget and `N` sessions, each of its own node.
     pub(crate) fn with_sessions<const N: usize>(limit: u64) -> (Self, [SessionId; N]) {
         let mut fixture = Self::with_budget(limit, Kind::Lifetime);
         let sessions = std::array::from_fn(|node| fixture.open(node as u64 + 1, 1, fresh()));
@@ -59,12 +59,12 @@ impl Fixture {
         self.apply(Command::PutBudget(PutBudget { spec, expected }))
     }
 
-    /// Sets the limit of a budget for ever.
+    /// Sets the limit of the lifetime budget.
     pub(crate) fn limit(&mut self, limit: u64) {
         assert!(matches!(self.put(limit, Kind::Lifetime, Expected::Any), Outcome::BudgetStored { .. }));
     }
 
-    /// What a node that begins a new life says, made of what the ledger shows now.
+    /// Returns the command with which a node would open a session now.
     pub(crate) fn opening(&self, node: u64, boot: u64, evidence: Evidence) -> OpenSession {
         let (node, boot) = (NodeId::new(node), BootId::new(boot));
         OpenSession { node, boot, previous: self.ledger.latest_session(node), evidence }
@@ -78,7 +78,7 @@ impl Fixture {
         }
     }
 
-    // What sessions say.
+    // Messages from sessions.
 
     pub(crate) fn message(&mut self, session: SessionId) -> Sync {
         let sequence = self.sequences.entry(session).or_default();
@@ -101,7 +101,7 @@ impl Fixture {
         answer(self.sync(session, vec![], vec![ask]))
     }
 
-    /// One new request that needs `need`; earlier ones of the session are not mentioned any more.
+    /// Requests a grant for one new queued request. The session's earlier requests are no longer listed.
     pub(crate) fn ask(&mut self, session: SessionId, need: u64, want: u64) -> GrantResponse {
         self.last_entry += 1;
         let entry = entry(self.last_entry, need);
@@ -113,7 +113,7 @@ impl Fixture {
         self.sync(session, vec![report], vec![])
     }
 
-    /// Reports and answers the round under way.
+    /// Reports spending and acknowledges the current round.
     pub(crate) fn acknowledge(&mut self, session: SessionId, used: u64, returned: u64) {
         let ack = RecallAck { round: self.round(), granted: Amount::new(self.granted(session)) };
         let report = SpendingReport { heard: Some(ack), ..self.spent(used, returned) };
@@ -124,7 +124,7 @@ impl Fixture {
         spent(self.account().window().id, used, returned)
     }
 
-    // What the ledger shows.
+    // Queries.
 
     pub(crate) fn account(&self) -> &Account {
         self.ledger.budget(BUDGET).unwrap().current()
@@ -151,13 +151,14 @@ impl Fixture {
         self.view(session).granted.get()
     }
 
-    /// The amounts used, outstanding and free.
+    /// Returns the amounts used, outstanding and free.
     pub(crate) fn balances(&self) -> (u64, u64, u64) {
         let report = self.ledger.report(BUDGET).unwrap();
         (report.used.get(), report.outstanding.get(), report.free.get())
     }
 
-    /// What is known of an instant after the beginning of a round: at most so much was unreserved, and who is doubtful.
+    /// Returns the first evidence from round `from` on: the most that was unreserved, and the doubtful
+    /// sessions.
     pub(crate) fn evidence(&self, from: Round) -> Option<(u64, Vec<SessionId>)> {
         let shown = self.account().evidence_from(from).next()?;
         let mut doubtful: Vec<_> = shown.doubtful().map(|(session, _)| session).collect();
@@ -166,7 +167,7 @@ impl Fixture {
     }
 
     pub(crate) fn availability(&self, need: u64, from: Option<Round>) -> Availability {
-        // Nobody stands before a request that no session has mentioned.
+        // An unknown session's request has no requests ahead of it.
         let (session, id) = (SessionId::new(u64::MAX), PlaceId::new(1));
         let window = self.account().window().id;
         let from = from.map(|proves_from| QueuePosition { window, proves_from, session, id });
@@ -201,7 +202,7 @@ pub(crate) fn last_call(id: u64, need: u64) -> QueueEntry {
     QueueEntry { is_last_call: true, ..entry(id, need) }
 }
 
-/// An ask for these requests and nothing beyond.
+/// Returns a grant request for these queued requests, without extra.
 pub(crate) fn queued(entries: &[QueueEntry]) -> GrantRequest {
     GrantRequest {
         budget: BUDGET,
@@ -212,7 +213,7 @@ pub(crate) fn queued(entries: &[QueueEntry]) -> GrantRequest {
     }
 }
 
-/// The same, and proof is needed that nothing is left.
+/// Returns such a grant request that also demands a recall round.
 pub(crate) fn urgent(entries: &[QueueEntry]) -> GrantRequest {
     GrantRequest { urgency: Urgency::Proof, ..queued(entries) }
 }

@@ -1,4 +1,4 @@
-//! The rules of the ledger, one sentence and one short script each.
+//! The ledger's rules, each tested by one short sequence of commands.
 
 #![expect(
     clippy::unwrap_used,

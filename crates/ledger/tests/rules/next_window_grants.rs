@@ -1,4 +1,4 @@
-//! Grants of the next window: made shortly before it begins, part of it when it does, and never spent before.
+//! Advance grants: made shortly before the next window begins, and counted against that window.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{Amount, LogTime, Period, SessionId, Span, WindowId};
@@ -7,7 +7,7 @@ use quorate_ledger::*;
 const MINUTE: u64 = 60_000;
 const NEXT: WindowId = WindowId::beginning(LogTime::from_millis(MINUTE));
 
-/// A budget of 100 each minute, ten seconds before the second minute begins, and two sessions.
+/// Returns a budget of 100 per minute, ten seconds before the second minute, and two sessions.
 fn fixture() -> (Fixture, [SessionId; 2]) {
     let mut fixture = Fixture::with_budget(100, Kind::Fixed(Period::Minute));
     fixture.at = MINUTE - 10_000;

@@ -1,4 +1,4 @@
-//! What nodes spent without grants: it counts once, however often it is told, and from then on.
+//! Overspend counts once, from the time of its first report.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Period, Refill, SessionId};

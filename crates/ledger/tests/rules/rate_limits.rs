@@ -1,10 +1,10 @@
-//! Buckets: what is spent leaks out again, from when an entry has told of it, and no more than was spent.
+//! Rate limits: only spending refills, and only after a log entry has reported it.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Refill, SessionId, Span, WindowId};
 use quorate_ledger::*;
 
-/// A bucket of sixty, of which one leaks a second, and two sessions. It is the first second.
+/// Returns a rate limit of 60 that refills one unit per second, and two sessions. Log time is at one second.
 fn bucket() -> (Fixture, [SessionId; 2]) {
     let mut fixture = Fixture::with_budget(60, Kind::Bucket(Refill::Minute));
     let sessions = [1, 2].map(|node| fixture.open(node, 1, fresh()));
@@ -157,7 +157,7 @@ fn overrun_refills_too() {
     assert_eq!(report.leaked.get(), 90);
 }
 
-/// The same bucket, of which requests reserve what they are expected to use: 60 are granted, and used with 30 beyond.
+/// Returns that rate limit in estimate mode, with 60 granted and 90 used.
 fn in_debt() -> (Fixture, [SessionId; 2]) {
     let (mut fixture, [a, b]) = bucket();
     let spec =

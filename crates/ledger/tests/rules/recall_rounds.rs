@@ -1,11 +1,11 @@
-//! Rounds: what they prove, and about whom.
+//! Recall rounds: the evidence that they give, and the sessions that it covers.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Round, SessionId};
 use quorate_ledger::*;
 
-/// A budget of a hundred in slices of 40, 40 and 20. The third session has spent its own and makes the first round
-/// begin.
+/// Returns a budget of 100 with grants of 40, 40 and 20. The third session has spent its grant and begun the
+/// first round.
 fn three_holders() -> (Fixture, [SessionId; 3]) {
     let (mut fixture, [a, b, c]) = Fixture::with_sessions(100);
     for (session, amount) in [(a, 40), (b, 40)] {
@@ -164,7 +164,7 @@ fn a_session_that_dies_during_a_round_is_doubtful_in_that_round_only() {
     fixture.acknowledge(a, 10, 0);
     fixture.apply(Command::ExpireSession { session: b });
     assert_eq!((fixture.round(), fixture.account().is_round_under_way()), (from, false));
-    // What it held may have been unreserved when the round began.
+    // The dead session's grant may have been unreserved when the round began.
     let doubtful: Vec<_> = fixture.account().evidence_from(from).next().unwrap().doubtful().collect();
     assert_eq!(doubtful, [(b, Amount::new(30))]);
     assert_eq!(
@@ -270,7 +270,7 @@ fn requests_of_silent_sessions_keep_no_budget_in_central_mode() {
     assert_eq!((fixture.is_central(), fixture.account().queue_len()), (false, 0));
 }
 
-/// Both answer the round under way, and in the next one the first gives back twenty. Which round that was.
+/// Lets both holders acknowledge two rounds. In the second, the first holder returns 20. Returns that round.
 fn a_round_that_brings_twenty(fixture: &mut Fixture, [a, b]: [SessionId; 2]) -> Round {
     for session in [a, b] {
         fixture.acknowledge(session, 10, 0);
@@ -286,7 +286,7 @@ fn a_request_that_is_too_large_leaves_all_of_it_to_the_next() {
     let (mut fixture, [a, b, c]) = three_holders();
     fixture.acknowledge(a, 10, 0);
     fixture.acknowledge(b, 10, 0);
-    // The round under way began before the last of them came.
+    // The current round began before the last request arrived.
     fixture.send(c, urgent(&[last_call(2, 30), last_call(3, 30)]));
     let round = a_round_that_brings_twenty(&mut fixture, [a, b]);
     let shown = fixture.account().evidence_from(round).next().unwrap();

@@ -1,10 +1,10 @@
-//! What a request that waits may hope for.
+//! The availability of a budget to a queued request.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{Amount, PlaceId, SessionId};
 use quorate_ledger::*;
 
-/// A budget of a hundred: one session holds 60 in doubt of nothing yet, another 40.
+/// Returns a budget of 100 and three sessions. The first holds 60 and the second 40.
 fn two_holders() -> (Fixture, [SessionId; 3]) {
     let (mut fixture, [a, b, c]) = Fixture::with_sessions(100);
     fixture.limit(1_000);
@@ -38,7 +38,7 @@ fn a_budget_is_spent_when_not_even_all_returns_would_be_enough() {
         (fixture.availability(51, None), fixture.availability(50, None)),
         (Availability::Spent, Availability::Open)
     );
-    // What a dead session holds may come back; nobody else's return would be enough.
+    // The dead session's grant may still return, and the other grants alone are too small.
     fixture.apply(Command::ExpireSession { session: a });
     assert_eq!(
         (fixture.availability(51, None), fixture.availability(50, None)),
@@ -99,8 +99,8 @@ fn a_deleted_budget_has_no_availability() {
     assert_eq!(fixture.ledger.availability(BUDGET, Amount::new(1), WaitLimit::default(), None), None);
 }
 
-/// Rule (a) with a holder that was silent in the first round: it spent from its grant in the second, unseen, while what
-/// another one had settled was on its way back. At every instant ten were unreserved.
+/// Session `k` misses the first round and spends its grant during the second, while a refund of `j` is in
+/// transit. Ten units are unreserved at every instant.
 #[test]
 fn a_round_proves_nothing_about_a_session_that_was_unaware_of_the_recall() {
     let (mut fixture, [k, j, c]) = Fixture::with_sessions(1_000);
@@ -111,9 +111,9 @@ fn a_round_proves_nothing_about_a_session_that_was_unaware_of_the_recall() {
     let round = fixture.round();
     fixture.send(c, GrantRequest { urgency: Urgency::Overdue(round), ..queued(&[last_call(1, 10)]) });
     let second = fixture.round();
-    // The request of the second is under way when it answers, and settles for nothing later; its return is on its way.
+    // The request of `j` is in flight when `j` acknowledges. It later settles for nothing.
     fixture.acknowledge(j, 0, 0);
-    // The third has not seen any of this, spends its ten, and only then hears of the round.
+    // `k` spends its ten, and only then learns of the round.
     fixture.acknowledge(k, 10, 0);
     assert_ne!(fixture.availability(10, Some(second)), held(0), "ten of twenty were unreserved all the time");
     assert_ne!(fixture.availability(10, Some(from)), held(0));

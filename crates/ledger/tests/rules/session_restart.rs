@@ -1,4 +1,4 @@
-//! Lives of nodes: how one begins, and what becomes of the one before.
+//! Opening a session, and its effect on the node's earlier sessions.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{
@@ -11,7 +11,7 @@ fn journal(generation: u64, marks: Vec<Watermark>) -> Evidence {
     Evidence::Intact { generation, marks }
 }
 
-/// A session that holds thirty of a hundred permits.
+/// Returns a session that holds 30 of 100 permits.
 fn holder_of_permits() -> (Fixture, SessionId) {
     let mut fixture = Fixture::with_unit(100, Unit::Permits, Kind::Lifetime);
     let a = fixture.open(1, 1, fresh());
@@ -20,14 +20,14 @@ fn holder_of_permits() -> (Fixture, SessionId) {
     (fixture, a)
 }
 
-/// An opening whose sender gave up on it, and which the log got all the same: after the node's next life had begun.
+/// The sender gave up on a command, which still reached the log after the node's next session had opened.
 #[test]
 fn an_opening_made_before_the_nodes_latest_session_is_refused_and_changes_nothing() {
     let (mut fixture, [a]) = Fixture::with_sessions(100);
     fixture.ask(a, 60, 60);
     let stale = [
         fixture.opening(1, 2, journal(2, vec![mark(a, 10, 0)])),
-        // Of a generation that was not seen yet, so that nothing but `previous` tells that it is old.
+        // This generation is new, so only `previous` shows that the command is stale.
         fixture.opening(1, 2, journal(9, vec![mark(a, 10, 0)])),
         fixture.opening(1, 2, Evidence::Old(vec![])),
     ];
@@ -39,7 +39,7 @@ fn an_opening_made_before_the_nodes_latest_session_is_refused_and_changes_nothin
         assert_eq!(fixture.apply(Command::OpenSession(open)), Outcome::Rejected(refused));
         assert_eq!(fixture.ledger, before);
     }
-    // (G1): the evidence of the earlier life does not mention the forty, which would have been spent twice.
+    // G1: the stale evidence omits the grant of 40, which would otherwise be spent twice.
     assert_eq!(fixture.balances(), (10, 40, 50));
     assert!(matches!(fixture.report(latest, 40, 0), Outcome::Synced { .. }), "it is alive");
 }
@@ -96,7 +96,7 @@ fn permits_in_doubt_come_back_when_the_next_process_of_the_node_opens_a_session(
     assert!(fixture.ledger.session(a).is_none() && fixture.ledger.session(again).is_none());
 }
 
-/// As after a drain without a quorum, at whose end a request had not ended yet.
+/// This happens after a drain without a quorum that ended while a request was still running.
 #[test]
 fn permits_that_the_same_process_may_still_use_stay_in_doubt_and_the_others_come_back() {
     let (mut fixture, a) = holder_of_permits();
@@ -121,9 +121,9 @@ fn watermarks_can_be_uploaded_in_parts_but_only_by_the_opening_process() {
         let mark = mark(a, 7, 7);
         let (node, boot) = (NodeId::new(1), BootId::new(uploader));
         let upload = Command::TellMarks(UploadWatermarks { node, boot, marks: vec![mark] });
-        // Twice: an answer may be lost.
+        // The upload is sent twice, because a response may be lost.
         assert_eq!([fixture.apply(upload.clone()), fixture.apply(upload)], [Outcome::Done, Outcome::Done]);
-        // What an earlier process has told comes late.
+        // An earlier process's upload arrives late.
         let late = Command::TellMarks(UploadWatermarks { node, boot: BootId::new(1), marks: vec![] });
         assert_eq!(fixture.apply(late), Outcome::Done);
         fixture.open(1, 2, Evidence::Intact { generation: 1, marks: vec![] });

@@ -1,4 +1,4 @@
-//! Budgets whose windows follow local clocks: what a change of clocks does, and a change of the rules for them.
+//! Budgets whose windows follow a time zone, across clock changes and changes of the zone's rules.
 
 use crate::ledger_fixture::*;
 use quorate_domain::{
@@ -35,7 +35,7 @@ fn with_summer_time() -> Offsets {
     Offsets::new(hours(1), [(LogTime::from_millis(SUMMER), hours(2))])
 }
 
-/// A daily budget in Berlin, an hour before the midnight that begins the short day.
+/// Returns a daily budget in Berlin, an hour before the short day begins.
 fn fixture() -> Fixture {
     let mut fixture = Fixture::empty(MIDNIGHT - HOUR, Unit::Tokens);
     assert_eq!(fixture.apply(zone("2026a", with_summer_time())), Outcome::Done);
@@ -80,13 +80,13 @@ fn other_rules_begin_where_the_open_window_ends_without_gap_or_overlap() {
     let a = fixture.open(1, 1, fresh());
     fixture.at = MIDNIGHT;
     fixture.ask(a, 10, 10);
-    // Summer time is given up: midnight is an hour later than was told.
+    // Summer time is abolished, so midnight is an hour later than the stored window's end.
     fixture.apply(zone("2026b", Offsets::new(hours(1), [])));
     assert_eq!(fixture.account().window(), window(MIDNIGHT, NEXT_MIDNIGHT));
     fixture.at = NEXT_MIDNIGHT;
     fixture.ask(a, 10, 10);
     assert_eq!(fixture.account().window(), window(NEXT_MIDNIGHT, NEXT_MIDNIGHT + HOUR));
-    // And comes back: the day of now has begun an hour ago.
+    // Summer time is restored, so the current day began an hour ago.
     fixture.apply(zone("2026c", with_summer_time()));
     fixture.at = NEXT_MIDNIGHT + HOUR;
     fixture.ask(a, 10, 10);
@@ -147,7 +147,7 @@ fn midnight_changes_none_of_a_hundred_thousand_budgets_until_a_grant_is_requeste
     let after_midnight = fixture.ledger.budgets().map(|(id, budget)| (id, budget.clone()));
     assert!(after_midnight.eq(at_first.iter().cloned()), "a tick rolls no window");
 
-    // One entry may ask for many budgets: each is rolled then, and no other.
+    // One entry may request many budgets. It rolls those and no others.
     let asks = (2..1_002).map(|id| GrantRequest { budget: BudgetId::new(id), ..queued(&[]) }).collect();
     let Outcome::Synced { answers } = fixture.sync(a, vec![], asks) else { panic!() };
     assert_eq!(answers.len(), 1_000);
