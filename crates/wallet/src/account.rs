@@ -1,11 +1,12 @@
 //! A node's account of one window of one budget.
 //!
-//! Words of the protocol: A granted, U used (settled), I in flight (reserved), R returned, W watermark. The account
-//! keeps `W ≤ A − R` and one number that the hot path competes for, the headroom `W − (U + I)`. It is never
-//! negative, so `U + I ≤ W ≤ A − R` (I2) holds at every instant, whatever the order of events.
+//! In the protocol's notation, A is granted, U used (settled), I in flight (reserved), R returned and W the
+//! watermark. The account keeps `W ≤ A − R`. Requests compete for a single number, the headroom `W − (U +
+//! I)`, which is never negative. So `U + I ≤ W ≤ A − R` (I2) holds at every instant, in any order of events.
 //!
-//! In central mode the account is *closed*: nothing is reserved from headroom, what is free goes back at once, and a
-//! refund goes back in the step that settles. Only a request that the ledger granted its need by name may reserve.
+//! While the ledger is in central mode, the account is *recalled*. It has no headroom, and it returns unused
+//! amounts and refunds at once. A request can then reserve only a grant that the ledger has *designated* for
+//! it.
 
 mod adaptive_slice_size;
 mod overrun;
@@ -23,26 +24,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
-/// A watermark that lasts less than this was raised by too little: the journal would be written too often.
+/// A watermark step that lasts less than this was too small, and would cause too many journal writes.
 const WATERMARK_SHORT: Duration = Duration::from_millis(50);
-/// One that lasts longer than this puts more in doubt at a crash than it must.
+/// A step that lasts longer than this was too large, and would make a crash cost more than necessary (G4).
 const WATERMARK_LONG: Duration = Duration::from_millis(500);
-/// A grant that lasts less than this was too small: the ledger would be asked too often.
+/// A grant that lasts less than this was too small, and would cause too many grant requests.
 const GRANT_SHORT: Duration = Duration::from_secs(5);
-/// One that lasts longer than this keeps from others what it does not need.
+/// A grant that lasts longer than this was too large, and keeps budget from other nodes.
 const GRANT_LONG: Duration = Duration::from_secs(20);
-/// A grant is worth at least this many requests, as far as the pool allows.
+/// The minimum number of requests that the wallet asks a grant to cover.
 pub(crate) const GRANT_REQUESTS_MIN: u64 = 64;
-/// A watermark covers at least this many requests beyond those in flight.
+/// The minimum number of requests that a watermark step covers, beyond those in flight.
 const WATERMARK_REQUESTS_MIN: u64 = 4;
-/// More is asked for when less than this part of the latest grant is left.
+/// The wallet prefetches when less than the latest grant divided by this is left.
 const LOW_WATER_PARTS: u64 = 4;
 
-/// What was not touched for this long is given back.
+/// The idle time after which an account returns its unused grant.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// Set in the headroom of a closed account: part of the number that requests compete for, so that none can take from
-/// an account that is closed in the same instant.
+/// The flag in the headroom of a recalled account. It shares the atomic that requests compete for, so no
+/// request can reserve while a recall begins.
 const RECALLED: u64 = 1 << 63;
 
 /// A node's account of one window of one budget.
@@ -51,56 +52,58 @@ pub struct Account {
     budget: BudgetId,
     window: Window,
     pub(crate) shared: Arc<SessionState>,
-    /// W − (U + I): what the hot path may take; or [`RECALLED`]. The only number that requests compete for.
+    /// `W − (U + I)`, which requests may reserve, or `RECALLED`.
     headroom: CachePadded<AtomicU64>,
     in_flight: CachePadded<AtomicU64>,
     used: AtomicU64,
     overrun: AtomicU64,
-    /// Requests that wait for this account. While there are any, nobody may overtake them.
+    /// The number of requests queued for this account. New requests may not overtake them (L3).
     waiting: AtomicU32,
-    /// When the grant ends on this node's own clock, in microseconds; `MonoTime::NEVER` for lifetime budgets.
+    /// The end of the grant on this node's clock, in microseconds. It is `MonoTime::NEVER` for a lifetime
+    /// budget.
     valid_until: AtomicU64,
-    /// Size of the latest reservation: what "a request" means here.
+    /// The size of the latest reservation, which serves as the typical request size.
     request: AtomicU64,
     touched: AtomicU64,
-    /// Headroom below which the flusher should look at the account, and whether it was told already.
+    /// The headroom at or below which the journal writer should raise the watermark.
     low_mark: AtomicU64,
     is_flush_claimed: AtomicBool,
-    /// Whether the syncer looks at the account.
+    /// Whether the ledger sync is tracking the account.
     is_active: AtomicBool,
     balances: Mutex<Balances>,
 }
 
-/// What only the slow path touches.
+/// The part of an account that an ordinary reservation or settlement does not touch.
 #[derive(Debug, Default)]
 struct Balances {
-    /// Of the view that was taken in last.
+    /// The version of the latest view applied.
     version: u64,
     granted: Amount,
     returned: Amount,
     watermark: Amount,
-    /// What the journal holds. Above the watermark after a return: a crash is then charged more, never less.
+    /// The watermark in the journal. After a return it is above `watermark`, so a crash is charged more,
+    /// never less.
     durable: Amount,
-    /// The overrun that the journal holds.
+    /// The overrun in the journal.
     durable_overrun: Amount,
-    /// The overrun that it holds, or will when what is being written is.
+    /// The overrun in the journal once any pending write completes.
     marked_overrun: Amount,
-    /// In central mode.
+    /// The state of the recall, in central mode.
     recall: Option<Recall>,
     reported: Statement,
-    /// The latest answer to a round that the ledger has.
+    /// The latest recall acknowledgement that the ledger has received.
     acknowledged: Option<Heard>,
     watermark_sizer: SliceSizer,
     grant_sizer: SliceSizer,
 }
 
-/// What a closed account has instead of headroom.
+/// The state that replaces the headroom while an account is recalled.
 #[derive(Debug)]
 struct Recall {
     round_view: Spell,
     /// W − (U + I).
     room: Amount,
-    /// Granted to requests that wait here, by name.
+    /// The grants designated for this node's queued requests.
     designated: BTreeMap<PlaceId, Amount>,
 }
 
@@ -110,25 +113,25 @@ impl Recall {
     }
 }
 
-/// Where an account stands: what is reported to the ledger.
+/// An account's totals, as they are reported to the ledger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Statement {
-    /// Settled.
+    /// The amount settled.
     pub used: Amount,
-    /// Given back.
+    /// The amount returned.
     pub returned: Amount,
-    /// Billed beyond what was reserved.
+    /// The amount billed above reservations.
     pub overrun: Amount,
-    /// The answer to a round, if one waits for it.
+    /// The acknowledgement of a recall round, if one is due.
     pub heard: Option<Heard>,
 }
 
-/// What following a view has changed.
+/// The effect of applying a view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ViewChange {
-    /// Perhaps amounts; not how the account is spent from.
+    /// At most the amounts changed.
     SameMode,
-    /// The account was closed or opened: what the ledger was told of places means nothing any more.
+    /// A recall began or ended, which voids the queue entries sent to the ledger.
     ModeChanged,
 }
 
@@ -157,7 +160,7 @@ impl Account {
         }
     }
 
-    /// The account of the window after that of `earlier`, with what is known of how the budget is spent.
+    /// Creates the account for the window after `earlier`, inheriting its request and slice sizes.
     pub(crate) fn following(earlier: &Self, window: Window) -> Self {
         let account = Self::new(earlier.budget, window, &earlier.shared);
         account.inherit_activity(earlier);
@@ -168,37 +171,37 @@ impl Account {
         account
     }
 
-    /// The budget was in use as long as `earlier` was.
+    /// Copies the request size and the time of last use from `earlier`.
     pub(crate) fn inherit_activity(&self, earlier: &Self) {
         self.request.store(earlier.request.load(Ordering::Relaxed), Ordering::Relaxed);
         self.touched.fetch_max(earlier.touched.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 
-    /// The budget.
+    /// Returns the budget.
     #[must_use]
     pub const fn budget(&self) -> BudgetId {
         self.budget
     }
 
-    /// The window of the budget.
+    /// Returns the window.
     #[must_use]
     pub const fn window(&self) -> Window {
         self.window
     }
 
-    /// Granted, and neither spent, reserved, given back, nor meant for a request that waits.
+    /// Returns the amount granted and not spent, reserved, returned or designated for a queued request.
     #[must_use]
     pub fn free(&self) -> Amount {
         self.free_in(&self.balances.lock())
     }
 
-    /// Everything granted so far.
+    /// Returns the total granted so far.
     #[must_use]
     pub fn granted(&self) -> Amount {
         self.balances.lock().granted
     }
 
-    /// Reserved by requests that are under way.
+    /// Returns the amount reserved by requests in flight.
     #[must_use]
     pub fn in_flight(&self) -> Amount {
         Amount::new(self.in_flight.load(Ordering::Acquire))
@@ -211,13 +214,13 @@ impl Account {
         ((self.budget, self.window.id), Totals { taken: settled.saturating_add(in_flight), settled })
     }
 
-    /// Whether the budget is handed out request by request, so that what is free goes back at once.
+    /// Returns whether the grant is recalled, so that unused amounts are returned at once.
     #[must_use]
     pub fn is_recalled(&self) -> bool {
         self.headroom.load(Ordering::Acquire) & RECALLED != 0
     }
 
-    /// Where it stands now.
+    /// Returns the current totals.
     #[must_use]
     pub fn statement(&self) -> Statement {
         let balances = self.balances.lock();
@@ -229,24 +232,24 @@ impl Account {
         }
     }
 
-    /// The larger of: what the journal holds as a bound of its spending, and what memory would allow to be spent.
+    /// Returns the larger of the journalled watermark and the watermark in memory.
     #[must_use]
     pub fn spent_bound(&self) -> Amount {
         let balances = self.balances.lock();
         balances.durable.max(balances.watermark)
     }
 
-    // The hot path.
+    // The request path.
 
-    /// Takes `amount` from the headroom; `false` if there is too little, if the grant has ended, if others wait, or
-    /// if the account is closed.
+    /// Takes `amount` from the headroom (I2). Returns `false` if there is too little, the grant has ended,
+    /// other requests are queued or the account is recalled.
     pub(crate) fn try_reserve(&self, amount: Amount, now: MonoTime) -> bool {
         self.touch(amount, now);
         self.waiting.load(Ordering::Acquire) == 0 && self.take(amount, now)
     }
 
-    /// Ends a reservation: `spent` of it stays spent, the rest is headroom again. What goes beyond it is overrun: if there is
-    /// any, says how much the account has of it by now.
+    /// Ends a reservation: charges `spent` and refunds the rest. Spending above the reservation is overrun.
+    /// If there is any, returns the account's new overrun total.
     pub(crate) fn settle(&self, reserved: Amount, spent: Amount) -> Option<Amount> {
         let (within, beyond) = (spent.min(reserved), spent.saturating_sub(reserved));
         let overrun = (!beyond.is_zero()).then(|| self.add_overrun(beyond));
@@ -256,7 +259,7 @@ impl Account {
         overrun
     }
 
-    /// A reservation under way turns out to need so much less.
+    /// Refunds part of a reservation in flight.
     pub(crate) fn shrink(&self, by: Amount) {
         self.in_flight.fetch_sub(by.get(), Ordering::AcqRel);
         self.refund(by);
@@ -272,7 +275,7 @@ impl Account {
             balances.returned = balances.returned.saturating_add(refund);
             balances.watermark = balances.watermark.saturating_sub(refund);
         } else {
-            // It was opened in between, and cannot be closed while the book is held.
+            // The recall ended in between, and no new one can begin while `balances` is locked.
             self.headroom.fetch_add(refund.get(), Ordering::AcqRel);
         }
     }
@@ -293,7 +296,8 @@ impl Account {
         is_taken
     }
 
-    /// Whether the flusher should be called: the headroom is low, and nobody has called it yet.
+    /// Returns whether the caller should notify the journal writer: the headroom is low, and no other caller
+    /// has done so.
     pub(crate) fn claim_flush(&self) -> bool {
         let is_low = self.headroom.load(Ordering::Relaxed) <= self.low_mark.load(Ordering::Relaxed);
         is_low
@@ -301,17 +305,18 @@ impl Account {
             && !self.is_flush_claimed.swap(true, Ordering::AcqRel)
     }
 
-    /// The flusher has come: the next low headroom calls it anew.
+    /// Lets the next request that finds low headroom notify the journal writer again.
     pub(crate) fn clear_flush_claim(&self) {
         self.is_flush_claimed.store(false, Ordering::Release);
     }
 
-    /// Whether the syncer should be called: the account was quiet until now.
+    /// Marks the account as active. Returns whether it was inactive, in which case the caller must pass it to
+    /// the ledger sync.
     pub(crate) fn activate(&self) -> bool {
         !self.is_active.load(Ordering::Relaxed) && !self.is_active.swap(true, Ordering::AcqRel)
     }
 
-    /// The syncer looks away. A reservation from now on wakes the account again.
+    /// Marks the account as inactive. The next reservation activates it again.
     pub(crate) fn deactivate(&self) {
         self.is_active.store(false, Ordering::Release);
     }
@@ -320,10 +325,12 @@ impl Account {
         self.waiting.store(count, Ordering::Release);
     }
 
-    // The slow path: one caller at a time, the treasurer.
+    // The slow path, which the journal writer and the ledger sync drive.
 
-    /// Takes note of what the ledger shows, unless something newer was seen. `waits` tells whether a request
-    /// waits here.
+    /// Applies the ledger's view, unless a newer one was applied. This is where a grant arrives and where a
+    /// recall begins or ends. `waits` says whether a request is still queued here.
+    ///
+    /// During a recall, everything that is not reserved or designated is returned.
     pub(crate) fn follow(&self, view: &View, waits: &dyn Fn(PlaceId) -> bool, now: MonoTime) -> ViewChange {
         let mut balances = self.balances.lock();
         if view.version < balances.version {
@@ -341,7 +348,7 @@ impl Account {
             Some(round_view) => {
                 let mut recall = balances.recall.take().unwrap_or_else(|| self.begin_recall(round_view));
                 if recall.round_view.since != round_view.since {
-                    // What was granted by name in another spell became part of a grant in between.
+                    // Grants designated in an earlier recall have since become part of an ordinary grant.
                     recall.designated.clear();
                 }
                 recall.round_view = round_view;
@@ -354,7 +361,7 @@ impl Account {
         if before == after { ViewChange::SameMode } else { ViewChange::ModeChanged }
     }
 
-    /// From now on nothing is reserved from headroom. What there was of it is free.
+    /// Stops reservations from the headroom, and moves the headroom into the recall's state.
     fn begin_recall(&self, round_view: Spell) -> Recall {
         let room = self.headroom.swap(RECALLED, Ordering::AcqRel);
         Recall { round_view, room: Amount::new(room), designated: BTreeMap::new() }
@@ -366,7 +373,7 @@ impl Account {
         }
     }
 
-    /// Until when the grant is good on this node's own clock.
+    /// Sets the end of the grant on this node's clock. A rate limit relies on this lapse (I12).
     pub(crate) fn set_valid_until(&self, until: MonoTime) {
         self.valid_until.store(until.micros(), Ordering::Release);
     }
@@ -375,20 +382,21 @@ impl Account {
         now.micros() >= self.valid_until.load(Ordering::Acquire)
     }
 
-    /// Whether the grant ends so soon. One that is good for ever does not.
+    /// Returns whether the grant ends within `span`.
     pub(crate) fn ends_within(&self, span: Duration, now: MonoTime) -> bool {
         let until = MonoTime::from_micros(self.valid_until.load(Ordering::Acquire));
         until.since(now) <= span
     }
 
-    /// Whether nobody has come for long, so that what is free is given back and no more is asked for.
+    /// Returns whether the account has long been unused. An idle account returns its grant and requests no
+    /// more.
     pub(crate) fn is_idle_at(&self, now: MonoTime) -> bool {
         let touched = MonoTime::from_micros(self.touched.load(Ordering::Relaxed));
         self.in_flight().is_zero() && now.since(touched) >= IDLE
     }
 
-    /// Reserves for a request whose turn it is: the most it takes from the headroom, or what was granted to it by name.
-    /// Says how much.
+    /// Reserves for a queued request, and returns the amount. That is `most` from the headroom, or during a
+    /// recall the request's designated grant.
     pub(crate) fn reserve_queued(&self, id: PlaceId, most: Amount, now: MonoTime) -> Option<Amount> {
         self.touch(most, now);
         let mut balances = self.balances.lock();
@@ -403,7 +411,7 @@ impl Account {
         Some(amount)
     }
 
-    /// The window is over: nobody waits here any more, and what is free goes back.
+    /// Ends the window: drops all designations and returns the unused grant.
     pub(crate) fn end(&self) {
         if let Some(recall) = &mut self.balances.lock().recall {
             recall.designated.clear();
@@ -411,7 +419,7 @@ impl Account {
         self.give_back();
     }
 
-    /// A request waits no longer. What was granted to it goes back.
+    /// Returns the grant designated for a request that has left the queue.
     pub(crate) fn release_designated(&self, id: PlaceId) {
         let mut balances = self.balances.lock();
         if balances.recall.as_mut().and_then(|recall| recall.designated.remove(&id)).is_some() {
@@ -419,17 +427,19 @@ impl Account {
         }
     }
 
-    /// Whether the ledger has granted a request here what it needs, so that it waits for the journal alone while the grant lasts.
+    /// Returns whether a request has a designated grant. While that is valid, the request waits only for the
+    /// journal.
     pub(crate) fn is_designated(&self, id: PlaceId) -> bool {
         self.designated(id).is_some()
     }
 
-    /// What the ledger has granted a request here by name.
+    /// Returns the grant designated for a request.
     pub(crate) fn designated(&self, id: PlaceId) -> Option<Amount> {
         self.balances.lock().recall.as_ref()?.designated.get(&id).copied()
     }
 
-    /// Gives back everything that is free, and says how much. It can be spent here no more.
+    /// Returns the unused grant to the ledger with the next report, and yields the amount. It can no longer
+    /// be spent here.
     pub(crate) fn give_back(&self) -> Amount {
         let mut balances = self.balances.lock();
         if balances.recall.is_some() {
@@ -442,7 +452,8 @@ impl Account {
         above.saturating_add(below)
     }
 
-    /// What would be welcome beyond a need, for the time that is to come, as a target for everything granted so far.
+    /// Returns the total to request: the part of the grants that is no longer free, the `waiting` amount, and
+    /// a slice for later requests.
     pub(crate) fn grant_target(&self, waiting: Amount, now: MonoTime) -> Amount {
         let balances = self.balances.lock();
         let gone = balances.granted.saturating_sub(self.free_in(&balances));
@@ -450,20 +461,21 @@ impl Account {
         gone.saturating_add(waiting).saturating_add(extra)
     }
 
-    /// What would be welcome of the next window: as much as the latest grant of this one.
+    /// Returns the amount to request for the next window: the size of the latest grant, but at least the
+    /// minimum.
     pub(crate) fn next_window_target(&self) -> Amount {
         self.balances.lock().grant_sizer.size().max(self.requests(GRANT_REQUESTS_MIN))
     }
 
-    /// Whether so little is left of the grant that more should be asked for ahead of need.
+    /// Returns whether so little of the grant is left that more should be prefetched.
     pub(crate) fn is_low(&self) -> bool {
         let balances = self.balances.lock();
         balances.recall.is_none()
             && self.free_in(&balances) < balances.grant_sizer.size().split(LOW_WATER_PARTS)
     }
 
-    /// Whether all that was granted is spent or given back, so that nothing can change any more. A reservation that
-    /// was taken from the headroom and does not show in flight yet keeps it from being so.
+    /// Returns whether the whole grant is spent or returned, so that the account can no longer change. The
+    /// sum also catches a reservation that has left the headroom but is not yet counted in flight.
     pub(crate) fn is_settled(&self) -> bool {
         let Statement { used, returned, .. } = self.statement();
         self.in_flight().is_zero() && used.saturating_add(returned) == self.granted()
@@ -481,7 +493,8 @@ impl Account {
         balances.acknowledged = statement.heard.or(balances.acknowledged);
     }
 
-    /// Until when a grant of this span is good, if the request for it was sent at `sent`.
+    /// Returns the end of a grant. It counts from when the request was `sent`, so that a slow response cannot
+    /// extend it.
     pub(crate) fn end_of(valid_for: Span, sent: MonoTime) -> MonoTime {
         if valid_for == Span::FOREVER { MonoTime::NEVER } else { sent.plus(valid_for) }
     }
@@ -500,20 +513,21 @@ impl Account {
 }
 
 impl Balances {
-    /// Granted and not given back.
+    /// Returns the amount granted and not returned.
     fn kept(&self) -> Amount {
         self.granted.saturating_sub(self.returned)
     }
 
-    /// The answer to the round that waits for one. True at every instant: in a closed account nothing is ever free.
+    /// Returns the acknowledgement for a round that awaits one. It is true at any instant, because a recalled
+    /// account keeps nothing free.
     fn recall_ack(&self) -> Option<Heard> {
         let round_view =
             self.recall.as_ref().map(|recall| recall.round_view).filter(|round_view| round_view.is_asked)?;
         Some(Heard { round: round_view.round, granted: self.granted })
     }
 
-    /// In a closed account: gives back what is not meant for a request, and says how much. What lies below the watermark
-    /// already is kept first.
+    /// During a recall, returns everything that is not reserved or designated, and yields the amount (G2).
+    /// Designated grants keep room below the watermark first, which saves a journal write.
     fn return_unused(&mut self) -> Amount {
         let above = self.kept().saturating_sub(self.watermark);
         let Some(recall) = &mut self.recall else { return Amount::ZERO };

@@ -1,8 +1,9 @@
-//! The tally: what a session has reserved and settled, exactly, in memory that outlives its process
+//! The tally: a session's exact reservations and settlements, in memory that outlives its process
 //! (docs/adr/0054-tally.md).
 //!
-//! A reservation is in the tally before its request can be sent. So after a process crash, the tally bounds the
-//! session's spending as safely as the journal's watermarks do, and leaves only the requests in flight unproven.
+//! A reservation is in the tally before its request can be sent. So after a process crash, the tally bounds
+//! the session's spending as safely as the journal's watermarks do (G1), and leaves only the requests in
+//! flight unproven (G4).
 //!
 //! The bytes are a header and then lines, all of four little-endian `u64`. An account's last line counts.
 
@@ -19,8 +20,8 @@ const LINE_BYTES: usize = 32;
 
 /// Holds one node's tally. The content must never go back in time: it may only vanish as a whole.
 ///
-/// Requests call it, so it must not wait for a disk. After a write that fails, `load` must find nothing until a
-/// `replace` succeeds.
+/// Requests call it, so it must not wait for a disk. After a write that fails, `load` must find nothing until
+/// a `replace` succeeds.
 pub trait TallyStore: fmt::Debug + Send + Sync + 'static {
     /// Returns the tally that a dead process left.
     fn load(&self) -> Option<Vec<u8>>;
@@ -78,7 +79,7 @@ impl Tally {
         *self.0.lock() = Some(writer);
     }
 
-    /// Writes the current totals of these accounts, in one call to the store.
+    /// Writes the totals of these accounts in one call to the store. The iterator must read them lazily.
     pub(crate) fn update(&self, accounts: impl Iterator<Item = ((BudgetId, WindowId), Totals)>) {
         // The totals are read under the lock, so that a later line never lacks an earlier line's reservation.
         let Some(writer) = &mut *self.0.lock() else { return };
@@ -139,7 +140,7 @@ impl FinalTally {
         Some(Self { session: SessionId::new(session), boot: BootId::new(boot), lines: last })
     }
 
-    /// Lowers the session's watermarks to what it had really reserved and settled.
+    /// Lowers the session's watermarks to the amounts that it had actually reserved and settled (G4).
     pub fn tighten(&self, marks: &mut [Mark]) {
         for mark in marks.iter_mut().filter(|mark| mark.session == self.session) {
             let totals = self.lines.get(&(mark.budget, mark.window)).copied().unwrap_or_default();

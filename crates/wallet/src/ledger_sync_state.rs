@@ -4,28 +4,28 @@ use quorate_domain::{BudgetId, MonoTime, Round, WindowId};
 use quorate_ledger::Place;
 use std::collections::BTreeMap;
 
-/// What was said last, and what is known of rounds under way.
+/// The record of the messages sent so far, and of the recall rounds being awaited.
 #[derive(Debug, Default)]
 pub(crate) struct SyncState {
     pub(crate) sequence: u64,
     pub(crate) last_report: MonoTime,
     pub(crate) scan: LostGrantScan,
-    /// The places that the ledger knows, where it knows any; `None` where nobody knows what it has heard.
+    /// The queue entries last sent for each budget. `None` means that the ledger's copy is unknown.
     pub(crate) sent_entries: BTreeMap<BudgetId, Option<Vec<Place>>>,
-    /// When buckets were asked for somebody who waits.
+    /// The time of the last grant request for each rate limit.
     pub(crate) rate_limit_polls: BTreeMap<BudgetId, MonoTime>,
     pub(crate) prefetch: PrefetchState,
-    /// Rounds that a last call waits for, and since when.
+    /// The round that each budget's last calls are waiting for, and the start of that wait.
     pub(crate) rounds: BTreeMap<BudgetId, (Round, MonoTime)>,
 }
 
 impl SyncState {
-    /// Nobody knows what the ledger has heard of who waits for a budget, or it means nothing any more: say it again.
+    /// Forces a budget's queue to be sent again, because the ledger's copy is unknown or void.
     pub(crate) fn resend_queue(&mut self, budget: BudgetId) {
         self.sent_entries.insert(budget, None);
     }
 
-    /// Another window of the budget is open.
+    /// Resets a budget's state after its window has rolled.
     pub(crate) fn window_rolled(&mut self, budget: BudgetId) {
         self.rounds.remove(&budget);
         if let Some(sent_entries) = self.sent_entries.get_mut(&budget) {
@@ -34,31 +34,31 @@ impl SyncState {
     }
 }
 
-/// How far grants were searched for that no answer told of.
+/// The progress of the scan for grants whose response was lost.
 #[derive(Debug, Default)]
 pub(crate) struct LostGrantScan {
-    /// When the last one was.
+    /// The time of the last batch.
     pub(crate) last: MonoTime,
-    /// Where it ended, if it did not come to the end.
+    /// The last key of that batch, unless it reached the end.
     pub(crate) after: Option<(BudgetId, WindowId)>,
-    /// Whether the next one is not to wait.
+    /// Whether the next batch should run without waiting.
     pub(crate) is_due: bool,
-    /// How often everything was searched.
+    /// The number of passes begun.
     pub(crate) passes: usize,
 }
 
-/// When it was looked, and for what.
+/// The times of the latest prefetch scans and requests.
 #[derive(Debug, Default)]
 pub(crate) struct PrefetchState {
-    /// For grants that run low.
+    /// The last scan for low grants.
     pub(crate) low: MonoTime,
-    /// For budgets whose window ends soon.
+    /// The last scan for windows that end soon.
     pub(crate) next: MonoTime,
-    /// When more was asked for ahead of need.
+    /// The last prefetch for each budget.
     pub(crate) asked: BTreeMap<BudgetId, MonoTime>,
 }
 
-/// How far reports have come, where there is more to tell than fits into one.
+/// The position from which the next report continues, if not all accounts fit in one.
 #[derive(Debug, Default)]
 pub(crate) struct ReportCursor {
     pub(crate) active: BudgetId,

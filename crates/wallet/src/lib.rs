@@ -1,11 +1,61 @@
-//! A node's side of the grants: reserve before a request, settle after.
+//! A node's side of the quota protocol: reserve before a request, and settle after it.
 //!
-//! The hot path is a few atomic operations and one line in the tally. It waits for no disk and no other node.
-//! That is safe because of two rules (docs/INVARIANTS.md, I2): a node spends only what the ledger granted to its
-//! session, and only below a *watermark* that its journal holds already. The slow path (asking for grants, raising
-//! watermarks, giving back, turning away) is decided here and carried out by the treasurer in `gateway`.
+//! A [`Wallet`] holds the grants of one session, which is one run of a node. A *grant* is a slice of a budget
+//! that the node spends locally. The cluster's side is in [`quorate_ledger`], and `docs/quotas.md` describes
+//! the protocol for operators. Ids such as I2 refer to `docs/INVARIANTS.md`.
 //!
-//! Pure but for atomics and locks: no I/O, no clock, no tasks. Start with [`Wallet::reserve`].
+//! The request path costs a few atomic operations and one line in the tally. It waits for no disk and no
+//! other node. The crate does no I/O, reads no clock and runs no tasks. It decides the slower work, which two
+//! loops in `quorate-gateway-funds` carry out: the *journal writer* and the *ledger sync*.
+//!
+//! # The life of a grant
+//!
+//! ```text
+//!              journal              wallet                    ledger
+//!                 |                    |                         |
+//! 1. made         |                    |-- grant request ------->|
+//!                 |                    |<- grant ----------------|
+//! 2. spent        |<- watermark -------|                         |
+//!                 |-- on disk -------->| reserve, send, settle   |
+//! 3. reported     |                    |-- used, returned ------>|
+//! 4. recalled     |                    |<- a round begins -------|
+//!                 |                    |-- unused grant, ack --->|
+//! 5. crash        |                    X                         |
+//!                 |-- watermarks, read by the next session ----->|
+//! ```
+//!
+//! 1. **Made.** A request that finds too little headroom waits in [`Wallet::queue`]. [`Wallet::next_sync`]
+//!    asks the ledger for a grant, and [`Wallet::apply_sync_response`] adds it to the budget's [`Account`].
+//!    The wallet also asks ahead of need, when a grant runs low or a window is about to end.
+//! 2. **Spent.** [`Wallet::marks`] proposes a *watermark*: the most that the node may spend of the grant.
+//!    Once it is on disk, [`Wallet::journalled`] makes the amount below it available. [`Wallet::reserve`], or
+//!    [`Wallet::serve`] for a queued request, takes the request's bound from each of its budgets.
+//!    [`Reservation::settle`] charges the actual cost and releases the rest.
+//! 3. **Reported.** [`Wallet::next_sync`] sends each changed account's [`Statement`]. The totals are
+//!    cumulative, so the next message makes up for a lost one. A grant that is idle for a minute is returned
+//!    in the same way.
+//! 4. **Recalled.** When a budget runs low, the ledger recalls its unused grants. [`Wallet::follow`] sees the
+//!    recall in the local replica. `Account::follow` in `account.rs` then stops local reservations and
+//!    returns the unused amount, and the next sync message acknowledges the round. From then on the ledger
+//!    grants request by request, and [`Wallet::reject_queued`] denies a request only with proof (G2).
+//! 5. **Lost in a crash.** The wallet is in memory and dies with its process. The next session sends the
+//!    journal's watermarks to the ledger, which charges the grant up to them and frees the rest. If the
+//!    *tally* survived, [`FinalTally::tighten`] first lowers them to the exact amounts reserved and settled
+//!    (G4).
+//!
+//! # Why a crash cannot overspend
+//!
+//! The wallet keeps two rules (I2). It spends only amounts that the ledger granted to its session, and only
+//! below a watermark that is already on disk. So the journal always covers the true spending, including
+//! requests in flight, however long ago the last report was.
+//!
+//! The ledger counts the whole grant against the limit from the start, and after a crash it frees only the
+//! part above the watermark. If the journal is lost or rolled back, the whole grant stays in doubt and counts
+//! as spent. A crash can therefore waste budget, but the same amount is never granted twice (G1).
+//!
+//! Two kinds of spending lie outside watermarks, and both are journalled too. An [`Overrun`] is on disk
+//! before the client sees the end of its response. Overspend ([`Wallet::overdraw`]) is on disk before the
+//! request is sent.
 
 mod account;
 mod crash_tally;

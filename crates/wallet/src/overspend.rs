@@ -1,8 +1,8 @@
-//! What a node spends of budgets without a grant: for keys that say so, while it reaches no majority.
+//! Overspend: spending without a grant, which some keys allow on a node without a quorum.
 //!
-//! It is counted by budget, over all sessions of the node, and only rises; so a report that comes twice or late adds
-//! nothing, and none is lost with a session. As of grants, the journal holds a bound before anything is spent: whatever
-//! crashes, what was spent is told.
+//! Each budget's total covers all of the node's sessions and only rises. So a repeated or late report adds
+//! nothing, and nothing is lost with a session. As with grants, a bound is journalled before anything is
+//! spent, so the spending is reported even after a crash (G1).
 
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, Unit};
@@ -10,10 +10,10 @@ use quorate_ledger::Overspent;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// So many are told in a message at most: it has to fit into an entry of the log.
+/// The maximum number of totals in one message, which must fit in a log entry.
 const REPORT_BATCH: usize = 2_000;
 
-/// What a node has overspent, by budget.
+/// A node's overspend, by budget.
 #[derive(Debug, Default)]
 pub struct Overdrafts {
     drafts: Mutex<BTreeMap<BudgetId, Totals>>,
@@ -21,15 +21,15 @@ pub struct Overdrafts {
 
 #[derive(Debug, Default)]
 struct Totals {
-    /// Spent for good.
+    /// The amount settled.
     settled: Amount,
-    /// The most that requests under way may spend beyond it.
+    /// The most that requests in flight may add.
     in_flight: Amount,
-    /// Part of `settled` that the ledger knows of.
+    /// The part of `settled` that the ledger knows of.
     reported: Amount,
-    /// What the journal holds.
+    /// The bound in the journal.
     durable: Amount,
-    /// How often something was added, and how much of that the journal has seen.
+    /// The number of changes. `durable_entries` counts those that the journal includes.
     entries: u64,
     durable_entries: u64,
 }
@@ -40,7 +40,7 @@ impl Totals {
     }
 }
 
-/// A line of the journal: no more than `bound` was overspent of a budget, ever, before the next line.
+/// A journal record that bounds a budget's total overspend until the next record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OverspendMark {
     /// The budget.
@@ -50,7 +50,7 @@ pub struct OverspendMark {
     entries: u64,
 }
 
-/// Something that was added to an overdraft, and that nobody may act on before the journal holds it.
+/// A change to a budget's overspend, which must be journalled before the request proceeds.
 #[derive(Debug)]
 pub(crate) struct Entry {
     drafts: Arc<Overdrafts>,
@@ -65,7 +65,7 @@ impl Entry {
     }
 }
 
-/// Part of a reservation: the most that it may overspend of one budget.
+/// The part of a reservation that may overspend one budget.
 #[derive(Debug)]
 pub(crate) struct Overdrawn {
     entry: Entry,
@@ -74,15 +74,15 @@ pub(crate) struct Overdrawn {
 }
 
 impl Overdrafts {
-    /// What the journal held when the process began: all of it may have been spent.
+    /// Restores the totals from the journal. Each bound counts as spent in full.
     pub fn restored(journalled: impl IntoIterator<Item = (BudgetId, Amount)>) -> Self {
         let draft =
             |(budget, bound)| (budget, Totals { settled: bound, durable: bound, ..Totals::default() });
         Self { drafts: Mutex::new(journalled.into_iter().map(draft).collect()) }
     }
 
-    /// The ledger has heard of so much. It is more than the journal holds after a disk was lost or put back: counting goes on
-    /// from there.
+    /// Records the totals that the ledger has. They exceed the journal's after a disk was lost or rolled
+    /// back, and counting then continues from them.
     pub fn known(&self, totals: impl IntoIterator<Item = Overspent>) {
         let mut drafts = self.drafts.lock();
         for Overspent { budget, total } in totals {
@@ -92,20 +92,21 @@ impl Overdrafts {
         }
     }
 
-    /// Forgets budgets that are gone, and says which. Of one that a request under way spends of, it is too early.
+    /// Forgets deleted budgets and returns their ids. A budget stays while a request in flight is
+    /// overspending it.
     pub fn forget(&self, is_gone: &dyn Fn(BudgetId) -> bool) -> Vec<BudgetId> {
         let mut drafts = self.drafts.lock();
         let gone = drafts.extract_if(.., |budget, draft| draft.in_flight.is_zero() && is_gone(*budget));
         gone.map(|(budget, _)| budget).collect()
     }
 
-    /// Adds the most that a request may overspend of a budget.
+    /// Adds the most that a request may overspend on a budget.
     pub(crate) fn overdraw(self: &Arc<Self>, budget: BudgetId, unit: Unit, amount: Amount) -> Overdrawn {
         let number = self.enter(budget, |draft| draft.in_flight = draft.in_flight.saturating_add(amount));
         Overdrawn { entry: Entry { drafts: Arc::clone(self), budget, number }, unit, amount }
     }
 
-    /// Adds what was spent and can be told in no other way.
+    /// Adds spending that cannot be reported in any other way.
     pub(crate) fn owe(self: &Arc<Self>, budget: BudgetId, amount: Amount) -> Entry {
         let number = self.enter(budget, |draft| draft.settled = draft.settled.saturating_add(amount));
         Entry { drafts: Arc::clone(self), budget, number }
@@ -119,7 +120,7 @@ impl Overdrafts {
         draft.entries
     }
 
-    /// What the journal should hold and does not.
+    /// Returns the bounds that the journal lacks.
     #[must_use]
     pub fn marks(&self) -> Vec<OverspendMark> {
         let drafts = self.drafts.lock();
@@ -133,7 +134,7 @@ impl Overdrafts {
         .collect()
     }
 
-    /// The journal holds these marks now.
+    /// Records that these bounds are on disk.
     pub fn journalled(&self, marks: &[OverspendMark]) {
         let mut drafts = self.drafts.lock();
         for mark in marks {
@@ -142,7 +143,7 @@ impl Overdrafts {
         }
     }
 
-    /// What the ledger has not heard of.
+    /// Returns a batch of the totals that the ledger lacks.
     pub(crate) fn unreported(&self) -> Vec<Overspent> {
         let drafts = self.drafts.lock();
         let unreported = drafts.iter().filter(|(_, draft)| draft.settled > draft.reported).take(REPORT_BATCH);
@@ -153,7 +154,7 @@ impl Overdrafts {
         self.drafts.lock().values().any(|draft| draft.settled > draft.reported)
     }
 
-    /// Overspent for good by this node, of one budget.
+    /// Returns this node's settled overspend on a budget.
     #[must_use]
     pub fn settled(&self, budget: BudgetId) -> Amount {
         self.drafts.lock().get(&budget).map(|draft| draft.settled).unwrap_or_default()
@@ -161,7 +162,7 @@ impl Overdrafts {
 }
 
 impl Overdrawn {
-    /// Whether the journal covers it, so that it may be spent.
+    /// Returns whether the journal covers the amount, so that it may be spent.
     pub(crate) fn is_durable(&self) -> bool {
         self.entry.is_durable()
     }
@@ -174,7 +175,8 @@ impl Overdrawn {
         self.amount
     }
 
-    /// What was really spent. More than was foreseen has to be in the journal before anybody hears of it.
+    /// Settles the actual cost. If that exceeds the bound, returns an entry that must be journalled before
+    /// the response ends.
     pub(crate) fn settle(self, spent: Amount) -> Option<Entry> {
         let Self { entry, amount, .. } = self;
         let settle = |draft: &mut Totals| {
@@ -185,7 +187,7 @@ impl Overdrawn {
         (spent > amount).then_some(Entry { number, ..entry })
     }
 
-    /// A request under way turns out to need no more than `bound`.
+    /// Lowers the amount to `bound`.
     pub(crate) fn shrink(&mut self, bound: Amount) {
         let beyond = self.amount.saturating_sub(bound);
         self.amount = self.amount.saturating_sub(beyond);

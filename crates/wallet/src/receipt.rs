@@ -1,4 +1,4 @@
-//! The receipt: what each budget was charged for one request, over all of its reservations.
+//! The receipt: each budget's charge for one request, over all of its reservations.
 
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, WindowId};

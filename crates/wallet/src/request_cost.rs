@@ -1,20 +1,20 @@
-//! What a request costs, in every unit a budget may count.
+//! A request's cost in each unit, and the amounts that it reserves from each budget.
 
 use quorate_domain::{Amount, BudgetId, NanoUsd, Tokens, Unit};
 use quorate_ledger::Reserve;
 
-/// One budget on the path of a request.
+/// One of the budgets that a request is charged to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Charge {
     /// The budget.
     pub budget: BudgetId,
-    /// What it counts.
+    /// The budget's unit.
     pub unit: Unit,
-    /// What the request reserves of it.
+    /// Whether the request reserves its bound or an estimate.
     pub reserve: Reserve,
 }
 
-/// The cost of one attempt at a provider: an upper bound before, the real thing after.
+/// The cost of one attempt at a provider: an upper bound before the attempt, and the actual cost after it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cost {
     /// Prompt and completion together.
@@ -23,18 +23,20 @@ pub struct Cost {
     pub money: NanoUsd,
 }
 
-/// What a request asks for: the most it can cost, the least that is of use to it, and what it is expected to use.
+/// A request's maximum, minimum and expected cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Need {
-    /// The upper bound of its cost. Reserved if there is so much.
+    /// The upper bound of the cost. It is reserved if that much is available.
     pub most: Cost,
-    /// Its cost with the shortest answer that is worth sending. Enough when there is no hope for more.
+    /// The floor: the cost with the shortest acceptable response. It is accepted if the maximum cannot be
+    /// obtained.
     pub least: Cost,
-    /// The tokens that it is expected to use. Of budgets that go by estimates it takes as many, and no fewer.
+    /// The expected tokens. A budget that reserves estimates takes this many, up to the bound, and never
+    /// fewer.
     pub expected: Tokens,
 }
 
-/// All of it, or nothing.
+/// Creates a need that accepts nothing less than the full cost.
 impl From<Cost> for Need {
     fn from(cost: Cost) -> Self {
         Self { most: cost, least: cost, expected: cost.tokens }
@@ -42,7 +44,7 @@ impl From<Cost> for Need {
 }
 
 impl Need {
-    /// What it takes of a budget, if there is so much.
+    /// Returns the amount to reserve from a budget if that much is available.
     #[must_use]
     pub fn most_of(&self, charge: Charge) -> Amount {
         match charge.reserve {
@@ -51,7 +53,7 @@ impl Need {
         }
     }
 
-    /// What it cannot do without there.
+    /// Returns the least that may be reserved from a budget (I13).
     #[must_use]
     pub fn least_of(&self, charge: Charge) -> Amount {
         match charge.reserve {
@@ -62,10 +64,10 @@ impl Need {
 }
 
 impl Cost {
-    /// Nothing was spent: the attempt never reached a provider, or the provider refused it.
+    /// The cost of an attempt that never reached a provider, or that the provider rejected.
     pub const NOTHING: Self = Self { tokens: Tokens::ZERO, money: NanoUsd::ZERO };
 
-    /// What to take from a budget of this unit before the attempt.
+    /// Returns the amount to reserve before the attempt from a budget of this unit.
     #[must_use]
     pub const fn to_reserve(&self, unit: Unit) -> Amount {
         match unit {
@@ -75,8 +77,8 @@ impl Cost {
         }
     }
 
-    /// What a budget of this unit is charged in the end. A permit comes back whole; a request that cost nothing
-    /// does not count.
+    /// Returns the final charge to a budget of this unit. A permit is refunded in full, and a request that
+    /// cost nothing is not counted.
     #[must_use]
     pub fn to_charge(&self, unit: Unit) -> Amount {
         match unit {

@@ -1,8 +1,8 @@
-//! The line of requests of this node that wait for money. First come, first served at each budget.
+//! This node's queue of requests that wait for budget. Each budget serves them in order of arrival (L3).
 //!
-//! A request takes its budgets one after the other in the order of its path, from the narrowest to the widest, and
-//! keeps what it has while it waits for the next. All requests take in the same order, so no two can wait for each
-//! other. If it leaves, everything goes back: it holds all or, in the end, nothing.
+//! A request reserves its budgets one at a time, from the narrowest to the widest, and keeps its reservations
+//! while it waits for the next. All requests use the same order, so they cannot deadlock. A request that
+//! leaves releases everything, so it ends up with all of its budgets or none (I7).
 
 use crate::reservation::Part;
 use crate::{Account, Charge, Need, Reservation};
@@ -11,24 +11,24 @@ use quorate_ledger::{Ledger, Patience, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A request that stands in line.
+/// A queued request.
 #[derive(Debug)]
 pub(crate) struct QueuedRequest {
     pub(crate) id: PlaceId,
     budgets: Arc<[Charge]>,
     need: Need,
-    /// Of the budgets of the path, the one it waits at.
+    /// The index in `budgets` of the budget that it is waiting for.
     at: usize,
     taken: Reservation,
-    /// When it began to wait at that budget.
+    /// The time at which it began to wait for that budget.
     at_since: MonoTime,
-    /// When it came. Only what is true of an instant after that can be said to it.
+    /// The time of its arrival. A denial must rest on a later instant (G2).
     pub(crate) since: MonoTime,
-    /// Until when it may wait.
+    /// The end of its wait timeout.
     pub(crate) deadline: MonoTime,
-    /// The first round at its budget that shows something about it.
+    /// The first recall round of that budget that can justify a denial.
     pub(crate) proves_from: Option<(WindowId, Round)>,
-    /// When it was known that the ledger had heard of somebody at that budget after this request came.
+    /// The time of the first response for that budget to a message sent after the request arrived.
     pub(crate) synced_at: Option<MonoTime>,
 }
 
@@ -55,7 +55,7 @@ impl QueuedRequest {
         }
     }
 
-    /// The budget it waits at; `None` if it has all it needs.
+    /// Returns the budget that it is waiting for, or `None` once it has reserved them all.
     pub(crate) fn waits_at(&self) -> Option<Charge> {
         self.budgets.get(self.at).copied()
     }
@@ -64,28 +64,30 @@ impl QueuedRequest {
         self.waits_at().is_some_and(|charge| charge.budget == budget)
     }
 
-    /// What it takes of the budget it waits at, if there is so much.
+    /// Returns the amount that it takes from that budget if enough is available.
     pub(crate) fn most(&self) -> Amount {
         self.waits_at().map_or(Amount::ZERO, |charge| self.need.most_of(charge))
     }
 
-    /// What it cannot do without there.
+    /// Returns the least that it accepts from that budget.
     pub(crate) fn least(&self) -> Amount {
         self.waits_at().map_or(Amount::ZERO, |charge| self.need.least_of(charge))
     }
 
-    /// Its patience is over: it is to be served or refused now.
+    /// Returns whether its wait timeout has expired, so that it must be served or rejected now.
     pub(crate) fn is_last_call(&self, now: MonoTime) -> bool {
         now >= self.deadline
     }
 
-    /// How long it may still hope for what leaks, seen from any instant after it came: all its time, while it has any.
+    /// Returns the time for which it can count on a refill. That is its whole wait timeout, measured from any
+    /// instant after its arrival, and zero at its last call.
     pub(crate) fn wait_limit(&self, ahead: Amount, now: MonoTime) -> Patience {
         let all = || Span::of(self.deadline.since(self.since));
         Patience { within: if self.is_last_call(now) { Span::default() } else { all() }, ahead }
     }
 
-    /// Whether this replica shows that so much may still be had for it behind those who stand before it.
+    /// Returns whether the replica shows that it may still get `amount`, after the `ahead` that earlier
+    /// requests need.
     pub(crate) fn may_obtain(&self, amount: Amount, ahead: Amount, ledger: &Ledger, now: MonoTime) -> bool {
         let Some(charge) = self.waits_at() else { return true };
         match ledger.prospect(charge.budget, amount, self.wait_limit(ahead, now), None) {
@@ -94,19 +96,19 @@ impl QueuedRequest {
         }
     }
 
-    /// When its last call at the budget it waits at begins. One whose patience was over when it came there waits for
-    /// proof there as long as anybody.
+    /// Returns the start of its last call at the current budget. A request that reaches a budget after its
+    /// deadline still gets the full time for a proof.
     pub(crate) fn last_call_start(&self) -> MonoTime {
         self.deadline.max(self.at_since)
     }
 
-    /// It has so much of a budget now, and goes on to the next.
+    /// Adds a reservation from the current budget, and moves on to the next.
     pub(crate) fn took(&mut self, account: Arc<Account>, charge: Charge, amount: Amount, now: MonoTime) {
         self.taken.push(Part::new(account, charge, amount, &self.need));
         self.pass(now);
     }
 
-    /// It goes on to the next budget.
+    /// Moves on to the next budget.
     pub(crate) fn pass(&mut self, now: MonoTime) {
         self.at += 1;
         self.at_since = now;
@@ -114,7 +116,7 @@ impl QueuedRequest {
         self.synced_at = None;
     }
 
-    /// What it has already, while it waits for more.
+    /// Returns the reservations that it has so far.
     pub(crate) const fn taken(&self) -> &Reservation {
         &self.taken
     }
@@ -124,7 +126,7 @@ impl QueuedRequest {
     }
 }
 
-/// The tickets, oldest first.
+/// The queued requests, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct RequestQueue {
     last: u64,
@@ -141,8 +143,8 @@ impl RequestQueue {
         self.requests.iter().filter(move |request| request.is_at(budget))
     }
 
-    /// All of them, each with what those cannot do without who stand before it at its budget. `is_servable` says whether a ticket
-    /// may still be served behind so much: one that may not is about to be refused, and takes nothing.
+    /// Returns each request with the sum of the minimums of those ahead of it at its budget. A request that
+    /// fails `is_servable` is about to be denied, so it adds nothing to the sum (G2).
     pub(crate) fn in_order(
         &self,
         is_servable: impl Fn(&QueuedRequest, Amount) -> bool,
@@ -150,7 +152,7 @@ impl RequestQueue {
         with_amount_ahead(self.requests.iter(), is_servable)
     }
 
-    /// The same of one budget.
+    /// Like `in_order`, for one budget.
     pub(crate) fn in_order_at(
         &self,
         budget: BudgetId,
@@ -159,7 +161,7 @@ impl RequestQueue {
         with_amount_ahead(self.at(budget), is_servable)
     }
 
-    /// What everyone at a budget takes together, if there is so much.
+    /// Returns the sum of the maximums of the requests queued for a budget.
     pub(crate) fn sum_at(&self, budget: BudgetId) -> Amount {
         self.at(budget).fold(Amount::ZERO, |sum, request| sum.saturating_add(request.most()))
     }
@@ -168,7 +170,7 @@ impl RequestQueue {
         u32::try_from(self.at(budget).count()).unwrap_or(u32::MAX)
     }
 
-    /// The budgets somebody waits at.
+    /// Returns the budgets that have queued requests.
     pub(crate) fn budgets(&self) -> BTreeSet<BudgetId> {
         self.requests.iter().filter_map(|request| request.waits_at().map(|charge| charge.budget)).collect()
     }

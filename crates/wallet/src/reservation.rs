@@ -1,4 +1,4 @@
-//! A reservation: what a request took from every budget of its path, until it is settled.
+//! A request's reservation on each of its budgets, which it holds until it settles (I7).
 
 use crate::overspend::{Entry, Overdrawn};
 use crate::{Account, Charge, Cost, Need, Receipt, ReceiptLine};
@@ -6,23 +6,22 @@ use quorate_domain::{Amount, BudgetId, Unit, WindowId};
 use quorate_ledger::Reserve;
 use std::sync::Arc;
 
-/// Part of a reservation: what was taken from one budget.
+/// The part of a reservation that was taken from one budget.
 #[derive(Debug)]
 pub(crate) struct Part {
     pub(crate) account: Arc<Account>,
     unit: Unit,
     reserve: Reserve,
     amount: Amount,
-    /// What is charged if nobody can tell what the request cost.
+    /// The charge if the request's cost is unknown.
     full: Amount,
 }
 
 impl Part {
-    /// What a request that asks for so much took.
     pub(crate) fn new(account: Arc<Account>, charge: Charge, amount: Amount, need: &Need) -> Self {
         let Charge { unit, reserve, .. } = charge;
         let full = match (unit, reserve) {
-            // A permit is held while the request runs, and the request is over.
+            // A permit is held only while the request runs, and is never charged.
             (Unit::Permits, _) => Amount::ZERO,
             (_, Reserve::Bound) => amount,
             (_, Reserve::Estimate) => need.most.to_reserve(unit),
@@ -30,25 +29,28 @@ impl Part {
         Self { account, unit, reserve, amount, full }
     }
 
-    /// Ends it with this charge. What was more than was reserved.
+    /// Settles the part, and returns any charge above the reservation.
     fn settle(&self, spent: Amount) -> Option<Excess> {
         let upto = self.account.settle(self.amount, spent)?;
         Some(Excess { account: Arc::clone(&self.account), by: spent.saturating_sub(self.amount), upto })
     }
 }
 
-/// What was charged to an account beyond a reservation.
+/// A charge to one account above the reservation.
 #[derive(Debug)]
 pub(crate) struct Excess {
     pub(crate) account: Arc<Account>,
     pub(crate) by: Amount,
-    /// What the account had of it with that. Others may add to it before the journal is written, which is theirs to wait for.
+    /// The account's overrun total including this charge. The request need not wait for overrun that others
+    /// add later.
     pub(crate) upto: Amount,
 }
 
-/// What a request cost beyond its reservation: beyond what it was expected to use, or because a provider broke its own limit.
+/// A request's cost above its reservation. It arises when usage exceeds an estimate, or a provider exceeds
+/// its own limit.
 ///
-/// No watermark covers it. Nobody may hear of the request's end before [`Overrun::is_durable`] (G1).
+/// No watermark covers it, so the client must not see the end of the response before [`Overrun::is_durable`]
+/// (G1).
 #[derive(Debug)]
 #[must_use = "overrun that is not made durable is lost with the node"]
 pub struct Overrun {
@@ -57,7 +59,7 @@ pub struct Overrun {
 }
 
 impl Overrun {
-    /// Whether the journal holds all of it.
+    /// Returns whether a crash can no longer lose any of it.
     #[must_use]
     pub fn is_durable(&self) -> bool {
         self.accounts.iter().all(|beyond| beyond.account.is_overrun_durable(beyond.upto))
@@ -65,14 +67,14 @@ impl Overrun {
     }
 }
 
-/// What a request took from the budgets of its path. All of them or none.
+/// The amounts that a request has reserved from all of its budgets (I7).
 ///
-/// Dropped without being settled, it is charged in full: a request whose end nobody saw may have cost its bound.
+/// A reservation that is dropped unsettled is charged in full, because the request may have cost its bound.
 #[derive(Debug)]
 #[must_use = "a reservation that is dropped is charged in full"]
 pub struct Reservation {
     parts: Vec<Part>,
-    /// What no grant covers. Nearly always nothing.
+    /// The parts that no grant covers. Nearly always empty.
     overdrawn: Vec<Overdrawn>,
     receipt: Option<Receipt>,
     is_assumed: bool,
@@ -103,12 +105,12 @@ impl Reservation {
         }
     }
 
-    /// Charges what was really spent and gives back the rest. More than was reserved is booked as overrun.
+    /// Charges the actual cost and releases the rest. Any cost above the reservation is overrun.
     pub fn settle(mut self, spent: &Cost) -> Overrun {
         self.end(|part| spent.to_charge(part.unit), |part| spent.to_charge(part.unit()))
     }
 
-    /// Charges the most that the request can have cost: nobody can tell what it did.
+    /// Charges the most that the request can have cost, for when the actual cost is unknown.
     pub fn charge_in_full(mut self) -> Overrun {
         self.settle_in_full()
     }
@@ -118,7 +120,7 @@ impl Reservation {
         self.end(|part| part.full, Overdrawn::amount)
     }
 
-    /// Ends it with these charges.
+    /// Settles every part with the charge that these functions return.
     fn end(
         &mut self,
         of_grant: impl Fn(&Part) -> Amount,
@@ -142,50 +144,51 @@ impl Reservation {
         Overrun { accounts, overspent: overdrawn.collect() }
     }
 
-    /// Gives everything back: the attempt cost nothing.
+    /// Releases everything, for an attempt that cost nothing.
     pub fn cancel(self) {
         let _none = self.settle(&Cost::NOTHING);
     }
 
-    /// Whether what will be left of it is wanted elsewhere: it should be reported as soon as it is settled.
+    /// Returns whether any of its grants is recalled, so that its refund should be reported as soon as it
+    /// settles.
     #[must_use]
     pub fn is_recalled(&self) -> bool {
         self.parts.iter().any(|part| part.account.is_recalled())
     }
 
-    /// Whether the journal covers all that no grant does, so that the request may be sent.
+    /// Returns whether the journal covers all of its overspend, so that the request may be sent.
     #[must_use]
     pub fn is_covered(&self) -> bool {
         self.overdrawn.iter().all(Overdrawn::is_durable)
     }
 
-    /// Whether it spends what nobody granted.
+    /// Returns whether any part has no grant.
     #[must_use]
     pub fn overspends(&self) -> bool {
         !self.overdrawn.is_empty()
     }
 
-    /// What was taken of grants, budget by budget.
+    /// Returns the amounts reserved from grants, by budget and window.
     pub fn taken(&self) -> impl Iterator<Item = (BudgetId, WindowId, Amount)> {
         self.parts.iter().map(|part| (part.account.budget(), part.account.window().id, part.amount))
     }
 
-    /// The least that was taken from a budget of this unit that covers the request's cost; `None` if there is none on the path. One
-    /// that goes by estimates covers none.
+    /// Returns the smallest amount reserved from a budget of this unit, or `None` if there is no such budget.
+    /// Budgets that reserve estimates are ignored, because they do not bound the cost.
     #[must_use]
     pub fn least(&self, unit: Unit) -> Option<Amount> {
         let covering = self.parts.iter().filter(|part| part.unit == unit && part.reserve == Reserve::Bound);
         covering.map(|part| part.amount).min()
     }
 
-    /// The tokens that were taken by estimate; `None` if no budget of the path goes by estimates.
+    /// Returns the tokens reserved by estimate, or `None` if no budget reserves estimates.
     #[must_use]
     pub fn estimated(&self) -> Option<Amount> {
         let estimated = self.parts.iter().filter(|part| part.reserve == Reserve::Estimate);
         estimated.map(|part| part.amount).max()
     }
 
-    /// Gives back what was taken beyond a lower bound of the cost.
+    /// Lowers the reservation to a smaller bound, and releases the difference.
     pub fn shrink(&mut self, bound: &Cost) {
         for part in &mut self.parts {
             let beyond = part.amount.saturating_sub(bound.to_reserve(part.unit));
@@ -199,18 +202,19 @@ impl Reservation {
         self.update_tally();
     }
 
-    /// Splits off what was taken of budgets of this unit, to be ended by itself: a request keeps its permits from attempt to attempt.
+    /// Splits off the parts of one unit, to be settled separately. A request uses this to keep its permits
+    /// between attempts (I11).
     pub fn split(&mut self, unit: Unit) -> Self {
         Self::new(self.parts.extract_if(.., |part| part.unit == unit).collect())
     }
 
-    /// Takes in what another one took: from now on both end together.
+    /// Merges another reservation into this one, so that they settle together.
     pub fn join(&mut self, mut other: Self) {
         self.parts.append(&mut other.parts);
         self.overdrawn.append(&mut other.overdrawn);
     }
 
-    /// Whether no budget limits the request.
+    /// Returns whether no budget limits the request.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.parts.is_empty() && self.overdrawn.is_empty()
@@ -227,7 +231,7 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        // What goes beyond what was reserved is told with the next report: nobody hears of the request's end before.
+        // Any overrun goes with the next report. No client is waiting to see this request end.
         drop(self.settle_in_full());
     }
 }

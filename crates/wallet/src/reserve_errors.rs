@@ -1,49 +1,50 @@
-//! Why a request gets no money, so that its caller can be told what to do.
+//! The reasons why a reservation fails or a queued request is rejected.
 
 use quorate_domain::{Amount, BudgetId};
 use quorate_ledger::Shortage;
 
-/// Why a reservation could not be made here and now.
+/// The reason why a reservation could not be made without waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReserveError {
-    /// This budget has too little room on this node, or others wait for it already. Nothing was taken.
+    /// This budget has too little headroom on this node, or other requests are queued for it. Nothing was
+    /// reserved.
     Short(BudgetId),
-    /// The session is over: nothing can be spent in its name.
+    /// The session is draining or fenced.
     Fenced,
 }
 
-/// Why a request gets no money.
+/// The reason why a queued request is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// At an instant while it waited, the ledger had not enough of it (G2).
+    /// Too little of a budget was unreserved at some instant while the request waited (G2).
     #[error("budget {budget} has too little left: {need} needed, limit {}", shortage.limit)]
     Denied {
         /// The budget.
         budget: BudgetId,
-        /// What the request would have needed of it.
+        /// The least that the request needed.
         need: Amount,
-        /// What the ledger has.
+        /// The budget's balances.
         shortage: Shortage,
-        /// What that means.
+        /// The cause of the shortage.
         cause: Cause,
-        /// Held by nodes that died or gave no answer: it is not known whether they need it.
+        /// The grants of dead or silent nodes, which may or may not be spent.
         doubtful: Amount,
     },
-    /// The ledger could not be asked, or the line is full. Says nothing about the budget.
+    /// The ledger is unreachable, or the queue is full. This says nothing about the budget.
     #[error("the budget could not be reserved: the ledger is unavailable")]
     Unavailable,
 }
 
-/// What a shortage means to the request.
+/// The cause of a denial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// The request is larger than the whole budget: it can never be served.
     TooBig,
     /// The budget is spent.
     Spent,
-    /// What is not spent is held by nodes that died: whether it was spent is not known until they come back, or somebody
-    /// resolves it.
+    /// The remainder is held by dead nodes. Their spending is unknown until they restart or the doubt is
+    /// resolved.
     InDoubt,
-    /// Others hold what would be needed; when their requests end, some may come back.
+    /// Other requests hold the amount. Some of it may be released when they end.
     Held,
 }

@@ -1,21 +1,22 @@
-//! Whether a session may spend, as its node knows it. Shared by all its accounts: what becomes of a request that ends after its session
-//! is decided by the account it took from.
+//! The state of a session that all of its accounts share.
+//!
+//! A request can outlive its session. Its account then still knows that the session has ended.
 
 use crate::crash_tally::Tally;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// How far the life of a session has come. It never goes back.
+/// The stage of a session. It only advances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
-    /// It spends.
+    /// The session may reserve.
     Open = 0,
-    /// Its node leaves: nothing more is reserved, what runs is settled and told.
+    /// The node is leaving. Nothing more is reserved, but running requests are settled and reported.
     Draining,
-    /// It is over for the ledger: nothing that is said in its name has any effect.
+    /// The ledger has ended the session, and ignores its messages (I4).
     Fenced,
 }
 
-/// The life of one session.
+/// One session's stage and tally.
 #[derive(Debug, Default)]
 pub(crate) struct SessionState {
     stage: AtomicU8,

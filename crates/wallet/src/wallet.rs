@@ -1,4 +1,4 @@
-//! The wallet: the accounts of one session, and the line of requests that wait for money.
+//! The wallet's state, its lock order, and the lookup and retirement of its accounts.
 
 mod deny_requests;
 mod journal_batch;
@@ -22,10 +22,31 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
-/// So many maps are kept, each behind its own lock, so that requests for different budgets do not meet.
+/// The number of separately locked maps of accounts, so that requests for different budgets rarely contend.
 const SHARDS: usize = 16;
 
-/// The accounts of one session of one node, and the line of requests that wait for grants or for the journal.
+/// The accounts of one session, and the queue of requests that wait for grants or for the journal.
+///
+/// # Lock order
+///
+/// A thread that holds one of these locks may take only later ones:
+///
+/// 1. `sync_state`
+/// 2. `queue`
+/// 3. `report_cursor`
+/// 4. `active`
+/// 5. one of the `shards`
+/// 6. `retired`
+/// 7. `finished`
+///
+/// The other locks are leaves, and no lock is taken while one is held: `recalled`, `next_windows.upcoming`,
+/// an account's `balances`, and the locks of the tally, [`Overdrafts`] and a [`Receipt`](crate::Receipt). The
+/// one exception is `Account::following`, which locks a new account that is not yet shared and then its
+/// predecessor. The tally calls its [`TallyStore`](crate::TallyStore) under its lock, so a store must not
+/// call the wallet.
+///
+/// A successful [`Wallet::reserve`] normally takes only a shard's read lock per budget and then the tally's
+/// lock, one at a time. It takes `queue` and a shard's write lock only to roll a window.
 #[derive(Debug)]
 pub struct Wallet {
     session: SessionId,
@@ -33,20 +54,20 @@ pub struct Wallet {
     shards: Vec<RwLock<HashMap<BudgetId, Slot>>>,
     queue: Mutex<RequestQueue>,
     sync_state: Mutex<SyncState>,
-    /// Accounts of windows that are over, until everything about them is settled and reported.
+    /// The accounts of ended windows, until they are fully settled and reported.
     retired: Mutex<BTreeMap<(BudgetId, WindowId), Arc<Account>>>,
-    /// How far the latest report has come.
     report_cursor: Mutex<ReportCursor>,
-    /// Retired accounts of which the ledger knows all: the journal need not hold them any longer.
+    /// The accounts that the journal may drop, because they are fully reported or their budget is deleted.
     forgettable: SegQueue<(BudgetId, WindowId)>,
-    /// The same accounts, as long as a replica shows them: an answer that never came may have granted more.
+    /// The fully reported accounts, while the replica still lists them. A lost response may have granted
+    /// more.
     finished: Mutex<BTreeMap<(BudgetId, WindowId), Arc<Account>>>,
-    /// Accounts the syncer looks at; `activated` brings new ones.
+    /// The accounts that the ledger sync tracks. New ones arrive through `activated`.
     active: Mutex<BTreeMap<BudgetId, Arc<Account>>>,
     activated: SegQueue<Arc<Account>>,
-    /// Budgets whose accounts are closed here, until a view opens them.
+    /// The budgets whose accounts are recalled, until a view ends the recall.
     recalled: Mutex<BTreeSet<BudgetId>>,
-    /// Accounts whose watermark should be raised.
+    /// The accounts whose watermark the journal writer should check.
     low: SegQueue<Arc<Account>>,
     next_windows: NextWindows,
     overdrafts: Arc<Overdrafts>,
@@ -54,36 +75,37 @@ pub struct Wallet {
     has_advanced: AtomicBool,
 }
 
-/// The accounts of a budget from which requests take: now, and when the next window has begun.
+/// A budget's accounts for the open window and the next one.
 #[derive(Debug, Default)]
 struct Slot {
     open: Option<Arc<Account>>,
     next: Option<Arc<Account>>,
 }
 
-/// What is known of windows to come.
+/// The state that decides when advance grants become spendable.
 #[derive(Debug, Default)]
 struct NextWindows {
-    /// Log time has come so far, in milliseconds.
+    /// The latest log time seen, in milliseconds.
     log_time: AtomicU64,
-    /// The journal says that it has come so far: a crash is charged nothing of windows that begin later.
+    /// The log time in the journal. A crash charges nothing to windows that begin later (I6).
     journalled: AtomicU64,
-    /// A window in `upcoming` has begun, and the journal is to say so.
+    /// Whether a window in `upcoming` has begun and the journal must record that.
     begins: AtomicBool,
-    /// Next windows of which something was granted, by their beginning.
+    /// The windows with advance grants, by start time.
     upcoming: Mutex<BTreeSet<(LogTime, BudgetId)>>,
-    /// Budgets whose next window is the open one now: what the ledger was told of places is of the one before.
+    /// The budgets that have rolled to their next window. Their entries in the ledger's queue belong to the
+    /// previous window.
     rolled: SegQueue<BudgetId>,
 }
 
 impl Wallet {
-    /// An empty wallet for a session.
+    /// Creates an empty wallet for a session.
     #[must_use]
     pub fn new(session: SessionId) -> Self {
         Self::overdrawing(session, Arc::default())
     }
 
-    /// The same for a node that may have overspent.
+    /// Creates an empty wallet that continues the node's overspend totals.
     #[must_use]
     pub fn overdrawing(session: SessionId, overdrafts: Arc<Overdrafts>) -> Self {
         Self {
@@ -106,42 +128,43 @@ impl Wallet {
         }
     }
 
-    /// The session in whose name it spends.
+    /// Returns the wallet's session.
     #[must_use]
     pub const fn session(&self) -> SessionId {
         self.session
     }
 
-    /// The account of a budget's open window, if there is one.
+    /// Returns the account of a budget's open window, if there is one.
     #[must_use]
     pub fn account(&self, budget: BudgetId) -> Option<Arc<Account>> {
         self.shard(budget).read().get(&budget)?.open.clone()
     }
 
-    /// The session is over for the ledger: nothing more is reserved, reported or journalled in its name. Reservations under way
-    /// still settle.
+    /// Records that the ledger has ended the session. Nothing more is reserved or journalled, and the ledger
+    /// ignores further reports (I4). Reservations in flight still settle.
     pub fn fence(&self) {
         self.shared.fence();
     }
 
-    /// Whether the session is over for the ledger.
+    /// Returns whether the ledger has ended the session.
     #[must_use]
     pub fn is_fenced(&self) -> bool {
         self.shared.is_fenced()
     }
 
-    /// The node leaves: nothing more is reserved. What is under way settles, and is journalled and reported.
+    /// Stops new reservations, because the node is leaving. Those in flight are still settled, journalled and
+    /// reported.
     pub fn drain(&self) {
         self.shared.drain();
     }
 
-    /// Whether anything can be reserved in the session's name.
+    /// Returns whether the session may still reserve.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.shared.is_open()
     }
 
-    /// The budget is gone: nothing more can be reserved of it, and what the journal holds of it proves nothing more.
+    /// Drops a deleted budget's accounts, and lets the journal drop their watermarks.
     pub(crate) fn forget(&self, budget: BudgetId) {
         let slot = self.shard(budget).write().remove(&budget).unwrap_or_default();
         let over: Vec<_> = self.retired.lock().extract_if(.., |(of, _), _| *of == budget).collect();
@@ -153,14 +176,15 @@ impl Wallet {
         self.recalled.lock().remove(&budget);
     }
 
-    /// Forgets accounts of budgets that are gone, a part of them each time: nobody may ever ask for them again.
+    /// Drops the accounts of deleted budgets in one shard. No request may ever name them again, so nothing
+    /// else would.
     pub(crate) fn forget_deleted_budgets(&self, part: usize, ledger: &Ledger) {
         let shard = &self.shards[part % SHARDS];
         let gone: Vec<_> = shard.read().keys().copied().filter(|it| ledger.budget(*it).is_none()).collect();
         gone.into_iter().for_each(|budget| self.forget(budget));
     }
 
-    /// This window of a budget is open. An account of another one is over.
+    /// Records that `window` is the budget's open window, and retires an open account for any other.
     pub(crate) fn set_open_window(&self, budget: BudgetId, window: WindowId) {
         self.roll_window(budget);
         self.skip_next(budget, window);
@@ -169,14 +193,15 @@ impl Wallet {
         }
     }
 
-    /// Gives back everything that is free, everywhere: the node is about to leave.
+    /// Returns all unused grants, because the node is about to leave.
     pub fn give_back_all(&self) {
         self.give_back_next();
         self.collect_activated();
         for account in self.open_accounts() {
             account.end();
             if account.wants_mark() {
-                // The journal is to hold no more than what is spent or runs: if this is not reported, it goes by that.
+                // Lower the journal's watermark too. If the return is never reported, the ledger charges up
+                // to the watermark (G4).
                 self.low.push(Arc::clone(&account));
             }
             if account.activate() {
@@ -185,7 +210,8 @@ impl Wallet {
         }
     }
 
-    /// Every account at hand, of open windows, of those that come next, and of those that are over but not settled.
+    /// Returns the accounts of open windows, of next windows, and of ended windows that are not yet fully
+    /// reported.
     #[must_use]
     pub fn accounts(&self) -> Vec<Arc<Account>> {
         let mut accounts = Vec::new();
@@ -204,7 +230,7 @@ impl Wallet {
         self.shards.iter().for_each(|shard| shard.read().values().for_each(&mut visit));
     }
 
-    /// A new account for the open window of a budget, in place of one that is over.
+    /// Creates the account for a budget's open window, and retires the previous one.
     pub(crate) fn open(&self, budget: BudgetId, window: Window) -> Arc<Account> {
         self.retire(budget);
         self.skip_next(budget, window.id);
@@ -214,21 +240,21 @@ impl Wallet {
         account
     }
 
-    /// What requests under way have reserved of one window of a budget.
+    /// Returns the amount that requests in flight have reserved in one window of a budget.
     #[must_use]
     pub fn reserved(&self, budget: BudgetId, window: WindowId) -> Amount {
         self.account_of(budget, window).map_or(Amount::ZERO, |account| account.in_flight())
     }
 
-    /// The account of one window of a budget, open or over. There is never a second one: it would spend what the first
-    /// has spent.
+    /// Returns the open, next or retired account of a window. A window must never get a second account, which
+    /// would spend the same grant again (I2).
     pub(crate) fn account_of(&self, budget: BudgetId, window: WindowId) -> Option<Arc<Account>> {
         let is_match = |account: &Arc<Account>| account.budget() == budget && account.window().id == window;
         let in_slot = self.account(budget).filter(is_match).or_else(|| self.next(budget).filter(is_match));
         in_slot.or_else(|| self.retired.lock().get(&(budget, window)).cloned())
     }
 
-    /// The account of a window that is over.
+    /// Returns the account of an ended window, restoring or creating it if necessary.
     pub(crate) fn retired_account(&self, budget: BudgetId, window: Window) -> Arc<Account> {
         self.account_of(budget, window.id).unwrap_or_else(|| {
             let finished = self.finished.lock().remove(&(budget, window.id));
@@ -241,18 +267,18 @@ impl Wallet {
     fn retire(&self, budget: BudgetId) {
         let mut shard = self.shard(budget).write();
         let Some(account) = shard.get_mut(&budget).and_then(|slot| slot.open.take()) else { return };
-        // At every instant it is found here or there.
+        // Retire it under the shard's lock, so that a lookup always finds it.
         self.add_retired(&account);
         drop(shard);
         self.end_account(&account);
     }
 
-    /// Its window is over. It is found there until everything about it is settled and reported.
+    /// Keeps an ended window's account in `retired` until it is fully settled and reported.
     pub(crate) fn add_retired(&self, account: &Arc<Account>) {
         self.retired.lock().insert((account.budget(), account.window().id), Arc::clone(account));
     }
 
-    /// Nothing of this account is spent any more; it is reported until the ledger knows all of it.
+    /// Retires an account and returns its unused grant.
     pub(crate) fn retire_and_end(&self, account: &Arc<Account>) {
         self.add_retired(account);
         self.end_account(account);
@@ -271,7 +297,7 @@ impl Wallet {
             if self.is_current(&account) {
                 self.active.lock().insert(account.budget(), account);
             } else {
-                // It may become current later, and wakes the syncer anew then.
+                // It may become the open account later, and is activated again then.
                 account.deactivate();
             }
         }

@@ -1,4 +1,4 @@
-//! Many threads spend while the slow path grants, flushes, closes accounts and opens them again: I2 must hold whatever the
+//! Many threads spend while the slow path grants, journals, and begins and ends recalls. I2 must hold in any
 //! interleaving, and no unit may be lost.
 
 #![expect(
@@ -22,10 +22,10 @@ const SPENDERS: u64 = 4;
 const ROUNDS: u64 = 20_000;
 const OPENINGS: u64 = 4_000;
 const NOW: MonoTime = MonoTime::from_micros(1);
-/// So much is granted at most, again and again, while the budget is open.
+/// The limit while the budget is not being recalled.
 const LIMIT: u64 = 10_000_000;
 
-/// Where spenders and the slow path meet.
+/// The counters that the spenders share with the slow path.
 #[derive(Default)]
 struct Counters {
     spent: AtomicU64,
@@ -37,7 +37,8 @@ fn tokens(tokens: u64) -> Cost {
     Cost { tokens: Tokens::new(tokens), money: NanoUsd::ZERO }
 }
 
-/// Reserves and settles for half, holding a few reservations at a time, so that some settle after a close.
+/// Reserves and settles for half. It holds several reservations at a time, so that some settle during a
+/// recall.
 fn spend(wallet: &Wallet, counters: &Counters, spender: u64, rounds: u64) {
     let mut under_way = Vec::new();
     for round in 0..rounds {
@@ -59,7 +60,7 @@ fn spend(wallet: &Wallet, counters: &Counters, spender: u64, rounds: u64) {
     }
 }
 
-/// The ledger of one budget, and the session of the wallet.
+/// A ledger with one budget, and the wallet's session.
 struct Fixture {
     ledger: Ledger,
     session: SessionId,
@@ -83,7 +84,8 @@ impl Fixture {
         outcome
     }
 
-    /// A limit below what is granted begins central mode; with a limit that leaves room, the next ask ends it.
+    /// Sets the limit. A limit below the grants begins a recall. With a high limit, the next grant request
+    /// ends it.
     fn limit(&mut self, limit: u64) {
         let subject = Subject::Team("search".parse().unwrap());
         let (unit, kind, limit) = (Unit::Tokens, Kind::Lifetime, Amount::new(limit));
@@ -100,7 +102,7 @@ impl Fixture {
         }
     }
 
-    /// The sums used, returned and granted, as the ledger knows them.
+    /// Returns the session's holding in the ledger.
     fn holding(&self) -> Holding {
         self.account().holding(self.session).cloned().unwrap_or_default()
     }
@@ -114,7 +116,7 @@ impl Fixture {
     }
 }
 
-/// One request in line brings an account to begin with, and later an ask that opens it again.
+/// Queues one request and syncs. This creates the account, and later ends a recall.
 fn ask(fixture: &mut Fixture, wallet: &Wallet) {
     let id = wallet.queue([CHARGE].into(), tokens(1), NOW, MonoTime::NEVER);
     fixture.sync(wallet);
@@ -130,7 +132,7 @@ fn flush(wallet: &Wallet) {
     wallet.journalled(&marks, NOW);
 }
 
-/// I2, as far as it can be seen while others spend. U never passes what the journal holds, nor U + R what was granted.
+/// Checks I2, as far as it is observable while other threads spend: `U ≤ W` and `U + R ≤ A`.
 fn check(wallet: &Wallet) {
     let account = wallet.account(CHARGE.budget).unwrap();
     let statement = account.statement();
@@ -138,7 +140,8 @@ fn check(wallet: &Wallet) {
     assert!(statement.used.saturating_add(statement.returned) <= account.granted(), "I2");
 }
 
-/// Grants and flushes, and every few turns closes the account or opens it, until every spender is done.
+/// Grants, journals, and begins or ends a recall every few turns, until all spenders finish. Returns the
+/// number of recalls.
 fn slow_path(fixture: &mut Fixture, wallet: &Wallet, counters: &Counters) -> u64 {
     let mut closings = 0;
     let mut turn = 0_u64;
@@ -185,7 +188,7 @@ fn threads_stay_below_the_watermark_and_lose_nothing_while_recalls_begin_and_end
     give_back_everything(&mut fixture, &wallet);
 }
 
-/// I5: after the last word, the ledger counts as gone what was spent, and not a unit more.
+/// Checks I5: after the last report, the ledger charges exactly the amount spent.
 fn give_back_everything(fixture: &mut Fixture, wallet: &Wallet) {
     wallet.give_back_all();
     fixture.limit(1);
@@ -205,8 +208,8 @@ fn check_that_no_unit_is_lost(wallet: &Wallet, counters: &Counters) {
     assert_eq!(sum, account.granted(), "a unit was lost or found");
 }
 
-/// What a replica shows one after the other: the budget is handed out request by request, then in grants, and each time
-/// the session has been granted some more.
+/// Returns successive replica states that alternate between central mode and grant mode, each pair with a
+/// larger grant.
 fn openings_and_closings(fixture: &mut Fixture) -> Vec<Ledger> {
     let mut snapshots = Vec::new();
     for sequence in 1_000..1_000 + OPENINGS {
@@ -227,7 +230,8 @@ fn openings_and_closings(fixture: &mut Fixture) -> Vec<Ledger> {
     snapshots
 }
 
-/// As fast as it can be done, so that a settlement that found the account closed finds it open a moment later.
+/// Recalls alternate as fast as possible, so that a settlement can see a recall that has ended a moment
+/// later.
 #[test]
 fn a_refund_that_races_with_a_recall_is_not_lost() {
     let (mut fixture, wallet, counters) =
@@ -245,7 +249,7 @@ fn a_refund_that_races_with_a_recall_is_not_lost() {
             });
         }
         for ledger in &snapshots {
-            // One that waits has the watermark raised, and gives up.
+            // A queued request causes the watermark to be raised, and then leaves.
             let id = wallet.queue([CHARGE].into(), tokens(1), NOW, MonoTime::NEVER);
             wallet.follow(ledger, NOW);
             flush(&wallet);
@@ -259,8 +263,8 @@ fn a_refund_that_races_with_a_recall_is_not_lost() {
     assert!(counters.admitted.load(Ordering::Relaxed) > OPENINGS, "too few requests were admitted");
 }
 
-/// Requests of one spender that end while the session does, each with two more than it reserved. What is not in the journal is recorded
-/// again when it ends, as those do who wait for the journal.
+/// Settles reservations with an overrun of 2 each, while the session ends. Overrun that is not durable by
+/// then is recorded again, as a request that waits for the journal would do.
 fn overrun(wallet: &Wallet, under_way: Vec<Reservation>) {
     let mut overruns = Vec::new();
     for reservation in under_way {
@@ -278,7 +282,7 @@ fn overrun(wallet: &Wallet, under_way: Vec<Reservation>) {
     }
 }
 
-/// Writes the journal until the session is over, and once more. The overrun that it says in the end.
+/// Writes the journal until the session is fenced, and once more. Returns the final journalled overrun.
 fn keep_journal(wallet: &Wallet, mut sent: Amount) -> Amount {
     loop {
         let was_fenced = wallet.is_fenced();
@@ -302,7 +306,8 @@ fn overrun_that_races_with_the_session_end_is_counted_exactly_once() {
             wallet.reserve(&[CHARGE], tokens(1), NOW).unwrap()
         };
         let [one, other] = [0, 1].map(|_| std::iter::repeat_with(reserve).take(20).collect::<Vec<_>>());
-        // One in the journal before it ends and one after its end, so that each round has both, whoever runs when.
+        // One overrun is journalled before the fence and one comes after it, so every round has both in any
+        // schedule.
         let (first, last) = (reserve(), reserve());
         let _owed = wallet.record_or_owe(&mut first.settle(&tokens(3)));
         flush(&wallet);

@@ -1,7 +1,8 @@
-//! How large the next slice should be: twice the last one if that went fast, half of it if it went slowly.
+//! Sizes the next grant or watermark step: double the last one if that went quickly, and half if it lasted
+//! long.
 //!
-//! The same rule sizes grants (asked of the ledger) and watermarks (written to the journal). It needs no clock of
-//! its own and no estimate of rates, and it settles on slices that last about as long as the rule's span.
+//! The rule needs no clock of its own and no rate estimate. It converges on slices that last between `short`
+//! and `long`.
 
 use quorate_domain::{Amount, MonoTime};
 use std::time::Duration;
@@ -22,7 +23,7 @@ impl SliceSizer {
         Self { size: Amount::ZERO, last: None, short, long }
     }
 
-    /// The slice to take now, never below `floor`. Does not count as taken yet.
+    /// Returns the size of the next slice, at least `floor`. The caller records the actual slice with `took`.
     pub(crate) fn next(&self, now: MonoTime, floor: Amount) -> Amount {
         let lasted = self.last.map(|last| now.since(last));
         let size = match lasted {
@@ -33,13 +34,13 @@ impl SliceSizer {
         size.max(floor)
     }
 
-    /// A slice of this size was taken.
+    /// Records a slice.
     pub(crate) fn took(&mut self, now: MonoTime, size: Amount) {
         self.size = size;
         self.last = Some(now);
     }
 
-    /// The size of the latest slice.
+    /// Returns the size of the latest slice.
     pub(crate) const fn size(&self) -> Amount {
         self.size
     }

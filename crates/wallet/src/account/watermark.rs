@@ -6,16 +6,16 @@ use quorate_ledger::Mark;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// A line of the journal about one account: to be written, or written.
+/// One account's record in a journal write.
 #[derive(Clone, Debug)]
 pub struct WatermarkWrite {
     /// The account.
     pub account: Arc<Account>,
-    /// No more than this will be spent before the next line.
+    /// The watermark: the most that will be spent before the next record.
     pub spent_bound: Amount,
-    /// Settled by now.
+    /// The amount settled so far.
     pub settled: Amount,
-    /// Billed beyond what was reserved by now.
+    /// The amount billed above reservations so far.
     pub overrun: Amount,
 }
 
@@ -28,8 +28,8 @@ impl WatermarkWrite {
 }
 
 impl Account {
-    /// The watermark to write to the journal before more can be spent, if more is wanted: for `waiting` requests' sum
-    /// and a slice beyond. `None` if there is headroom enough, or nothing left to raise it by.
+    /// Returns a higher watermark to journal, which covers the `waiting` amount and one further step. Returns
+    /// `None` if the headroom suffices or the grant allows no raise.
     pub(crate) fn wanted_watermark(&self, waiting: Amount, now: MonoTime) -> Option<Amount> {
         let balances = self.balances.lock();
         if let Some(recall) = &balances.recall {
@@ -47,26 +47,26 @@ impl Account {
         (target > balances.watermark).then_some(target)
     }
 
-    /// Whether a request waits for the journal alone.
+    /// Returns whether a designated grant is waiting for a higher watermark.
     pub(crate) fn awaits_watermark(&self) -> bool {
         let balances = self.balances.lock();
         balances.recall.as_ref().is_some_and(|recall| recall.designated() > recall.room)
     }
 
-    /// Whether the journal should be written although no more can be spent: it holds a bound that a return has made
-    /// much too high, or less overrun than there is.
+    /// Returns whether the journal needs a write even without a raise. It does if a return has left its
+    /// watermark too high, or if it lacks some overrun.
     pub(crate) fn wants_mark(&self) -> bool {
         let balances = self.balances.lock();
         balances.durable > balances.watermark || balances.durable_overrun < self.overrun()
     }
 
-    /// The watermark as it is, to be written when there is none to raise it to.
+    /// Returns the current watermark, for a write that does not raise it.
     pub(crate) fn watermark(&self) -> Amount {
         self.balances.lock().watermark
     }
 
-    /// A line for the journal. None once the session is over: what the journal holds of it then is told when the next one is opened,
-    /// and what it does not hold is told in another way.
+    /// Returns a watermark to journal, or `None` once the session is fenced. The next session sends the
+    /// ledger the journal's existing content, and any later overrun counts as overspend.
     pub(crate) fn mark(self: &Arc<Self>, spent_bound: Amount) -> Option<WatermarkWrite> {
         let mut balances = self.balances.lock();
         if self.shared.is_fenced() {
@@ -78,7 +78,8 @@ impl Account {
         Some(WatermarkWrite { account: Arc::clone(self), spent_bound, settled, overrun })
     }
 
-    /// The journal holds `written` now: the headroom grows up to it, as far as the grant still reaches.
+    /// Records that `written` is on disk. Only now does the headroom grow, up to the new watermark and within
+    /// the unreturned grant (I2).
     pub(crate) fn journalled(&self, written: &WatermarkWrite, now: MonoTime) {
         let mut balances = self.balances.lock();
         balances.durable = written.spent_bound;

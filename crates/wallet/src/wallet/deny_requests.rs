@@ -1,5 +1,8 @@
-//! Who in line is turned away, and with what proof (G2). Nobody is because of bad luck: a denial says that at an instant
-//! while the request waited, less was unreserved in the whole cluster than it needs.
+//! Decides which queued requests to reject.
+//!
+//! A denial needs proof that, at some instant while the request waited, less than its need was unreserved in
+//! the whole cluster (G2). A request that is neither served nor denied in time is rejected as unavailable
+//! (L2).
 
 use crate::request_queue::QueuedRequest;
 use crate::{Cause, Refusal, Wallet};
@@ -7,21 +10,24 @@ use quorate_domain::{Amount, MonoTime, PlaceId};
 use quorate_ledger::{Budget, Ledger, Prospect, Standing};
 use std::time::Duration;
 
-/// How long after its last call a request waits for proof, before it is told that the ledger is out of reach.
+/// The time after its last call for which a request waits for proof, before it is rejected as unavailable.
 const PROOF_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long after the last call of a request holders may keep a round waiting, before what they hold counts as in doubt.
+/// The time after a last call for which holders may delay a recall round, before their grants count as
+/// doubtful.
 const DOUBT_AFTER: Duration = Duration::from_millis(250);
 
-/// What is to be done about a request in line.
+/// The decision about a queued request.
 enum Verdict {
     Wait,
-    /// It looks hopeless, but this replica may be behind.
+    /// The request looks unservable, but this replica may be behind.
     NeedsBarrier,
     Reject(Refusal),
 }
 
 impl Wallet {
-    /// Who is to be turned away. `as_of`: the replica shows everything that was agreed on before this instant.
+    /// Returns the queued requests to reject. The caller removes them with [`Wallet::leave`].
+    ///
+    /// If `as_of` is given, the replica contains everything that was committed before that instant.
     #[must_use]
     pub fn reject_queued(
         &self,
@@ -37,7 +43,7 @@ impl Wallet {
         queue.in_order(is_servable(ledger, now)).filter_map(verdict).collect()
     }
 
-    /// Whether somebody looks hopeless, so that it is worth asking whether this replica is behind.
+    /// Returns whether a denial is waiting for a read barrier to confirm that the replica is up to date.
     #[must_use]
     pub fn needs_barrier(&self, ledger: &Ledger, now: MonoTime) -> bool {
         let queue = self.queue.lock();
@@ -47,7 +53,7 @@ impl Wallet {
         queue.in_order(is_servable(ledger, now)).any(needs_check)
     }
 
-    /// When the next request in line must be served or refused.
+    /// Returns the earliest deadline in the queue.
     #[must_use]
     pub fn next_deadline(&self) -> Option<MonoTime> {
         self.queue.lock().requests.iter().map(|request| request.deadline).min()
@@ -68,7 +74,8 @@ impl Wallet {
         let Some(charge) = request.waits_at() else { return Verdict::Wait };
         let (budget, need) = (charge.budget, request.least());
         if let Some(account) = self.account(budget).filter(|account| account.is_designated(request.id)) {
-            // Its grant may lapse before it is served, and nobody be there who would renew it.
+            // The grant may lapse before the request is served, and the ledger may be unreachable for a
+            // renewal (L2).
             return if account.has_ended_at(now) { out_of_time(request, now) } else { Verdict::Wait };
         }
         let prospect = ledger.prospect(budget, need, request.wait_limit(ahead, now), self.position(request));
@@ -98,20 +105,24 @@ impl Wallet {
     }
 }
 
-/// Whether a ticket may still be served behind so much, as far as this replica shows.
+/// Returns a test of whether the replica shows that a request can still get its minimum, after the amount
+/// ahead of it.
 pub(crate) fn is_servable(ledger: &Ledger, now: MonoTime) -> impl Fn(&QueuedRequest, Amount) -> bool {
     move |request, ahead| request.may_obtain(request.least(), ahead, ledger, now)
 }
 
-/// From when on a replica that was not behind shows an instant after the request came; `None` while that is not known. A bucket
-/// leaks by log time, which stands still while nothing is agreed on: there, from when an entry came after the request.
+/// Returns the time from which an up-to-date replica shows an instant after the request's arrival, or `None`
+/// if that is not known yet.
+///
+/// A rate limit refills by log time, which stands still while nothing commits. So it needs a log entry that
+/// followed the arrival.
 fn known_from(request: &QueuedRequest, prospect: Prospect, budget: Option<&Budget>) -> Option<MonoTime> {
     let is_rate_limit = budget.is_some_and(|budget| budget.spec().kind.refill().is_some());
     let uses_log_time = is_rate_limit && prospect != Prospect::TooBig;
     if uses_log_time { request.synced_at } else { Some(request.since) }
 }
 
-/// Whoever may still answer is given a moment.
+/// Returns whether a last call may be denied now. Doubtful holders first get a moment to acknowledge.
 fn is_time_to_deny(request: &QueuedRequest, doubtful: Amount, now: MonoTime) -> bool {
     let called = request.last_call_start();
     now >= called && (doubtful.is_zero() || now.since(called) >= DOUBT_AFTER)

@@ -1,5 +1,4 @@
-//! Lines of the journal: how far accounts may be spent before the next ones, and which windows have begun. The flusher's part
-//! of the wallet.
+//! The wallet's interface to the journal writer: the watermarks and window starts to write next.
 
 use crate::reservation::Excess;
 use crate::{Account, Overrun, TallyStore, Wallet, WatermarkWrite};
@@ -9,25 +8,25 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// What is written to the journal at once.
+/// The content of one journal write.
 #[derive(Clone, Debug)]
 pub struct JournalBatch {
-    /// Account by account.
+    /// The watermarks, one per account.
     pub lines: Vec<WatermarkWrite>,
-    /// How far log time is known to have come.
+    /// The latest log time seen.
     pub begun: Begun,
-    /// A window of which something was granted waits for nothing but this to begin.
+    /// Whether an advance grant is waiting for that log time to be journalled.
     pub(crate) begins: bool,
 }
 
 impl JournalBatch {
-    /// Whether there is no need to write anything.
+    /// Returns whether there is nothing to write.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.lines.is_empty() && !self.begins
     }
 
-    /// The lines as the journal holds them.
+    /// Returns the watermarks in the form that the journal stores.
     #[must_use]
     pub fn written(&self) -> Vec<Mark> {
         self.lines.iter().map(|line| line.written(self.begun.session)).collect()
@@ -35,13 +34,13 @@ impl JournalBatch {
 }
 
 impl Wallet {
-    /// What to write to the journal now: watermarks, raised or lowered, overrun, and which windows have begun.
-    /// [`Wallet::journalled`] makes it count.
+    /// Returns the next journal write: raised or lowered watermarks, overrun and log time. It takes effect
+    /// only with [`Wallet::journalled`].
     #[must_use]
     pub fn marks(&self, now: MonoTime) -> JournalBatch {
         let begins = self.take_pending_start() && !self.is_fenced();
         let lines = self.lines(now);
-        // After the marks: what is spent from by now is of windows that have begun.
+        // Read log time after the watermarks, so that it covers every window that is being spent from by now.
         JournalBatch { lines, begun: Begun { session: self.session(), upto: self.log_time() }, begins }
     }
 
@@ -76,7 +75,7 @@ impl Wallet {
         self.shared.tally.discard();
     }
 
-    /// The journal holds these marks now.
+    /// Records that this batch is on disk, which makes the amounts below its watermarks spendable (I2).
     pub fn journalled(&self, marks: &JournalBatch, now: MonoTime) {
         for mark in &marks.lines {
             mark.account.journalled(mark, now);
@@ -84,8 +83,10 @@ impl Wallet {
         self.time_journalled(marks.begun.upto, marks.begins);
     }
 
-    /// Has the next marks hold an overrun. What can be told in the name of a session no more that is over is owed: told as overspent. How
-    /// much of which budgets that is.
+    /// Schedules an overrun for the next journal write.
+    ///
+    /// Any part that its fenced session can no longer journal or report is *owed*: it is counted as overspend
+    /// instead (G1). Returns the owed amounts by budget.
     pub fn record_or_owe(&self, overrun: &mut Overrun) -> Vec<(BudgetId, Amount)> {
         let is_orphaned = |beyond: &mut Excess| beyond.account.is_overrun_orphaned(beyond.upto);
         let owed = overrun.accounts.extract_if(.., is_orphaned);
@@ -95,8 +96,8 @@ impl Wallet {
         owed
     }
 
-    /// Windows that are over and of which the ledger knows all: what the journal holds of them proves nothing more.
-    /// Each is told once.
+    /// Returns the ended windows that are fully reported, or whose budget is deleted. The journal may drop
+    /// them. Each is returned once.
     #[must_use]
     pub fn settled_windows(&self) -> Vec<(BudgetId, WindowId)> {
         let windows: Vec<_> = std::iter::from_fn(|| self.forgettable.pop()).collect();
@@ -104,7 +105,8 @@ impl Wallet {
         windows
     }
 
-    /// Whether a watermark should be looked at, or a queued request has passed a budget.
+    /// Returns whether the journal writer has work: a watermark to check, a window start to record, or a
+    /// queued request that has moved to its next budget.
     #[must_use]
     pub fn needs_flush(&self) -> bool {
         !self.low.is_empty() || self.has_pending_start() || self.has_advanced.swap(false, Ordering::AcqRel)

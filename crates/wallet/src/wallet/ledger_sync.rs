@@ -1,7 +1,7 @@
-//! What a session says to the ledger, and how it takes in what the ledger answers or a replica shows.
+//! Builds sync messages, and applies the ledger's responses and the recalls that the replica shows.
 //!
-//! One exchange at a time. Every message tells the whole state as it is then, so that one that was lost is made up for
-//! by the next.
+//! One message is in flight at a time. Each carries cumulative totals and whole queues, so the next one makes
+//! up for a lost one.
 
 mod grant_requests;
 mod prefetch_grants;
@@ -19,32 +19,34 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often grants are searched for that no answer told of.
+/// The time for one full scan for grants whose response was lost.
 const SCAN_INTERVAL: Duration = Duration::from_secs(5);
-/// So many are looked at in a search. Where a session holds more, there are so many more searches in that time.
+/// The number of holdings per batch of the scan. A session with more holdings runs more batches per interval.
 const SCAN_BATCH: usize = 1_000;
 
 type Key = (BudgetId, WindowId);
 
-/// One message, and what it was made of.
+/// A sync message, with the statements that it reports.
 #[derive(Debug)]
 pub struct SyncMessage {
     /// The message.
     pub sync: Sync,
     reports: Vec<(Arc<Account>, Statement)>,
-    /// Everybody had a turn to report, not only those who ask for something.
+    /// Whether all accounts were considered for the report, not only those with a grant request.
     is_report: bool,
 }
 
 impl Wallet {
-    /// Takes note of what a replica shows of budgets that are handed out request by request. `true` if something is to
-    /// be said at once.
+    /// Updates the wallet from the local replica: rolls windows, finds lost grants, and follows recalls.
+    ///
+    /// Returns whether a recalled account has something to report, in which case a sync message is due at
+    /// once.
     pub fn follow(&self, ledger: &Ledger, now: MonoTime) -> bool {
         self.roll_due_windows(ledger);
         self.scan_for_lost_grants(ledger, now);
         let awaited = self.queue.lock().budgets();
         awaited.iter().for_each(|budget| self.roll_window(*budget));
-        // A budget that was there when the request came, and is not, was removed.
+        // The budget existed when the request arrived, so it has been deleted since.
         awaited.into_iter().filter(|budget| ledger.budget(*budget).is_none()).for_each(|budget| {
             self.forget(budget);
             self.skip_budget(budget, now);
@@ -80,7 +82,8 @@ impl Wallet {
         change
     }
 
-    /// Now and then: finds what was granted in answers that never came, so that nothing is held by nobody (I5).
+    /// Periodically looks in the replica for grants whose response was lost, so that they are spent or
+    /// returned (I5).
     fn scan_for_lost_grants(&self, ledger: &Ledger, now: MonoTime) {
         let Some(session) = ledger.session(self.session()) else { return };
         let Some(part) = self.next_scan_range(session, now) else { return };
@@ -108,12 +111,12 @@ impl Wallet {
         }
     }
 
-    /// Has [`Wallet::follow`] search at its next call, as far as one search goes.
+    /// Makes the next [`Wallet::follow`] scan one batch for lost grants, without waiting for the interval.
     pub fn scan_at_once(&self) {
         self.sync_state.lock().scan.is_due = true;
     }
 
-    /// What is to be searched now, if it is time.
+    /// Returns the next range of holdings to scan, if a batch is due.
     fn next_scan_range(&self, session: &Session, now: MonoTime) -> Option<(Bound<Key>, Bound<Key>)> {
         let scan = &mut self.sync_state.lock().scan;
         let parts = u32::try_from(session.holds.len() / SCAN_BATCH).unwrap_or(u32::MAX).saturating_add(1);
@@ -140,8 +143,8 @@ impl Wallet {
         }
     }
 
-    /// Accounts that are closed here, or should be. Called for each entry of the log: it walks over the smaller of what is
-    /// active here and what is in central mode anywhere.
+    /// Returns the active accounts that are recalled or should be. This runs for each log entry, so it
+    /// iterates over the smaller of the active accounts and the budgets in central mode.
     fn recall_candidates(&self, ledger: &Ledger) -> Vec<Arc<Account>> {
         let active = self.active.lock();
         let central = ledger.central();
@@ -154,13 +157,16 @@ impl Wallet {
         concerned.union(&recalled).filter_map(|budget| active.get(budget)).cloned().collect()
     }
 
-    /// What is to be said now, if anything: what was spent and given back if `is_due` or something is asked for.
+    /// Returns the next sync message, or `None` if there is nothing to send.
+    ///
+    /// The message includes a full report if `is_due`, or if it requests grants and few accounts are active.
+    /// Otherwise it reports only the budgets that it requests.
     #[must_use]
     pub fn next_sync(&self, ledger: &Ledger, is_due: bool, now: MonoTime) -> Option<SyncMessage> {
         self.collect_activated();
         let mut state = self.sync_state.lock();
         self.take_rolled().for_each(|budget| state.window_rolled(budget));
-        // In the name of a session that is over, nothing is asked for any more; what is left is reported.
+        // A session that is draining or fenced requests nothing, and only reports.
         let asks = if self.is_open() { self.asks(&mut state, ledger, now) } else { Vec::new() };
         let is_report = is_due || (!asks.is_empty() && self.has_few_accounts());
         let reports =
@@ -170,14 +176,15 @@ impl Wallet {
             return None;
         }
         for ask in &asks {
-            // Noted before it is heard: a replica may show that the mode has changed since, before the answer comes.
+            // Record this before sending. The replica may show a mode change before the response arrives, and
+            // that must override it.
             state.sent_entries.insert(ask.budget, Some(ask.places.clone()));
         }
         state.sequence += 1;
         let sync = Sync {
             session: self.session(),
             sequence: state.sequence,
-            // Known to whoever sends it.
+            // The caller fills this in.
             generation: 0,
             reports: reports.iter().map(report).collect(),
             asks,
@@ -186,13 +193,13 @@ impl Wallet {
         Some(SyncMessage { sync, reports, is_report })
     }
 
-    /// Whether it is time to report again: `every` after the last report.
+    /// Returns whether `every` has passed since the last full report.
     #[must_use]
     pub fn is_report_due(&self, now: MonoTime, every: Duration) -> bool {
         now.since(self.sync_state.lock().last_report) >= every
     }
 
-    /// The ledger has heard a speech that was sent at `sent`, and gave these answers.
+    /// Applies the ledger's responses to a message that was sent at `sent`.
     pub fn apply_sync_response(
         &self,
         message: &SyncMessage,
@@ -229,13 +236,14 @@ impl Wallet {
                     self.set_open_window(*budget, current.id);
                     self.sync_state.lock().resend_queue(*budget);
                 }
-                // Who waits for it goes on once this node's replica lacks it too: until then it would be let in as before.
+                // Queued requests skip the budget only once the local replica has deleted it too. Until then,
+                // new requests would still be charged to it.
                 Answer::UnknownBudget { budget } => self.forget(*budget),
             }
         }
     }
 
-    /// Nobody knows whether a speech was heard: the next one says it again.
+    /// Records that a message may not have been applied, so that the next one repeats its grant requests.
     pub fn sync_failed(&self, message: &SyncMessage) {
         let mut state = self.sync_state.lock();
         message.sync.asks.iter().for_each(|ask| state.resend_queue(ask.budget));
@@ -252,8 +260,8 @@ impl Wallet {
         account
     }
 
-    /// What was sent at an instant has been heard, as is known now: a round from `from` on shows something about everyone
-    /// who had come by then, whether the speech mentioned them or not.
+    /// Records the first recall round that can justify a denial (G2) for each request queued by `sent`, even
+    /// if the message omitted that request.
     fn set_proof_round(&self, budget: BudgetId, (sent, now): (MonoTime, MonoTime), from: (WindowId, Round)) {
         let mut queue = self.queue.lock();
         for request in queue.requests.iter_mut().filter(|request| request.is_at(budget)) {
@@ -275,7 +283,8 @@ impl Wallet {
     }
 }
 
-/// Whether a grant is of a window that had not begun when it was made: it is good for longer than the window lasts.
+/// Returns whether a grant was made before its window began. Such a grant is valid for longer than the window
+/// lasts.
 fn is_ahead(view: &View, valid_for: Span) -> bool {
     view.window.end.is_some_and(|end| valid_for > end.since(view.window.id.start()))
 }

@@ -1,5 +1,7 @@
-//! Grants of windows that have not begun: asked for shortly before, so that nobody waits for one when the window begins, and
-//! spent only once the log says that it has, and the journal that the log says so (docs/adr/0017-next-windows.md).
+//! Advance grants for the next window (docs/adr/0017-next-windows.md).
+//!
+//! The wallet requests them shortly before the window begins, so that no request has to wait then. It spends
+//! them only once log time has reached the window and the journal records that (I15).
 
 use crate::{Account, Wallet};
 use quorate_domain::{BudgetId, LogTime, MonoTime, Window, WindowId};
@@ -8,30 +10,31 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// So many windows are turned at a time by who has other things to do as well. Requests turn theirs themselves.
+/// The maximum number of windows that the ledger sync rolls in one call, since it has other work. Requests
+/// roll their own windows.
 const ROLL_BATCH: usize = 1_000;
 
 impl Wallet {
-    /// Log time has come at least so far.
+    /// Records that log time has reached `at`.
     pub(crate) fn observe_log_time(&self, at: LogTime) {
         self.next_windows.log_time.fetch_max(at.millis(), Ordering::AcqRel);
         self.check_window_starts();
     }
 
-    /// Takes note of how far log time has come; whether a window waits for nothing but the journal to begin.
+    /// Records the replica's log time. Returns whether a window now waits only for a journal write.
     #[must_use]
     pub fn watch_time(&self, ledger: &Ledger) -> bool {
         self.observe_log_time(ledger.time());
         self.has_pending_start()
     }
 
-    /// Whether there are windows to come, for which log time should be watched.
+    /// Returns whether there are advance grants, so that the caller should watch log time.
     #[must_use]
     pub fn has_windows_ahead(&self) -> bool {
         !self.next_windows.upcoming.lock().is_empty()
     }
 
-    /// How far it has come, as far as is known here.
+    /// Returns the latest log time seen.
     pub(crate) fn log_time(&self) -> LogTime {
         LogTime::from_millis(self.next_windows.log_time.load(Ordering::Acquire))
     }
@@ -50,19 +53,19 @@ impl Wallet {
         }
     }
 
-    /// Whether a window waits for nothing but the journal to begin.
+    /// Returns whether a window has begun and waits only for a journal write.
     pub(crate) fn has_pending_start(&self) -> bool {
         self.next_windows.begins.load(Ordering::Acquire)
     }
 
-    /// The same, told once.
+    /// Like `has_pending_start`, but clears the flag.
     pub(crate) fn take_pending_start(&self) -> bool {
         self.next_windows.begins.swap(false, Ordering::AcqRel)
     }
 
-    /// The journal says so: windows up to there may be spent from.
+    /// Records that the journal holds log time `upto`, which makes the windows up to then spendable (I15).
     pub(crate) fn time_journalled(&self, upto: LogTime, begins: bool) {
-        // Another session may have been opened by what the journal said before.
+        // Another session may already have been opened with the journal's earlier content.
         if self.is_fenced() {
             return;
         }
@@ -78,22 +81,24 @@ impl Wallet {
         account.window().id.start() <= self.journalled_log_time()
     }
 
-    /// The accounts from which requests in line at a budget take: now, or as soon as the journal says that the window has begun.
+    /// Returns the accounts that can serve a budget's queue: the open one, and one that only awaits the
+    /// journal.
     pub(crate) fn accounts_for_queue(&self, budget: BudgetId) -> impl Iterator<Item = Arc<Account>> {
         self.account(budget).into_iter().chain(self.beginning(budget))
     }
 
-    /// The account of a budget's next window, if it has begun and the journal is yet to know.
+    /// Returns the account of a budget's next window, if log time has reached it but the wallet has not
+    /// rolled to it.
     pub(crate) fn beginning(&self, budget: BudgetId) -> Option<Arc<Account>> {
         self.next(budget).filter(|next| next.window().id.start() <= self.log_time())
     }
 
-    /// The account of a budget's next window, if anything of it was granted.
+    /// Returns the account of a budget's next window, if it has an advance grant.
     pub(crate) fn next(&self, budget: BudgetId) -> Option<Arc<Account>> {
         self.shard(budget).read().get(&budget)?.next.clone()
     }
 
-    /// Takes note of what was granted of a window that has not begun.
+    /// Applies a grant for a window that has not begun.
     pub(crate) fn apply_advance_grant(&self, budget: BudgetId, view: &View, now: MonoTime) -> Arc<Account> {
         let account = self.account_of(budget, view.window.id).unwrap_or_else(|| self.open_next(budget, view));
         let _mode = account.follow(view, &|_| false, now);
@@ -116,7 +121,7 @@ impl Wallet {
         account
     }
 
-    /// A later window of the budget is open: the next one that is known was not turned to in time.
+    /// Retires a budget's next account if a later window is already open.
     pub(crate) fn skip_next(&self, budget: BudgetId, open: WindowId) {
         let is_earlier = |next: &mut Arc<Account>| next.window().id < open;
         let skipped =
@@ -127,7 +132,7 @@ impl Wallet {
         }
     }
 
-    /// The open account of a budget, if its window has just begun: it is another one than `before`.
+    /// Rolls the budget's window if that is due. Returns the open account if it differs from `before`.
     pub(crate) fn roll_and_get(
         &self,
         budget: BudgetId,
@@ -137,12 +142,12 @@ impl Wallet {
         self.account(budget).filter(|open| before.is_none_or(|before| !Arc::ptr_eq(before, open)))
     }
 
-    /// Lets requests take from a budget's next window, once it has begun.
+    /// Makes a budget's next account the open one, once the journal records that its window has begun.
     pub(crate) fn roll_window(&self, budget: BudgetId) {
         if !self.next(budget).is_some_and(|next| self.has_begun(&next)) {
             return;
         }
-        // In this order everywhere: the line, then a shard.
+        // Lock the queue before the shard. See the lock order on `Wallet`.
         let queue = self.queue.lock();
         let mut shard = self.shard(budget).write();
         let Some(slot) = shard.get_mut(&budget) else { return };
@@ -152,10 +157,11 @@ impl Wallet {
             next.inherit_activity(open);
         }
         let over = slot.open.replace(Arc::clone(&next));
-        // At every instant it is found here or there: a second account of its window would spend what this one has spent.
+        // Retire it under the shard's lock, so that a lookup always finds it. A second account for its window
+        // would spend the same grant again.
         over.iter().for_each(|account| self.add_retired(account));
         drop((shard, queue));
-        // Where the syncer looks, the next one takes its place when it wakes.
+        // The new account replaces this one in `active` when it is collected.
         over.inspect(|account| account.end());
         self.next_windows.upcoming.lock().remove(&(next.window().id.start(), budget));
         self.next_windows.rolled.push(budget);
@@ -164,14 +170,15 @@ impl Wallet {
         }
     }
 
-    /// Whether a window that was open when the ledger answered is over here by now.
+    /// Returns whether the wallet has moved past the window of a response.
     pub(crate) fn has_rolled_past(&self, budget: BudgetId, acknowledged: Window) -> bool {
         self.observe_log_time(acknowledged.id.start());
         self.roll_window(budget);
         self.account(budget).is_some_and(|open| open.window().id > acknowledged.id)
     }
 
-    /// Turns windows that have begun; first those in which somebody waits for this node's answer.
+    /// Rolls a batch of the windows that have begun. If the batch is full, budgets in central mode go first,
+    /// because a recall round may be waiting for this node.
     pub(crate) fn roll_due_windows(&self, ledger: &Ledger) {
         self.observe_log_time(ledger.time());
         let due: Vec<BudgetId> = self.take_due(self.journalled_log_time()).take(ROLL_BATCH).collect();
@@ -189,12 +196,12 @@ impl Wallet {
         })
     }
 
-    /// Budgets whose window is another one now than when this was asked last.
+    /// Returns the budgets that have rolled since the last call.
     pub(crate) fn take_rolled(&self) -> impl Iterator<Item = BudgetId> {
         std::iter::from_fn(|| self.next_windows.rolled.pop())
     }
 
-    /// The node is about to leave: it will spend nothing of what comes next.
+    /// Returns all advance grants, because the node is about to leave.
     pub(crate) fn give_back_next(&self) {
         for shard in &self.shards {
             let next: Vec<_> = shard.write().values_mut().filter_map(|slot| slot.next.take()).collect();

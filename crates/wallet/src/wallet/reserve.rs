@@ -6,10 +6,11 @@ use quorate_domain::{Amount, BudgetId, MonoTime, Unit};
 use std::sync::Arc;
 
 impl Wallet {
-    /// Takes the most of a need from every budget of the path, or nothing from any. Never waits.
+    /// Reserves the maximum of `need` from all of the budgets, or from none (I7). Never waits for a disk or
+    /// another node.
     ///
     /// # Errors
-    /// [`ReserveError`] says at which budget it failed; nothing is taken then.
+    /// [`ReserveError`] gives the reason. Nothing is reserved then.
     pub fn reserve(
         &self,
         budgets: &[Charge],
@@ -23,7 +24,7 @@ impl Wallet {
         let mut reservation = Reservation::new(Vec::with_capacity(budgets.len()));
         for charge in budgets {
             let Some(part) = self.part(*charge, &need, now) else {
-                // A rollback can send somebody else the slow way, never to a denial.
+                // The partial reservation may have made another request queue, but cannot cause a denial.
                 reservation.cancel();
                 return Err(ReserveError::Short(charge.budget));
             };
@@ -33,12 +34,13 @@ impl Wallet {
         Ok(reservation)
     }
 
-    /// Takes the bound from every budget of the path as far as grants cover it, and overspends the rest: for a key that may,
-    /// on a node that reaches no majority. Nothing may be sent before [`Reservation::is_covered`]. Permits that are not at
-    /// hand are done without.
+    /// Reserves the request's bound from each budget whose headroom covers it, and overspends the others.
+    /// This is for keys that allow it, on a node without a quorum. Unavailable permits are skipped.
+    ///
+    /// The request must not be sent before [`Reservation::is_covered`] (G1).
     ///
     /// # Errors
-    /// [`ReserveError::Fenced`].
+    /// [`ReserveError::Fenced`] if the session is draining or fenced.
     pub fn overdraw(
         &self,
         budgets: &[Charge],
@@ -62,13 +64,13 @@ impl Wallet {
         Ok(reservation)
     }
 
-    /// What this node has overspent.
+    /// Returns this node's overspend.
     #[must_use]
     pub const fn overdrafts(&self) -> &Arc<Overdrafts> {
         &self.overdrafts
     }
 
-    /// Takes the most of a need from one budget.
+    /// Reserves the maximum of `need` from one budget.
     fn part(&self, charge: Charge, need: &Need, now: MonoTime) -> Option<Part> {
         let amount = need.most_of(charge);
         let account = self.take(charge.budget, amount, now)?;

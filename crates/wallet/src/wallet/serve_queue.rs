@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 impl Wallet {
-    /// Puts a request in line, until it is served ([`Wallet::serve`]) or turned away ([`Wallet::reject_queued`]). After
-    /// `deadline` it is one or the other as soon as that can be known.
+    /// Queues a request until [`Wallet::serve`] or [`Wallet::reject_queued`] returns it. After `deadline`,
+    /// one of them does so as soon as the outcome is known (L2).
     pub fn queue(
         &self,
         budgets: Arc<[Charge]>,
@@ -25,8 +25,8 @@ impl Wallet {
         id
     }
 
-    /// Takes a request out of the line: it was turned away, or gave up. What it had goes back. `false` if it had left
-    /// already.
+    /// Removes a rejected or cancelled request from the queue, and releases its reservations. Returns `false`
+    /// if it had already left.
     pub fn leave(&self, id: PlaceId) -> bool {
         let mut queue = self.queue.lock();
         let Some(request) = queue.remove(id) else { return false };
@@ -38,7 +38,8 @@ impl Wallet {
         true
     }
 
-    /// The budget at which a request in line waits for the ledger; `None` if it waits for the journal alone, or left.
+    /// Returns the budget that a queued request is waiting for. Returns `None` if it has a designated grant
+    /// and awaits only the journal, or if it has left.
     #[must_use]
     pub fn awaited_budget(&self, id: PlaceId) -> Option<BudgetId> {
         let queue = self.queue.lock();
@@ -47,7 +48,7 @@ impl Wallet {
         (!is_granted).then_some(budget)
     }
 
-    /// What requests in line have already, or were granted by name, while they wait for more.
+    /// Returns the amounts that queued requests have already reserved, or that are designated for them.
     #[must_use]
     pub fn held_by_queue(&self) -> Vec<(BudgetId, WindowId, Amount)> {
         let queue = self.queue.lock();
@@ -60,19 +61,20 @@ impl Wallet {
         taken.chain(queue.requests.iter().filter_map(designated)).collect()
     }
 
-    /// How many requests are in line.
+    /// Returns the number of queued requests.
     #[must_use]
     pub fn queue_len(&self) -> usize {
         self.queue.lock().requests.len()
     }
 
-    /// Whether anybody waits.
+    /// Returns whether any request is queued.
     #[must_use]
     pub fn has_queued(&self) -> bool {
         !self.queue.lock().requests.is_empty()
     }
 
-    /// Serves whoever can be served, first come first served at each budget.
+    /// Reserves for the queued requests, in order of arrival at each budget. Removes and returns those that
+    /// now have all of their budgets.
     pub fn serve(&self, now: MonoTime) -> Vec<(PlaceId, Reservation)> {
         if !self.is_open() {
             return Vec::new();
@@ -99,7 +101,7 @@ impl Wallet {
         served.inspect(|(_, reservation)| reservation.update_tally()).collect()
     }
 
-    /// Takes one budget for a request. In a closed account only the ledger says whose turn it is.
+    /// Reserves one budget for a queued request. During a recall, the ledger's designations decide the order.
     fn reserve_queued(
         &self,
         request: &mut QueuedRequest,
@@ -122,7 +124,7 @@ impl Wallet {
         true
     }
 
-    /// The budget is gone, as this node's replica shows it too: whoever waits for it goes on without it.
+    /// Lets queued requests skip a budget that the local replica has deleted.
     pub(crate) fn skip_budget(&self, budget: BudgetId, now: MonoTime) {
         for request in self.queue.lock().requests.iter_mut().filter(|request| request.is_at(budget)) {
             request.pass(now);

@@ -1,4 +1,4 @@
-//! Budgets that go by estimates: what is expected is reserved, what is used is charged, and nobody's answer is cut for them.
+//! Budgets that reserve estimates. They charge the actual usage, and never lower a request's output limit.
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Refill, Tokens, Unit};
@@ -7,12 +7,12 @@ use quorate_wallet::{Cause, Charge, Need, Refusal};
 
 const EXPECTED: Charge = Charge { reserve: Reserve::Estimate, ..TEAM };
 
-/// A minute's bucket of tokens, of which requests reserve what they are expected to use, and a key's of money.
+/// Returns per-minute rate limits for the team's tokens and the key's money.
 fn bucket(tokens: u64, key: u64) -> Cluster {
     Cluster::new(tokens, key, Kind::Bucket(Refill::Minute))
 }
 
-/// It may cost a hundred, and is expected to use ten.
+/// Returns a need with a bound of 100 tokens and an estimate of 10.
 fn need() -> Need {
     Need { expected: Tokens::new(10), ..cost(100).into() }
 }
@@ -21,13 +21,13 @@ fn in_flight(cluster: &Cluster, charge: Charge) -> u64 {
     cluster.account(charge).in_flight().get()
 }
 
-/// What a budget was charged: within what was reserved, and beyond it.
+/// Returns a budget's charges within reservations and above them.
 fn charged(cluster: &Cluster, charge: Charge) -> (u64, u64) {
     let statement = cluster.account(charge).statement();
     (statement.used.get(), statement.overrun.get())
 }
 
-/// Grants with room for many.
+/// Returns a cluster whose grants cover many requests.
 fn funded(tokens: u64, key: u64) -> Cluster {
     let mut cluster = bucket(tokens, key);
     cluster.run(&[TEAM, KEY], 100, at(0)).cancel();
@@ -139,7 +139,7 @@ fn a_rate_limit_in_debt_serves_nothing_until_the_debt_has_refilled() {
     let mut debt = served.remove(0).1.settle(&cost(100));
     cluster.wallet.record_or_owe(&mut debt);
     flush(&cluster.wallet, at(0));
-    // Of thirty, a hundred are used: seventy and ten have to leak, one in two seconds.
+    // With 100 used of a capacity of 30, the debt of 70 and the next 10 must refill, at one per two seconds.
     let next = cluster.wallet.queue([EXPECTED].into(), need(), at(0), LATER);
     let mut served_after = None;
     for second in 0..=170 {

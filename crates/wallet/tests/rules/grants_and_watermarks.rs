@@ -13,7 +13,7 @@ fn view(window: Window, granted: u64) -> View {
     View { window, version: 1, granted: Amount::new(granted), served: vec![], central: None }
 }
 
-/// What a ledger answers, whatever was asked.
+/// Runs one sync whose response is `view`, regardless of the request.
 fn apply_view(
     wallet: &Wallet,
     charge: Charge,
@@ -40,7 +40,7 @@ fn grant(wallet: &Wallet, charge: Charge, granted: u64) {
     apply_view(wallet, charge, &view(Window::LIFETIME, granted), Span::FOREVER, (at(0), at(0)));
 }
 
-/// A wallet that holds a grant of a hundred, and a watermark for requests of ten.
+/// Returns a wallet with a grant of 100, and a watermark sized for requests of 10.
 fn wallet_with_hundred() -> Wallet {
     let wallet = wallet();
     grant(&wallet, TEAM, 100);
@@ -57,7 +57,7 @@ fn statement(wallet: &Wallet, charge: Charge) -> Statement {
     wallet.account(charge.budget).unwrap().statement()
 }
 
-/// What is asked for at a budget: the needs of those in line, and what is welcome in all.
+/// Returns the needs and the target of the wallet's first grant request.
 fn requested(wallet: &Wallet, now: MonoTime) -> (Vec<u64>, u64) {
     let message = wallet.next_sync(&Ledger::default(), false, now).unwrap();
     let ask = &message.sync.asks[0];
@@ -134,7 +134,7 @@ fn overrun_is_durable_once_the_journal_holds_it_and_the_watermark_stays() {
     assert!(overrun.is_durable());
 }
 
-/// One more with every write of the journal: nobody waits for those who came later.
+/// Under steady load, more overrun arrives during every write. Waiting for it too would never end.
 #[test]
 fn a_request_does_not_wait_for_overrun_added_during_its_journal_write() {
     let wallet = wallet_with_hundred();
@@ -212,7 +212,7 @@ fn a_grant_ends_with_its_window_and_late_settlements_are_reported_to_it() {
     let late = cluster.run(&[TEAM], 10, at(500));
     cluster.run(&[TEAM], 10, at(500)).cancel();
     let first = cluster.account(TEAM).window();
-    // Log time was at one millisecond when the window was asked for.
+    // Log time was at one millisecond when the grant was requested.
     cluster.wallet.reserve(&[TEAM], cost(1), at(60_498)).unwrap().cancel();
     assert!(cluster.wallet.reserve(&[TEAM], cost(1), at(60_499)).is_err());
     let waits = cluster.queue(&[TEAM], 10, at(60_499));

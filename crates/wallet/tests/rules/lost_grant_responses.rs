@@ -1,20 +1,21 @@
-//! Grants of which no answer told: they are found in what a replica shows, and held by nobody for ever (I5).
+//! Grants whose response was lost. The wallet finds them in its replica, so none stays outstanding for ever
+//! (I5).
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Period, WindowId};
 use quorate_ledger::{Command, Expected, Kind, View};
 
-/// So often is searched.
+/// The interval of the scan for lost grants.
 const SEARCH_MS: u64 = 5_000;
 
-/// A budget for a minute. The node searches now, and not again for a while.
+/// Returns a per-minute budget. The wallet has just scanned.
 fn cluster() -> Cluster {
     let cluster = Cluster::new(100_000, 0, Kind::Fixed(Period::Minute));
     cluster.follow(at(SEARCH_MS));
     cluster
 }
 
-/// A request needs more than the node has, the ledger grants it, and the answer is lost. The request has given up by then.
+/// Obtains a grant for a queued request, but loses the response. The request then leaves.
 fn lose_response(cluster: &mut Cluster, millis: u64) {
     let free = cluster.wallet.account(TEAM.budget).map_or(0, |account| account.free().get());
     let granted = granted(cluster);
@@ -26,17 +27,17 @@ fn lose_response(cluster: &mut Cluster, millis: u64) {
     assert!(self::granted(cluster) > granted);
 }
 
-/// What the node was granted in the open window, whether it knows of it or not.
+/// Returns the ledger's total granted to the node in the open window.
 fn granted(cluster: &Cluster) -> Amount {
     View::of(cluster.ledger_account(TEAM), cluster.wallet.session()).granted
 }
 
-/// What the sessions hold of one window, as the ledger knows; `None` once it has forgotten the window.
+/// Returns the outstanding grants of a window, or `None` once the ledger has dropped it.
 fn outstanding(cluster: &Cluster, window: WindowId) -> Option<Amount> {
     Some(cluster.ledger.budget(TEAM.budget).unwrap().account(window)?.outstanding())
 }
 
-/// Log time and this node's are a minute on, and everything was said that the wallet knows of.
+/// Advances log time by a minute, serves a request at `now`, and syncs until nothing is left to send.
 fn next_minute(cluster: &mut Cluster, now: u64) {
     cluster.pass(60_000);
     cluster.queue(&[TEAM], 10, at(now));
@@ -57,7 +58,7 @@ fn a_grant_with_a_lost_response_is_found_and_can_be_spent() {
     assert!(cluster.wallet.account(TEAM.budget).is_none(), "it is searched for now and then");
     cluster.follow(at(2 * SEARCH_MS));
     assert_eq!(cluster.account(TEAM).granted(), granted);
-    // The next answer says until when it is good.
+    // The next response sets the grant's validity.
     cluster.run(&[TEAM], 100, at(2 * SEARCH_MS + 1)).cancel();
 }
 

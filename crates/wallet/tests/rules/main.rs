@@ -1,4 +1,4 @@
-//! The rules of a wallet, one sentence and one short script each.
+//! The wallet's rules, each tested by one short sequence of calls.
 
 #![expect(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! The end of a window that many budgets share: what it takes in messages to the ledger.
+//! The number of sync messages and journal writes needed when many budgets' windows end at once.
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, KeyId, LogTime, Period, Subject, Unit, WindowId};
@@ -19,7 +19,7 @@ fn budget_of(cluster: &mut Cluster, key: u64) -> Charge {
     }
 }
 
-/// Messages until a request on each of these budgets was served.
+/// Queues a request for each budget, and returns the number of messages needed to serve them all.
 fn messages(cluster: &mut Cluster, budgets: &[Charge], millis: u64) -> usize {
     for budget in budgets {
         cluster.queue(&[*budget], 10, at(millis));
@@ -39,7 +39,7 @@ fn the_windows_of_a_thousand_keys_are_opened_by_two_messages_of_a_node_that_had_
     let budgets: Vec<_> = (1..=KEYS).map(|key| budget_of(&mut cluster, key)).collect();
     assert_eq!(messages(&mut cluster, &budgets, 1), 1);
     cluster.pass(60_000);
-    // The first is told that the windows are over, for all keys at once.
+    // The first response says that the windows have ended, for all keys at once.
     assert_eq!(messages(&mut cluster, &budgets, 60_001), 2);
 }
 
@@ -51,7 +51,7 @@ fn the_windows_of_a_thousand_keys_in_use_begin_with_one_entry_and_one_write_that
     messages(&mut cluster, &budgets, 1);
     cluster.pass(SOON - 1);
     cluster.apply(Command::Tick);
-    // Used as late as that, so that all of them are asked for.
+    // Use the budgets this late, so that all of them get advance grants.
     messages(&mut cluster, &budgets, SOON);
     let is_ahead = |ask: &&Ask| ask.window == Some(WindowId::beginning(LogTime::from_millis(60_000)));
     let asked = cluster.sync(at(SOON + 200)).unwrap().asks.iter().filter(is_ahead).count();

@@ -1,5 +1,5 @@
-//! Grants of the next window: asked for while the open one is in use, spent from the moment the journal knows that the log says
-//! it has begun.
+//! Advance grants: requested while the open window is in use, and spendable once the journal records the next
+//! window's start.
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, BootId, MonoTime, NodeId, Period, WindowId};
@@ -7,11 +7,12 @@ use quorate_ledger::*;
 use quorate_wallet::{JournalBatch, ReserveError};
 
 const MINUTE: u64 = 60_000;
-/// Budgets are asked for at the earliest twenty-five and at the latest five seconds before their windows end.
+/// A time by which every budget's next window is requested. That happens 5 to 25 seconds before the open one
+/// ends.
 const SOON: u64 = MINUTE - 4_900;
 const NEXT: WindowId = WindowId::beginning(quorate_domain::LogTime::from_millis(MINUTE));
 
-/// A request was served in the first minute, and its account is in use.
+/// Returns a cluster that has served one request in the first minute.
 fn in_use() -> Cluster {
     let mut cluster = Cluster::new(1_000, 1_000, Kind::Fixed(Period::Minute));
     let _overrun = cluster.run(&[TEAM], 10, at(1)).settle(&cost(10));
@@ -25,7 +26,7 @@ fn pass_to(cluster: &mut Cluster, from: u64, to: u64) -> MonoTime {
     at(to)
 }
 
-/// The same, granted of the next minute, just before it.
+/// Returns that cluster shortly before the second minute, with an advance grant for it.
 fn granted_ahead() -> Cluster {
     let mut cluster = in_use();
     let now = pass_to(&mut cluster, 1, SOON);
@@ -35,21 +36,22 @@ fn granted_ahead() -> Cluster {
     cluster
 }
 
-/// The log says that the next minute has begun.
+/// Advances log time to the start of the second minute.
 fn log_reaches_next(cluster: &mut Cluster) -> MonoTime {
     let now = pass_to(cluster, SOON, MINUTE);
     cluster.follow(now);
     now
 }
 
-/// And the journal knows.
+/// Advances log time to the second minute, and journals that.
 fn begins(cluster: &mut Cluster) -> MonoTime {
     let now = log_reaches_next(cluster);
     flush(&cluster.wallet, now);
     now
 }
 
-/// The wallet's node dies, and opens its next session by these writes to its journal. What of the next minute is free for others.
+/// Crashes the wallet's node and opens its next session from these journal writes. Returns the second
+/// minute's pool.
 fn free_after_a_crash(mut cluster: Cluster, journal: &[JournalBatch]) -> u64 {
     cluster.apply(Command::Tick);
     let session = cluster.wallet.session();
@@ -73,7 +75,7 @@ fn an_advance_grant_is_spendable_without_a_sync_once_its_window_begins() {
 #[test]
 fn an_advance_grant_is_not_spent_before_log_time_reaches_its_window() {
     let cluster = granted_ahead();
-    // The grant of the open window is over by this node's own clock, and no entry has come since.
+    // The open window's grant has ended by this node's clock, but log time has not advanced.
     let refused = cluster.wallet.reserve(&[TEAM], cost(10), at(MINUTE)).map(|_| ());
     assert_eq!(refused, Err(ReserveError::Short(TEAM.budget)));
     assert_eq!(cluster.account(TEAM).window().id, WindowId::LIFETIME, "the first window begins at zero");
@@ -126,7 +128,7 @@ fn a_crash_after_the_window_start_is_journalled_is_charged_its_watermark() {
 #[test]
 fn a_skipped_next_window_does_not_replace_a_later_one() {
     let mut cluster = granted_ahead();
-    // The node stands still for two minutes, and hears first of the window that is open then.
+    // The node stalls until the third minute, and the first response that it gets is for that window.
     let now = pass_to(&mut cluster, SOON, 2 * MINUTE + 1);
     let _overrun = cluster.run(&[TEAM], 10, now).settle(&cost(10));
     let open = cluster.account(TEAM).window().id;
@@ -190,7 +192,7 @@ fn a_late_response_does_not_reopen_an_ended_window() {
     cluster.queue(&[TEAM], 10, now);
     let message = cluster.wallet.next_sync(&cluster.ledger, true, now).unwrap();
     cluster.pass(MINUTE - SOON - 1);
-    // The ledger hears it in the last millisecond of the first minute.
+    // The ledger applies the message in the last millisecond of the first minute.
     let answers = cluster.deliver(&message);
     cluster.pass(1);
     let now = at(MINUTE + 1);
@@ -216,7 +218,7 @@ fn the_first_watermark_of_a_window_is_journalled_with_its_start() {
     assert!(marks.begun.upto >= mark.account.window().id.start(), "its mark would prove nothing: {marks:?}");
 }
 
-/// Its own replica is behind: it hears of the window by the answer that grants of it.
+/// The local replica is behind, so the node learns of the window from the grant response.
 #[test]
 fn a_response_opens_a_window_for_the_journal_even_if_the_replica_is_behind() {
     let mut cluster = Cluster::new(1_000, 1_000, Kind::Fixed(Period::Minute));

@@ -1,5 +1,5 @@
-//! A session ends while requests of it run: what they cost beyond their reservations is told once, by the journal of the session, by its
-//! last report, or as overspent.
+//! Overrun of requests that outlive their session. It is counted once: through the journal, through the last
+//! report, or as overspend.
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, SessionId};
@@ -7,7 +7,7 @@ use quorate_ledger::*;
 use quorate_wallet::{Overdrafts, Overrun, Wallet};
 use std::sync::Arc;
 
-/// A wallet that may spend of its team's budget.
+/// Returns a wallet with headroom in the team budget.
 fn spending() -> Cluster {
     let mut cluster = Cluster::new(1_000, 10_000, Kind::Lifetime);
     cluster.run(&[TEAM], 10, at(1)).cancel();
@@ -15,7 +15,7 @@ fn spending() -> Cluster {
     cluster
 }
 
-/// Ends a request that costs so much more than it reserved.
+/// Runs a request that costs `beyond` more than it reserved.
 fn overrun(cluster: &Cluster, beyond: u64) -> Overrun {
     cluster.wallet.reserve(&[TEAM], cost(10), at(1)).unwrap().settle(&cost(10 + beyond))
 }
@@ -88,7 +88,7 @@ fn a_later_session_owes_the_unreported_overrun_of_an_earlier_one() {
     assert!(next.marks(at(2)).is_empty());
 }
 
-/// A node that leaves in order has a session still: its journal and its reports say what there is.
+/// A draining node still has its session, so its journal and reports carry the overrun.
 #[test]
 fn a_wallet_that_is_drained_owes_nothing() {
     let mut cluster = spending();

@@ -1,4 +1,4 @@
-//! Spending without grants, for keys that may, on a node that reaches no majority.
+//! Spending without grants, for keys that allow it, on a node without a quorum.
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, BudgetId};
@@ -6,7 +6,7 @@ use quorate_ledger::*;
 use quorate_wallet::{Charge, Cost, Overdrafts, Wallet};
 use std::sync::Arc;
 
-/// What the flusher does with what is overspent.
+/// Journals the pending overspend bounds, and returns them.
 fn flush_overspent(wallet: &Wallet) -> Vec<(BudgetId, u64)> {
     let marks = wallet.overdrafts().marks();
     wallet.overdrafts().journalled(&marks);

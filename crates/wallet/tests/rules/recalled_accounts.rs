@@ -1,11 +1,11 @@
-//! Closed accounts: nobody spends but who was granted it by name, and nothing is kept.
+//! Recalled accounts: they spend only designated grants, and return everything else.
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
 use quorate_ledger::{Kind, View};
 use quorate_wallet::*;
 
-/// A team's budget of a thousand, of which this node holds a part in grant mode, and has reserved ten of it.
+/// Returns a team budget of 1,000 in grant mode. This node holds a grant and has reserved 10 of it.
 fn cluster_with_grant() -> (Cluster, Reservation) {
     let mut cluster = Cluster::new(1_000, 100_000, Kind::Lifetime);
     let reservation = cluster.run(&[TEAM], 10, at(1));
@@ -13,7 +13,7 @@ fn cluster_with_grant() -> (Cluster, Reservation) {
     (cluster, reservation)
 }
 
-/// The same, and another session has begun central mode by taking all that was in the pool.
+/// Returns that cluster after the other session has taken the whole pool, which begins a recall.
 fn closed() -> (Cluster, Reservation) {
     let (mut cluster, reservation) = cluster_with_grant();
     cluster.other_asks(TEAM, cluster.pool(TEAM));
@@ -22,7 +22,7 @@ fn closed() -> (Cluster, Reservation) {
     (cluster, reservation)
 }
 
-/// A closed account of which nothing is in flight, and the pool is empty.
+/// Returns a recalled account with nothing in flight, and an empty pool.
 fn drained() -> Cluster {
     let (mut cluster, reservation) = closed();
     cluster.other_asks(TEAM, cluster.pool(TEAM));
@@ -33,14 +33,14 @@ fn drained() -> Cluster {
     cluster
 }
 
-/// A request that waits, as the ledger knows.
+/// Queues a request and sends it to the ledger.
 fn one_waits(cluster: &mut Cluster, tokens: u64) -> quorate_domain::PlaceId {
     let id = cluster.queue(&[TEAM], tokens, at(4));
     cluster.sync(at(4)).unwrap();
     id
 }
 
-/// What the other session returns of all it has.
+/// Lets the other session report `returned` as its total return.
 fn other_returns(cluster: &mut Cluster, returned: u64) {
     cluster.other_reports(TEAM, 0, returned);
 }
@@ -109,7 +109,7 @@ fn a_designated_grant_serves_only_its_own_request() {
     let mut cluster = drained();
     let large = cluster.queue(&[TEAM], 30, at(4));
     let small = cluster.queue(&[TEAM], 20, at(4));
-    // Of the two, the ledger knows the second alone.
+    // The ledger learns of the second request only.
     cluster.wallet.leave(large);
     cluster.sync(at(4)).unwrap();
     let early = cluster.queue(&[TEAM], 20, at(4));
@@ -178,7 +178,7 @@ fn a_response_older_than_the_current_view_does_not_end_the_recall() {
 fn an_account_has_headroom_again_after_the_recall_ends() {
     let mut cluster = drained();
     cluster.limit(TEAM, 100_000);
-    // Whoever asks first finds that there is room again.
+    // The next grant request ends central mode.
     cluster.other_asks(TEAM, 10);
     assert!(!cluster.ledger_account(TEAM).is_central());
     cluster.follow(at(5));
@@ -231,7 +231,7 @@ fn a_request_is_resent_if_a_recall_begins_before_its_response_arrives() {
     drop(reservation);
 }
 
-/// The replica shows the end of one spell of central mode and the beginning of the next at once.
+/// The replica shows the end of one recall and the start of the next in a single step.
 #[test]
 fn a_designated_grant_does_not_carry_over_to_the_next_recall() {
     let mut cluster = drained();
@@ -318,7 +318,7 @@ fn a_designated_request_without_a_watermark_moves_to_the_next_window() {
     let view = View::of(cluster.ledger_account(TEAM), cluster.wallet.session());
     assert_eq!(view.served, [(id, Amount::new(30))]);
     cluster.follow(at(5));
-    // The place is not mentioned any more, since the request has all it needs but a watermark.
+    // The request is no longer listed, since it lacks only a watermark.
     while cluster.sync(at(6)).is_some() {}
     cluster.pass(60_000);
     assert!(serve(&cluster.wallet, at(60_010)).is_empty(), "the grant is over");

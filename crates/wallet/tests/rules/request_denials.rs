@@ -1,11 +1,11 @@
-//! Who is turned away, and with what proof.
+//! The rejection of queued requests, and the proof that a denial needs.
 
 use crate::wallet_fixture::*;
 use quorate_domain::{MonoTime, PlaceId, Refill};
 use quorate_ledger::{Command, Kind};
 use quorate_wallet::*;
 
-/// A budget of a hundred, all of which the other session has, and a request that waits until the tenth millisecond.
+/// Returns a budget of 100 that the other session holds entirely, and a request with a deadline at 10 ms.
 fn one_waits(tokens: u64) -> (Cluster, PlaceId) {
     let mut cluster = Cluster::new(100, 100_000, Kind::Lifetime);
     cluster.other_asks(TEAM, 100);
@@ -127,8 +127,8 @@ fn a_granted_request_is_not_rejected_while_the_journal_is_written() {
     assert_eq!(ids(&serve(&cluster.wallet, at(600))), [id]);
 }
 
-/// The replica shows a grant by name of ten to a request that waits until the 900th millisecond. What the last answer said of
-/// this bucket's grants was good until the 500th.
+/// Returns a request with a deadline at 900 ms and a designated grant of 10. By the last response, the rate
+/// limit's grants lapsed at about 500 ms.
 fn granted_after_a_lapse() -> (Cluster, PlaceId) {
     let mut cluster = Cluster::new(100, 100_000, Kind::Bucket(Refill::Second));
     cluster.other_asks(TEAM, 100);
@@ -177,7 +177,7 @@ fn an_unreachable_ledger_causes_unavailable_and_never_a_denial() {
     }
 }
 
-/// A team's bucket of which the other session has just spent all.
+/// Returns a team rate limit that the other session has just spent entirely.
 fn empty_bucket(limit: u64, refill: Refill) -> Cluster {
     let mut cluster = Cluster::new(limit, 100_000, Kind::Bucket(refill));
     cluster.other_asks(TEAM, limit);

@@ -1,10 +1,10 @@
-//! What is said to the ledger, and when it is said again.
+//! The content of sync messages, and the conditions for sending it again.
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
 use quorate_ledger::{Command, Expected, Kind, PLACES_MAX, Urgency};
 
-/// A budget of a hundred, all of which the other session has.
+/// Returns a budget of 100 that the other session holds entirely.
 fn spent_out() -> Cluster {
     let mut cluster = Cluster::new(100, 100_000, Kind::Lifetime);
     cluster.other_asks(TEAM, 100);
@@ -132,7 +132,7 @@ fn queued_requests_are_resent_to_the_next_window_at_once() {
     cluster.sync(at(1)).unwrap();
     let first = cluster.ledger_account(TEAM).window().id;
     cluster.pass(60_000);
-    // The first answer says that the window is over.
+    // The first response says that the window has ended.
     assert_eq!(cluster.sync(at(60_001)).unwrap().asks[0].window, Some(first));
     let sent = cluster.sync(at(60_002)).expect("the new window does not know the queue");
     assert_eq!((listed(&sent), sent.asks[0].window), (vec![id.get()], None));

@@ -1,4 +1,4 @@
-//! What the rules are told with: a wallet, the ledger it speaks to, and another session that takes and gives back.
+//! The fixture of the rule tests: a wallet, its ledger, and another session that competes for the budgets.
 
 use quorate_domain::{
     Amount, BootId, BudgetId, LogTime, MonoTime, NanoUsd, NodeId, PlaceId, SessionId, Subject, Tokens, Unit,
@@ -11,7 +11,7 @@ pub(crate) const TEAM: Charge =
     Charge { budget: BudgetId::new(1), unit: Unit::Tokens, reserve: Reserve::Bound };
 pub(crate) const KEY: Charge =
     Charge { budget: BudgetId::new(2), unit: Unit::NanoUsd, reserve: Reserve::Bound };
-/// Patience that does not end.
+/// A deadline that never comes.
 pub(crate) const LATER: MonoTime = MonoTime::NEVER;
 
 pub(crate) fn cost(tokens: u64) -> Cost {
@@ -22,14 +22,14 @@ pub(crate) fn at(millis: u64) -> MonoTime {
     MonoTime::from_micros(millis * 1_000)
 }
 
-/// What the flusher does: writes every mark that is wanted.
+/// Acts as the journal writer. Returns the number of watermarks written.
 pub(crate) fn flush(wallet: &Wallet, now: MonoTime) -> usize {
     let marks = wallet.marks(now);
     wallet.journalled(&marks, now);
     marks.lines.len()
 }
 
-/// Who is served, in order. Their reservations are kept.
+/// Writes the journal and serves the queue. Returns the served requests in order, with their reservations.
 pub(crate) fn serve(wallet: &Wallet, now: MonoTime) -> Vec<(PlaceId, Reservation)> {
     flush(wallet, now);
     wallet.serve(now)
@@ -58,7 +58,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// A team's budget of tokens and a key's of money, with these limits.
+    /// Creates a team budget in tokens and a key budget in money, with these limits.
     pub(crate) fn new(team: u64, key: u64, kind: Kind) -> Self {
         let (ledger, wallet) = (Ledger::default(), Wallet::new(SessionId::new(2)));
         let mut cluster =
@@ -98,13 +98,13 @@ impl Cluster {
         );
     }
 
-    // What the wallet's node does.
+    // Actions of the wallet's node.
 
     pub(crate) fn queue(&self, budgets: &[Charge], tokens: u64, now: MonoTime) -> PlaceId {
         self.wallet.queue(budgets.into(), cost(tokens), now, LATER)
     }
 
-    /// Says what is to be said, and hears the answer. What was said.
+    /// Sends the next sync message, if any, and applies the response. Returns the message.
     pub(crate) fn sync(&mut self, now: MonoTime) -> Option<Sync> {
         let message = self.wallet.next_sync(&self.ledger, true, now)?;
         let answers = self.deliver(&message);
@@ -123,7 +123,7 @@ impl Cluster {
         self.wallet.follow(&self.ledger, now)
     }
 
-    /// A request comes, is put in line, granted what it needs, and served.
+    /// Queues a request, and syncs until it is served.
     pub(crate) fn run(&mut self, budgets: &[Charge], tokens: u64, now: MonoTime) -> Reservation {
         let id = self.queue(budgets, tokens, now);
         let mut served = vec![];
@@ -135,13 +135,13 @@ impl Cluster {
         served.remove(0).1
     }
 
-    /// A request of the team that is put in line and costs nothing, but for a watermark with room for more.
+    /// Queues, serves and cancels a request for the team budget, which raises the watermark.
     pub(crate) fn run_again(&mut self) {
         self.queue(&[TEAM], 10, at(1));
         serve(&self.wallet, at(1)).remove(0).1.cancel();
     }
 
-    // What the other session does.
+    // Actions of the other session.
 
     fn other_syncs(&mut self, reports: Vec<SpendingReport>, asks: Vec<Ask>) {
         self.other_sequence += 1;
@@ -150,7 +150,7 @@ impl Cluster {
         assert!(matches!(self.apply(Command::Sync(sync)), Outcome::Synced { .. }));
     }
 
-    /// The other session has a request that needs so much, and no other.
+    /// Lets the other session request a grant for a single queued request.
     pub(crate) fn other_asks(&mut self, charge: Charge, need: u64) {
         let id = PlaceId::new(self.other_sequence + 1);
         let places =
@@ -159,7 +159,7 @@ impl Cluster {
         self.other_syncs(vec![], vec![Ask { budget, window: None, places, want, urgency }]);
     }
 
-    /// The other session has used and returned so much in all, and answers the round if one is under way.
+    /// Lets the other session report these totals, and acknowledge any recall round.
     pub(crate) fn other_reports(&mut self, charge: Charge, used: u64, returned: u64) {
         let account = self.ledger_account(charge);
         let granted = View::of(account, self.other).granted;
@@ -174,7 +174,7 @@ impl Cluster {
         self.other_syncs(vec![report], vec![]);
     }
 
-    // What is seen.
+    // Queries.
 
     pub(crate) fn ledger_account(&self, charge: Charge) -> &Account {
         self.ledger.budget(charge.budget).unwrap().current()
@@ -192,7 +192,7 @@ impl Cluster {
         self.account(charge).statement().returned.get()
     }
 
-    /// What of a budget is in the pool.
+    /// Returns a budget's pool.
     pub(crate) fn pool(&self, charge: Charge) -> u64 {
         self.ledger.report(charge.budget).unwrap().free.get()
     }

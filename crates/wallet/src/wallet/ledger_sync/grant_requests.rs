@@ -1,4 +1,5 @@
-//! What a session asks the ledger for because somebody waits: room, and proof for those whose patience is over.
+//! Builds the grant requests for queued requests, and demands a recall round for those whose wait timeout has
+//! expired.
 
 use crate::Wallet;
 use crate::account::{Account, GRANT_REQUESTS_MIN};
@@ -10,15 +11,15 @@ use quorate_ledger::{Ask, Budget, Ledger, PLACES_MAX, Place, Urgency};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long a round is waited for before another one begins without those who do not answer.
+/// The time to wait for a recall round before demanding another without the silent holders (L2).
 const RECALL_TIMEOUT: Duration = Duration::from_millis(100);
-/// How often a bucket is asked only to learn the time: what leaks is counted, and what is hopeless known, only when an entry of
-/// the log tells it. However many wait, it is so many entries a second.
+/// The minimum interval between requests that only advance a rate limit's log time. Refills and denials take
+/// effect only with a log entry. This caps the entries per second, however long the queue is.
 const REFILL_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// So many requests and budgets are told of in a message, and no more: it has to fit into an entry of the log.
+/// The cap on queue entries plus budgets in one message, which must fit in a log entry.
 const MESSAGE_ITEMS_MAX: usize = 4_000;
 
-/// All that is looked at to decide what to ask for.
+/// The inputs from which the grant requests for the queue are built.
 pub(crate) struct QueueRequester<'a> {
     pub(crate) wallet: &'a Wallet,
     pub(crate) ledger: &'a Ledger,
@@ -35,7 +36,7 @@ impl QueueRequester<'_> {
         });
         let sent_entries: BTreeSet<BudgetId> = state.sent_entries.keys().copied().collect();
         let asks = awaited.union(&sent_entries).filter_map(|budget| self.request_for(state, *budget));
-        // Who does not fit into this message is asked for in the next.
+        // Budgets that do not fit in this message go in the next one.
         let mut room = MESSAGE_ITEMS_MAX;
         asks.take_while(|ask| {
             let fits = room > 0;
@@ -47,7 +48,7 @@ impl QueueRequester<'_> {
 
     fn request_for(&self, state: &mut SyncState, budget: BudgetId) -> Option<Ask> {
         if self.wallet.beginning(budget).is_some() {
-            // What is lacking then is seen when the journal knows.
+            // The shortfall is known only after the journal records the new window.
             return None;
         }
         let account = self.wallet.account(budget);
@@ -59,7 +60,7 @@ impl QueueRequester<'_> {
             Some(sent_entries) => sent_entries.as_ref() == Some(&entries),
             None => entries.is_empty(),
         };
-        // Nobody in line is told by the ledger that its window is over.
+        // The ledger does not notify a queue that its window has ended, so the wallet must ask.
         let has_ended = account.as_ref().is_some_and(|account| account.has_ended_at(self.now));
         let is_over = has_ended && self.queue.at(budget).next().is_some();
         let polls_refill = bucket.is_some_and(|bucket| {
@@ -85,7 +86,7 @@ impl QueueRequester<'_> {
         self.ledger.budget(budget).filter(|budget| budget.spec().kind.refill().is_some())
     }
 
-    /// Whether what the first of those who wait lacks has leaked by now, if nothing else happened.
+    /// Returns whether the first entry's shortfall should have refilled by now.
     fn has_refilled(&self, bucket: &Budget, entries: &[Place], last_poll: Option<MonoTime>) -> bool {
         let now = self.ledger.time();
         let missing = entries.first().map(|entry| entry.need.saturating_sub(bucket.free_at(now)));
@@ -93,7 +94,7 @@ impl QueueRequester<'_> {
         span.is_some_and(|span| self.is_past(span.max(REFILL_POLL_INTERVAL), last_poll))
     }
 
-    /// Whether somebody looks hopeless of whom nobody knows whether that is so.
+    /// Returns whether a request looks unservable, but no log entry since its arrival has confirmed that.
     fn needs_log_time(&self, budget: BudgetId, last_poll: Option<MonoTime>) -> bool {
         let is_undecided = |(request, ahead): (&QueuedRequest, Amount)| {
             request.synced_at.is_none() && !self.is_servable(request, ahead)
@@ -109,7 +110,8 @@ impl QueueRequester<'_> {
         since.is_none_or(|since| self.now.since(since) >= span)
     }
 
-    /// Those of the line who need more than the account has, as far as there is hope for them.
+    /// Returns the entries to send: the servable requests that neither the local grant nor a designated grant
+    /// covers. Last calls come first.
     fn entries(&self, account: Option<&Account>, budget: BudgetId) -> Vec<Place> {
         let is_designated =
             |request: &QueuedRequest| account.is_some_and(|account| account.is_designated(request.id));
@@ -129,7 +131,7 @@ impl QueueRequester<'_> {
         entries
     }
 
-    /// Those of the line for whom the grant at hand is not enough. The others wait for the journal alone.
+    /// Returns the queued requests that the local grant does not cover. The others wait only for the journal.
     fn uncovered(
         &self,
         account: Option<&Account>,
@@ -143,19 +145,21 @@ impl QueueRequester<'_> {
         })
     }
 
-    /// All that a request takes, as long as there is hope for it; then what it cannot do without.
+    /// Returns a request's maximum while it can still get that. After that, or at its last call, returns its
+    /// minimum (I13).
     fn need(&self, request: &QueuedRequest, ahead: Amount) -> Amount {
         let may_get_most = || request.may_obtain(request.most(), ahead, self.ledger, self.now);
         let accepts_least = request.is_last_call(self.now) || !may_get_most();
         if accepts_least { request.least() } else { request.most() }
     }
 
-    /// Whoever has no hope is not asked for: whether this replica is behind is found out without a word to the log.
+    /// Returns whether the replica shows that a request can be served. Other requests are not sent, because a
+    /// read barrier can confirm their denial without a log entry.
     fn is_servable(&self, request: &QueuedRequest, ahead: Amount) -> bool {
         is_servable(self.ledger, self.now)(request, ahead)
     }
 
-    /// Whether somebody who is asked for, and whose patience is over, needs a round that is not on its way.
+    /// Returns whether a last call needs a recall round that is not already coming.
     fn urgency(&self, state: &mut SyncState, budget: BudgetId, entries: &[Place]) -> Urgency {
         let mut last_calls = entries.iter().filter(|entry| entry.is_last_call).peekable();
         if last_calls.peek().is_none() {
@@ -176,11 +180,12 @@ impl QueueRequester<'_> {
             let proves_from = self.queue.get(entry.id).and_then(|request| request.proves_from);
             proves_from.is_some_and(|(_, from)| from <= round)
         };
-        // Whom this round says nothing about, the next one does.
+        // A round that is already requested will cover any request that this one does not.
         if account.is_round_called() || last_calls.any(covers) { Urgency::CanWait } else { Urgency::Proof }
     }
 
-    /// Whether somebody has waited in vain for what this round shows, or for the next one to begin.
+    /// Returns whether this node has waited too long for `round` to complete. The first call for a round
+    /// starts the timer.
     fn is_overdue(&self, state: &mut SyncState, budget: BudgetId, round: Round) -> bool {
         match state.rounds.get(&budget) {
             Some((known, since)) if *known == round => self.now.since(*since) >= RECALL_TIMEOUT,

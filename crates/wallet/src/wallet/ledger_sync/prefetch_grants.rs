@@ -1,6 +1,7 @@
-//! What a session asks the ledger for before anybody waits: where a grant runs low, and of windows that begin soon.
+//! Requests grants before any request has to queue: when a grant runs low, and when a window is about to
+//! begin.
 //!
-//! There may be a hundred thousand accounts in use. They are walked over a few times a second, and nobody waits for that.
+//! A hundred thousand accounts may be active. They are scanned a few times a second, off the request path.
 
 use crate::Wallet;
 use crate::account::Account;
@@ -11,20 +12,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often more is asked for ahead of need: what could not be had cannot be had in the next instant either.
+/// The minimum interval between prefetches for a budget. An immediate retry would get no more.
 const PREFETCH_INTERVAL: Duration = Duration::from_millis(100);
-/// So many accounts may be walked over whenever something is said; more of them not more often than they are asked for.
+/// Up to this many accounts are scanned for every message. More are scanned at most once per
+/// `PREFETCH_INTERVAL`.
 pub(crate) const FEW_ACCOUNTS: usize = 1_000;
-/// The next window of a budget is asked for so long before the open one ends, or up to `NEXT_SPREAD` earlier: not all budgets
-/// are asked for in one message.
+/// The next window is requested this long before the open one ends, or up to `NEXT_SPREAD` earlier. The
+/// spread keeps all budgets from landing in one message.
 const NEXT_BEFORE: Duration = Duration::from_secs(5);
 const NEXT_SPREAD: Duration = Duration::from_secs(20);
-/// Budgets are spread over so many moments.
+/// The number of instants over which the budgets are spread.
 const NEXT_MOMENTS: u32 = 1_024;
-/// So many are asked for in a message at most, which has to fit into an entry of the log.
+/// The maximum number of prefetches of each kind in one message, which must fit in a log entry.
 const PREFETCH_BATCH: usize = 2_000;
 
-/// All that is looked at to decide what to ask for ahead of need. Where requests wait it is asked for them.
+/// The inputs from which prefetches are built. Budgets in `awaited` are skipped, because their queued
+/// requests already cause grant requests.
 pub(crate) struct Prefetcher<'a> {
     pub(crate) wallet: &'a Wallet,
     pub(crate) ledger: &'a Ledger,
@@ -39,7 +42,7 @@ impl Prefetcher<'_> {
         asks
     }
 
-    /// For accounts that run low, before anybody has to wait.
+    /// Returns grant requests for the accounts that are running low.
     fn for_low_grants(&self, prefetch: &mut PrefetchState) -> Vec<Ask> {
         let active = self.wallet.active.lock();
         if active.len() > FEW_ACCOUNTS && self.now.since(prefetch.low) < PREFETCH_INTERVAL {
@@ -71,7 +74,7 @@ impl Prefetcher<'_> {
         asks
     }
 
-    /// For windows that begin soon, of budgets that are in use.
+    /// Returns advance grant requests for the active budgets whose window ends soon.
     fn for_next_windows(&self, prefetch: &mut PrefetchState) -> Vec<Ask> {
         if self.now.since(prefetch.next) < PREFETCH_INTERVAL {
             return Vec::new();

@@ -7,15 +7,14 @@ use quorate_domain::{BudgetId, MonoTime};
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// So many accounts are reported in one message at most: one entry of the log must not take long on any node.
+/// The maximum number of accounts in one report, so that its log entry is quick to apply on every node.
 const REPORTED_AT_ONCE: usize = 2_000;
 
-/// And so many windows that are over are looked at for it.
+/// The maximum number of retired accounts that are checked for one report.
 const RETIRED_AT_ONCE: usize = 1_000;
 
 impl Wallet {
-    /// Gives back what should not be kept: of windows that are over, of accounts nobody touched for long. Then says
-    /// what is to be reported.
+    /// Returns the grants of ended windows and idle accounts (I5), then selects the accounts to report.
     pub(crate) fn reports(&self, now: MonoTime) -> Vec<(Arc<Account>, Statement)> {
         let awaited = self.queue.lock().budgets();
         let mut cursor = self.report_cursor.lock();
@@ -32,7 +31,8 @@ impl Wallet {
         }
         due.retain(|account| !account.is_reported());
         if due.len() > REPORTED_AT_ONCE {
-            // First what a round waits for, then those that had no turn the last time.
+            // Recalled accounts go first, because a round may await them. Next come those that the last
+            // report left out.
             let priority =
                 |account: &Arc<Account>| (!account.is_recalled(), account.budget() <= cursor.active);
             due.sort_by_cached_key(priority);
@@ -43,7 +43,8 @@ impl Wallet {
         due.into_iter().map(with_statement).collect()
     }
 
-    /// Windows that are over, a part of them each time. Requests that turn to the next ones do not wait for all of them.
+    /// Returns the next batch of retired accounts. Batching keeps the lock short for requests that roll their
+    /// window.
     fn next_retired_batch(&self, cursor: &mut ReportCursor) -> Vec<Arc<Account>> {
         let after = (Bound::Excluded(cursor.retired), Bound::Unbounded);
         let some: Vec<_> = {
@@ -56,7 +57,7 @@ impl Wallet {
         some
     }
 
-    /// What is to be reported of these budgets.
+    /// Returns the statements of these budgets' open accounts that have changed.
     pub(crate) fn reports_of(
         &self,
         budgets: impl Iterator<Item = BudgetId>,
@@ -65,19 +66,19 @@ impl Wallet {
         due.map(with_statement).collect()
     }
 
-    /// Whether so few budgets are in use that all of them can be walked over at any time.
+    /// Returns whether there are few enough accounts to scan them all for every message.
     pub(crate) fn has_few_accounts(&self) -> bool {
         self.active.lock().len() + self.retired.lock().len() <= FEW_ACCOUNTS
     }
 
-    /// Whether everything is settled and the ledger knows all of it.
+    /// Returns whether every grant is spent or returned, and the ledger knows all of it (I5).
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
         !self.overdrafts.has_unreported()
             && self.accounts().iter().all(|account| account.is_settled() && account.is_reported())
     }
 
-    /// Whether anything was spent, or may be given back, so that the syncer should look.
+    /// Returns whether the ledger sync may have spending to report or grants to return.
     #[must_use]
     pub fn is_active(&self) -> bool {
         !self.activated.is_empty()
@@ -86,7 +87,8 @@ impl Wallet {
             || self.overdrafts.has_unreported()
     }
 
-    /// The ledger has these reports now. Accounts that are over, or have been quiet for long, rest.
+    /// Records that the ledger has these reports. Stops tracking the ended and idle accounts that are fully
+    /// reported.
     pub(crate) fn reported(&self, reports: &[(Arc<Account>, Statement)], now: MonoTime) {
         for (account, statement) in reports {
             account.reported(*statement);
@@ -101,7 +103,7 @@ impl Wallet {
         });
     }
 
-    /// Puts windows aside that are over and of which the ledger knows all.
+    /// Moves the retired accounts that are fully settled and reported to `finished`.
     fn finish(&self, accounts: &[Arc<Account>]) {
         for account in accounts.iter().filter(|account| account.is_settled() && account.is_reported()) {
             let key = (account.budget(), account.window().id);
