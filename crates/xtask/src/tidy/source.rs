@@ -13,6 +13,8 @@ pub(super) struct Source {
     pub(super) text: String,
     /// The same with comments and the contents of string literals blanked out; lines stay where they are.
     pub(super) code: String,
+    /// The contents of its string literals. Finding them is slow, and several rules search them many times.
+    literals: Vec<String>,
 }
 
 /// Where a function is.
@@ -30,7 +32,10 @@ impl Source {
     /// Takes in a file.
     pub(super) fn new(path: &str, text: String) -> Self {
         let code = if path.ends_with(".rs") { mask::mask(&text) } else { text.clone() };
-        Self { path: path.to_owned(), text, code }
+        let literals =
+            if path.ends_with(".rs") { mask::literals(&text) } else { mask::python_literals(&text) };
+        let literals = literals.iter().map(|literal| literal.trim_matches(['"', '\'']).to_owned()).collect();
+        Self { path: path.to_owned(), text, code, literals }
     }
 
     /// Whether it is Rust.
@@ -50,9 +55,7 @@ impl Source {
 
     /// The contents of its string literals.
     pub(super) fn texts(&self) -> impl Iterator<Item = &str> {
-        let literals =
-            if self.is_rust() { mask::literals(&self.text) } else { mask::python_literals(&self.text) };
-        literals.into_iter().map(|literal| literal.trim_matches(['"', '\'']))
+        self.literals.iter().map(String::as_str)
     }
 
     /// How many lines come before the tests at the end.
