@@ -22,21 +22,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The timeout of a write. A commit takes up to five seconds, and a new leader may have to be elected first.
-const ANSWER_LIMIT: Duration = Duration::from_secs(30);
-const CONNECT_LIMIT: Duration = Duration::from_secs(3);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout of a probe, which is shorter than that of a write.
-const PROBE_LIMIT: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of a read. A node looks for a leader for five seconds before it reports that there is none.
-const KNOW_LIMIT: Duration = Duration::from_secs(15);
+const READ_TIMEOUT: Duration = Duration::from_secs(15);
 /// The time without a response after which a read is also sent to the next node.
-const PATIENCE: Duration = Duration::from_millis(500);
+const HEDGE_DELAY: Duration = Duration::from_millis(500);
 /// The same delay for a download. A snapshot takes longer, because the node first copies its whole state.
-const COPY_PATIENCE: Duration = Duration::from_secs(5);
+const DOWNLOAD_HEDGE_DELAY: Duration = Duration::from_secs(5);
 /// When all nodes are queried, how long to wait for the rest after the latest successful response.
-const GRACE: Duration = Duration::from_secs(1);
+const STRAGGLER_WAIT: Duration = Duration::from_secs(1);
 /// The timeout of a join. A node tries its seeds for half a minute, and its last attempt may take some
 /// seconds more.
-const JOIN_LIMIT: Duration = Duration::from_secs(60);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Fragments of the errors of failed TLS handshakes, each with its fix.
 const TLS_HINTS: [(&str, &str); 6] = [
@@ -69,13 +69,10 @@ impl Client {
     pub(crate) fn new(connection: Connection) -> Result<Self, CliError> {
         // Only the first call has an effect, and all calls install the same provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let built = connection
-            .tls
-            .apply(reqwest::Client::builder())?
-            .connect_timeout(CONNECT_LIMIT)
-            .redirect(reqwest::redirect::Policy::none())
-            .build();
-        let http = built.map_err(|error| CliError::Usage(innermost(&error)))?;
+        let builder = connection.tls.apply(reqwest::Client::builder())?;
+        let built =
+            builder.connect_timeout(CONNECT_TIMEOUT).redirect(reqwest::redirect::Policy::none()).build();
+        let http = built.map_err(|error| CliError::Usage(root_cause(&error)))?;
         let token = token(&connection)?;
         let given = connection.server.iter().filter(|it| !it.trim().is_empty());
         let urls: Result<Vec<_>, _> = given.map(|it| quorate_input::address::url(it)).collect();
@@ -99,7 +96,7 @@ impl Client {
     /// Returns a client of one server that responds.
     pub(crate) async fn only_responding(&self) -> Result<Self, CliError> {
         self.get("/me").await?;
-        Ok(self.only(self.servers.in_turn().next().unwrap_or_default()))
+        Ok(self.only(self.servers.in_order().next().unwrap_or_default()))
     }
 
     pub(crate) fn with_bootstrap_secret(&self, bootstrap_secret: Option<Secret<String>>) -> Self {
@@ -132,69 +129,69 @@ impl Client {
     }
 
     /// Returns whether a reason was given for changes.
-    pub(crate) fn says_why(&self) -> bool {
+    pub(crate) fn has_reason(&self) -> bool {
         self.reason.as_ref().is_some_and(|reason| !reason.trim().is_empty())
     }
 
     /// Returns whether the first node is ready for client requests.
     pub(crate) async fn is_ready(&self) -> bool {
-        self.is_ready_within(ANSWER_LIMIT, self.servers.first()).await
+        self.is_ready_within(WRITE_TIMEOUT, self.servers.first()).await
     }
 
     /// Returns whether the node at this admin address is ready for client requests.
     pub(crate) async fn is_ready_at(&self, address: &str) -> bool {
-        self.is_ready_within(CONNECT_LIMIT, &self.url_of(address)).await
+        self.is_ready_within(CONNECT_TIMEOUT, &self.url_of(address)).await
     }
 
-    async fn is_ready_within(&self, limit: Duration, server: &str) -> bool {
-        let asked = self.http.get(format!("{server}/readyz")).timeout(limit).send().await;
-        asked.is_ok_and(|response| response.status().is_success())
+    async fn is_ready_within(&self, timeout: Duration, server: &str) -> bool {
+        let pending = self.http.get(format!("{server}/readyz")).timeout(timeout).send().await;
+        pending.is_ok_and(|response| response.status().is_success())
     }
 
     /// Gets `path` from all nodes concurrently, each at its own admin address. Leaves out the nodes that
     /// fail.
-    pub(crate) async fn ask_each(
+    pub(crate) async fn get_from_each(
         &self,
         nodes: impl Iterator<Item = (u64, String)>,
         path: &str,
     ) -> BTreeMap<u64, Value> {
-        let answers = self.hear_each(nodes, path).await;
-        answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).collect()
+        let responses = self.try_get_from_each(nodes, path).await;
+        responses.into_iter().filter_map(|(id, response)| Some((id, response.ok()?))).collect()
     }
 
-    /// Works like [`Client::ask_each`], but also returns the error of each node that fails.
-    pub(crate) async fn hear_each(
+    /// Works like [`Client::get_from_each`], but also returns the error of each node that fails.
+    pub(crate) async fn try_get_from_each(
         &self,
         nodes: impl Iterator<Item = (u64, String)>,
         path: &str,
     ) -> BTreeMap<u64, Result<Value, String>> {
-        let (mut answers, mut asked) = (BTreeMap::new(), FuturesUnordered::new());
+        let (mut responses, mut pending) = (BTreeMap::new(), FuturesUnordered::new());
         for (id, address) in nodes {
-            answers.insert(id, Err("no response".to_owned()));
+            responses.insert(id, Err("no response".to_owned()));
             let node = self.only(&self.url_of(&address));
-            asked.push(async move { (id, node.get(path).await) });
+            pending.push(async move { (id, node.get(path).await) });
         }
-        let mut wait = PROBE_LIMIT;
-        while let Ok(Some((id, answer))) = tokio::time::timeout(wait, asked.next()).await {
-            wait = if answer.is_ok() { GRACE } else { wait };
-            answers.insert(id, answer.map_err(|error| error.to_string()));
+        let mut wait = PROBE_TIMEOUT;
+        while let Ok(Some((id, response))) = tokio::time::timeout(wait, pending.next()).await {
+            wait = if response.is_ok() { STRAGGLER_WAIT } else { wait };
+            responses.insert(id, response.map_err(|error| error.to_string()));
         }
-        answers
+        responses
     }
 
     /// Calls a probe on the first node, which needs no key, and returns its text.
     pub(crate) async fn probe(&self, path: &str) -> Result<String, CliError> {
         let server = self.servers.first().to_owned();
-        let asked = self.http.get(format!("{server}{path}")).timeout(PROBE_LIMIT).send().await;
-        let answer = asked.map_err(|error| match error.is_timeout() && !error.is_connect() {
+        let pending = self.http.get(format!("{server}{path}")).timeout(PROBE_TIMEOUT).send().await;
+        let response = pending.map_err(|error| match error.is_timeout() && !error.is_connect() {
             true => CliError::TimedOut { server: server.clone() },
-            false => CliError::NoNode { servers: server.clone(), cause: innermost(&error) },
+            false => CliError::NoNode { servers: server.clone(), cause: root_cause(&error) },
         })?;
-        let status = answer.status();
-        let text = answer.text().await.map_err(|_| CliError::TimedOut { server: server.clone() })?;
+        let status = response.status();
+        let text = response.text().await.map_err(|_| CliError::TimedOut { server: server.clone() })?;
         match status.as_u16() {
             200 => Ok(text),
-            503 => Err(CliError::NotReady { said: text.trim_end().to_owned() }),
+            503 => Err(CliError::NotReady { body: text.trim_end().to_owned() }),
             status => Err(CliError::NotANode { server, status }),
         }
     }
@@ -207,10 +204,10 @@ impl Client {
     /// Returns the first node's response on a path that needs no key, regardless of the status.
     pub(crate) async fn text(&self, path: &str) -> Result<String, CliError> {
         let server = self.servers.first().to_owned();
-        let asked = self.http.get(format!("{server}{path}")).timeout(PROBE_LIMIT).send().await;
+        let pending = self.http.get(format!("{server}{path}")).timeout(PROBE_TIMEOUT).send().await;
         let failed =
-            |error: &reqwest::Error| CliError::NoNode { servers: server.clone(), cause: innermost(error) };
-        asked.map_err(|error| failed(&error))?.text().await.map_err(|error| failed(&error))
+            |error: &reqwest::Error| CliError::NoNode { servers: server.clone(), cause: root_cause(error) };
+        pending.map_err(|error| failed(&error))?.text().await.map_err(|error| failed(&error))
     }
 
     /// Returns the plain HTTP client, for servers other than nodes. It sends no key.
@@ -219,84 +216,84 @@ impl Client {
     }
 
     pub(crate) async fn get(&self, path: &str) -> Result<Value, CliError> {
-        self.know(Method::GET, path, None).await
+        self.read(Method::GET, path, None).await
     }
 
     /// Returns the plan of a change, without making the change.
     pub(crate) async fn preview(&self, path: &str, body: &Value) -> Result<Value, CliError> {
-        self.know(Method::POST, &format!("{path}?dry_run=true"), Some(body)).await
+        self.read(Method::POST, &format!("{path}?dry_run=true"), Some(body)).await
     }
 
     pub(crate) async fn post(&self, path: &str, body: &Value) -> Result<Value, CliError> {
-        self.change(ANSWER_LIMIT, Method::POST, path, Some(body)).await
+        self.write(WRITE_TIMEOUT, Method::POST, path, Some(body)).await
     }
 
     /// Starts the download of a response that is too large to buffer. The download as a whole has no timeout.
     pub(crate) async fn download(&self, path: &str) -> Result<Download, CliError> {
         let begin = async |server: &str| {
             let request = self.request(Method::GET, server, path, None);
-            let sent = tokio::time::timeout(ANSWER_LIMIT, request.send()).await;
+            let sent = tokio::time::timeout(WRITE_TIMEOUT, request.send()).await;
             let response = sent.map_err(|_| self.servers.no_node("no response"))?;
-            let response = response.map_err(|error| self.servers.no_node(innermost(&error)))?;
+            let response = response.map_err(|error| self.servers.no_node(root_cause(&error)))?;
             if !response.status().is_success() {
-                return Err(refusal(server, response).await);
+                return Err(response_error(server, response).await);
             }
             Ok(Download { response, server: server.to_owned() })
         };
-        self.servers.first_to_know(COPY_PATIENCE, begin).await
+        self.servers.first_response(DOWNLOAD_HEDGE_DELAY, begin).await
     }
 
     /// Makes a node join a cluster. The timeout is longer, because the node may have to try several seeds.
     pub(crate) async fn join(&self, token: &str) -> Result<Value, CliError> {
         let body = json!({ "token": token });
-        self.change(JOIN_LIMIT, Method::POST, "/cluster/join", Some(&body)).await
+        self.write(JOIN_TIMEOUT, Method::POST, "/cluster/join", Some(&body)).await
     }
 
     pub(crate) async fn put(&self, path: &str, body: &Value) -> Result<Value, CliError> {
-        self.change(ANSWER_LIMIT, Method::PUT, path, Some(body)).await
+        self.write(WRITE_TIMEOUT, Method::PUT, path, Some(body)).await
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<Value, CliError> {
-        self.change(ANSWER_LIMIT, Method::DELETE, path, None).await
+        self.write(WRITE_TIMEOUT, Method::DELETE, path, None).await
     }
 
-    async fn know(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value, CliError> {
-        let ask = async |server: &str| {
-            let request = self.request(method.clone(), server, path, body).timeout(KNOW_LIMIT);
-            let sent = request.send().await.map_err(|error| self.servers.no_node(innermost(&error)))?;
-            answer(server, sent).await
+    async fn read(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value, CliError> {
+        let send = async |server: &str| {
+            let request = self.request(method.clone(), server, path, body).timeout(READ_TIMEOUT);
+            let sent = request.send().await.map_err(|error| self.servers.no_node(root_cause(&error)))?;
+            parse_response(server, sent).await
         };
-        self.servers.first_to_know(PATIENCE, ask).await
+        self.servers.first_response(HEDGE_DELAY, send).await
     }
 
     /// Sends a write. It moves on to the next node only if the previous one was not reached or belongs to no
     /// cluster, so that no change is made twice.
-    async fn change(
+    async fn write(
         &self,
-        limit: Duration,
+        timeout: Duration,
         method: Method,
         path: &str,
         body: Option<&Value>,
     ) -> Result<Value, CliError> {
-        let (mut cause, mut outside) = ("no address was given".to_owned(), None);
-        for server in self.servers.in_turn() {
-            let unsure = CliError::TimedOut { server: server.to_owned() };
-            match self.request(method.clone(), server, path, body).timeout(limit).send().await {
-                Ok(response) => match answer(server, response).await {
-                    Err(CliError::CutOff { .. }) => return Err(unsure),
+        let (mut cause, mut not_initialised) = ("no address was given".to_owned(), None);
+        for server in self.servers.in_order() {
+            let unknown_outcome = CliError::TimedOut { server: server.to_owned() };
+            match self.request(method.clone(), server, path, body).timeout(timeout).send().await {
+                Ok(response) => match parse_response(server, response).await {
+                    Err(CliError::CutOff { .. }) => return Err(unknown_outcome),
                     Err(error) if matches!(&error, CliError::Refused { code, .. } if code == "not_initialised") =>
                     {
-                        outside = Some(error);
+                        not_initialised = Some(error);
                     }
-                    said => return said,
+                    result => return result,
                 },
                 Err(error) if error.is_connect() || error.is_builder() || is_tls_mismatch(&error) => {
-                    cause = innermost(&error);
+                    cause = root_cause(&error);
                 }
-                Err(_) => return Err(unsure),
+                Err(_) => return Err(unknown_outcome),
             }
         }
-        Err(outside.unwrap_or_else(|| self.servers.no_node(cause)))
+        Err(not_initialised.unwrap_or_else(|| self.servers.no_node(cause)))
     }
 
     fn request(&self, method: Method, server: &str, path: &str, body: Option<&Value>) -> RequestBuilder {
@@ -332,10 +329,10 @@ impl Download {
     }
 
     /// Returns the next chunk, or `None` at the end.
-    pub(crate) async fn piece(&mut self) -> Result<Option<Vec<u8>>, CliError> {
-        let piece = tokio::time::timeout(ANSWER_LIMIT, self.response.chunk()).await;
-        match piece {
-            Ok(Ok(piece)) => Ok(piece.map(Into::into)),
+    pub(crate) async fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, CliError> {
+        let chunk = tokio::time::timeout(WRITE_TIMEOUT, self.response.chunk()).await;
+        match chunk {
+            Ok(Ok(chunk)) => Ok(chunk.map(Into::into)),
             Ok(Err(_)) | Err(_) => Err(CliError::CutOff { server: self.server.clone() }),
         }
     }
@@ -352,13 +349,13 @@ fn token(connection: &Connection) -> Result<Option<Secret<String>>, CliError> {
 }
 
 /// Converts an unsuccessful response to an error.
-async fn refusal(server: &str, response: reqwest::Response) -> CliError {
+async fn response_error(server: &str, response: reqwest::Response) -> CliError {
     let status = response.status().as_u16();
     let foreign = || CliError::NotANode { server: server.to_owned(), status };
-    answer(server, response).await.err().unwrap_or_else(foreign)
+    parse_response(server, response).await.err().unwrap_or_else(foreign)
 }
 
-async fn answer(server: &str, response: reqwest::Response) -> Result<Value, CliError> {
+async fn parse_response(server: &str, response: reqwest::Response) -> Result<Value, CliError> {
     let status = response.status();
     if let Some(warning) = response.headers().get("x-quorate-warning").and_then(|it| it.to_str().ok()) {
         crate::output::tell(&format!("warning: {warning}"));
@@ -386,12 +383,12 @@ pub(crate) fn escaped(text: &str) -> String {
 fn is_tls_mismatch(error: &reqwest::Error) -> bool {
     ["invalid HTTP version", "alert: Certificate", "alert: UnknownCA"]
         .iter()
-        .any(|sign| innermost(error).contains(sign))
+        .any(|sign| root_cause(error).contains(sign))
 }
 
 /// Returns the root cause of an error, with a hint for TLS failures. The outer causes only repeat the
 /// address.
-pub(crate) fn innermost(error: &reqwest::Error) -> String {
+pub(crate) fn root_cause(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {
         cause = inner;

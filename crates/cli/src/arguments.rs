@@ -12,14 +12,14 @@ use crate::commands::autopilot::AutopilotVerb;
 use crate::commands::budget::{BudgetVerb, Usage};
 use crate::commands::cache::CacheVerb;
 use crate::commands::cluster::ClusterVerb;
-use crate::commands::completions_and_man::ShellFiles;
+use crate::commands::completions_and_man::DocsCommand;
 use crate::commands::config::ConfigCommand;
 use crate::commands::debug::Debug;
 use crate::commands::dev::Dev;
 use crate::commands::doctor::Doctor;
 use crate::commands::guardrail::GuardrailFields;
 use crate::commands::import::ImportVerb;
-use crate::commands::init::Starter;
+use crate::commands::init::InitOptions;
 use crate::commands::join_token::TokenVerb;
 use crate::commands::key::KeyVerb;
 use crate::commands::login::LoginCommand;
@@ -94,7 +94,7 @@ pub(crate) enum Command {
     /// `docs/install.md#start-without-a-file`.
     Serve(Serve),
     /// Write ./quorate.toml for the vendors whose keys are in the environment.
-    Init(Starter),
+    Init(InitOptions),
     /// Run a local cluster for development.
     ///
     /// It serves a fake provider, or the objects of your configuration file. Ctrl-C or SIGTERM stops it.
@@ -123,14 +123,14 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Recover(RecoverVerb),
     #[command(flatten)]
-    Ask(Box<Question>),
+    Remote(Box<RemoteCommand>),
     #[command(flatten)]
-    ShellFiles(ShellFiles),
+    DocsCommand(DocsCommand),
 }
 
 /// The commands that run with a client of the admin API.
 #[derive(Subcommand)]
-pub(crate) enum Question {
+pub(crate) enum RemoteCommand {
     /// Call a node's liveness, readiness or cluster probe.
     ///
     /// The command needs no key. It exits with 0 if the probe passes, with 7 if it fails, and with 5 if no

@@ -22,29 +22,29 @@ pub(crate) enum CliError {
     #[error("{server} returned status {status}, but not a response of Quorate's admin API")]
     NotANode { server: String, status: u16 },
     /// A probe failed.
-    #[error("{said}")]
-    NotReady { said: String },
+    #[error("{body}")]
+    NotReady { body: String },
     /// The cluster rejected the request.
     #[error("{message}")]
     Refused { status: u16, code: String, message: String, next: String },
     /// A key was withdrawn, but unreachable nodes may still accept it.
     #[error("{what}, but these nodes did not confirm it and may accept it until they reconnect: {nodes}")]
-    MayGoOn { what: String, nodes: String },
+    Unconfirmed { what: String, nodes: String },
     /// A drain did not finish within the waiting time.
     #[error("{node} has not drained in time: {step}")]
     StillDraining { node: String, step: String },
     /// A drain was cancelled.
     #[error("{node} is serving again: the drain was cancelled, or the node was restarted")]
-    TakenBack { node: String },
+    DrainCancelled { node: String },
     /// A committed change has not taken effect yet.
     #[error("{what} after {within:?}")]
-    NotYet { what: String, within: Duration },
+    StillPending { what: String, within: Duration },
     /// The cluster is not healthy.
     #[error("{sentence}")]
-    Unwell { word: &'static str, sentence: String, next: String, exit: u8 },
+    Unhealthy { word: &'static str, sentence: String, next: String, exit: u8 },
     /// A rolling restart cannot safely continue.
     #[error("{0}")]
-    Doubt(String),
+    Unsafe(String),
     /// The audit log or an export of it failed its check.
     #[error("{0}")]
     Unverified(String),
@@ -62,7 +62,7 @@ pub(crate) enum CliError {
     Document(String),
     /// The doctor's checks found warnings or failures.
     #[error("{1}")]
-    Found(u8, String),
+    DoctorFindings(u8, String),
     /// A node stopped because of a fault, or its data cannot be used.
     #[error("{message}")]
     Node { message: String, next: &'static str, exit: u8 },
@@ -83,7 +83,7 @@ impl From<quorate_node::ConfigError> for CliError {
 
 impl CliError {
     /// Returns whether the error concerns only one node, so that another node may succeed.
-    pub(crate) const fn is_of_one_node(&self) -> bool {
+    pub(crate) const fn is_node_local(&self) -> bool {
         matches!(
             self,
             Self::NoNode { .. }
@@ -94,10 +94,10 @@ impl CliError {
     }
 
     /// Returns the message and the advice, as printed to standard error.
-    pub(crate) fn told(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         match self.next() {
             "" => format!("error: {self}"),
-            next if matches!(self, Self::Unwell { .. }) => format!("Next: {next}"),
+            next if matches!(self, Self::Unhealthy { .. }) => format!("Next: {next}"),
             next => format!("error: {self}\n next: {next}"),
         }
     }
@@ -107,7 +107,7 @@ impl CliError {
             Self::Refused { next, .. } => next,
             Self::Node { next, .. } => next,
             Self::NoNode { .. } => "check that a node is running there, or choose another with --server",
-            Self::MayGoOn { .. } => {
+            Self::Unconfirmed { .. } => {
                 "stop or reconnect those nodes; `quorate key revoke ID` can be repeated until it reports `acknowledged`. For a removed node, make sure that it is off and run: quorate node confirm-off NODE"
             }
             Self::TimedOut { .. } => "check whether the change was made before you repeat it",
@@ -116,19 +116,21 @@ impl CliError {
             Self::StillDraining { .. } => {
                 "the drain continues: follow it with quorate node watch, or cancel it with quorate node undrain"
             }
-            Self::TakenBack { .. } => "check quorate cluster events",
-            Self::NotYet { .. } => "check quorate cluster status: the change continues in the background",
-            Self::Unwell { next, .. } => next,
+            Self::DrainCancelled { .. } => "check quorate cluster events",
+            Self::StillPending { .. } => {
+                "check quorate cluster status: the change continues in the background"
+            }
+            Self::Unhealthy { next, .. } => next,
             Self::Unverified(_) => {
                 "keep this export and a snapshot as evidence, and compare them with earlier ones"
             }
-            Self::Doubt(_) => "check quorate cluster status",
+            Self::Unsafe(_) => "check quorate cluster status",
             Self::Stopped { .. } => "once the cluster is healthy, resume with --from and that node's name",
             Self::Document(_) => "nothing was changed: correct that, and run the command again",
             Self::Usage(_) => "see --help",
             Self::Config(_) => "correct the file, then run `quorate config validate FILE`",
             Self::Io { .. } | Self::NotReady { .. } => "",
-            Self::Found(..) => "apply the fix shown after each arrow",
+            Self::DoctorFindings(..) => "apply the fix shown after each arrow",
         }
     }
 
@@ -137,15 +139,15 @@ impl CliError {
         match self {
             Self::Usage(_) => 2,
             Self::NoNode { .. } => 5,
-            Self::TimedOut { .. } | Self::StillDraining { .. } | Self::NotYet { .. } => 6,
-            Self::Doubt(_) | Self::Unverified(_) | Self::Document(_) => 7,
-            Self::TakenBack { .. } => 8,
-            Self::Unwell { exit, .. } => *exit,
+            Self::TimedOut { .. } | Self::StillDraining { .. } | Self::StillPending { .. } => 6,
+            Self::Unsafe(_) | Self::Unverified(_) | Self::Document(_) => 7,
+            Self::DrainCancelled { .. } => 8,
+            Self::Unhealthy { exit, .. } => *exit,
             Self::Stopped { cause, .. } => cause.exit_code(),
-            Self::MayGoOn { .. } => 9,
+            Self::Unconfirmed { .. } => 9,
             Self::Refused { status, code, .. } => refusal_code(*status, code),
             Self::NotReady { .. } => 7,
-            Self::Found(exit, _) => *exit,
+            Self::DoctorFindings(exit, _) => *exit,
             Self::Config(_) => 78,
             Self::Node { exit, .. } => *exit,
             Self::NotANode { .. } | Self::CutOff { .. } | Self::Io { .. } => 1,
@@ -184,7 +186,7 @@ mod tests {
             (refused(409, "still_used"), 7),
             (refused(503, "unavailable"), 11),
             (refused(504, "timed_out"), 6),
-            (CliError::MayGoOn { what: "key 17 is revoked".to_owned(), nodes: "3".to_owned() }, 9),
+            (CliError::Unconfirmed { what: "key 17 is revoked".to_owned(), nodes: "3".to_owned() }, 9),
         ];
         for (error, code) in cases {
             assert_eq!(error.exit_code(), code, "{error:?}");
@@ -193,6 +195,6 @@ mod tests {
 
     #[test]
     fn an_error_says_what_to_do_next() {
-        assert_eq!(refused(422, "invalid_object").told(), "error: no\n next: try y");
+        assert_eq!(refused(422, "invalid_object").to_text(), "error: no\n next: try y");
     }
 }

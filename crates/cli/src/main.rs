@@ -7,10 +7,11 @@ mod arguments;
 mod commands;
 mod error;
 mod output;
+mod read_input_file;
 mod support;
 
 use admin_client::Client;
-use arguments::{Arguments, Command, Question};
+use arguments::{Arguments, Command, RemoteCommand};
 use clap::{CommandFactory, Parser};
 use error::CliError;
 use output::Output;
@@ -24,7 +25,7 @@ fn main() -> ExitCode {
     match run(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            output::tell(&error.told());
+            output::tell(&error.to_text());
             ExitCode::from(error.exit_code())
         }
     }
@@ -35,53 +36,53 @@ fn run(arguments: Arguments) -> Result<(), CliError> {
     let output = Output::new(output);
     match command {
         Command::Serve(serve) => serve.run(&output),
-        Command::Init(starter) => starter.init(),
-        Command::ShellFiles(files) => files.run(Arguments::command()),
+        Command::Init(options) => options.init(),
+        Command::DocsCommand(files) => files.run(Arguments::command()),
         Command::Config(config) => config.run(&output),
         Command::Recover(recover) => recover.run(&output),
         Command::Snapshot(snapshot) => on_one_thread(snapshot.run(connection, &output)),
         Command::Dev(dev) => on_one_thread(dev.run()),
         Command::Doctor(doctor) => on_one_thread(doctor.run(connection, &output)),
         Command::Debug(debug) => on_one_thread(debug.run(connection)),
-        Command::Ask(question) => on_one_thread(ask(*question, &Client::new(connection)?, &output)),
+        Command::Remote(command) => on_one_thread(run_remote(*command, &Client::new(connection)?, &output)),
     }
 }
 
-async fn ask(question: Question, client: &Client, output: &Output) -> Result<(), CliError> {
-    match question {
-        Question::Probe(probe) => probe.run(client, output).await,
-        Question::Cluster(verb) => verb.run(client, output).await,
-        Question::Node(verb) => verb.run(client, output).await,
-        Question::Autopilot(verb) => verb.run(client, output).await,
-        Question::Token(verb) => verb.run(client, output).await,
-        Question::Authority(verb) => verb.run(client, output).await,
-        Question::Upgrade(verb) => verb.run(client, output).await,
-        Question::Provider(verb) => verb.run(client, output).await,
-        Question::Vendors => commands::provider::vendors(client, output).await,
-        Question::Model(verb) => verb.run(client, output).await,
-        Question::Prices(verb) => verb.run(client, output).await,
-        Question::Route(verb) => verb.run(client, output).await,
-        Question::Cache(verb) => verb.run(client, output).await,
-        Question::Guardrail(verb) => verb.run(client, output).await,
-        Question::Prompt(verb) => verb.run(client, output).await,
-        Question::Org(verb) => verb.run(client, output).await,
-        Question::Team(verb) => verb.run(client, output).await,
-        Question::User(verb) => verb.run(client, output).await,
-        Question::Account(verb) => verb.run(client, output).await,
-        Question::Offboard(offboard) => offboard.run(client, output).await,
-        Question::Secrets(verb) => verb.run(client, output).await,
-        Question::Login(command) => command.run(client, output).await,
-        Question::Key(verb) => verb.run(client, output).await,
-        Question::Budget(verb) => verb.run(client, output).await,
-        Question::Usage(usage) => usage.run(client, output).await,
-        Question::Requests(verb) => verb.run(client, output).await,
-        Question::Spend(spend) => spend.run(client, output).await,
-        Question::SoftBudget(verb) => verb.run(client, output).await,
-        Question::Alerts(verb) => verb.run(client, output).await,
-        Question::Audit(verb) => verb.run(client, output).await,
-        Question::Export => commands::apply_and_export::export(client, output).await,
-        Question::Import(verb) => verb.run(client, output).await,
-        Question::Apply(apply) => apply.run(client, output).await,
+async fn run_remote(command: RemoteCommand, client: &Client, output: &Output) -> Result<(), CliError> {
+    match command {
+        RemoteCommand::Probe(probe) => probe.run(client, output).await,
+        RemoteCommand::Cluster(verb) => verb.run(client, output).await,
+        RemoteCommand::Node(verb) => verb.run(client, output).await,
+        RemoteCommand::Autopilot(verb) => verb.run(client, output).await,
+        RemoteCommand::Token(verb) => verb.run(client, output).await,
+        RemoteCommand::Authority(verb) => verb.run(client, output).await,
+        RemoteCommand::Upgrade(verb) => verb.run(client, output).await,
+        RemoteCommand::Provider(verb) => verb.run(client, output).await,
+        RemoteCommand::Vendors => commands::provider::vendors(client, output).await,
+        RemoteCommand::Model(verb) => verb.run(client, output).await,
+        RemoteCommand::Prices(verb) => verb.run(client, output).await,
+        RemoteCommand::Route(verb) => verb.run(client, output).await,
+        RemoteCommand::Cache(verb) => verb.run(client, output).await,
+        RemoteCommand::Guardrail(verb) => verb.run(client, output).await,
+        RemoteCommand::Prompt(verb) => verb.run(client, output).await,
+        RemoteCommand::Org(verb) => verb.run(client, output).await,
+        RemoteCommand::Team(verb) => verb.run(client, output).await,
+        RemoteCommand::User(verb) => verb.run(client, output).await,
+        RemoteCommand::Account(verb) => verb.run(client, output).await,
+        RemoteCommand::Offboard(offboard) => offboard.run(client, output).await,
+        RemoteCommand::Secrets(verb) => verb.run(client, output).await,
+        RemoteCommand::Login(command) => command.run(client, output).await,
+        RemoteCommand::Key(verb) => verb.run(client, output).await,
+        RemoteCommand::Budget(verb) => verb.run(client, output).await,
+        RemoteCommand::Usage(usage) => usage.run(client, output).await,
+        RemoteCommand::Requests(verb) => verb.run(client, output).await,
+        RemoteCommand::Spend(spend) => spend.run(client, output).await,
+        RemoteCommand::SoftBudget(verb) => verb.run(client, output).await,
+        RemoteCommand::Alerts(verb) => verb.run(client, output).await,
+        RemoteCommand::Audit(verb) => verb.run(client, output).await,
+        RemoteCommand::Export => commands::apply_and_export::export(client, output).await,
+        RemoteCommand::Import(verb) => verb.run(client, output).await,
+        RemoteCommand::Apply(apply) => apply.run(client, output).await,
     }
 }
 

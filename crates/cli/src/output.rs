@@ -28,9 +28,9 @@ impl Output {
     }
 
     /// Prints the `items` of a response.
-    pub(crate) fn list(&self, answer: &Value, columns: &[Column]) {
+    pub(crate) fn list(&self, response: &Value, columns: &[Column]) {
         let none = Vec::new();
-        let items = answer["items"].as_array().unwrap_or(&none);
+        let items = response["items"].as_array().unwrap_or(&none);
         match self.format {
             Format::Json => print(&pretty(&Value::Array(items.clone()))),
             Format::Table if items.is_empty() => tell("there are none yet"),
@@ -96,7 +96,7 @@ fn table(columns: &[(&str, &str)], rows: &[Value]) -> String {
     table.load_style(presets::NOTHING);
     table.set_header(columns.iter().map(|(heading, _)| *heading));
     for row in rows {
-        table.add_row(columns.iter().map(|(_, place)| cell(row.pointer(place).unwrap_or(&Value::Null))));
+        table.add_row(columns.iter().map(|(_, pointer)| cell(row.pointer(pointer).unwrap_or(&Value::Null))));
     }
     flush_left(table)
 }

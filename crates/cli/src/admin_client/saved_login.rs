@@ -13,10 +13,8 @@ use std::path::PathBuf;
 pub(crate) fn token(servers: &[String]) -> Option<Secret<String>> {
     let saved = read();
     let token = saved.get(servers.first()?)?;
-    token
-        .as_str()
-        .filter(|_| servers.iter().all(|server| saved.get(server) == Some(token)))
-        .map(|it| Secret::new(it.to_owned()))
+    let is_shared = servers.iter().all(|server| saved.get(server) == Some(token));
+    token.as_str().filter(|_| is_shared).map(|it| Secret::new(it.to_owned()))
 }
 
 /// Saves a token for these servers, or deletes their token if `token` is `None`.
@@ -30,11 +28,8 @@ pub(crate) fn save(servers: &[String], token: Option<&str>) -> Result<(), CliErr
         path.parent()
             .into_iter()
             .try_for_each(|folder| DirBuilder::new().recursive(true).mode(0o700).create(folder))?;
-        writeln!(
-            OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?,
-            "{:#}",
-            Value::Object(saved)
-        )?;
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?;
+        writeln!(file, "{:#}", Value::Object(saved))?;
         fs::rename(draft, path)
     };
     write().map_err(|cause| CliError::Io { what: "save the login".to_owned(), cause })

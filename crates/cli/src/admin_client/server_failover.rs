@@ -13,13 +13,13 @@ pub(super) struct Servers {
     urls: Vec<String>,
     /// The index of the server that responded last. Starting there, a command waits for an unresponsive node
     /// only once.
-    best: Cell<usize>,
+    preferred: Cell<usize>,
 }
 
 impl Servers {
     pub(super) fn new(urls: impl IntoIterator<Item = String>) -> Self {
         let urls = urls.into_iter().map(|url| url.trim_end_matches('/').to_owned()).collect();
-        Self { urls, best: Cell::new(0) }
+        Self { urls, preferred: Cell::new(0) }
     }
 
     pub(super) fn urls(&self) -> &[String] {
@@ -32,8 +32,8 @@ impl Servers {
     }
 
     /// Returns all URLs, starting with the one that responded last.
-    pub(super) fn in_turn(&self) -> impl Iterator<Item = &str> {
-        let (before, from) = self.urls.split_at(self.best.get());
+    pub(super) fn in_order(&self) -> impl Iterator<Item = &str> {
+        let (before, from) = self.urls.split_at(self.preferred.get());
         from.iter().chain(before).map(String::as_str)
     }
 
@@ -48,32 +48,32 @@ impl Servers {
 
     /// Sends a read to one server after another, and returns the first definite result.
     ///
-    /// The next server is tried at once after a failure. It is tried in parallel after `patience` without a
-    /// response.
-    pub(super) async fn first_to_know<T>(
+    /// The next server is tried at once after a failure. It is tried in parallel after `hedge_delay` without
+    /// a response.
+    pub(super) async fn first_response<T>(
         &self,
-        patience: Duration,
-        ask: impl AsyncFn(&str) -> Result<T, CliError>,
+        hedge_delay: Duration,
+        send: impl AsyncFn(&str) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
-        let (mut asked, mut failure) = (FuturesUnordered::new(), None);
-        let mut rest = self.in_turn();
+        let (mut pending, mut failure) = (FuturesUnordered::new(), None);
+        let mut rest = self.in_order();
         loop {
             let next = rest.next();
             let is_last = next.is_none();
             if let Some(server) = next {
-                let ask = &ask;
-                asked.push(async move { (server, ask(server).await) });
+                let send = &send;
+                pending.push(async move { (server, send(server).await) });
             }
-            let limit = if is_last { Duration::MAX } else { patience };
-            match tokio::time::timeout(limit, asked.next()).await {
-                Ok(Some((_, Err(error)))) if error.is_of_one_node() => {
+            let timeout = if is_last { Duration::MAX } else { hedge_delay };
+            match tokio::time::timeout(timeout, pending.next()).await {
+                Ok(Some((_, Err(error)))) if error.is_node_local() => {
                     // A node's error response is more informative than a failure to reach another node.
-                    let told = failure.filter(|failure| matches!(failure, CliError::Refused { .. }));
-                    failure = told.or(Some(error));
+                    let rejection = failure.filter(|failure| matches!(failure, CliError::Refused { .. }));
+                    failure = rejection.or(Some(error));
                 }
-                Ok(Some((server, decided))) => {
+                Ok(Some((server, result))) => {
                     self.prefer(server);
-                    return decided;
+                    return result;
                 }
                 Ok(None) => return Err(failure.unwrap_or_else(|| self.no_node("no address was given"))),
                 Err(_) => {}
@@ -87,6 +87,6 @@ impl Servers {
     }
 
     fn prefer(&self, server: &str) {
-        self.best.set(self.urls.iter().position(|url| url == server).unwrap_or_default());
+        self.preferred.set(self.urls.iter().position(|url| url == server).unwrap_or_default());
     }
 }

@@ -1,7 +1,7 @@
 //! The options for an admin port with a private certificate authority or with client certificates.
 
 use crate::error::CliError;
-use crate::support::read_input_file;
+use crate::read_input_file;
 use clap::Args;
 use reqwest::{Certificate, ClientBuilder, Identity};
 use std::path::{Path, PathBuf};

@@ -3,7 +3,7 @@
 use crate::admin_client::{Client, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
-use crate::support::revocation_output::{all_know, show_with_created_keys};
+use crate::support::revocation_output::{check_revocation, show_with_created_keys};
 use clap::Subcommand;
 use serde_json::json;
 
@@ -71,6 +71,6 @@ impl AccountVerb {
                 "warning: SCIM manages this account; check that the identity provider also has it as active",
             );
         }
-        all_know(&account, format!("user {user} is deactivated"))
+        check_revocation(&account, format!("user {user} is deactivated"))
     }
 }

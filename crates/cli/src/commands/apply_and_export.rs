@@ -3,8 +3,9 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
-use crate::support::revocation_output::all_know;
-use crate::support::{read_input_file, render_toml};
+use crate::read_input_file;
+use crate::support::render_toml;
+use crate::support::revocation_output::check_revocation;
 use clap::Args;
 use quorate_node::{ConfigFile, OBJECT_TABLES};
 use serde_json::Value;
@@ -53,7 +54,7 @@ impl ApplyDocument {
             (true, count) => format!("dry run: nothing was written; changes: {count}"),
             (false, count) => format!("applied all objects in the file; changes: {count}"),
         });
-        all_know(&done, "keys were revoked or disabled".to_owned())
+        check_revocation(&done, "keys were revoked or disabled".to_owned())
     }
 }
 

@@ -34,17 +34,16 @@ pub(crate) struct Rotate {
 
 impl Rotate {
     fn body(&self) -> Result<Value, CliError> {
+        let text = |file: &Path| {
+            let failed = |cause| CliError::Io { what: format!("read {}", file.display()), cause };
+            quorate_input::text::read(file).map_err(failed)
+        };
         let read = |file: &Option<PathBuf>| file.as_deref().map(text).transpose();
         Ok(match (read(&self.certificate)?, read(&self.key)?) {
             (Some(certificate), Some(key)) => json!({ "certificate": certificate, "key": key }),
             (None, _) | (_, None) => json!({}),
         })
     }
-}
-
-fn text(file: &Path) -> Result<String, CliError> {
-    let failed = |cause| CliError::Io { what: format!("read {}", file.display()), cause };
-    quorate_input::text::read(file).map_err(failed)
 }
 
 const ROOTS: &[Column] = &[("ROOT", "/id"), ("SIGNS", "/signs"), ("SINCE", "/since"), ("UNTIL", "/until")];

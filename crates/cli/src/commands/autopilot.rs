@@ -14,7 +14,7 @@ pub(crate) enum AutopilotVerb {
     /// Set the number of voters and the autopilot's delays.
     ///
     /// Only the settings that you give are changed.
-    Set(Wanted),
+    Set(AutopilotFlags),
     /// Stop automatic membership changes.
     ///
     /// Requested replacements continue.
@@ -25,7 +25,7 @@ pub(crate) enum AutopilotVerb {
 
 /// The settings to change.
 #[derive(Args)]
-pub(crate) struct Wanted {
+pub(crate) struct AutopilotFlags {
     /// The desired number of voters: 1, 3, 5 or 7.
     ///
     /// A new cluster has 5.
@@ -60,7 +60,7 @@ impl AutopilotVerb {
                 output.show(&client.get("/autopilot").await?);
                 Ok(())
             }
-            Self::Set(Wanted { target, stable, dead_voter, dead_learner }) => {
+            Self::Set(AutopilotFlags { target, stable, dead_voter, dead_learner }) => {
                 set(json!({
                     "target": target, "stable_ms": stable, "dead_voter_ms": dead_voter, "dead_learner_ms": dead_learner,
                 }))

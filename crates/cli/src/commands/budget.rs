@@ -197,7 +197,7 @@ impl BudgetVerb {
                 budget_limit::echo(&body, &limit);
             }
             Self::List { subject } => {
-                output.list(&client.get(&of("/budgets", subject.as_ref())).await?, COLUMNS);
+                output.list(&client.get(&with_subject("/budgets", subject.as_ref())).await?, COLUMNS);
             }
             Self::Show { id } => output.show(&client.get(&format!("/budgets/{id}")).await?),
             Self::Set { id, limit, auto_resolve, reserve, end_users_max } => {
@@ -228,7 +228,7 @@ impl BudgetVerb {
 
 impl Usage {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
-        output.list(&client.get(&of("/usage", self.subject.as_ref())).await?, USAGE);
+        output.list(&client.get(&with_subject("/usage", self.subject.as_ref())).await?, USAGE);
         if output.is_table() {
             tell("only budgets are counted here; `quorate spend` reports all requests");
         }
@@ -236,7 +236,7 @@ impl Usage {
     }
 }
 
-fn of(path: &str, subject: Option<&Subject>) -> String {
+fn with_subject(path: &str, subject: Option<&Subject>) -> String {
     match subject {
         Some(subject) => format!("{path}?subject={}", escaped(&subject.to_string())),
         None => path.to_owned(),
@@ -270,13 +270,17 @@ async fn set(client: &Client, id: u64, changes: &Changes) -> Result<Value, CliEr
     client.put(&format!("{path}?expected_revision={}", budget["revision"]), &body).await
 }
 
-async fn ids(client: &Client, which: &str, is_meant: impl Fn(&Value) -> bool) -> Result<Vec<u64>, CliError> {
+async fn ids(
+    client: &Client,
+    which: &str,
+    is_selected: impl Fn(&Value) -> bool,
+) -> Result<Vec<u64>, CliError> {
     if let Ok(id) = which.parse() {
         return Ok(vec![id]);
     }
     let subject: Subject = which.parse().map_err(|error| CliError::Usage(format!("{error}")))?;
-    let answer = client.get(&of("/budgets", Some(&subject))).await?;
-    let budgets = answer["items"].as_array().into_iter().flatten().filter(|it| is_meant(it));
+    let response = client.get(&with_subject("/budgets", Some(&subject))).await?;
+    let budgets = response["items"].as_array().into_iter().flatten().filter(|it| is_selected(it));
     let ids: Vec<u64> = budgets.filter_map(|budget| budget["id"].as_u64()).collect();
     if ids.is_empty() {
         tell(&format!("{subject} has no budget of its own"));
@@ -302,8 +306,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subject_is_the_same_behind_a_question_mark() {
+    fn a_subject_is_escaped_in_a_query_string() {
         let subject = "end-user:acme/a+b&c=%#?".parse().unwrap();
-        assert_eq!(of("/budgets", Some(&subject)), "/budgets?subject=end-user:acme/a%2Bb%26c%3D%25%23%3F");
+        assert_eq!(
+            with_subject("/budgets", Some(&subject)),
+            "/budgets?subject=end-user:acme/a%2Bb%26c%3D%25%23%3F"
+        );
     }
 }

@@ -3,7 +3,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
-use crate::support::crud_subcommands::Parts;
+use crate::support::crud_subcommands::FieldMap;
 use clap::{Args, Subcommand};
 use quorate_domain::Name;
 use quorate_input::duration;
@@ -98,20 +98,20 @@ impl CacheFlags {
         let or_cleared = |value: &Option<String>, other: &Option<String>| {
             value.clone().or_else(|| other.as_ref().filter(|it| *it != "-").map(|_| "-".to_owned()))
         };
-        let semantic = Parts::default()
+        let semantic = FieldMap::default()
             .with("embedding_route", self.semantic_embedding_route.clone())
             .with("max_error_rate", or_cleared(&self.semantic_max_error_rate, &self.semantic_threshold))
             .with("threshold", or_cleared(&self.semantic_threshold, &self.semantic_max_error_rate))
             .with("similarity_min", self.semantic_similarity_min.clone())
             .with("judge_route", self.semantic_judge_route.clone())
             .with("shadow", self.semantic_shadow);
-        let cache = Parts::default()
+        let cache = FieldMap::default()
             .with("ttl_ms", self.cache_ttl.clone())
             .with("scope", self.cache_scope.clone())
             .with("wait_ms", self.cache_wait);
         let cache = match self.semantic_embedding_route.as_deref() {
             Some("-") => cache.with("semantic", Some("-")),
-            Some(_) | None => cache.within("semantic", semantic),
+            Some(_) | None => cache.nested("semantic", semantic),
         };
         Some(cache.into_map()).filter(|fields| !fields.is_empty()).map(Value::Object)
     }

@@ -6,8 +6,8 @@ pub(crate) mod status;
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
-use crate::support::confirm_plan::{Done, How};
-use crate::support::read_input_file;
+use crate::read_input_file;
+use crate::support::confirm_plan::{PlanOptions, PlanOutcome};
 use clap::{Args, Subcommand};
 use quorate_domain::Secret;
 use rolling_restart::RollingRestart;
@@ -47,7 +47,7 @@ pub(crate) enum ClusterVerb {
         #[arg(long, value_name = "NODE")]
         to: Option<String>,
         #[command(flatten)]
-        how: How,
+        options: PlanOptions,
     },
     /// Drain and restart each node in turn.
     ///
@@ -103,7 +103,7 @@ impl ClusterVerb {
             }
             Self::Status { watch } => status::show(client, output, watch).await?,
             Self::Events => output.list(&client.get("/cluster/events").await?, EVENTS),
-            Self::TransferLeader { to, how } => transfer_leader(client, output, to, how).await?,
+            Self::TransferLeader { to, options } => transfer_leader(client, output, to, options).await?,
             Self::RollingRestart(restart) => restart.run(client, output).await?,
             Self::Expire { session } => {
                 client.post(&format!("/sessions/{session}/expire"), &json!({})).await?;
@@ -122,7 +122,7 @@ async fn transfer_leader(
     client: &Client,
     output: &Output,
     to: Option<String>,
-    how: How,
+    options: PlanOptions,
 ) -> Result<(), CliError> {
     let path = "/cluster/transfer-leader";
     let planned = client.preview(path, &json!({ "to": to })).await?;
@@ -130,9 +130,9 @@ async fn transfer_leader(
     // same.
     let id = |node: &str| planned["plan"]["hand_over"][node].as_u64().map(|id| id.to_string());
     let body = json!({ "from": id("from"), "to": id("to").or(to) });
-    let done = how.change(client, output, ("transfer leadership", path), &body).await?;
-    if let (Done::Applied, Some(heir)) = (done, id("to")) {
-        tell(&format!("node {heir} is the leader"));
+    let done = options.change(client, output, ("transfer leadership", path), &body).await?;
+    if let (PlanOutcome::Applied, Some(new_leader)) = (done, id("to")) {
+        tell(&format!("node {new_leader} is the leader"));
     }
     Ok(())
 }

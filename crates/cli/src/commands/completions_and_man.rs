@@ -6,7 +6,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 #[derive(Subcommand)]
-pub(crate) enum ShellFiles {
+pub(crate) enum DocsCommand {
     /// Print a shell's completion script.
     Completions {
         /// The shell.
@@ -19,7 +19,7 @@ pub(crate) enum ShellFiles {
     },
 }
 
-impl ShellFiles {
+impl DocsCommand {
     pub(crate) fn run(self, mut command: Command) -> Result<(), CliError> {
         let written = match self {
             Self::Completions { shell } => {

@@ -30,7 +30,7 @@ const OBJECTS: &[(&str, &str)] =
     &[("/cluster", "cluster.json"), ("/machines", "machines.json"), ("/log", "log-level.json")];
 /// The timeout of each request that needs an admin key. On a timeout, the file says that the node did not
 /// respond.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The prefixes of API keys and join tokens.
 const SECRETS: [&str; 3] = ["qk_", "sk-", "qj1."];
 
@@ -71,16 +71,16 @@ impl Debug {
 
 impl Bundle {
     async fn write(self, client: &Client) -> Result<(), CliError> {
-        let nodes = client.everywhere().await;
+        let nodes = client.all_node_urls().await;
         tell(&self.contents(&nodes));
         let mut files = Files::new();
-        for said in join_all(nodes.iter().map(|server| ask(client, server))).await {
-            files.extend(said);
+        for result in join_all(nodes.iter().map(|server| collect_from_node(client, server))).await {
+            files.extend(result);
         }
         if let Some(path) = &self.config {
             files.insert(
                 "config.toml".to_owned(),
-                redact_config::without_secrets(path, &crate::support::read_input_file::read(path)?),
+                redact_config::without_secrets(path, &crate::read_input_file::read(path)?),
             );
         }
         if let Some(path) = &self.log {
@@ -95,9 +95,9 @@ impl Bundle {
 
     /// Returns a description of the bundle, which is printed before the bundle is written.
     fn contents(&self, nodes: &[String]) -> String {
-        let asked = PROBES.iter().chain(OBJECTS).map(|(path, _)| path.trim_end_matches("?verbose"));
+        let paths = PROBES.iter().chain(OBJECTS).map(|(path, _)| path.trim_end_matches("?verbose"));
         let mut lines = vec![format!("{} will contain, from {}:", self.out.display(), nodes.join(", "))];
-        lines.push(format!("  {}", asked.collect::<Vec<_>>().join(" ")));
+        lines.push(format!("  {}", paths.collect::<Vec<_>>().join(" ")));
         if let Some(path) = &self.config {
             lines.push(format!("  from {}: the tables without secrets, and object counts", path.display()));
         }
@@ -111,7 +111,7 @@ impl Bundle {
 
 impl Client {
     /// Returns the URLs of the given servers, and of the other members that one of them lists.
-    async fn everywhere(&self) -> Vec<String> {
+    async fn all_node_urls(&self) -> Vec<String> {
         let mut all = self.servers().to_vec();
         let Ok(machines) = self.get("/machines").await else { return all };
         for member in machines["members"].as_array().into_iter().flatten() {
@@ -127,22 +127,22 @@ impl Client {
 }
 
 /// Fetches one node's diagnostics. The file of a failed request holds the error.
-async fn ask(client: &Client, server: &str) -> Files {
+async fn collect_from_node(client: &Client, server: &str) -> Files {
     let node = client.only(server);
     let folder: String = server.split("://").last().unwrap_or(server).replace([':', '/', '[', ']'], "-");
     let mut files = Files::new();
-    let said = join_all(PROBES.iter().map(|(path, _)| node.text(path))).await;
-    for ((_, name), said) in PROBES.iter().zip(said) {
-        let said = said.unwrap_or_else(|error| format!("{error}\n"));
-        files.insert(format!("{folder}/{name}"), redact(&said));
+    let result = join_all(PROBES.iter().map(|(path, _)| node.text(path))).await;
+    for ((_, name), result) in PROBES.iter().zip(result) {
+        let result = result.unwrap_or_else(|error| format!("{error}\n"));
+        files.insert(format!("{folder}/{name}"), redact(&result));
     }
     for (path, name) in OBJECTS {
-        let said = match tokio::time::timeout(PATIENCE, node.get(path)).await {
-            Ok(Ok(answer)) => pretty(&answer),
+        let result = match tokio::time::timeout(REQUEST_TIMEOUT, node.get(path)).await {
+            Ok(Ok(response)) => pretty(&response),
             Ok(Err(error)) => format!("{error}\n"),
             Err(_) => "no response\n".to_owned(),
         };
-        files.insert(format!("{folder}/{name}"), redact(&said));
+        files.insert(format!("{folder}/{name}"), redact(&result));
     }
     files
 }
@@ -168,7 +168,7 @@ fn redact(text: &str) -> String {
         let mut parts = redacted.split(secret);
         let mut kept = parts.next().unwrap_or_default().to_owned();
         for part in parts {
-            let is_of_it = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
+            let is_secret_char = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
             // A word such as `disk-full` is not a key.
             let ends_word = secret == "sk-" && kept.ends_with(char::is_alphabetic);
             kept.push_str(secret);
@@ -177,7 +177,7 @@ fn redact(text: &str) -> String {
                 continue;
             }
             kept.push_str("***");
-            kept.push_str(part.trim_start_matches(is_of_it));
+            kept.push_str(part.trim_start_matches(is_secret_char));
         }
         redacted = kept;
     }

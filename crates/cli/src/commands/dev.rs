@@ -8,8 +8,8 @@ use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::tell;
 use clap::Args;
-use cluster_directory::Layout;
-use node_process::{LOOK_AGAIN, Member, START_LIMIT};
+use cluster_directory::ClusterDirectory;
+use node_process::{NodeProcess, POLL_INTERVAL, START_TIMEOUT};
 use quorate_fake_provider::{Behaviour, FakeProvider};
 use serde_json::{Value, json};
 use std::future::pending;
@@ -49,12 +49,12 @@ const STABLE_MS: u64 = 1_000;
 
 impl Dev {
     pub(crate) async fn run(self) -> Result<(), CliError> {
-        let own = self.config.as_deref().map(cluster_directory::read_config).transpose()?;
-        let layout = Layout::prepare(&self.data_dir, own.as_ref(), self.nodes)?;
+        let user_config = self.config.as_deref().map(cluster_directory::read_config).transpose()?;
+        let dir = ClusterDirectory::prepare(&self.data_dir, user_config.as_ref(), self.nodes)?;
         let mut members = Vec::new();
-        if let Some(own) = own {
-            let cluster = self.live(&layout, &mut members, Serving::Own(own));
-            let ended = until_told_to_stop(cluster, pending()).await;
+        if let Some(user_config) = user_config {
+            let cluster = self.run_cluster(&dir, &mut members, ProviderSource::UserConfig(user_config));
+            let ended = run_until_signal(cluster, pending()).await;
             stop_all(members).await;
             return ended;
         }
@@ -62,13 +62,13 @@ impl Dev {
         let bound = FakeProvider::bind(anywhere, Behaviour::default()).await;
         let (address, provider) =
             bound.map_err(|cause| CliError::Io { what: "start the fake provider".to_owned(), cause })?;
-        let cluster = self.live(&layout, &mut members, Serving::Fake(format!("http://{address}")));
+        let cluster = self.run_cluster(&dir, &mut members, ProviderSource::Fake(format!("http://{address}")));
         let provider = async {
             provider.await;
             Ok(())
         };
         tokio::pin!(provider);
-        let ended = until_told_to_stop(cluster, provider.as_mut()).await;
+        let ended = run_until_signal(cluster, provider.as_mut()).await;
         // The provider outlives the nodes, because requests that finish during the drain still need it.
         tokio::select! {
             () = stop_all(members) => ended,
@@ -77,51 +77,51 @@ impl Dev {
     }
 
     /// Starts the nodes, prints their addresses, and then reports each node that exits.
-    async fn live(
+    async fn run_cluster(
         &self,
-        layout: &Layout,
-        members: &mut Vec<Member>,
-        serving: Serving,
+        dir: &ClusterDirectory,
+        members: &mut Vec<NodeProcess>,
+        source: ProviderSource,
     ) -> Result<(), CliError> {
-        members.push(Member::start(layout, 1)?);
-        let token = found(layout, &mut members[0]).await?;
+        members.push(NodeProcess::start(dir, 1)?);
+        let token = found(dir, &mut members[0]).await?;
         for id in 2..=self.nodes {
             // New nodes join one at a time, so that their ids match their folders. Nodes that already have an
             // id start together, because they need each other to become ready.
-            if !layout.has_started(id) {
+            if !dir.has_started(id) {
                 all_ready(members).await?;
                 let made = members[0].client(Some(token.clone()))?.post("/tokens", &json!({})).await?;
-                layout.give_join_token(made["token"].as_str().unwrap_or_default())?;
+                dir.write_join_token(made["token"].as_str().unwrap_or_default())?;
             }
-            members.push(Member::start(layout, id)?);
+            members.push(NodeProcess::start(dir, id)?);
         }
         all_ready(members).await?;
         let first = members[0].client(Some(token.clone()))?;
         first.put("/autopilot", &json!({ "stable_ms": STABLE_MS })).await?;
-        members[0].until(async || votes_are_given(&first).await == Some(true)).await?;
-        first.post("/apply", &serving.objects()).await?;
-        self.announce(layout, members, &token, serving.fake_url())?;
-        node_process::note_ends(members).await;
+        members[0].wait_until(async || has_all_voters(&first).await == Some(true)).await?;
+        first.post("/apply", &source.objects()).await?;
+        self.announce(dir, members, &token, source.fake_url())?;
+        node_process::report_exits(members).await;
         Ok(())
     }
 
     fn announce(
         &self,
-        layout: &Layout,
-        members: &[Member],
+        dir: &ClusterDirectory,
+        members: &[NodeProcess],
         token: &str,
         fake: Option<String>,
     ) -> Result<(), CliError> {
-        let nodes: Vec<Value> = members.iter().map(Member::ready).collect();
+        let nodes: Vec<Value> = members.iter().map(NodeProcess::ready).collect();
         let ready = json!({ "admin_token": token, "fake_provider_url": fake, "nodes": nodes });
         if let Some(file) = &self.ready_file {
-            cluster_directory::write_at_once(file, &format!("{ready:#}\n"))?;
+            cluster_directory::write_atomically(file, &format!("{ready:#}\n"))?;
         }
         tell(&format!(
             "{} {} ready; logs and data are in {}",
             members.len(),
             if members.len() == 1 { "node is" } else { "nodes are" },
-            layout.folder().display()
+            dir.folder().display()
         ));
         for member in members {
             tell(&format!("  node {}: client {}  admin {}", member.id, member.client_url, member.admin_url));
@@ -132,7 +132,7 @@ impl Dev {
             ));
         }
         if let Some(first) = members.first() {
-            let token_file = layout.token_file();
+            let token_file = dir.token_file();
             tell("in another shell:");
             tell(&format!(
                 "  export QUORATE_SERVER={} QUORATE_TOKEN_FILE={}",
@@ -147,20 +147,20 @@ impl Dev {
 }
 
 /// The source of a development cluster's providers.
-enum Serving {
+enum ProviderSource {
     /// The fake provider at this address.
     Fake(String),
     /// The providers of a configuration file.
-    Own(Table),
+    UserConfig(Table),
 }
 
-impl Serving {
+impl ProviderSource {
     /// Returns the objects to apply at each start. Keys and budgets are left out, because the first node's
     /// file adds them.
     fn objects(&self) -> Value {
         match self {
             Self::Fake(url) => fake_provider_models::objects(url),
-            Self::Own(config) => {
+            Self::UserConfig(config) => {
                 OBJECTS.iter().filter_map(|name| Some((*name, json!(config.get(*name)?)))).collect()
             }
         }
@@ -169,40 +169,40 @@ impl Serving {
     fn fake_url(self) -> Option<String> {
         match self {
             Self::Fake(url) => Some(url),
-            Self::Own(_) => None,
+            Self::UserConfig(_) => None,
         }
     }
 }
 
 /// Founds the cluster on its first start, and returns the first admin key.
-async fn found(layout: &Layout, first: &mut Member) -> Result<String, CliError> {
+async fn found(dir: &ClusterDirectory, first: &mut NodeProcess) -> Result<String, CliError> {
     let client = first.client(None)?;
-    let mut answer = client.post("/cluster/init", &json!({})).await;
+    let mut response = client.post("/cluster/init", &json!({})).await;
     let mut waited = Duration::ZERO;
-    while matches!(answer, Err(CliError::NoNode { .. })) && waited < START_LIMIT {
+    while matches!(response, Err(CliError::NoNode { .. })) && waited < START_TIMEOUT {
         first.check_alive()?;
-        tokio::time::sleep(LOOK_AGAIN).await;
-        waited += LOOK_AGAIN;
-        answer = client.post("/cluster/init", &json!({})).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
+        waited += POLL_INTERVAL;
+        response = client.post("/cluster/init", &json!({})).await;
     }
-    match answer {
-        Ok(done) => layout.keep_token(done["admin_token"].as_str().unwrap_or_default()),
-        Err(CliError::Refused { code, .. }) if code == "already_initialised" => layout.kept_token(),
+    match response {
+        Ok(done) => dir.save_token(done["admin_token"].as_str().unwrap_or_default()),
+        Err(CliError::Refused { code, .. }) if code == "already_initialised" => dir.saved_token(),
         Err(error) => Err(error),
     }
 }
 
-async fn all_ready(members: &mut [Member]) -> Result<(), CliError> {
+async fn all_ready(members: &mut [NodeProcess]) -> Result<(), CliError> {
     for member in members {
         tell(&format!("waiting for node {}", member.id));
         let client = member.client(None)?;
-        member.until(async || client.is_ready().await).await?;
+        member.wait_until(async || client.is_ready().await).await?;
     }
     Ok(())
 }
 
 /// Returns whether the autopilot has promoted as many voters as it will, which is an odd number.
-async fn votes_are_given(client: &Client) -> Option<bool> {
+async fn has_all_voters(client: &Client) -> Option<bool> {
     let target = client.get("/autopilot").await.ok()?["target"].as_u64()?;
     let (nodes, status) = (client.get("/nodes").await.ok()?, client.get("/cluster").await.ok()?);
     let count = |list: &Value, field: &str| {
@@ -214,7 +214,7 @@ async fn votes_are_given(client: &Client) -> Option<bool> {
     Some(voters > 0 && voters + u64::from(wanted.is_multiple_of(2)) >= wanted)
 }
 
-async fn until_told_to_stop(
+async fn run_until_signal(
     cluster: impl Future<Output = Result<(), CliError>>,
     provider: impl Future<Output = Result<(), CliError>>,
 ) -> Result<(), CliError> {
@@ -229,10 +229,10 @@ async fn until_told_to_stop(
     }
 }
 
-async fn stop_all(members: Vec<Member>) {
+async fn stop_all(members: Vec<NodeProcess>) {
     tell("stopping");
-    members.iter().for_each(Member::ask_to_stop);
+    members.iter().for_each(NodeProcess::terminate_process);
     for member in members {
-        member.wait_for_end().await;
+        member.wait_for_exit().await;
     }
 }

@@ -8,7 +8,7 @@ use crate::admin_client::{Client, Connection};
 use crate::error::CliError;
 use crate::output::Output;
 use clap::Args;
-use findings::{Findings, State};
+use findings::{Findings, Severity};
 use serde_json::Value;
 use std::path::PathBuf;
 
@@ -35,9 +35,9 @@ impl Doctor {
         }
         output.sentence(&findings.lines(), &Value::Array(findings.json()));
         match findings.worst() {
-            State::Ok => Ok(()),
-            State::Warn | State::Fail => {
-                Err(CliError::Found(findings.worst().exit_code(), findings.summary()))
+            Severity::Ok => Ok(()),
+            Severity::Warn | Severity::Fail => {
+                Err(CliError::DoctorFindings(findings.worst().exit_code(), findings.summary()))
             }
         }
     }

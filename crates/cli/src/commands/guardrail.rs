@@ -1,8 +1,8 @@
 //! `quorate guardrail`.
 
 use crate::output::Column;
-use crate::support::crud_subcommands::{Fields, Parts, listed};
-use crate::support::read_input_file;
+use crate::read_input_file;
+use crate::support::crud_subcommands::{FieldMap, Fields, listed};
 use clap::Args;
 use quorate_input::duration;
 use serde_json::json;
@@ -99,9 +99,9 @@ impl Fields for GuardrailFields {
         ("REVISION", "/revision"),
     ];
 
-    fn given(&self) -> Parts {
+    fn given(&self) -> FieldMap {
         let words: Vec<_> = self.word.iter().chain(self.words_file.iter().flat_map(|file| &file.0)).collect();
-        Parts::default()
+        FieldMap::default()
             .with("kind", self.kind.clone())
             .with("action", self.action.clone())
             .with("applies_to", self.applies_to.clone())

@@ -22,7 +22,7 @@ const MAKERS: [&str; 6] = ["openai", "anthropic", "gemini", "mistral", "xai", "d
 const MORE_VARIABLES: [(&str, &str); 2] = [("gemini", "GOOGLE_API_KEY"), ("cohere", "CO_API_KEY")];
 
 #[derive(Args, Default, PartialEq)]
-pub(crate) struct Starter {
+pub(crate) struct InitOptions {
     /// Listen on this IP address in place of loopback, and let other nodes join.
     ///
     /// With `serve`, this works only without a configuration file.
@@ -35,7 +35,7 @@ pub(crate) struct Starter {
     budget: Vec<String>,
 }
 
-impl Starter {
+impl InitOptions {
     pub(crate) fn init(&self) -> Result<(), CliError> {
         if Path::new(FILE).exists() {
             return Err(CliError::Usage(format!("{FILE} exists: edit it, or move it away first")));

@@ -7,8 +7,8 @@ use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::budget_calendar_flags::CalendarFields;
 use crate::support::budget_limit;
-use crate::support::crud_subcommands::{Parts, listed, overlay};
-use crate::support::revocation_output::{all_know, show_with_created_keys};
+use crate::support::crud_subcommands::{FieldMap, listed, overlay};
+use crate::support::revocation_output::{check_revocation, show_with_created_keys};
 use clap::{Args, Subcommand, ValueEnum};
 use cost_bound_flags::{BoundFlags, restore_defaults};
 use quorate_input::Limit;
@@ -247,7 +247,7 @@ const COLUMNS: &[Column] = &[
     ("REVISION", "/revision"),
 ];
 /// The fields of a key that `key set` writes back.
-const WRITTEN: [&str; 17] = [
+const WRITABLE_FIELDS: [&str; 17] = [
     "label",
     "owner",
     "allowed_models",
@@ -269,8 +269,8 @@ const WRITTEN: [&str; 17] = [
 const SHOWN_ONCE: &str = "this is the only time the secret is shown";
 
 impl KeyFields {
-    fn given(&self) -> Parts {
-        let owner = Parts::default()
+    fn given(&self) -> FieldMap {
+        let owner = FieldMap::default()
             .with("organisation", self.organisation.clone())
             .with("team", self.team.clone())
             .with("user", self.user.clone());
@@ -279,23 +279,23 @@ impl KeyFields {
             [all] if all == "all" => Some(json!("all")),
             models => Some(json!(models)),
         };
-        let parts = Parts::default()
+        let parts = FieldMap::default()
             .with("label", self.label.clone())
-            .within("owner", owner)
+            .nested("owner", owner)
             .with("allowed_models", models)
             .with("allowed_addresses", listed(&self.address))
-            .with("without_quorum", self.without_quorum.map(WithoutQuorum::word))
-            .with("on_revocation", self.on_revocation.map(OnRevocation::word))
+            .with("without_quorum", self.without_quorum.map(WithoutQuorum::api_name))
+            .with("on_revocation", self.on_revocation.map(OnRevocation::api_name))
             .with("tags", listed(&self.tag))
             .with("request_tags", listed(&self.request_tag))
-            .with("end_user", self.end_user.map(EndUserPolicy::word))
+            .with("end_user", self.end_user.map(EndUserPolicy::api_name))
             .with("passthrough", listed(&self.passthrough))
             .with("region", self.region.clone())
             .with("zero_retention", self.zero_retention)
             .with("record_bodies", self.record_bodies)
             .with("read_bodies", self.read_bodies)
             .with("guardrails", listed(&self.guardrail))
-            .within("bounds", self.bounds.given());
+            .nested("bounds", self.bounds.given());
         match self.expires.as_deref().map(|text| (text, duration::millis(text))) {
             None => parts,
             Some((_, Ok(millis))) => parts.with("expires_at", Some("-")).with("expires_in_ms", Some(millis)),
@@ -317,19 +317,16 @@ impl KeyVerb {
                 calendar.put_into(&mut budgets)?;
                 let mut parts = fields.given().into_map();
                 parts.get_mut("bounds").into_iter().for_each(restore_defaults);
-                parts.insert(
-                    "role".to_owned(),
-                    json!(role.to_possible_value().map(|it| it.get_name().to_owned())),
-                );
+                let role = role.to_possible_value().map(|it| it.get_name().to_owned());
+                parts.insert("role".to_owned(), json!(role));
                 parts.insert("budgets".to_owned(), json!(budgets));
                 let mut created = client.post("/keys", &Value::Object(parts)).await?;
                 let warning = created.as_object_mut().and_then(|fields| fields.remove("warning"));
                 output.show(&created);
                 budgets.iter().zip(&budget).for_each(|(budget, limit)| budget_limit::echo(budget, limit));
-                warning
-                    .iter()
-                    .filter_map(Value::as_str)
-                    .for_each(|warning| tell(&format!("warning: {warning}")));
+                if let Some(Value::String(warning)) = warning {
+                    tell(&format!("warning: {warning}"));
+                }
                 tell(SHOWN_ONCE);
             }
             Self::List { search } => {
@@ -348,7 +345,7 @@ impl KeyVerb {
                     client.post(&format!("/keys/{id}/rotate"), &json!({ "overlap_ms": overlap })).await?;
                 output.show(&rotated);
                 tell(SHOWN_ONCE);
-                all_know(&rotated, format!("the old secret of key {id} is revoked"))?;
+                check_revocation(&rotated, format!("the old secret of key {id} is revoked"))?;
             }
             Self::Revoke { id } => change_state(client, output, id, "revoke").await?,
             Self::Disable { id } => change_state(client, output, id, "disable").await?,
@@ -360,7 +357,7 @@ impl KeyVerb {
 }
 
 impl WithoutQuorum {
-    const fn word(self) -> &'static str {
+    const fn api_name(self) -> &'static str {
         match self {
             Self::Closed => "closed",
             Self::GrantOnly => "grant_only",
@@ -370,7 +367,7 @@ impl WithoutQuorum {
 }
 
 impl EndUserPolicy {
-    const fn word(self) -> &'static str {
+    const fn api_name(self) -> &'static str {
         match self {
             Self::Optional => "optional",
             Self::Required => "required",
@@ -379,7 +376,7 @@ impl EndUserPolicy {
 }
 
 impl OnRevocation {
-    const fn word(self) -> &'static str {
+    const fn api_name(self) -> &'static str {
         match self {
             Self::FinishStreams => "finish_streams",
             Self::CutStreams => "cut_streams",
@@ -390,7 +387,7 @@ impl OnRevocation {
 async fn change_state(client: &Client, output: &Output, id: u64, verb: &str) -> Result<(), CliError> {
     let changed = client.post(&format!("/keys/{id}/{verb}"), &json!({})).await?;
     show_with_created_keys(&changed, output);
-    all_know(&changed, format!("key {id} is {verb}d"))
+    check_revocation(&changed, format!("key {id} is {verb}d"))
 }
 
 /// Reads the key, applies the given fields, and writes it back unless it was changed concurrently.
@@ -402,7 +399,7 @@ async fn set(client: &Client, id: u64, given: Map<String, Value>) -> Result<Valu
     let mut key = client.get(&path).await?;
     let revision = key["revision"].clone();
     if let Value::Object(fields) = &mut key {
-        fields.retain(|name, _| WRITTEN.contains(&name.as_str()));
+        fields.retain(|name, _| WRITABLE_FIELDS.contains(&name.as_str()));
         overlay(fields, given);
         fields.get_mut("bounds").into_iter().for_each(restore_defaults);
     }

@@ -1,7 +1,7 @@
 //! `quorate model`.
 
 use crate::output::{Column, Output};
-use crate::support::crud_subcommands::{Fields, Parts};
+use crate::support::crud_subcommands::{FieldMap, Fields};
 use clap::Args;
 use quorate_domain::Name;
 use serde_json::{Map, Value, json};
@@ -140,8 +140,8 @@ fn add_rows(rows: &mut Vec<Value>, path: &str, value: &Value, completed: &Value)
     match (completed[path].get("source"), value) {
         (source, Value::Array(tiers)) if !tiers.is_empty() => {
             let source = source.cloned().unwrap_or_else(|| WRITTEN.into());
-            for (place, tier) in tiers.iter().enumerate() {
-                rows.push(json!({ "field": format!("{path}[{place}]"), "value": tier, "source": source }));
+            for (index, tier) in tiers.iter().enumerate() {
+                rows.push(json!({ "field": format!("{path}[{index}]"), "value": tier, "source": source }));
             }
         }
         (Some(source), _) => rows.push(json!({ "field": path, "value": value, "source": source })),
@@ -188,8 +188,8 @@ impl Fields for ModelFields {
         ("UNIT PRICE", "/unit_price"),
     ];
 
-    fn given(&self) -> Parts {
-        let price = Parts::default()
+    fn given(&self) -> FieldMap {
+        let price = FieldMap::default()
             .with("input", self.input_price.clone())
             .with("cached_input", self.cached_input_price.clone())
             .with("cache_write", self.cache_write_price.clone())
@@ -198,23 +198,23 @@ impl Fields for ModelFields {
             .with("audio_input", self.audio_input_price.clone())
             .with("cached_audio_input", self.cached_audio_input_price.clone())
             .with("audio_output", self.audio_output_price.clone());
-        let overhead = Parts::default()
+        let overhead = FieldMap::default()
             .with("per_request", self.overhead_per_request)
             .with("per_message", self.overhead_per_message);
-        let media = Parts::default()
+        let media = FieldMap::default()
             .with("image", self.image_tokens_max)
             .with("audio", self.audio_tokens_max)
             .with("file", self.file_tokens_max);
-        Parts::default()
+        FieldMap::default()
             .with("provider", self.provider.as_ref().map(ToString::to_string))
             .with("upstream_model", self.upstream_model.clone())
-            .within("price", price)
+            .nested("price", price)
             .with("context_tokens", self.context_tokens)
             .with("output_tokens_max", self.output_tokens_max)
-            .within("prompt_overhead", overhead)
+            .nested("prompt_overhead", overhead)
             .with("tokenizer", self.tokenizer.clone())
             .with("output_limit_parameter", self.output_limit_parameter.clone())
-            .within("media_tokens_max", media)
+            .nested("media_tokens_max", media)
             .with("takes", takes(&self.takes))
             .with("region", self.region.clone())
             .with("zero_retention", self.zero_retention)

@@ -3,7 +3,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
-use crate::support::confirm_plan::{Done, How};
+use crate::support::confirm_plan::{PlanOptions, PlanOutcome};
 use crate::support::node_progress::{self, Until};
 use clap::{Args, Subcommand};
 use quorate_input::duration;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 /// How long to wait for a removed node to leave Raft's membership.
-const REMOVAL: Duration = Duration::from_secs(30);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Subcommand)]
 pub(crate) enum NodeVerb {
@@ -40,7 +40,7 @@ pub(crate) enum NodeVerb {
         /// The node's name or id.
         node: String,
         #[command(flatten)]
-        how: How,
+        options: PlanOptions,
     },
     /// Remove a drained or dead node permanently.
     ///
@@ -50,7 +50,7 @@ pub(crate) enum NodeVerb {
         /// The node's name or id.
         node: String,
         #[command(flatten)]
-        how: How,
+        options: PlanOptions,
     },
     /// Let a new node take this node's place.
     ///
@@ -65,7 +65,7 @@ pub(crate) enum NodeVerb {
         #[arg(long, conflicts_with = "by_anyone")]
         undo: bool,
         #[command(flatten)]
-        how: How,
+        options: PlanOptions,
     },
     /// Make a node a voter.
     ///
@@ -77,7 +77,7 @@ pub(crate) enum NodeVerb {
         #[arg(long, value_name = "NODE")]
         instead_of: Option<String>,
         #[command(flatten)]
-        how: How,
+        options: PlanOptions,
     },
     /// Make a node a learner until it is promoted.
     ///
@@ -86,7 +86,7 @@ pub(crate) enum NodeVerb {
         /// The node's name or id.
         node: String,
         #[command(flatten)]
-        how: How,
+        options: PlanOptions,
     },
     /// Confirm that a node which was removed without a drain is not running.
     ///
@@ -96,7 +96,7 @@ pub(crate) enum NodeVerb {
         /// The node's id.
         node: String,
         #[command(flatten)]
-        how: How,
+        options: PlanOptions,
     },
 }
 
@@ -117,7 +117,7 @@ pub(crate) struct Drain {
     #[arg(long)]
     detach: bool,
     #[command(flatten)]
-    how: How,
+    options: PlanOptions,
 }
 
 const COLUMNS: &[Column] = &[
@@ -137,47 +137,51 @@ impl NodeVerb {
         match self {
             Self::List => output.list(&client.get("/nodes").await?, COLUMNS),
             Self::Show { node } => output.show(&client.get(&format!("/nodes/{node}")).await?),
-            Self::Watch { node } => node_progress::follow(client, &node, Until::Rest, None).await?,
+            Self::Watch { node } => node_progress::follow(client, &node, Until::Settled, None).await?,
             Self::Drain(drain) => drain.run(client, output).await?,
-            Self::Undrain { node, how } => {
-                if change(client, output, (how, "undrain", &node), json!({})).await? != Done::Planned {
+            Self::Undrain { node, options } => {
+                if change(client, output, (options, "undrain", &node), json!({})).await?
+                    != PlanOutcome::Planned
+                {
                     tell(&format!("{node} is back in service"));
                 }
             }
-            Self::Remove { node, how } => remove(client, output, how, &node).await?,
-            Self::Replace { node, undo: true, how, by_anyone: _ } => {
-                match change(client, output, (how, "replace", &node), json!({ "undo": true })).await? {
-                    Done::Planned => {}
-                    Done::Applied => tell(&format!("the replacement of {node} is cancelled")),
-                    Done::Unchanged => tell(&format!(
+            Self::Remove { node, options } => remove(client, output, options, &node).await?,
+            Self::Replace { node, undo: true, options, by_anyone: _ } => {
+                match change(client, output, (options, "replace", &node), json!({ "undo": true })).await? {
+                    PlanOutcome::Planned => {}
+                    PlanOutcome::Applied => tell(&format!("the replacement of {node} is cancelled")),
+                    PlanOutcome::Unchanged => tell(&format!(
                         "{node} has no pending replacement; if a new node has taken its name, use the old node's id from quorate node list"
                     )),
                 }
             }
-            Self::Replace { node, by_anyone, how, undo: false } => {
+            Self::Replace { node, by_anyone, options, undo: false } => {
                 let body = json!({ "by_anyone": by_anyone });
-                if change(client, output, (how, "replace", &node), body).await? != Done::Planned {
+                if change(client, output, (options, "replace", &node), body).await? != PlanOutcome::Planned {
                     tell(
                         "next: quorate token create, and start the new node with the token and an empty data directory",
                     );
                 }
             }
-            Self::Promote { node, instead_of, how } => {
+            Self::Promote { node, instead_of, options } => {
                 let body = json!({ "instead_of": instead_of });
-                if change(client, output, (how, "promote", &node), body).await? == Done::Applied {
+                if change(client, output, (options, "promote", &node), body).await? == PlanOutcome::Applied {
                     tell(&format!("{node} is now a voter"));
                 }
             }
-            Self::Demote { node, how } => {
-                if change(client, output, (how, "demote", &node), json!({})).await? == Done::Applied {
+            Self::Demote { node, options } => {
+                if change(client, output, (options, "demote", &node), json!({})).await?
+                    == PlanOutcome::Applied
+                {
                     tell(&format!("{node} is now a learner; to undo: quorate node promote {node}"));
                 }
             }
-            Self::ConfirmOff { node, how } => {
-                match change(client, output, (how, "confirm_off", &node), json!({})).await? {
-                    Done::Planned => {}
-                    Done::Applied => tell(&format!("node {node} is confirmed off")),
-                    Done::Unchanged => tell(&format!("node {node} was already confirmed off")),
+            Self::ConfirmOff { node, options } => {
+                match change(client, output, (options, "confirm_off", &node), json!({})).await? {
+                    PlanOutcome::Planned => {}
+                    PlanOutcome::Applied => tell(&format!("node {node} is confirmed off")),
+                    PlanOutcome::Unchanged => tell(&format!("node {node} was already confirmed off")),
                 }
             }
         }
@@ -188,20 +192,20 @@ impl NodeVerb {
 async fn change(
     client: &Client,
     output: &Output,
-    (how, verb, node): (How, &str, &str),
+    (options, verb, node): (PlanOptions, &str, &str),
     body: Value,
-) -> Result<Done, CliError> {
+) -> Result<PlanOutcome, CliError> {
     let path = format!("/nodes/{node}/{verb}");
-    how.change(client, output, (&format!("{verb} {node}"), &path), &body).await
+    options.change(client, output, (&format!("{verb} {node}"), &path), &body).await
 }
 
-async fn remove(client: &Client, output: &Output, how: How, node: &str) -> Result<(), CliError> {
+async fn remove(client: &Client, output: &Output, options: PlanOptions, node: &str) -> Result<(), CliError> {
     // Wait for the node by its id, because its name can be reused once it is gone.
     let id = client.get(&format!("/nodes/{node}")).await?["id"].as_u64().unwrap_or_default();
-    if change(client, output, (how, "remove", node), json!({})).await? == Done::Planned {
+    if change(client, output, (options, "remove", node), json!({})).await? == PlanOutcome::Planned {
         return Ok(());
     }
-    node_progress::until_gone(client, id, REMOVAL).await?;
+    node_progress::until_gone(client, id, REMOVAL_TIMEOUT).await?;
     tell(&format!("REMOVED {node} (node {id}). Its data directory can never be used again"));
     Ok(())
 }
@@ -217,9 +221,9 @@ impl Drain {
             (None, false) => return Err(CliError::Usage("name a node, or pass --self".to_owned())),
         };
         let deadline = self.deadline.unwrap_or(DRAIN_WITHIN.millis());
-        let done =
-            change(client, output, (self.how, "drain", &node), json!({ "deadline_ms": deadline })).await?;
-        if done == Done::Planned || self.detach {
+        let done = change(client, output, (self.options, "drain", &node), json!({ "deadline_ms": deadline }))
+            .await?;
+        if done == PlanOutcome::Planned || self.detach {
             return Ok(());
         }
         node_progress::follow(client, &node, Until::Drained, Some(Duration::from_millis(deadline))).await?;
@@ -228,14 +232,14 @@ impl Drain {
     }
 
     /// Drains a node without asking for confirmation and waits for it, as `rolling-restart` needs.
-    pub(crate) async fn surely(
+    pub(crate) async fn unprompted(
         client: &Client,
         output: &Output,
         node: &str,
         deadline: Option<u64>,
     ) -> Result<(), CliError> {
         let node = Some(node.to_owned());
-        let drain = Self { node, itself: false, deadline, detach: false, how: How::surely() };
+        let drain = Self { node, itself: false, deadline, detach: false, options: PlanOptions::unprompted() };
         drain.run(client, output).await
     }
 }

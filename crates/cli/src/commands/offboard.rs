@@ -3,8 +3,8 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
-use crate::support::confirm_plan::How;
-use crate::support::revocation_output::{all_know, describe};
+use crate::support::confirm_plan::PlanOptions;
+use crate::support::revocation_output::{check_revocation, describe};
 use clap::Args;
 use serde_json::json;
 
@@ -23,7 +23,7 @@ pub(crate) struct Offboard {
     /// The tenant to remove: user:NAME, team:NAME or org:NAME.
     subject: String,
     #[command(flatten)]
-    how: How,
+    options: PlanOptions,
 }
 
 impl Offboard {
@@ -35,12 +35,12 @@ impl Offboard {
             return Ok(());
         }
         let text = format!("PLAN offboard {subject}{}", describe(&plan, &STEPS));
-        if self.how.is_dry_run() {
+        if self.options.is_dry_run() {
             output.sentence(&text, &plan);
             return Ok(());
         }
         tell(&text);
-        self.how.goes_on()?;
+        self.options.confirm()?;
         let done = client.post("/offboard", &json!({ "subject": subject })).await.inspect_err(|_| {
             tell("a part may have been done: run the same command again to complete it");
         })?;
@@ -51,6 +51,6 @@ impl Offboard {
             ));
         }
         output.sentence(&format!("{subject} is offboarded; its records and spend are kept"), &done);
-        all_know(&done, format!("the keys of {subject} are revoked"))
+        check_revocation(&done, format!("the keys of {subject} are revoked"))
     }
 }

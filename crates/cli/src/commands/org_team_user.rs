@@ -1,7 +1,7 @@
 //! `quorate org`, `quorate team`, `quorate user`.
 
 use crate::output::Column;
-use crate::support::crud_subcommands::{Fields, Parts, listed};
+use crate::support::crud_subcommands::{FieldMap, Fields, listed};
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -27,13 +27,13 @@ struct SharedFields {
 }
 
 impl SharedFields {
-    fn given(&self) -> Parts {
+    fn given(&self) -> FieldMap {
         let models = match self.model.as_slice() {
             [] => None,
             [all] if all == "all" || all == "-" => Some(Value::Null),
             models => Some(json!(models)),
         };
-        Parts::default()
+        FieldMap::default()
             .with("display_name", self.display_name.clone())
             .with("description", self.description.clone())
             .with("allowed_models", models)
@@ -95,7 +95,7 @@ impl Fields for OrganisationFields {
         ("DISABLED", "/disabled"),
     ];
 
-    fn given(&self) -> Parts {
+    fn given(&self) -> FieldMap {
         self.shared.given().with("guardrails", listed(&self.guardrail))
     }
 }
@@ -113,7 +113,7 @@ impl Fields for TeamFields {
         ("DISABLED", "/disabled"),
     ];
 
-    fn given(&self) -> Parts {
+    fn given(&self) -> FieldMap {
         self.shared
             .given()
             .with("organisation", self.organisation.clone())
@@ -135,7 +135,7 @@ impl Fields for UserFields {
         ("DISABLED", "/disabled"),
     ];
 
-    fn given(&self) -> Parts {
+    fn given(&self) -> FieldMap {
         self.shared.given().with("organisation", self.organisation.clone()).with("team", self.team.clone())
     }
 }

@@ -9,11 +9,11 @@ use serde_json::json;
 #[derive(Args)]
 pub(crate) struct Probe {
     /// The probe to call.
-    what: Question,
+    what: ProbeKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Question {
+enum ProbeKind {
     /// Whether the process responds.
     Livez,
     /// Whether the node has caught up with the log once since it started.
@@ -27,7 +27,7 @@ enum Question {
     Clusterz,
 }
 
-impl Question {
+impl ProbeKind {
     const fn path(self) -> &'static str {
         match self {
             Self::Livez => "/livez",
@@ -41,8 +41,8 @@ impl Question {
 
 impl Probe {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
-        let said = client.probe(self.what.path()).await?;
-        output.sentence(said.trim_end(), &json!({ "said": said }));
+        let body = client.probe(self.what.path()).await?;
+        output.sentence(body.trim_end(), &json!({ "said": body }));
         Ok(())
     }
 }

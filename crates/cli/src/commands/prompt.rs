@@ -118,10 +118,9 @@ impl PromptVerb {
                 client.delete(&path(&name, &["labels", label.as_str()])).await?
             }
             Self::Delete { name, .. } => {
-                return client
-                    .delete(&path(&name, &[]))
-                    .await
-                    .map(|_| tell(&format!("prompt {name} is deleted")));
+                client.delete(&path(&name, &[])).await?;
+                tell(&format!("prompt {name} is deleted"));
+                return Ok(());
             }
             Self::List => return list(client, output).await,
             Self::Show { name, version } => return show(client, output, &name, &version).await,

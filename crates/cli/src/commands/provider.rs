@@ -3,7 +3,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output};
-use crate::support::crud_subcommands::{Fields, Parts};
+use crate::support::crud_subcommands::{FieldMap, Fields};
 use clap::Args;
 use quorate_input::duration;
 use serde_json::{Map, Value, json};
@@ -53,7 +53,7 @@ pub(crate) struct ProviderFields {
     /// The action when a streaming client disconnects.
     ///
     /// Write `cancel`, or a duration such as 10s for which to keep reading in order to get the usage.
-    #[arg(long, value_parser = leaving)]
+    #[arg(long, value_parser = disconnect_policy)]
     when_client_leaves: Option<Value>,
     /// A status after which another target is tried.
     ///
@@ -100,7 +100,7 @@ pub(crate) struct ProviderFields {
     tls_key_file: Option<String>,
 }
 
-fn leaving(text: &str) -> Result<Value, String> {
+fn disconnect_policy(text: &str) -> Result<Value, String> {
     match text {
         "cancel" => Ok(json!("cancel")),
         span => duration::millis(span).map(|millis| json!({ "read_on_ms": millis })),
@@ -110,18 +110,18 @@ fn leaving(text: &str) -> Result<Value, String> {
 /// Converts a value such as `aws,region=eu-west-1,role=ARN` to the admin API's form.
 fn auth(text: &str) -> Result<Value, String> {
     let (kind, parts) = text.split_once(',').map_or((text, None), |(kind, parts)| (kind, Some(parts)));
-    let mut said = Map::new();
+    let mut fields = Map::new();
     for part in parts.into_iter().flat_map(|parts| parts.split(',')) {
         let (name, value) = part.split_once('=').ok_or("write KIND,NAME=VALUE,…")?;
         match name {
-            "role" => said.entry("role").or_insert_with(|| json!({}))["arn"] = json!(value),
-            "external_id" => said.entry("role").or_insert_with(|| json!({}))["external_id"] = json!(value),
-            _ => _ = said.insert(name.to_owned(), json!(value)),
+            "role" => fields.entry("role").or_insert_with(|| json!({}))["arn"] = json!(value),
+            "external_id" => fields.entry("role").or_insert_with(|| json!({}))["external_id"] = json!(value),
+            _ => _ = fields.insert(name.to_owned(), json!(value)),
         }
     }
     match kind {
-        "-" | "google" if said.is_empty() => Ok(json!(kind)),
-        "aws" | "entra" => Ok(json!({ kind: said })),
+        "-" | "google" if fields.is_empty() => Ok(json!(kind)),
+        "aws" | "entra" => Ok(json!({ kind: fields })),
         _ => Err("write google, entra or aws,region=REGION; or - for none".to_owned()),
     }
 }
@@ -143,24 +143,24 @@ impl Fields for ProviderFields {
         ("REVISION", "/revision"),
     ];
 
-    fn given(&self) -> Parts {
+    fn given(&self) -> FieldMap {
         let headers: Map<String, Value> =
             self.header.iter().map(|(name, value)| (name.clone(), Value::String(value.clone()))).collect();
         let given = |statuses: &Vec<u16>| (!statuses.is_empty()).then(|| statuses.clone());
-        let retry = Parts::default()
+        let retry = FieldMap::default()
             .with("elsewhere", given(&self.retry_elsewhere))
             .with("again", given(&self.retry_again))
             .with("never", given(&self.retry_never));
-        let timeouts = Parts::default()
+        let timeouts = FieldMap::default()
             .with("connect_ms", self.connect_timeout)
             .with("first_byte_ms", self.first_byte_timeout)
             .with("idle_ms", self.idle_timeout)
             .with("total_ms", self.total_timeout);
-        let health_check = Parts::default()
+        let health_check = FieldMap::default()
             .with("path", self.health_check.clone())
             .with("interval_ms", self.health_check_interval)
             .with("timeout_ms", self.health_check_timeout);
-        let tls = Parts::default()
+        let tls = FieldMap::default()
             .with("ca_file", self.tls_ca_file.clone())
             .with("certificate_file", self.tls_certificate_file.clone())
             .with("key_file", self.tls_key_file.clone());
@@ -172,20 +172,20 @@ impl Fields for ProviderFields {
         // A new vendor resets the base URL and the dialect, so that those of the previous vendor are not
         // kept.
         let is_new = self.vendor.as_deref().is_some_and(|vendor| vendor != "-");
-        let or_its_own = |given: Option<Value>| given.or(is_new.then_some(Value::Null));
-        Parts::default()
+        let or_vendor_default = |given: Option<Value>| given.or(is_new.then_some(Value::Null));
+        FieldMap::default()
             .with("vendor", self.vendor.clone())
-            .with("base_url", or_its_own(self.base_url.clone().map(Value::String)))
-            .with("dialect", or_its_own(self.dialect.clone().map(Value::String)))
+            .with("base_url", or_vendor_default(self.base_url.clone().map(Value::String)))
+            .with("dialect", or_vendor_default(self.dialect.clone().map(Value::String)))
             .with("credential", credential)
             .with("auth", self.auth.clone())
             .with("headers", (!headers.is_empty()).then_some(headers))
-            .within("timeouts", timeouts)
+            .nested("timeouts", timeouts)
             .with("http1_only", self.http1_only)
             .with("when_client_leaves", self.when_client_leaves.clone())
-            .within("tls", tls)
-            .within("retry", retry)
-            .within("health_check", health_check)
+            .nested("tls", tls)
+            .nested("retry", retry)
+            .nested("health_check", health_check)
             .with("health_check", self.health_check.clone().filter(|path| path == "-"))
     }
 }
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_vouches_for_us_is_written_in_one_word() {
+    fn cloud_authentication_is_parsed_from_one_argument() {
         assert_eq!(auth("google"), Ok(json!("google")));
         assert_eq!(auth("-"), Ok(json!("-")), "as of every part: it is taken away");
         assert_eq!(auth("entra,tenant=acme"), Ok(json!({ "entra": { "tenant": "acme" } })));

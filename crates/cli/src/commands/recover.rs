@@ -73,7 +73,7 @@ impl RecoverVerb {
                 let plan = Recovery::plan(&data_dir)?;
                 output.sentence(plan.told().trim_end(), &json!(plan));
                 if !yes {
-                    ask("the cluster's id", &plan.cluster, "to write the plan")?;
+                    confirm_by_typing("the cluster's id", &plan.cluster, "to write the plan")?;
                 }
                 Recovery::keep(&plan, &out)?;
                 tell(&format!(
@@ -89,24 +89,25 @@ impl RecoverVerb {
                     tell(&format!("the cluster refused this directory: {refusal}"));
                 }
                 if !yes {
-                    ask(
+                    confirm_by_typing(
                         "the word",
                         "latest",
                         "to confirm that no newer copy exists and no other copy is in use",
                     )?;
                 }
                 Recovery::moved(&data_dir)?;
-                let answer = json!({ "data_dir": data_dir, "moved": true });
-                output.sentence(&format!("{} is confirmed as the latest copy", data_dir.display()), &answer);
+                let response = json!({ "data_dir": data_dir, "moved": true });
+                output
+                    .sentence(&format!("{} is confirmed as the latest copy", data_dir.display()), &response);
                 tell("next: start its node again");
                 Ok(())
             }
             Self::Certificate { data_dir } => {
                 let until = Recovery::renew_certificate(&data_dir)?;
-                let answer = json!({ "data_dir": data_dir, "until": until });
+                let response = json!({ "data_dir": data_dir, "until": until });
                 output.sentence(
                     &format!("{} has a certificate that is valid until {until}", data_dir.display()),
-                    &answer,
+                    &response,
                 );
                 tell("next: start its node again");
                 Ok(())
@@ -120,7 +121,7 @@ impl RecoverVerb {
 }
 
 /// Makes the user type `expected`, to show that they have read the preceding output.
-fn ask(what: &str, expected: &str, why: &str) -> Result<(), CliError> {
+fn confirm_by_typing(what: &str, expected: &str, why: &str) -> Result<(), CliError> {
     if !io::stdin().is_terminal() {
         return Err(CliError::Usage(
             "cannot ask for confirmation without a terminal: review the consequences, then pass --yes"
@@ -143,11 +144,11 @@ fn apply(plan: &Plan, data_dir: &Path, output: &Output) -> Result<(), CliError> 
         Applied::Now => ("is recovered", true),
         Applied::Before => ("was already recovered by this plan; nothing was changed", false),
     };
-    let answer =
+    let response =
         json!({ "plan": plan.plan, "data_dir": data_dir, "applied": is_new, "lineage": plan.next_lineage() });
     output.sentence(
         &format!("{} {was}: cluster {}, lineage {}", data_dir.display(), plan.cluster, plan.next_lineage()),
-        &answer,
+        &response,
     );
     tell(&format!("next: quorate recover verify --data-dir {}", data_dir.display()));
     Ok(())

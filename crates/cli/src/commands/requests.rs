@@ -182,7 +182,8 @@ async fn tail(client: &Client, query: &Query, output: &Output) -> Result<(), Cli
             tell("warning: some requests are skipped, as there are too many: add a filter");
         }
         for item in items.iter().rev().filter(|item| !printed.contains(&id(item))) {
-            let cells = COLUMNS.iter().map(|(_, place)| cell(item.pointer(place).unwrap_or(&Value::Null)));
+            let cells =
+                COLUMNS.iter().map(|(_, pointer)| cell(item.pointer(pointer).unwrap_or(&Value::Null)));
             let line =
                 if output.is_table() { cells.collect::<Vec<_>>().join("  ") } else { item.to_string() };
             if writeln!(std::io::stdout(), "{line}").is_err() {

@@ -2,7 +2,7 @@
 
 use crate::commands::cache::CacheFlags;
 use crate::output::Column;
-use crate::support::crud_subcommands::{Fields, Parts, listed};
+use crate::support::crud_subcommands::{FieldMap, Fields, listed};
 use clap::{Args, ValueEnum};
 use quorate_domain::Name;
 use serde_json::{Value, json};
@@ -140,7 +140,7 @@ impl Fields for RouteFields {
     const COLUMNS: &'static [Column] =
         &[("NAME", "/name"), ("STRATEGY", "/strategy"), ("TARGETS", "/targets"), ("REVISION", "/revision")];
 
-    fn given(&self) -> Parts {
+    fn given(&self) -> FieldMap {
         let targets: Vec<Value> = self.easy_target.iter().chain(&self.target).cloned().collect();
         let strategy = self.strategy.map(|strategy| match strategy {
             Strategy::Ordered => "ordered",
@@ -152,11 +152,11 @@ impl Fields for RouteFields {
         });
         let shadow = |(model, percent): &(Name, u32)| json!({ "model": model, "percent": percent });
         let shadow = self.shadow.as_ref().map(shadow);
-        let fallbacks = Parts::default()
+        let fallbacks = FieldMap::default()
             .with("context_window", names(&self.context_fallback))
             .with("content_policy", names(&self.policy_fallback))
             .with("budget", names(&self.budget_fallback));
-        Parts::default()
+        FieldMap::default()
             .with("strategy", strategy)
             .with("targets", (!targets.is_empty()).then_some(targets))
             .with("prefix", self.prefix)
@@ -166,6 +166,6 @@ impl Fields for RouteFields {
             .with("record_bodies", self.record_bodies)
             .with("guardrails", listed(&self.guardrail))
             .with("cache", self.cache.given())
-            .within("fallbacks", fallbacks)
+            .nested("fallbacks", fallbacks)
     }
 }

@@ -2,7 +2,7 @@
 
 mod welcome_message;
 
-use crate::commands::init::{self, Starter};
+use crate::commands::init::{self, InitOptions};
 use crate::error::CliError;
 use crate::output::{Output, tell};
 use clap::Args;
@@ -21,7 +21,7 @@ pub(crate) struct Serve {
     #[arg(long, short)]
     config: Option<PathBuf>,
     #[command(flatten)]
-    starter: Starter,
+    init_options: InitOptions,
     /// A file with a join token.
     ///
     /// The node waits until the file exists, and joins the token's cluster unless it is already a member.
@@ -38,13 +38,13 @@ pub(crate) struct Serve {
 impl Serve {
     fn settings(&self) -> Result<Settings, CliError> {
         match self.config.as_deref().or(Some(Path::new(init::FILE)).filter(|it| it.exists())) {
-            Some(file) if self.starter != Starter::default() => {
+            Some(file) if self.init_options != InitOptions::default() => {
                 Err(CliError::Usage(format!("write --address and --budget into {}", file.display())))
             }
             Some(file) => Ok(Settings::load(file)?),
             None => {
                 let parsed =
-                    Document::parse(&self.starter.config(self.join_token_file.is_some())?, Format::Toml);
+                    Document::parse(&self.init_options.config(self.join_token_file.is_some())?, Format::Toml);
                 Ok(ConfigFile::new(Path::new("the configuration that `quorate init` writes"), parsed)?
                     .settings()?)
             }
@@ -59,7 +59,7 @@ impl Serve {
         if let Some(file) = self.bootstrap_secret_file {
             settings.security.bootstrap_secret_file = Some(file);
         }
-        allow_all_files();
+        raise_open_file_limit();
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
         let runtime = runtime.map_err(|cause| CliError::Io { what: "start a runtime".to_owned(), cause })?;
         let welcome = async {
@@ -81,7 +81,7 @@ impl Serve {
 
 /// Raises the soft limit on open files to the hard limit. Each connection is a file, and shells often allow
 /// only about a thousand.
-fn allow_all_files() {
+fn raise_open_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     // If this fails, the node runs with the current limit.
     let _allowed = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });

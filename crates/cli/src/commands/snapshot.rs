@@ -13,7 +13,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 /// The number of bytes between two progress messages.
-const WORD_EVERY: u64 = 64 << 20;
+const PROGRESS_INTERVAL_BYTES: u64 = 64 << 20;
 
 #[derive(Subcommand)]
 pub(crate) enum SnapshotVerb {
@@ -72,21 +72,21 @@ impl SnapshotVerb {
 
 /// Downloads a snapshot to a temporary file, verifies it and renames it, so that `file` is never incomplete.
 async fn save(file: &Path, stale: bool, client: &Client, output: &Output) -> Result<(), CliError> {
-    let draft = draft_of(file);
-    let io = |cause| CliError::Io { what: format!("write {}", draft.display()), cause };
+    let partial = partial_path(file);
+    let io = |cause| CliError::Io { what: format!("write {}", partial.display()), cause };
     let mut open = std::fs::OpenOptions::new();
-    let opened = open.write(true).create(true).truncate(true).mode(0o600).open(&draft).map_err(io)?;
-    let saved = fill(opened, stale, client, &draft).await;
-    let saved = saved.and_then(|()| contents(&draft));
+    let opened = open.write(true).create(true).truncate(true).mode(0o600).open(&partial).map_err(io)?;
+    let saved = download_into(opened, stale, client, &partial).await;
+    let saved = saved.and_then(|()| contents(&partial));
     let contents = match saved {
         Ok(contents) => contents,
         Err(error) => {
             // The partial file is useless, and holds secrets.
-            let _ = std::fs::remove_file(&draft);
+            let _ = std::fs::remove_file(&partial);
             return Err(error);
         }
     };
-    std::fs::rename(&draft, file).and_then(|()| sync_dir_of(file)).map_err(io)?;
+    std::fs::rename(&partial, file).and_then(|()| sync_dir_of(file)).map_err(io)?;
     let sentence = format!(
         "{} holds cluster {} up to entry {}/{}, {}",
         file.display(),
@@ -100,23 +100,28 @@ async fn save(file: &Path, stale: bool, client: &Client, output: &Output) -> Res
     Ok(())
 }
 
-async fn fill(mut opened: File, stale: bool, client: &Client, draft: &Path) -> Result<(), CliError> {
+async fn download_into(
+    mut opened: File,
+    stale: bool,
+    client: &Client,
+    partial: &Path,
+) -> Result<(), CliError> {
     let path = if stale { "/snapshot?consistency=local" } else { "/snapshot" };
-    let mut answer = client.download(path).await?;
-    let (mut written, mut told) = (0, 0);
-    let io = |cause| CliError::Io { what: format!("write {}", draft.display()), cause };
-    while let Some(piece) = answer.piece().await? {
-        opened.write_all(&piece).map_err(io)?;
-        written += piece.len() as u64;
-        if written - told >= WORD_EVERY {
-            told = written;
-            tell(&format!("{} of {} MiB", written >> 20, answer.size() >> 20));
+    let mut response = client.download(path).await?;
+    let (mut written, mut reported) = (0, 0);
+    let io = |cause| CliError::Io { what: format!("write {}", partial.display()), cause };
+    while let Some(chunk) = response.next_chunk().await? {
+        opened.write_all(&chunk).map_err(io)?;
+        written += chunk.len() as u64;
+        if written - reported >= PROGRESS_INTERVAL_BYTES {
+            reported = written;
+            tell(&format!("{} of {} MiB", written >> 20, response.size() >> 20));
         }
     }
     opened.sync_all().map_err(io)
 }
 
-fn draft_of(file: &Path) -> PathBuf {
+fn partial_path(file: &Path) -> PathBuf {
     let mut name = file.as_os_str().to_owned();
     name.push(".part");
     PathBuf::from(name)
@@ -135,7 +140,7 @@ impl Restore {
     fn run(self, output: &Output) -> Result<(), CliError> {
         let of_node = (self.name, self.peer_address.clone());
         let restored = quorate_node::restore_snapshot(&self.file, &self.data_dir, of_node)?;
-        let answer = json!({
+        let response = json!({
             "data_dir": self.data_dir,
             "cluster": restored.cluster,
             "node": restored.node,
@@ -151,7 +156,7 @@ impl Restore {
             restored.from_cluster,
             restored.log_time
         );
-        output.sentence(&sentence, &answer);
+        output.sentence(&sentence, &response);
         tell(&format!(
             "  the grants of {} sessions of the old nodes count as spent, in doubt: see quorate budget explain",
             restored.sessions

@@ -82,8 +82,8 @@ impl Spend {
 
 async fn copy_to_stdout(client: &Client, path: &str) -> Result<(), CliError> {
     let mut download = client.download(path).await?;
-    while let Some(piece) = download.piece().await? {
-        let written = std::io::stdout().write_all(&piece);
+    while let Some(chunk) = download.next_chunk().await? {
+        let written = std::io::stdout().write_all(&chunk);
         written.map_err(|cause| CliError::Io { what: "write the report".to_owned(), cause })?;
     }
     Ok(())
@@ -103,7 +103,7 @@ fn print_chart(mut items: Vec<Value>, report: &Value, output: &Output) {
     let (total, from, to) = (&report["total"], text(&report["from"]), text(&report["to"]));
     let has_saved =
         total["cache_hits"].as_u64() > Some(0) || total["saved_usd"].as_str().is_some_and(is_not_zero);
-    let groups = groups.iter().map(|(heading, place)| (heading.as_str(), place.as_str()));
+    let groups = groups.iter().map(|(heading, pointer)| (heading.as_str(), pointer.as_str()));
     let cache = CACHE_AMOUNTS.into_iter().filter(|_| has_saved);
     let columns: Vec<_> = groups.chain(AMOUNTS).chain(cache).chain([("", "/bar")]).collect();
     output.rows(&items.into(), &columns);

@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_calendar_for_nothing_is_a_mistake() {
+    fn a_calendar_option_that_fits_no_budget_is_an_error() {
         assert!(put(Some("Asia/Kolkata"), None, &["lifetime"]).is_err());
         assert!(put(None, Some("sunday"), &["day"]).is_err());
         assert!(put(None, None, &["lifetime"]).is_ok());

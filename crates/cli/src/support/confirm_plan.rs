@@ -9,7 +9,7 @@ use std::io::{IsTerminal, Write};
 
 /// The options of a command that shows a plan.
 #[derive(Args, Clone, Copy, Default)]
-pub(crate) struct How {
+pub(crate) struct PlanOptions {
     /// Show the plan and change nothing.
     ///
     /// The command exits with 7 if a check forbids the plan.
@@ -22,7 +22,7 @@ pub(crate) struct How {
 
 /// The outcome of a planned change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Done {
+pub(crate) enum PlanOutcome {
     /// It was a dry run.
     Planned,
     /// The change was made.
@@ -31,9 +31,9 @@ pub(crate) enum Done {
     Unchanged,
 }
 
-impl How {
+impl PlanOptions {
     /// Returns options that apply a change without asking.
-    pub(crate) const fn surely() -> Self {
+    pub(crate) const fn unprompted() -> Self {
         Self { dry_run: false, yes: true }
     }
 
@@ -42,11 +42,11 @@ impl How {
     }
 
     /// Returns whether to apply the change, asking the user if necessary. Fails if the user declines.
-    pub(crate) fn goes_on(self) -> Result<bool, CliError> {
+    pub(crate) fn confirm(self) -> Result<bool, CliError> {
         match self {
             Self { dry_run: true, .. } => Ok(false),
             Self { yes: true, .. } => Ok(true),
-            Self { yes: false, .. } => ask().map(|()| true),
+            Self { yes: false, .. } => prompt().map(|()| true),
         }
     }
 
@@ -58,26 +58,26 @@ impl How {
         output: &Output,
         (what, path): (&str, &str),
         body: &Value,
-    ) -> Result<Done, CliError> {
+    ) -> Result<PlanOutcome, CliError> {
         let planned = client.preview(path, body).await?;
         let plan = &planned["plan"];
         if self.dry_run {
-            output.sentence(&told(what, plan), &planned);
-            return refusal(plan).map_or(Ok(Done::Planned), Err);
+            output.sentence(&format_plan(what, plan), &planned);
+            return rejection(plan).map_or(Ok(PlanOutcome::Planned), Err);
         }
-        tell(&told(what, plan));
-        if let Some(refused) = refusal(plan) {
+        tell(&format_plan(what, plan));
+        if let Some(refused) = rejection(plan) {
             return Err(refused);
         }
         if plan["changes_anything"] == false {
             tell("already in that state: nothing was changed");
-            return Ok(Done::Unchanged);
+            return Ok(PlanOutcome::Unchanged);
         }
         if !self.yes {
-            ask()?;
+            prompt()?;
         }
         client.post(&format!("{path}?{}", expected(plan)), body).await?;
-        Ok(Done::Applied)
+        Ok(PlanOutcome::Applied)
     }
 }
 
@@ -92,7 +92,7 @@ fn expected(plan: &Value) -> String {
 }
 
 /// Formats a plan for people.
-fn told(what: &str, plan: &Value) -> String {
+fn format_plan(what: &str, plan: &Value) -> String {
     let mut text =
         format!("PLAN {what} @rev {}: {}", plan["revision"], plan["sentence"].as_str().unwrap_or_default());
     for check in plan["checks"].as_array().into_iter().flatten() {
@@ -115,7 +115,7 @@ fn told(what: &str, plan: &Value) -> String {
     text
 }
 
-fn refusal(plan: &Value) -> Option<CliError> {
+fn rejection(plan: &Value) -> Option<CliError> {
     if plan["is_refused"] != true {
         return None;
     }
@@ -128,7 +128,7 @@ fn refusal(plan: &Value) -> Option<CliError> {
 }
 
 /// Asks the user for confirmation. Without a terminal it fails, and `--yes` is required.
-fn ask() -> Result<(), CliError> {
+fn prompt() -> Result<(), CliError> {
     if !std::io::stdin().is_terminal() {
         return Err(CliError::Usage("cannot ask for confirmation without a terminal: pass --yes".to_owned()));
     }
@@ -148,7 +148,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_plan_is_told_with_its_checks_and_a_refusal_is_exit_7() {
+    fn a_plan_is_printed_with_its_checks_and_a_rejection_exits_with_7() {
         let check = |verdict: &str, text: &str| json!({ "verdict": verdict, "text": text });
         let plan = json!({
             "revision": 12,
@@ -157,21 +157,21 @@ mod tests {
             "checks": [check("fine", "a"), check("warned", "b"), check("refused", "c")],
         });
         assert_eq!(
-            told("remove gw-2", &plan),
+            format_plan("remove gw-2", &plan),
             "PLAN remove gw-2 @rev 12: voters {1} → {1}\n  ✓ a\n  ! b\n  ✗ c"
         );
         let work = json!({ "revision": 1, "sentence": "s", "in_flight": { "requests": 4, "budgets": 12 } });
         assert_eq!(
-            told("drain", &work),
+            format_plan("drain", &work),
             "PLAN drain @rev 1: s\n  · in flight: 4 requests, grants of 12 budgets"
         );
-        let refused = refusal(&plan).unwrap();
+        let refused = rejection(&plan).unwrap();
         assert_eq!((refused.to_string(), refused.exit_code()), ("c".to_owned(), 7));
-        assert!(refusal(&json!({ "is_refused": false })).is_none());
+        assert!(rejection(&json!({ "is_refused": false })).is_none());
     }
 
     #[test]
-    fn what_was_shown_is_named_when_it_is_applied() {
+    fn a_change_is_tied_to_the_plan_that_was_shown() {
         let plan = json!({ "revision": 12, "voters_after": [1, 2, 4] });
         assert_eq!(expected(&plan), "expected_revision=12&expected_voters=1,2,4");
     }

@@ -53,7 +53,7 @@ pub(crate) trait Fields: Args {
     const COLUMNS: &'static [Column];
 
     /// Returns the fields that were given on the command line.
-    fn given(&self) -> Parts;
+    fn given(&self) -> FieldMap;
 
     /// Adds the defaults of a new object that derive from its name.
     fn complete(_name: &Name, _parts: &mut Map<String, Value>) {}
@@ -71,12 +71,12 @@ pub(crate) trait Fields: Args {
 
 /// Some fields of an object, by their names in the admin API.
 #[derive(Default)]
-pub(crate) struct Parts(Map<String, Value>);
+pub(crate) struct FieldMap(Map<String, Value>);
 
 /// The read-only fields that the admin API adds to an object.
-const ADDED: [&str; 3] = ["revision", "created_at", "updated_at"];
+const READ_ONLY_FIELDS: [&str; 3] = ["revision", "created_at", "updated_at"];
 
-impl Parts {
+impl FieldMap {
     /// Adds a field if it was given. The value `-` becomes `null`.
     pub(crate) fn with(mut self, name: &str, value: Option<impl Into<Value>>) -> Self {
         if let Some(value) = value {
@@ -88,7 +88,7 @@ impl Parts {
     }
 
     /// Adds a nested object, unless it is empty.
-    pub(crate) fn within(self, name: &str, inner: Self) -> Self {
+    pub(crate) fn nested(self, name: &str, inner: Self) -> Self {
         let given = (!inner.0.is_empty()).then_some(Value::Object(inner.0));
         self.with(name, given)
     }
@@ -136,7 +136,7 @@ impl<F: Fields> Verb<F> {
 }
 
 /// Reads the object, applies the given fields, and writes it back unless it was changed concurrently.
-async fn set(client: &Client, path: &str, given: Parts) -> Result<Value, CliError> {
+async fn set(client: &Client, path: &str, given: FieldMap) -> Result<Value, CliError> {
     let given = given.into_map();
     if given.is_empty() {
         return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
@@ -144,7 +144,7 @@ async fn set(client: &Client, path: &str, given: Parts) -> Result<Value, CliErro
     let mut object = client.get(path).await?;
     let revision = object["revision"].clone();
     if let Value::Object(fields) = &mut object {
-        fields.retain(|name, _| !ADDED.contains(&name.as_str()));
+        fields.retain(|name, _| !READ_ONLY_FIELDS.contains(&name.as_str()));
         // A given value becomes the operator's own, even if the model catalogue had supplied the same one.
         if let Some(Value::Object(completed)) = fields.get_mut("completed") {
             let given = Value::Object(given.clone());
@@ -179,10 +179,10 @@ mod tests {
         else {
             return;
         };
-        let parts = Parts::default()
+        let parts = FieldMap::default()
             .with("credential", Some("-"))
             .with("dialect", None::<String>)
-            .within("timeouts", Parts::default().with("idle_ms", Some(2)));
+            .nested("timeouts", FieldMap::default().with("idle_ms", Some(2)));
         overlay(&mut provider, parts.into_map());
         let expected = json!({ "base_url": "http://a", "credential": null, "timeouts": { "idle_ms": 2, "total_ms": 9 } });
         assert_eq!(Value::Object(provider), expected);

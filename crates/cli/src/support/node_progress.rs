@@ -9,10 +9,10 @@ use serde_json::Value;
 use std::time::Duration;
 
 /// The polling interval.
-const EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a drain may continue after its deadline has cut requests off. It covers the return of grants, and
 /// a wait for load balancers that is longer than the deadline.
-const SLACK: Duration = Duration::from_secs(120);
+const DEADLINE_GRACE: Duration = Duration::from_secs(120);
 
 /// The state at which [`follow`] returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub(crate) enum Until {
     /// The node has drained.
     Drained,
     /// The node serves or has drained.
-    Rest,
+    Settled,
 }
 
 /// Prints each change of a node's state until the node reaches `until`.
@@ -30,7 +30,7 @@ pub(crate) async fn follow(
     until: Until,
     deadline: Option<Duration>,
 ) -> Result<(), CliError> {
-    let begun = Stopwatch::start();
+    let started = Stopwatch::start();
     let mut last = String::new();
     loop {
         let standing = client.get(&format!("/nodes/{node}")).await?["standing"].take();
@@ -41,51 +41,53 @@ pub(crate) async fn follow(
         }
         match (standing["state"].as_str(), until) {
             (Some("drained"), _) => {
-                tell(&format!("DRAINED {node} in {}. Safe to stop", seconds(begun.elapsed())));
+                tell(&format!("DRAINED {node} in {}. Safe to stop", seconds(started.elapsed())));
                 return Ok(());
             }
-            (Some("serving"), Until::Rest) => return Ok(()),
-            (Some("serving"), Until::Drained) => return Err(CliError::TakenBack { node: node.to_owned() }),
-            (_, Until::Drained | Until::Rest) => {}
+            (Some("serving"), Until::Settled) => return Ok(()),
+            (Some("serving"), Until::Drained) => {
+                return Err(CliError::DrainCancelled { node: node.to_owned() });
+            }
+            (_, Until::Drained | Until::Settled) => {}
         }
-        if deadline.is_some_and(|deadline| begun.elapsed() > deadline + SLACK) {
+        if deadline.is_some_and(|deadline| started.elapsed() > deadline + DEADLINE_GRACE) {
             return Err(CliError::StillDraining { node: node.to_owned(), step: last });
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Waits until a node is out of the table and of Raft's membership.
 pub(crate) async fn until_gone(client: &Client, id: u64, within: Duration) -> Result<(), CliError> {
-    let begun = Stopwatch::start();
+    let started = Stopwatch::start();
     loop {
         let members = client.get("/cluster").await?["members"].take();
-        let is_there = members.as_array().into_iter().flatten().any(|member| member["node"] == id);
-        if !is_there {
+        let is_member = members.as_array().into_iter().flatten().any(|member| member["node"] == id);
+        if !is_member {
             return Ok(());
         }
-        if begun.elapsed() > within {
-            return Err(CliError::NotYet { what: format!("node {id} is still being removed"), within });
+        if started.elapsed() > within {
+            return Err(CliError::StillPending { what: format!("node {id} is still being removed"), within });
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// A timer that measures the time since its start.
 pub(crate) struct Stopwatch {
     clock: SystemClock,
-    begun: MonoTime,
+    started: MonoTime,
 }
 
 impl Stopwatch {
     pub(crate) fn start() -> Self {
         let clock = SystemClock::start();
-        let begun = clock.mono();
-        Self { clock, begun }
+        let started = clock.mono();
+        Self { clock, started }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
-        self.clock.mono().since(self.begun)
+        self.clock.mono().since(self.started)
     }
 }
 

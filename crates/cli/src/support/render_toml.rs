@@ -25,10 +25,8 @@ pub(crate) fn render(config: &Value) -> String {
 fn block(header: &str, object: &Value) -> String {
     let mut fields: Vec<_> = object.as_object().into_iter().flatten().collect();
     fields.sort_by_key(|(name, _)| FIRST.iter().position(|first| first == name).unwrap_or(FIRST.len()));
-    let lines: String = fields
-        .into_iter()
-        .filter_map(|(name, value)| Some(format!("{name} = {}\n", to_toml(value)?)))
-        .collect();
+    let line = |(name, value): (&String, &Value)| Some(format!("{name} = {}\n", to_toml(value)?));
+    let lines: String = fields.into_iter().filter_map(line).collect();
     format!("\n{header}\n{lines}")
 }
 

@@ -14,13 +14,13 @@ const CREATED_KEYS: [(&str, &str); 2] = [
 
 /// Fails if the response says that unreachable nodes may still accept a withdrawn key. `what` describes the
 /// change in the error.
-pub(crate) fn all_know(answer: &Value, what: String) -> Result<(), CliError> {
-    let withdrawn = &answer["withdrawn"];
+pub(crate) fn check_revocation(response: &Value, what: String) -> Result<(), CliError> {
+    let withdrawn = &response["withdrawn"];
     if withdrawn["by"] != "may_go_on" {
         return Ok(());
     }
     let silent = withdrawn["silent_nodes"].as_array().into_iter().flatten();
-    Err(CliError::MayGoOn { what, nodes: silent.map(Value::to_string).collect::<Vec<_>>().join(", ") })
+    Err(CliError::Unconfirmed { what, nodes: silent.map(Value::to_string).collect::<Vec<_>>().join(", ") })
 }
 
 /// Prints a key or an account that has been stopped, and then the keys that it created.

@@ -35,7 +35,7 @@ pub(crate) struct Resolution {
 
 impl Resolution {
     pub(crate) async fn run(self, client: &Client) -> Result<Value, CliError> {
-        if !client.says_why() {
+        if !client.has_reason() {
             return Err(CliError::Usage(
                 "give a reason with -m REASON: it is stored with the resolution".to_owned(),
             ));
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rule_says_what_is_taken_as_spent_and_when() {
+    fn an_auto_resolve_rule_is_parsed_with_its_delay() {
         assert_eq!(rule("never"), Ok(json!({ "rule": "never" })));
         let after_a_day = json!({ "rule": "as_spent", "after_ms": 86_400_000 });
         assert_eq!(rule("as-spent=24h"), Ok(after_a_day));

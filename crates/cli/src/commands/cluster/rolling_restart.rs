@@ -8,7 +8,7 @@ use crate::commands::cluster::status;
 use crate::commands::node::Drain;
 use crate::error::CliError;
 use crate::output::{Output, tell};
-use crate::support::confirm_plan::How;
+use crate::support::confirm_plan::PlanOptions;
 use crate::support::node_progress::Stopwatch;
 use clap::Args;
 use quorate_input::duration;
@@ -16,8 +16,8 @@ use serde_json::Value;
 use std::time::Duration;
 
 /// How long a node may take to be back, caught up and serving.
-const BACK_WITHIN: Duration = Duration::from_secs(300);
-const EVERY: Duration = Duration::from_millis(500);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Args)]
 pub(crate) struct RollingRestart {
@@ -36,14 +36,14 @@ pub(crate) struct RollingRestart {
     #[arg(long, value_parser = duration::millis)]
     deadline: Option<u64>,
     #[command(flatten)]
-    how: How,
+    options: PlanOptions,
 }
 
 impl RollingRestart {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
-        let nodes = self.nodes(&status::look(client).await?.names())?;
+        let nodes = self.nodes(&status::fetch_view(client).await?.names())?;
         tell(&format!("PLAN restart one after the other: {}", nodes.join(", ")));
-        if !self.how.goes_on()? {
+        if !self.options.confirm()? {
             return Ok(());
         }
         for (number, node) in nodes.iter().enumerate() {
@@ -58,18 +58,18 @@ impl RollingRestart {
 
     fn nodes(&self, all: &[String]) -> Result<Vec<String>, CliError> {
         let Some(from) = &self.from else { return Ok(all.to_vec()) };
-        let place = all.iter().position(|node| node == from);
-        place
-            .map(|place| all[place..].to_vec())
+        let index = all.iter().position(|node| node == from);
+        index
+            .map(|index| all[index..].to_vec())
             .ok_or_else(|| CliError::Usage(format!("there is no node {from}")))
     }
 
     async fn restart(&self, client: &Client, output: &Output, node: &str) -> Result<(), CliError> {
-        if let Some(doubt) = status::look(client).await?.doubt() {
-            return Err(CliError::Doubt(doubt));
+        if let Some(problem) = status::fetch_view(client).await?.restart_blocker() {
+            return Err(CliError::Unsafe(problem));
         }
         let before = client.get(&format!("/nodes/{node}")).await?;
-        Drain::surely(client, output, node, self.deadline).await?;
+        Drain::unprompted(client, output, node, self.deadline).await?;
         self.run_hook(&before).await?;
         wait_until_back(client, &before).await
     }
@@ -82,30 +82,30 @@ impl RollingRestart {
         hook.env("QUORATE_ADMIN_ADDRESS", text("admin_address"));
         let ended =
             hook.status().await.map_err(|cause| CliError::Io { what: "run the hook".to_owned(), cause })?;
-        if ended.success() { Ok(()) } else { Err(CliError::Doubt(format!("the hook failed with {ended}"))) }
+        if ended.success() { Ok(()) } else { Err(CliError::Unsafe(format!("the hook failed with {ended}"))) }
     }
 }
 
 /// Waits until the node has restarted, caught up and become ready, and the cluster is healthy.
 async fn wait_until_back(client: &Client, before: &Value) -> Result<(), CliError> {
-    let begun = Stopwatch::start();
-    let mut doubt = "it has not restarted".to_owned();
-    while begun.elapsed() < BACK_WITHIN {
-        match is_back(client, before).await {
+    let started = Stopwatch::start();
+    let mut problem = "it has not restarted".to_owned();
+    while started.elapsed() < RESTART_TIMEOUT {
+        match reason_not_back(client, before).await {
             Ok(None) => {
                 tell("✓ back, caught up, serving");
                 return Ok(());
             }
-            Ok(Some(still)) => doubt = still,
-            Err(error) => doubt = error.to_string(),
+            Ok(Some(still)) => problem = still,
+            Err(error) => problem = error.to_string(),
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    Err(CliError::Doubt(doubt))
+    Err(CliError::Unsafe(problem))
 }
 
 /// Returns the reason that the node is not back yet, or `None` if it is.
-async fn is_back(client: &Client, before: &Value) -> Result<Option<String>, CliError> {
+async fn reason_not_back(client: &Client, before: &Value) -> Result<Option<String>, CliError> {
     let now = client.get(&format!("/nodes/{}", before["id"])).await?;
     if now["starts"].as_u64() <= before["starts"].as_u64() {
         return Ok(Some("it has not restarted".to_owned()));
@@ -117,5 +117,5 @@ async fn is_back(client: &Client, before: &Value) -> Result<Option<String>, CliE
     if !client.is_ready_at(address).await {
         return Ok(Some("it is not ready".to_owned()));
     }
-    Ok(status::look(client).await?.doubt())
+    Ok(status::fetch_view(client).await?.restart_blocker())
 }

@@ -27,9 +27,9 @@ const COLUMNS: &[Column] = &[
 ];
 /// A node counts as up if the leader heard from it this recently, which is a few heartbeats. The leader
 /// itself takes longer to consider a node down.
-const JUST_NOW_MS: u64 = 1_500;
+const RECENT_CONTACT_MS: u64 = 1_500;
 /// The refresh interval of `--watch`.
-const EVERY: Duration = Duration::from_secs(2);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The overall health of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub(crate) enum Verdict {
 }
 
 /// The cluster's state, combined from the responses of its nodes.
-pub(crate) struct Picture {
+pub(crate) struct ClusterView {
     pub(crate) verdict: Verdict,
     sentence: String,
     notes: Vec<String>,
@@ -55,13 +55,13 @@ pub(crate) struct Picture {
 }
 
 /// A problem that a running node reports about itself.
-struct Ailment {
+struct NodeProblem {
     note: String,
     next: &'static str,
 }
 
 impl Verdict {
-    const fn words(self) -> (&'static str, &'static str) {
+    const fn labels(self) -> (&'static str, &'static str) {
         match self {
             Self::Healthy => ("HEALTHY", "healthy"),
             Self::Degraded => ("DEGRADED", "degraded"),
@@ -81,78 +81,76 @@ impl Verdict {
 }
 
 /// Prints the status once, or repeatedly with `--watch`.
-pub(crate) async fn show(client: &Client, output: &Output, again: bool) -> Result<(), CliError> {
+pub(crate) async fn show(client: &Client, output: &Output, watch: bool) -> Result<(), CliError> {
     loop {
-        let picture = match look(client).await {
-            Ok(picture) => picture,
+        let cluster = match fetch_view(client).await {
+            Ok(cluster) => cluster,
             // With `--watch`, keep trying, because the user is waiting for the nodes to return.
-            Err(error @ CliError::NoNode { .. }) if again => {
-                tell(&error.told());
-                tokio::time::sleep(EVERY).await;
+            Err(error @ CliError::NoNode { .. }) if watch => {
+                tell(&error.to_text());
+                tokio::time::sleep(REFRESH_INTERVAL).await;
                 continue;
             }
             Err(error) => return Err(error),
         };
-        picture.show(output);
+        cluster.show(output);
         // Otherwise the error that carries the exit code prints the next step.
-        if (again || picture.verdict == Verdict::Healthy) && !picture.next.is_empty() {
-            tell(&format!("Next: {}", picture.next));
+        if (watch || cluster.verdict == Verdict::Healthy) && !cluster.next.is_empty() {
+            tell(&format!("Next: {}", cluster.next));
         }
-        if !again {
-            let sentence = picture.sentence;
-            return match picture.verdict.exit() {
+        if !watch {
+            let sentence = cluster.sentence;
+            return match cluster.verdict.exit() {
                 0 => Ok(()),
-                exit => Err(CliError::Unwell {
-                    word: picture.verdict.words().1,
+                exit => Err(CliError::Unhealthy {
+                    word: cluster.verdict.labels().1,
                     sentence,
-                    next: picture.next,
+                    next: cluster.next,
                     exit,
                 }),
             };
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(REFRESH_INTERVAL).await;
         tell("");
     }
 }
 
 /// Fetches the node table from one node, and then each node's own status.
-pub(crate) async fn look(client: &Client) -> Result<Picture, CliError> {
+pub(crate) async fn fetch_view(client: &Client) -> Result<ClusterView, CliError> {
     let (first, table) = (client.get("/cluster").await?, client.get("/nodes").await?);
     let nodes = table["items"].as_array().cloned().unwrap_or_default();
     let own = |node: &Value| Some((node["id"].as_u64()?, node["admin_address"].as_str()?.to_owned()));
-    let mut views: BTreeMap<u64, Value> = client.ask_each(nodes.iter().filter_map(own), "/cluster").await;
+    let mut views: BTreeMap<u64, Value> =
+        client.get_from_each(nodes.iter().filter_map(own), "/cluster").await;
     if let Some(id) = first["node"].as_u64() {
         views.entry(id).or_insert(first);
     }
-    Ok(Picture::of(nodes, &views))
+    Ok(ClusterView::of(nodes, &views))
 }
 
-impl Picture {
+impl ClusterView {
     /// Combines the node table, as one node sees it, with each node's own status in `views`.
     fn of(mut nodes: Vec<Value>, views: &BTreeMap<u64, Value>) -> Self {
         let leader = views.values().find(|view| !view["leader"].is_null() && view["lease_left_ms"] != 0);
         let leader = leader.map_or(Value::Null, |view| view["leader"].clone());
         nodes.iter_mut().for_each(|node| complete(node, views, &leader));
-        let voters: Vec<(Presence, String)> = nodes
-            .iter()
-            .filter(|node| node["has_seat"] == true)
-            .map(|node| (presence(node), name(node)))
-            .collect();
+        let voters = nodes.iter().filter(|node| node["has_seat"] == true);
+        let voters: Vec<_> = voters.map(|node| (presence(node), name(node))).collect();
         let strength: Strength = voters.iter().map(|(presence, _)| *presence).collect();
-        let absent = nodes.iter().filter(|node| !is_there(node)).count();
-        let ailments = ailments(&nodes, views);
+        let absent = nodes.iter().filter(|node| !is_up(node)).count();
+        let problems = node_problems(&nodes, views);
         let verdict = if leader.is_null() || !strength.has_quorum() {
             Verdict::NoQuorum
         } else if strength.tolerance() < 1 && nodes.len() > 2 {
             Verdict::Unsafe
-        } else if absent > 0 || !ailments.is_empty() {
+        } else if absent > 0 || !problems.is_empty() {
             Verdict::Degraded
         } else {
             Verdict::Healthy
         };
         let sentence = sentence(verdict, strength, &voters, leader_name(&nodes, &leader).as_deref());
         let mut notes = notes(&nodes, strength);
-        notes.extend(ailments.iter().map(|ailment| ailment.note.clone()));
+        notes.extend(problems.iter().map(|problem| problem.note.clone()));
         let waiting: Vec<_> = views.iter().filter(|(_, view)| view["takes_part"] == false).collect();
         notes.extend(waiting.iter().map(|(id, _)| {
             format!(
@@ -165,16 +163,16 @@ impl Picture {
         if nodes.len() <= 2 && verdict == Verdict::Healthy {
             notes.push("no failure tolerance: it takes three nodes to survive the loss of one".to_owned());
         }
-        let next = match (verdict, ailments.first()) {
-            (Verdict::NoQuorum, _) if !waiting.is_empty() => FOR_MOVED.to_owned(),
-            (Verdict::Degraded | Verdict::Unsafe, Some(ailment)) if absent == 0 => ailment.next.to_owned(),
+        let next = match (verdict, problems.first()) {
+            (Verdict::NoQuorum, _) if !waiting.is_empty() => MOVED_NODES_ADVICE.to_owned(),
+            (Verdict::Degraded | Verdict::Unsafe, Some(problem)) if absent == 0 => problem.next.to_owned(),
             _ => next(verdict, &nodes, strength, &voters),
         };
         Self { verdict, sentence, notes, next, nodes, leader }
     }
 
     fn show(&self, output: &Output) {
-        let (word, code) = self.verdict.words();
+        let (word, code) = self.verdict.labels();
         let whole = json!({
             "verdict": code, "sentence": self.sentence, "leader": self.leader, "nodes": self.nodes,
             "notes": self.notes, "next": self.next,
@@ -185,7 +183,7 @@ impl Picture {
     }
 
     /// Returns the reason that no node can safely be stopped now, if there is one.
-    pub(crate) fn doubt(&self) -> Option<String> {
+    pub(crate) fn restart_blocker(&self) -> Option<String> {
         let unfit = self.nodes.iter().find(|node| node["state"] != "serving");
         match (self.verdict, unfit) {
             (Verdict::Healthy, None) => None,
@@ -194,7 +192,7 @@ impl Picture {
             }
             (verdict, _) => {
                 let notes: String = self.notes.iter().flat_map(|note| ["; ", note]).collect();
-                Some(format!("{}: {}{notes}", verdict.words().0, self.sentence))
+                Some(format!("{}: {}{notes}", verdict.labels().0, self.sentence))
             }
         }
     }
@@ -221,7 +219,7 @@ fn complete(node: &mut Value, views: &BTreeMap<u64, Value>, leader: &Value) {
         None => Value::Null,
     };
     node["seen"] = node["silent_ms"].as_u64().map_or(Value::Null, |silent| json!(ago(silent)));
-    node["state"] = match (is_there(node), node["standing"]["state"].as_str()) {
+    node["state"] = match (is_up(node), node["standing"]["state"].as_str()) {
         (false, _) => json!("down"),
         (true, Some(state)) => json!(state),
         (true, None) => Value::Null,
@@ -242,9 +240,9 @@ pub(crate) fn removed_sessions(view: &Value) -> impl Iterator<Item = String> {
 
 /// Returns whether a node responds, or the leader has just heard from it. Without a leader, only a response
 /// counts.
-fn is_there(node: &Value) -> bool {
-    let is_heard = node["silent_ms"].as_u64().is_some_and(|silent| silent < JUST_NOW_MS);
-    node["is_reachable"] != false && (node["answers"] == true || is_heard)
+fn is_up(node: &Value) -> bool {
+    let has_recent_contact = node["silent_ms"].as_u64().is_some_and(|silent| silent < RECENT_CONTACT_MS);
+    node["is_reachable"] != false && (node["answers"] == true || has_recent_contact)
 }
 
 fn name(node: &Value) -> String {
@@ -328,25 +326,25 @@ fn notes(nodes: &[Value], strength: Strength) -> Vec<String> {
 }
 
 /// Returns the nodes' problems, the worst first: diverged replicas, then unfit machines.
-fn ailments(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<Ailment> {
-    let said = || nodes.iter().filter_map(|node| Some((name(node), views.get(&node["id"].as_u64()?)?)));
-    let differing = said().filter_map(|(own, view)| {
+fn node_problems(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<NodeProblem> {
+    let reports = || nodes.iter().filter_map(|node| Some((name(node), views.get(&node["id"].as_u64()?)?)));
+    let differing = reports().filter_map(|(own, view)| {
         let ids = view["differs_from"].as_array().filter(|ids| !ids.is_empty())?;
         let others: Vec<_> = nodes.iter().filter(|node| ids.contains(&node["id"])).map(name).collect();
-        Some(Ailment {
+        Some(NodeProblem {
             note: format!("REPLICAS_DIFFER the state of {own} has diverged from {}", others.join(", ")),
             next: "stop the node that differs from most others, and keep its directory: docs/operations/corruption.md",
         })
     });
-    let unfit = said().filter_map(|(own, view)| {
+    let unfit = reports().filter_map(|(own, view)| {
         let unfit: Unfit = serde_json::from_value(view["unfit"].clone()).ok()?;
-        Some(Ailment { note: format!("{own}: {unfit}"), next: "quorate doctor" })
+        Some(NodeProblem { note: format!("{own}: {unfit}"), next: "quorate doctor" })
     });
     differing.chain(unfit).collect()
 }
 
 /// The advice for moved nodes that wait for a majority's confirmation while too few other nodes run.
-const FOR_MOVED: &str = "start the missing nodes. If they cannot return, or all directories were moved: \
+const MOVED_NODES_ADVICE: &str = "start the missing nodes. If they cannot return, or all directories were moved: \
                          stop each node that cannot vote, check that its directory is the latest copy and \
                          that no other copy is in use, run quorate recover moved --data-dir DIR, and \
                          start the node again";
@@ -410,25 +408,25 @@ mod tests {
         json!({ "leader": leader, "lease_left_ms": 900, "applied": 12, "requests_under_way": 4, "verdict": "healthy" })
     }
 
-    fn picture(nodes: Vec<Value>, leader: &Value) -> Picture {
+    fn cluster_view(nodes: Vec<Value>, leader: &Value) -> ClusterView {
         let there = nodes.iter().filter(|node| node["is_reachable"] != false);
         let views = there.map(|node| (node["id"].as_u64().unwrap(), view(leader))).collect();
-        Picture::of(nodes, &views)
+        ClusterView::of(nodes, &views)
     }
 
     fn of(voters: u64, down: u64) -> (u8, String) {
         let nodes = (1..=voters).map(|id| node(id, true, &json!(id <= voters - down))).collect();
-        let picture = picture(nodes, &json!(1));
-        (picture.verdict.exit(), picture.sentence)
+        let cluster = cluster_view(nodes, &json!(1));
+        (cluster.verdict.exit(), cluster.sentence)
     }
 
     #[test]
-    fn a_seat_counts_once_its_node_votes() {
+    fn an_assigned_voter_counts_only_once_raft_has_promoted_it() {
         let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &json!(true))).collect();
         nodes[2]["role"] = json!("learner");
-        let picture = picture(nodes, &json!(1));
+        let cluster = cluster_view(nodes, &json!(1));
         let expected = "2/3 voters, no more may fail · missing gw-3 · leader gw-1".to_owned();
-        assert_eq!((picture.verdict.exit(), picture.sentence), (12, expected));
+        assert_eq!((cluster.verdict.exit(), cluster.sentence), (12, expected));
     }
 
     #[test]
@@ -441,33 +439,33 @@ mod tests {
         );
         assert_eq!(of(3, 1).0, 12);
         assert_eq!(of(1, 0), (0, "1/1 voters, no more may fail · leader gw-1".to_owned()));
-        let two = picture(vec![node(1, true, &json!(true)), node(2, false, &json!(true))], &json!(1));
+        let two = cluster_view(vec![node(1, true, &json!(true)), node(2, false, &json!(true))], &json!(1));
         assert_eq!((two.verdict, two.notes.len()), (Verdict::Healthy, 1));
-        let lost = picture(vec![node(1, true, &json!(true)), node(2, false, &json!(false))], &json!(1));
+        let lost = cluster_view(vec![node(1, true, &json!(true)), node(2, false, &json!(false))], &json!(1));
         assert_eq!(lost.verdict, Verdict::Degraded);
     }
 
     #[test]
-    fn without_a_leader_who_answers_is_there() {
+    fn without_a_leader_only_nodes_that_respond_are_up() {
         let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &Value::Null)).collect();
         nodes[0]["role"] = json!("leader");
         let views = BTreeMap::from([(1, view(&Value::Null))]);
-        let picture = Picture::of(nodes, &views);
-        assert_eq!(picture.verdict.exit(), 11);
+        let cluster = ClusterView::of(nodes, &views);
+        assert_eq!(cluster.verdict.exit(), 11);
         assert!(
-            picture.sentence.starts_with("1/3 voters reachable (need 2) · missing gw-2, gw-3"),
+            cluster.sentence.starts_with("1/3 voters reachable (need 2) · missing gw-2, gw-3"),
             "{}",
-            picture.sentence
+            cluster.sentence
         );
-        assert_eq!(picture.nodes[0]["role"], "voter", "nobody leads");
-        assert_eq!(picture.nodes[0]["applied"], 12);
+        assert_eq!(cluster.nodes[0]["role"], "voter", "nobody leads");
+        assert_eq!(cluster.nodes[0]["applied"], 12);
     }
 
     #[test]
     fn a_node_that_is_to_be_replaced_waits_until_the_other_is_there() {
         let mut nodes: Vec<Value> = (1..=4).map(|id| node(id, id < 4, &json!(true))).collect();
         nodes[2]["is_to_be_replaced"] = json!(true);
-        let noted = |nodes: &[Value]| picture(nodes.to_vec(), &json!(1)).notes;
+        let noted = |nodes: &[Value]| cluster_view(nodes.to_vec(), &json!(1)).notes;
         assert_eq!(noted(&nodes), ["gw-3 is waiting for its replacement to join"]);
         nodes[3]["replaces"] = json!(3);
         assert_eq!(noted(&nodes), ["gw-4 will replace gw-3 once it has caught up"]);
@@ -476,19 +474,19 @@ mod tests {
     #[test]
     fn nodes_that_all_run_without_a_leader_do_not_hear_each_other() {
         let nodes = (1..=3).map(|id| node(id, true, &Value::Null)).collect();
-        let picture = picture(nodes, &Value::Null);
-        assert_eq!(picture.verdict.exit(), 11);
-        assert!(picture.next.contains("cluster.seeds"), "{}", picture.next);
+        let cluster = cluster_view(nodes, &Value::Null);
+        assert_eq!(cluster.verdict.exit(), 11);
+        assert!(cluster.next.contains("cluster.seeds"), "{}", cluster.next);
     }
 
     #[test]
-    fn nodes_that_were_all_moved_are_vouched_for() {
+    fn nodes_that_were_all_moved_get_the_advice_to_confirm_the_move() {
         let mut waits = view(&Value::Null);
         waits["takes_part"] = json!(false);
         let nodes = (1..=3).map(|id| node(id, true, &Value::Null)).collect();
-        let picture = Picture::of(nodes, &(1..=3).map(|id| (id, waits.clone())).collect());
-        assert_eq!((picture.verdict.exit(), picture.notes.len()), (11, 3));
-        assert!(picture.next.contains("quorate recover moved --data-dir DIR"), "{}", picture.next);
+        let cluster = ClusterView::of(nodes, &(1..=3).map(|id| (id, waits.clone())).collect());
+        assert_eq!((cluster.verdict.exit(), cluster.notes.len()), (11, 3));
+        assert!(cluster.next.contains("quorate recover moved --data-dir DIR"), "{}", cluster.next);
     }
 
     #[test]
@@ -496,32 +494,32 @@ mod tests {
         let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &json!(true))).collect();
         nodes[2]["standing"] =
             json!({ "state": "draining", "by": "key 1", "reason": "kernel", "sentence": "4 requests left" });
-        let picture = picture(nodes, &json!(1));
-        assert_eq!(picture.notes, ["gw-3 draining by key 1 \"kernel\": 4 requests left"]);
-        assert_eq!((picture.verdict.exit(), picture.next.as_str()), (12, "quorate node watch gw-3"));
-        assert_eq!(picture.sentence, "3/3 voters, no more may fail · leaving gw-3 · leader gw-1");
-        assert!(picture.doubt().is_some());
+        let cluster = cluster_view(nodes, &json!(1));
+        assert_eq!(cluster.notes, ["gw-3 draining by key 1 \"kernel\": 4 requests left"]);
+        assert_eq!((cluster.verdict.exit(), cluster.next.as_str()), (12, "quorate node watch gw-3"));
+        assert_eq!(cluster.sentence, "3/3 voters, no more may fail · leaving gw-3 · leader gw-1");
+        assert!(cluster.restart_blocker().is_some());
     }
 
     #[test]
     fn a_drained_node_is_not_to_be_stopped_once_another_one_is_gone() {
         let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &json!(id < 3))).collect();
         nodes[1]["standing"] = json!({ "state": "drained", "by": "key 1" });
-        let picture = picture(nodes, &json!(1));
-        assert_eq!(picture.notes, ["gw-2 drained by key 1: stopping it would lose the quorum"]);
+        let cluster = cluster_view(nodes, &json!(1));
+        assert_eq!(cluster.notes, ["gw-2 drained by key 1: stopping it would lose the quorum"]);
         assert_eq!(
-            picture.sentence,
+            cluster.sentence,
             "2/3 voters, no more may fail · missing gw-3 · leaving gw-2 · leader gw-1"
         );
-        assert!(picture.next.starts_with("start gw-3"), "{}", picture.next);
+        assert!(cluster.next.starts_with("start gw-3"), "{}", cluster.next);
     }
 
     #[test]
-    fn a_node_that_runs_and_is_not_well_is_named_with_what_to_do() {
-        let with = |field: &str, said: Value| {
+    fn a_node_with_a_problem_is_named_with_advice() {
+        let with = |field: &str, reports: Value| {
             let mut views: BTreeMap<_, _> = (1..=3).map(|id| (id, view(&json!(1)))).collect();
-            views.get_mut(&3).unwrap()[field] = said;
-            Picture::of((1..=3).map(|id| node(id, true, &json!(true))).collect(), &views)
+            views.get_mut(&3).unwrap()[field] = reports;
+            ClusterView::of((1..=3).map(|id| node(id, true, &json!(true))).collect(), &views)
         };
         let differs = with("differs_from", json!([1, 2]));
         assert_eq!(differs.notes, ["REPLICAS_DIFFER the state of gw-3 has diverged from gw-1, gw-2"]);
@@ -529,7 +527,7 @@ mod tests {
         let full = with("unfit", json!("disk"));
         assert_eq!(full.notes, ["gw-3: its disk is almost full"]);
         assert_eq!((full.verdict, full.next.as_str()), (Verdict::Degraded, "quorate doctor"));
-        assert!(full.doubt().unwrap().ends_with("; gw-3: its disk is almost full"));
+        assert!(full.restart_blocker().unwrap().ends_with("; gw-3: its disk is almost full"));
         assert_eq!(with("differs_from", json!([])).verdict, Verdict::Healthy);
     }
 
@@ -537,7 +535,8 @@ mod tests {
     fn each_node_says_how_full_its_disk_is() {
         let views =
             BTreeMap::from([(1, json!({ "leader": 1, "disk": { "used_permille": 223, "fill": "ample" } }))]);
-        let picture = Picture::of(vec![node(1, true, &json!(true)), node(2, false, &json!(true))], &views);
-        assert_eq!([0, 1].map(|at| picture.nodes[at]["disk_used"].clone()), [json!("22 %"), Value::Null]);
+        let cluster =
+            ClusterView::of(vec![node(1, true, &json!(true)), node(2, false, &json!(true))], &views);
+        assert_eq!([0, 1].map(|at| cluster.nodes[at]["disk_used"].clone()), [json!("22 %"), Value::Null]);
     }
 }

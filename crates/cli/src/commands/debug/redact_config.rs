@@ -5,22 +5,23 @@ use quorate_input::{Document, Format};
 use std::path::Path;
 
 /// The tables that hold no secret.
-const OPEN: [&str; 7] = ["node", "cluster", "log", "limits", "disk", "records", "tls"];
+const PUBLIC_TABLES: [&str; 7] = ["node", "cluster", "log", "limits", "disk", "records", "tls"];
 
 /// Returns the tables that hold no secret, followed by the number of entries in each other table.
 pub(super) fn without_secrets(path: &Path, text: &str) -> String {
     let parsed = Document::parse(text, Format::of(path, text)).ok().and_then(|it| to_toml(&it.to_value()));
     let Some(toml::Value::Table(file)) = parsed else { return "# the file cannot be parsed\n".to_owned() };
-    let open: toml::Table = file.iter().filter(|(name, _)| OPEN.contains(&name.as_str())).map(own).collect();
+    let open: toml::Table =
+        file.iter().filter(|(name, _)| PUBLIC_TABLES.contains(&name.as_str())).map(clone_entry).collect();
     let mut shown = toml::to_string(&open).unwrap_or_default();
-    for (name, value) in file.iter().filter(|(name, _)| !OPEN.contains(&name.as_str())) {
+    for (name, value) in file.iter().filter(|(name, _)| !PUBLIC_TABLES.contains(&name.as_str())) {
         let count = value.as_array().map_or(1, Vec::len);
         shown.push_str(&format!("# {name}: {count}\n"));
     }
     shown
 }
 
-fn own((name, value): (&String, &toml::Value)) -> (String, toml::Value) {
+fn clone_entry((name, value): (&String, &toml::Value)) -> (String, toml::Value) {
     (name.clone(), value.clone())
 }
 

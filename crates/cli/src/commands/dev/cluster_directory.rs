@@ -15,10 +15,10 @@ const UNREADY_MS: i64 = 1_500;
 /// Shorter than in production, so that Ctrl-C does not take half a minute.
 const DRAIN_MS: i64 = 5_000;
 /// The tables of the user's configuration file that every node gets.
-const OF_EVERY_NODE: [&str; 3] = ["log", "limits", "egress"];
+const SHARED_TABLES: [&str; 3] = ["log", "limits", "egress"];
 
 /// The paths of a development cluster's files.
-pub(super) struct Layout {
+pub(super) struct ClusterDirectory {
     folder: PathBuf,
 }
 
@@ -30,19 +30,19 @@ pub(super) struct Addresses {
     pub(super) peer: SocketAddr,
 }
 
-impl Layout {
+impl ClusterDirectory {
     /// Creates the folder and the missing configuration files.
     ///
     /// If the user gave a configuration, all files are rewritten from it and keep only their addresses. That
     /// is how its keys and budgets reach the cluster.
-    pub(super) fn prepare(folder: &Path, own: Option<&Table>, nodes: u64) -> Result<Self, CliError> {
+    pub(super) fn prepare(folder: &Path, user_config: Option<&Table>, nodes: u64) -> Result<Self, CliError> {
         fs::create_dir_all(folder).map_err(|cause| io_error("create", folder, cause))?;
         let folder = folder.canonicalize().map_err(|cause| io_error("find", folder, cause))?;
-        let layout = Self { folder };
+        let dir = Self { folder };
         for id in 1..=nodes {
-            layout.prepare_node(id, own)?;
+            dir.prepare_node(id, user_config)?;
         }
-        Ok(layout)
+        Ok(dir)
     }
 
     pub(super) fn folder(&self) -> &Path {
@@ -85,14 +85,14 @@ impl Layout {
     }
 
     /// Saves the first admin key, which the cluster shows only once.
-    pub(super) fn keep_token(&self, token: &str) -> Result<String, CliError> {
+    pub(super) fn save_token(&self, token: &str) -> Result<String, CliError> {
         let path = self.token_file();
         write_private(&path, token).map_err(|cause| io_error("write", &path, cause))?;
         Ok(token.to_owned())
     }
 
     /// Reads the admin key that the first start saved.
-    pub(super) fn kept_token(&self) -> Result<String, CliError> {
+    pub(super) fn saved_token(&self) -> Result<String, CliError> {
         let path = self.token_file();
         let text = fs::read_to_string(&path).map_err(|cause| io_error("read", &path, cause))?;
         Ok(text.trim().to_owned())
@@ -107,15 +107,15 @@ impl Layout {
     }
 
     /// Writes the join token to the file that the joining nodes read.
-    pub(super) fn give_join_token(&self, token: &str) -> Result<(), CliError> {
+    pub(super) fn write_join_token(&self, token: &str) -> Result<(), CliError> {
         let path = self.join_token_file();
         write_private(&path, token).map_err(|cause| io_error("write", &path, cause))
     }
 
-    fn prepare_node(&self, id: u64, own: Option<&Table>) -> Result<(), CliError> {
+    fn prepare_node(&self, id: u64, user_config: Option<&Table>) -> Result<(), CliError> {
         let path = self.config_file(id);
         let is_new = !path.exists();
-        if !is_new && own.is_none() {
+        if !is_new && user_config.is_none() {
             return Ok(());
         }
         let folder = self.node_folder(id);
@@ -126,12 +126,12 @@ impl Layout {
         } else {
             self.addresses(id)?
         };
-        let mut config = own.cloned().unwrap_or_default();
+        let mut config = user_config.cloned().unwrap_or_default();
         // Only the founder creates the objects. The other nodes would log a warning about them.
-        config.retain(|name, _| id == 1 || OF_EVERY_NODE.contains(&name));
+        config.retain(|name, _| id == 1 || SHARED_TABLES.contains(&name));
         config.insert("node".to_owned(), Value::Table(self.node_table(id, addresses)));
         config.insert("cluster".to_owned(), Value::Table(self.cluster_table(id, addresses)));
-        write_at_once(&path, &config.to_string())
+        write_atomically(&path, &config.to_string())
     }
 
     /// Returns the ports of all nodes that have a configuration file, whether or not they run.
@@ -165,7 +165,7 @@ impl Layout {
 }
 
 /// Writes a file atomically.
-pub(super) fn write_at_once(path: &Path, text: &str) -> Result<(), CliError> {
+pub(super) fn write_atomically(path: &Path, text: &str) -> Result<(), CliError> {
     let scratch = path.with_extension("writing");
     let written = write_private(&scratch, text).and_then(|()| fs::rename(&scratch, path));
     written.map_err(|cause| io_error("write", path, cause))
@@ -192,9 +192,9 @@ const PORTS: std::ops::Range<u16> = 10_240..16_000;
 /// The search starts at a random port, so that clusters which start at the same moment rarely collide. It
 /// skips `taken`, because the ports of this cluster's stopped nodes look free.
 fn free_addresses(taken: &BTreeSet<u16>) -> io::Result<Addresses> {
-    let mut drawn = [0; 2];
-    getrandom::fill(&mut drawn).map_err(|cause| io::Error::other(cause.to_string()))?;
-    let start = PORTS.start + u16::from_le_bytes(drawn) % (PORTS.end - PORTS.start);
+    let mut random = [0; 2];
+    getrandom::fill(&mut random).map_err(|cause| io::Error::other(cause.to_string()))?;
+    let start = PORTS.start + u16::from_le_bytes(random) % (PORTS.end - PORTS.start);
     let mut ports = (start..PORTS.end).chain(PORTS.start..start).filter(|port| !taken.contains(port));
     let mut bind = || {
         let free = ports.find_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok());
@@ -221,8 +221,8 @@ mod tests {
     fn the_same_folder_brings_the_same_cluster_back() {
         let folder = tempfile::tempdir().unwrap();
         let addresses = |nodes| {
-            let layout = Layout::prepare(folder.path(), None, nodes).unwrap();
-            (1..=2).map(|id| layout.addresses(id).unwrap()).collect::<Vec<_>>()
+            let dir = ClusterDirectory::prepare(folder.path(), None, nodes).unwrap();
+            (1..=2).map(|id| dir.addresses(id).unwrap()).collect::<Vec<_>>()
         };
         let before = addresses(2);
         assert_eq!(addresses(3), before);
@@ -233,19 +233,19 @@ mod tests {
     fn no_two_nodes_are_given_one_port() {
         let folder = tempfile::tempdir().unwrap();
         // With this many nodes, ports that were chosen independently would collide.
-        Layout::prepare(folder.path(), None, 150).unwrap();
-        let layout = Layout::prepare(folder.path(), None, 300).unwrap();
-        assert_eq!(layout.taken_ports().unwrap().len(), 3 * 300);
+        ClusterDirectory::prepare(folder.path(), None, 150).unwrap();
+        let dir = ClusterDirectory::prepare(folder.path(), None, 300).unwrap();
+        assert_eq!(dir.taken_ports().unwrap().len(), 3 * 300);
     }
 
     #[test]
-    fn a_file_of_ones_own_replaces_the_one_before_but_for_the_addresses() {
+    fn a_new_configuration_replaces_everything_but_the_addresses() {
         let folder = tempfile::tempdir().unwrap();
         let prepared = |text: &str| {
-            let own: Table = text.parse().unwrap();
-            let layout = Layout::prepare(folder.path(), Some(&own), 2).unwrap();
-            let settings = [1, 2].map(|id| quorate_node::Settings::load(&layout.config_file(id)).unwrap());
-            (layout.addresses(1).unwrap(), settings)
+            let user_config: Table = text.parse().unwrap();
+            let dir = ClusterDirectory::prepare(folder.path(), Some(&user_config), 2).unwrap();
+            let settings = [1, 2].map(|id| quorate_node::Settings::load(&dir.config_file(id)).unwrap());
+            (dir.addresses(1).unwrap(), settings)
         };
         let (before, _) = prepared("users = [{ name = \"ann\" }]");
         let (after, [first, second]) =
@@ -256,12 +256,12 @@ mod tests {
     }
 
     #[test]
-    fn every_node_but_the_first_joins_by_a_token_and_the_first_waits_to_be_told() {
+    fn the_first_node_waits_for_init_and_the_others_join_by_token() {
         let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::prepare(folder.path(), None, 2).unwrap();
+        let dir = ClusterDirectory::prepare(folder.path(), None, 2).unwrap();
         let first_start =
-            |id| quorate_node::Settings::load(&layout.config_file(id)).unwrap().cluster.first_start;
+            |id| quorate_node::Settings::load(&dir.config_file(id)).unwrap().cluster.first_start;
         assert_eq!(first_start(1), quorate_node::FirstStart::Wait);
-        assert_eq!(first_start(2), quorate_node::FirstStart::Join(layout.join_token_file()));
+        assert_eq!(first_start(2), quorate_node::FirstStart::Join(dir.join_token_file()));
     }
 }

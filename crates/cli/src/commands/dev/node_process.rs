@@ -1,6 +1,6 @@
 //! One node of a development cluster, which runs as a child process.
 
-use super::cluster_directory::Layout;
+use super::cluster_directory::ClusterDirectory;
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::tell;
@@ -13,13 +13,13 @@ use std::time::Duration;
 use tokio::process::{Child, Command};
 
 /// A machine under load needs this long to start seven nodes.
-pub(super) const START_LIMIT: Duration = Duration::from_secs(90);
-pub(super) const LOOK_AGAIN: Duration = Duration::from_millis(50);
+pub(super) const START_TIMEOUT: Duration = Duration::from_secs(90);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A node that takes longer than this to drain is considered hung.
-const END_LIMIT: Duration = Duration::from_secs(20);
+const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A running node.
-pub(super) struct Member {
+pub(super) struct NodeProcess {
     pub(super) id: u64,
     pub(super) client_url: String,
     pub(super) admin_url: String,
@@ -28,15 +28,15 @@ pub(super) struct Member {
     log: PathBuf,
 }
 
-impl Member {
+impl NodeProcess {
     /// Starts the node's process.
-    pub(super) fn start(layout: &Layout, id: u64) -> Result<Self, CliError> {
+    pub(super) fn start(dir: &ClusterDirectory, id: u64) -> Result<Self, CliError> {
         let failed = |cause| CliError::Io { what: format!("start node {id}"), cause };
-        let addresses = layout.addresses(id)?;
-        let log_file = layout.log_file(id);
+        let addresses = dir.addresses(id)?;
+        let log_file = dir.log_file(id);
         let log = OpenOptions::new().create(true).append(true).open(&log_file).map_err(failed)?;
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
-        command.arg("serve").arg("--config").arg(layout.config_file(id));
+        command.arg("serve").arg("--config").arg(dir.config_file(id));
         command.stdin(Stdio::null()).stdout(log.try_clone().map_err(failed)?).stderr(log).kill_on_drop(true);
         // The node gets its own process group, so that Ctrl-C reaches only this process, which then stops the
         // nodes.
@@ -62,15 +62,15 @@ impl Member {
     }
 
     /// Polls until the condition holds. Fails if the node exits or the start times out.
-    pub(super) async fn until(&mut self, is_so: impl AsyncFn() -> bool) -> Result<(), CliError> {
+    pub(super) async fn wait_until(&mut self, condition: impl AsyncFn() -> bool) -> Result<(), CliError> {
         let mut waited = Duration::ZERO;
-        while !is_so().await {
+        while !condition().await {
             self.check_alive()?;
-            if waited > START_LIMIT {
+            if waited > START_TIMEOUT {
                 return Err(self.failed("did not become ready"));
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
-            waited += LOOK_AGAIN;
+            tokio::time::sleep(POLL_INTERVAL).await;
+            waited += POLL_INTERVAL;
         }
         Ok(())
     }
@@ -85,7 +85,7 @@ impl Member {
     }
 
     /// Sends SIGTERM, unless the node has ended already.
-    pub(super) fn ask_to_stop(&self) {
+    pub(super) fn terminate_process(&self) {
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
         if let Some(pid) = pid {
             // The node may have just exited, and then needs no signal.
@@ -94,8 +94,8 @@ impl Member {
     }
 
     /// Waits for the node to drain and exit, and kills it after a timeout.
-    pub(super) async fn wait_for_end(mut self) {
-        if tokio::time::timeout(END_LIMIT, self.child.wait()).await.is_err() {
+    pub(super) async fn wait_for_exit(mut self) {
+        if tokio::time::timeout(STOP_TIMEOUT, self.child.wait()).await.is_err() {
             tell(&format!(
                 "node {} did not stop in time and is being killed; its log is {}",
                 self.id,
@@ -114,7 +114,7 @@ impl Member {
 }
 
 /// Reports each node that exits, and leaves the others running. Never returns.
-pub(super) async fn note_ends(members: &mut [Member]) {
+pub(super) async fn report_exits(members: &mut [NodeProcess]) {
     let ends = members.iter_mut().map(|member| async {
         if let Ok(status) = member.child.wait().await {
             tell(&format!("node {} exited: {status}", member.id));

@@ -1,7 +1,7 @@
 //! The checks of a cluster. Each node is queried directly, so the checks work without a leader and show which
 //! nodes reach each other.
 
-use super::findings::{Findings, State, up_to};
+use super::findings::{Findings, Severity, severity_of};
 use crate::admin_client::Client;
 use crate::error::CliError;
 use quorate_membership::{AUTHORITY_LEFT_MIN, Presence, SILENT, Strength};
@@ -15,7 +15,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const UNCOVERED_MAX: u64 = 100_000;
 
 /// The responses by node id, without the nodes that did not respond.
-type Answers = BTreeMap<u64, Value>;
+type Responses = BTreeMap<u64, Value>;
 
 /// Queries all nodes, and checks their responses.
 pub(super) async fn examine(client: &Client, findings: &mut Findings) {
@@ -27,48 +27,51 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
             } else {
                 "check that a node is running there, or choose another with --server"
             };
-            findings.add("cluster", (State::Fail, error.to_string()), next);
+            findings.add("cluster", (Severity::Fail, error.to_string()), next);
             return;
         }
     };
     let own = number(&first["node"]);
     let address = |member: &Value| member["admin_address"].as_str().unwrap_or_default().to_owned();
     let others = members(&first).map(|member| (number(&member["node"]), address(member)));
-    let (mut answers, mut silent) = (Answers::new(), Vec::new());
-    for (node, answer) in client.hear_each(others.filter(|(node, _)| *node != own), "/machines").await {
-        match answer {
-            Ok(answer) => drop(answers.insert(node, answer)),
+    let (mut responses, mut silent) = (Responses::new(), Vec::new());
+    for (node, response) in
+        client.try_get_from_each(others.filter(|(node, _)| *node != own), "/machines").await
+    {
+        match response {
+            Ok(response) => drop(responses.insert(node, response)),
             Err(cause) => silent.push(format!("node {node}: {cause}")),
         }
     }
-    answers.insert(own, first.clone());
-    judge(&first, &answers, &silent, findings);
+    responses.insert(own, first.clone());
+    check_responses(&first, &responses, &silent, findings);
 }
 
-fn judge(first: &Value, answers: &Answers, silent: &[String], findings: &mut Findings) {
-    let asked = format!("{} of {} nodes respond", answers.len(), answers.len() + silent.len());
-    let said = if silent.is_empty() { asked } else { format!("{asked}; {}", silent.join("; ")) };
+fn check_responses(first: &Value, responses: &Responses, silent: &[String], findings: &mut Findings) {
+    let asked = format!("{} of {} nodes respond", responses.len(), responses.len() + silent.len());
+    let message = if silent.is_empty() { asked } else { format!("{asked}; {}", silent.join("; ")) };
     findings.add(
         "nodes",
-        (worse_if(!silent.is_empty(), State::Fail), said),
+        (worse_if(!silent.is_empty(), Severity::Fail), message),
         "start them, or correct node.admin_address",
     );
-    quorum(first, answers, findings);
-    matrix(answers, findings);
+    quorum(first, responses, findings);
+    connectivity(responses, findings);
     releases(first, findings);
-    replicas(answers, findings);
-    machines(answers, findings);
+    replicas(responses, findings);
+    machines(responses, findings);
     authority(first, findings);
     certificates(first, findings);
     doubts(first, findings);
-    snapshots(answers, findings);
+    snapshots(responses, findings);
     encryption(&first["encryption"], findings);
-    for (node, answer) in answers {
-        for problem in answer["provider_problems"].as_array().into_iter().flatten().filter_map(Value::as_str)
+    for (node, response) in responses {
+        for problem in
+            response["provider_problems"].as_array().into_iter().flatten().filter_map(Value::as_str)
         {
             findings.add(
                 "providers",
-                (State::Warn, format!("node {node}: {problem}")),
+                (Severity::Warn, format!("node {node}: {problem}")),
                 "give the node that variable or file",
             );
         }
@@ -79,19 +82,22 @@ fn encryption(summary: &Value, findings: &mut Findings) {
     let found = match (summary["key"].as_str(), summary["stored_credentials"].as_u64()) {
         // An older release does not report it.
         (_, None) => return,
-        (Some(key), _) => (State::Ok, format!("stored credentials are encrypted with key {key}")),
-        (None, Some(0)) => (State::Ok, "encryption at rest is off, and no credential is stored".to_owned()),
+        (Some(key), _) => (Severity::Ok, format!("stored credentials are encrypted with key {key}")),
+        (None, Some(0)) => {
+            (Severity::Ok, "encryption at rest is off, and no credential is stored".to_owned())
+        }
         (None, Some(count)) => {
-            (State::Warn, format!("encryption at rest is off; credentials stored in plain text: {count}"))
+            (Severity::Warn, format!("encryption at rest is off; credentials stored in plain text: {count}"))
         }
     };
     findings.add("secrets", found, "set secrets.keys on every node, then run `quorate secrets encrypt`");
 }
 
-fn quorum(first: &Value, answers: &Answers, findings: &mut Findings) {
-    let leaders: BTreeSet<Option<u64>> = answers.values().map(|answer| answer["leader"].as_u64()).collect();
+fn quorum(first: &Value, responses: &Responses, findings: &mut Findings) {
+    let leaders: BTreeSet<Option<u64>> =
+        responses.values().map(|response| response["leader"].as_u64()).collect();
     let presence = |member: &Value| match member["standing"].as_str() {
-        _ if !answers.contains_key(&number(&member["node"])) => Presence::Missing,
+        _ if !responses.contains_key(&number(&member["node"])) => Presence::Missing,
         Some("serving") => Presence::Staying,
         Some(_) | None => Presence::Leaving,
     };
@@ -99,9 +105,9 @@ fn quorum(first: &Value, answers: &Answers, findings: &mut Findings) {
         members(first).filter(|member| member["is_voter"] == true).map(presence).collect();
     let leads = match leaders.iter().next() {
         Some(Some(leader)) if leaders.len() == 1 => {
-            (State::Ok, format!("all nodes agree that node {leader} is the leader"))
+            (Severity::Ok, format!("all nodes agree that node {leader} is the leader"))
         }
-        _ => (State::Fail, "there is no leader, or the nodes disagree about it".to_owned()),
+        _ => (Severity::Fail, "there is no leader, or the nodes disagree about it".to_owned()),
     };
     findings.add(
         "leader",
@@ -110,80 +116,84 @@ fn quorum(first: &Value, answers: &Answers, findings: &mut Findings) {
     );
     findings.add(
         "tolerance",
-        (worse_if(strength.tolerance() < 1, State::Warn), strength.sentence("respond")),
+        (worse_if(strength.tolerance() < 1, Severity::Warn), strength.sentence("respond")),
         "bring back the voters that are missing or drained, or add nodes",
     );
 }
 
 /// Checks that each node has recently heard from every other node.
-fn matrix(answers: &Answers, findings: &mut Findings) {
-    let mut deaf = Vec::new();
-    for (node, answer) in answers {
-        for other in members(answer).filter(|other| number(&other["node"]) != *node) {
+fn connectivity(responses: &Responses, findings: &mut Findings) {
+    let mut unreachable = Vec::new();
+    for (node, response) in responses {
+        for other in members(response).filter(|other| number(&other["node"]) != *node) {
             if other["silent_ms"].as_u64().is_none_or(|silent| silent >= SILENT.millis()) {
-                deaf.push(format!("node {node} has no contact from node {}", number(&other["node"])));
+                unreachable.push(format!("node {node} has no contact from node {}", number(&other["node"])));
             }
         }
     }
-    let said = if deaf.is_empty() { "all nodes can reach each other".to_owned() } else { deaf.join(", ") };
+    let message = if unreachable.is_empty() {
+        "all nodes can reach each other".to_owned()
+    } else {
+        unreachable.join(", ")
+    };
     findings.add(
         "peers",
-        (worse_if(!deaf.is_empty(), State::Fail), said),
+        (worse_if(!unreachable.is_empty(), Severity::Fail), message),
         "check the network between their peer addresses",
     );
 }
 
 fn releases(first: &Value, findings: &mut Findings) {
     let releases: BTreeSet<&str> = members(first).filter_map(|member| member["release"].as_str()).collect();
-    let said = releases.iter().copied().collect::<Vec<_>>().join(", ");
+    let message = releases.iter().copied().collect::<Vec<_>>().join(", ");
     findings.add(
         "releases",
-        (worse_if(releases.len() > 1, State::Warn), said),
+        (worse_if(releases.len() > 1, Severity::Warn), message),
         "finish the upgrade: `quorate upgrade status`",
     );
 }
 
-fn replicas(answers: &Answers, findings: &mut Findings) {
+fn replicas(responses: &Responses, findings: &mut Findings) {
     let differs =
-        |answer: &&Value| answer["differs_from"].as_array().is_some_and(|others| !others.is_empty());
-    let count = answers.values().filter(differs).count();
-    let said = if count == 0 {
+        |response: &&Value| response["differs_from"].as_array().is_some_and(|others| !others.is_empty());
+    let count = responses.values().filter(differs).count();
+    let message = if count == 0 {
         "no replica has diverged".to_owned()
     } else {
         format!("{count} replicas have diverged from others")
     };
     findings.add(
         "replicas",
-        (worse_if(count > 0, State::Fail), said),
+        (worse_if(count > 0, Severity::Fail), message),
         "check `quorate cluster status`, and replace the node that differs from the majority",
     );
 }
 
-fn machines(answers: &Answers, findings: &mut Findings) {
-    for (node, answer) in answers {
-        let skew = answer["clock_skew_ms"].as_i64().map_or(0, i64::unsigned_abs);
-        let state = up_to(skew, SKEW_WARN_MS, SKEW_FAIL_MS);
+fn machines(responses: &Responses, findings: &mut Findings) {
+    for (node, response) in responses {
+        let skew = response["clock_skew_ms"].as_i64().map_or(0, i64::unsigned_abs);
+        let state = severity_of(skew, SKEW_WARN_MS, SKEW_FAIL_MS);
         findings.add(
             "clock",
             (state, format!("node {node}: {skew} ms of skew from the majority")),
             "synchronise its clock, for example with NTP",
         );
-        let fill = answer["disk"]["fill"].as_str().unwrap_or("not checked yet");
-        let used = number(&answer["disk"]["used_permille"]) / 10;
+        let fill = response["disk"]["fill"].as_str().unwrap_or("not checked yet");
+        let used = number(&response["disk"]["used_permille"]) / 10;
         let state = match fill {
-            "read_only" => State::Fail,
-            "filling" | "scarce" => State::Warn,
-            _ => State::Ok,
+            "read_only" => Severity::Fail,
+            "filling" | "scarce" => Severity::Warn,
+            _ => Severity::Ok,
         };
         findings.add(
             "disk",
             (state, format!("node {node}: {used} % used, {fill}")),
             "free space on its disk",
         );
-        if answer["unfit"] == "stall" {
+        if response["unfit"] == "stall" {
             findings.add(
                 "writes",
-                (State::Warn, format!("node {node}: a disk write stalled for seconds")),
+                (Severity::Warn, format!("node {node}: a disk write stalled for seconds")),
                 "check its disk",
             );
         }
@@ -195,22 +205,22 @@ fn certificates(first: &Value, findings: &mut Findings) {
     for member in members(first) {
         let (node, certificate) = (number(&member["node"]), &member["certificate"]);
         let (since, until) = (number(&certificate["since"]), number(&certificate["until"]));
-        let (left, life) = (until.saturating_sub(now), until.saturating_sub(since));
-        let state = if certificate.is_null() || left > life / 4 {
-            State::Ok
+        let (left, lifetime) = (until.saturating_sub(now), until.saturating_sub(since));
+        let state = if certificate.is_null() || left > lifetime / 4 {
+            Severity::Ok
         } else if left > 0 {
-            State::Warn
+            Severity::Warn
         } else {
-            State::Fail
+            Severity::Fail
         };
-        let said = if certificate.is_null() {
+        let message = if certificate.is_null() {
             format!("node {node}: none is known yet")
         } else {
             format!("node {node}: valid for {} more days", left / DAY_MS)
         };
         findings.add(
             "certificate",
-            (state, said),
+            (state, message),
             "check the node's log for why renewal failed; if it has expired, start the node with a join token",
         );
     }
@@ -221,8 +231,8 @@ fn certificates(first: &Value, findings: &mut Findings) {
 fn authority(first: &Value, findings: &mut Findings) {
     let left = number(&first["authority_until_ms"]).saturating_sub(number(&first["time_ms"]));
     let state = match left {
-        0 => State::Fail,
-        _ => worse_if(left < AUTHORITY_LEFT_MIN.millis(), State::Warn),
+        0 => Severity::Fail,
+        _ => worse_if(left < AUTHORITY_LEFT_MIN.millis(), Severity::Warn),
     };
     findings.add(
         "authority",
@@ -233,39 +243,40 @@ fn authority(first: &Value, findings: &mut Findings) {
 
 fn doubts(first: &Value, findings: &mut Findings) {
     let count = number(&first["sessions_in_doubt"]);
-    let said = format!("{count} dead sessions hold unresolved grants");
+    let message = format!("{count} dead sessions hold unresolved grants");
     findings.add(
         "doubts",
-        (worse_if(count > 0, State::Warn), said),
+        (worse_if(count > 0, Severity::Warn), message),
         "`quorate budget explain`, then `quorate budget resolve`",
     );
     for held in crate::commands::cluster::status::removed_sessions(first) {
-        findings.add("removed", (State::Warn, held), "see docs/operations/lost-node.md");
+        findings.add("removed", (Severity::Warn, held), "see docs/operations/lost-node.md");
     }
 }
 
-fn snapshots(answers: &Answers, findings: &mut Findings) {
-    let uncovered =
-        answers.values().map(|answer| number(&answer["applied"]).saturating_sub(number(&answer["snapshot"])));
+fn snapshots(responses: &Responses, findings: &mut Findings) {
+    let uncovered = responses
+        .values()
+        .map(|response| number(&response["applied"]).saturating_sub(number(&response["snapshot"])));
     let most = uncovered.max().unwrap_or(0);
-    let said = format!("at most {most} log entries since the latest snapshot");
+    let message = format!("at most {most} log entries since the latest snapshot");
     findings.add(
         "snapshots",
-        (worse_if(most >= UNCOVERED_MAX, State::Warn), said),
+        (worse_if(most >= UNCOVERED_MAX, Severity::Warn), message),
         "check the node's log for why it takes no snapshots",
     );
 }
 
-fn members(answer: &Value) -> impl Iterator<Item = &Value> {
-    answer["members"].as_array().into_iter().flatten()
+fn members(response: &Value) -> impl Iterator<Item = &Value> {
+    response["members"].as_array().into_iter().flatten()
 }
 
 fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or(0)
 }
 
-const fn worse_if(is_so: bool, state: State) -> State {
-    if is_so { state } else { State::Ok }
+const fn worse_if(condition: bool, state: Severity) -> Severity {
+    if condition { state } else { Severity::Ok }
 }
 
 #[cfg(test)]
@@ -273,7 +284,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn answer(node: u64, silent_of_others: u64) -> Value {
+    fn response(node: u64, silent_of_others: u64) -> Value {
         let member = |other: u64| {
             let silent = (other != node).then_some(silent_of_others);
             json!({
@@ -288,11 +299,12 @@ mod tests {
         })
     }
 
-    fn found(answers: &[Value], silent: &[&str]) -> (State, String) {
+    fn found(responses: &[Value], silent: &[&str]) -> (Severity, String) {
         let mut findings = Findings::default();
-        let by_node = answers.iter().map(|answer| (number(&answer["node"]), answer.clone())).collect();
+        let by_node =
+            responses.iter().map(|response| (number(&response["node"]), response.clone())).collect();
         let silent: Vec<_> = silent.iter().map(|node| (*node).to_owned()).collect();
-        judge(&answers[0], &by_node, &silent, &mut findings);
+        check_responses(&responses[0], &by_node, &silent, &mut findings);
         let bad = findings
             .lines()
             .lines()
@@ -304,13 +316,13 @@ mod tests {
 
     #[test]
     fn a_healthy_cluster_has_no_findings() {
-        assert_eq!(found(&[1, 2, 3].map(|node| answer(node, 400)), &[]), (State::Ok, String::new()));
+        assert_eq!(found(&[1, 2, 3].map(|node| response(node, 400)), &[]), (Severity::Ok, String::new()));
     }
 
     #[test]
-    fn a_node_that_is_gone_is_found_by_its_silence() {
-        let (worst, bad) = found(&[answer(1, 400), answer(2, 9_000)], &["node 3: connection refused"]);
-        assert_eq!(worst, State::Fail);
+    fn an_unreachable_node_is_a_failure() {
+        let (worst, bad) = found(&[response(1, 400), response(2, 9_000)], &["node 3: connection refused"]);
+        assert_eq!(worst, Severity::Fail);
         assert!(bad.contains("2 of 3 nodes respond; node 3: connection refused"), "{bad}");
         assert!(bad.contains("2 of 3 voters respond; 0 more may fail"), "{bad}");
         assert!(
@@ -320,14 +332,14 @@ mod tests {
     }
 
     #[test]
-    fn what_will_be_wrong_soon_is_a_warning() {
-        let mut answers = [1, 2, 3].map(|node| answer(node, 400));
-        answers[0]["members"][2]["standing"] = json!("drained");
-        answers[0]["time_ms"] = json!(80 * DAY_MS);
-        answers[1]["disk"]["fill"] = json!("filling");
-        answers[0]["sessions_in_doubt"] = json!(2);
-        let (worst, bad) = found(&answers, &[]);
-        assert_eq!(worst, State::Warn);
+    fn an_approaching_problem_is_a_warning() {
+        let mut responses = [1, 2, 3].map(|node| response(node, 400));
+        responses[0]["members"][2]["standing"] = json!("drained");
+        responses[0]["time_ms"] = json!(80 * DAY_MS);
+        responses[1]["disk"]["fill"] = json!("filling");
+        responses[0]["sessions_in_doubt"] = json!(2);
+        let (worst, bad) = found(&responses, &[]);
+        assert_eq!(worst, Severity::Warn);
         assert!(
             bad.contains("3 of 3 voters respond, 1 of them about to be stopped; 0 more may fail")
                 && bad.contains("node 1: valid for 10 more days")

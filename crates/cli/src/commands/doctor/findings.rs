@@ -4,13 +4,13 @@ use serde_json::{Value, json};
 
 /// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum State {
+pub(super) enum Severity {
     Ok,
     Warn,
     Fail,
 }
 
-impl State {
+impl Severity {
     pub(super) const fn exit_code(self) -> u8 {
         match self {
             Self::Ok => 0,
@@ -19,7 +19,7 @@ impl State {
         }
     }
 
-    const fn word(self) -> &'static str {
+    const fn label(self) -> &'static str {
         match self {
             Self::Ok => "ok",
             Self::Warn => "warn",
@@ -32,8 +32,8 @@ impl State {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Finding {
     check: &'static str,
-    state: State,
-    said: String,
+    state: Severity,
+    message: String,
     next: &'static str,
 }
 
@@ -42,55 +42,60 @@ struct Finding {
 pub(super) struct Findings(Vec<Finding>);
 
 impl Findings {
-    pub(super) fn ok(&mut self, check: &'static str, said: impl Into<String>) {
-        self.add(check, (State::Ok, said.into()), "");
+    pub(super) fn ok(&mut self, check: &'static str, message: impl Into<String>) {
+        self.add(check, (Severity::Ok, message.into()), "");
     }
 
     /// Adds a finding. The advice in `next` is shown only if the check did not pass.
-    pub(super) fn add(&mut self, check: &'static str, (state, said): (State, String), next: &'static str) {
-        self.0.push(Finding { check, state, said, next });
+    pub(super) fn add(
+        &mut self,
+        check: &'static str,
+        (state, message): (Severity, String),
+        next: &'static str,
+    ) {
+        self.0.push(Finding { check, state, message, next });
     }
 
-    pub(super) fn worst(&self) -> State {
-        self.0.iter().map(|finding| finding.state).max().unwrap_or(State::Ok)
+    pub(super) fn worst(&self) -> Severity {
+        self.0.iter().map(|finding| finding.state).max().unwrap_or(Severity::Ok)
     }
 
     pub(super) fn summary(&self) -> String {
         let count = |state| self.0.iter().filter(|finding| finding.state == state).count();
         format!(
             "checks: {} failed, {} with warnings, {} passed",
-            count(State::Fail),
-            count(State::Warn),
-            count(State::Ok)
+            count(Severity::Fail),
+            count(Severity::Warn),
+            count(Severity::Ok)
         )
     }
 
     pub(super) fn lines(&self) -> String {
         let lines = self.0.iter().map(|finding| {
-            let Finding { check, state, said, next } = finding;
-            let head = format!("{:<5} {check:<13} {said}", state.word());
-            if *state == State::Ok { head } else { format!("{head}\n      {:<13} → {next}", "") }
+            let Finding { check, state, message, next } = finding;
+            let head = format!("{:<5} {check:<13} {message}", state.label());
+            if *state == Severity::Ok { head } else { format!("{head}\n      {:<13} → {next}", "") }
         });
         lines.collect::<Vec<_>>().join("\n")
     }
 
     pub(super) fn json(&self) -> Vec<Value> {
         let shown = |finding: &Finding| {
-            let next = (finding.state != State::Ok).then_some(finding.next);
-            json!({ "check": finding.check, "state": finding.state.word(), "said": finding.said, "next": next })
+            let next = (finding.state != Severity::Ok).then_some(finding.next);
+            json!({ "check": finding.check, "state": finding.state.label(), "said": finding.message, "next": next })
         };
         self.0.iter().map(shown).collect()
     }
 }
 
 /// Returns the severity of a measurement for which lower is better.
-pub(super) fn up_to<N: PartialOrd + Copy>(number: N, warn: N, fail: N) -> State {
+pub(super) fn severity_of<N: PartialOrd + Copy>(number: N, warn: N, fail: N) -> Severity {
     if number >= fail {
-        State::Fail
+        Severity::Fail
     } else if number >= warn {
-        State::Warn
+        Severity::Warn
     } else {
-        State::Ok
+        Severity::Ok
     }
 }
 
@@ -103,9 +108,9 @@ mod tests {
         let mut findings = Findings::default();
         findings.ok("file", "is valid");
         assert_eq!(findings.worst().exit_code(), 0);
-        findings.add("clock", (up_to(300, 250, 2_000), "300 ms".to_owned()), "set it");
+        findings.add("clock", (severity_of(300, 250, 2_000), "300 ms".to_owned()), "set it");
         assert_eq!(findings.worst().exit_code(), 10);
-        findings.add("disk", (up_to(99, 85, 97), "99 %".to_owned()), "make room");
+        findings.add("disk", (severity_of(99, 85, 97), "99 %".to_owned()), "make room");
         assert_eq!(findings.worst().exit_code(), 1);
         assert_eq!(findings.summary(), "checks: 1 failed, 1 with warnings, 1 passed");
         assert_eq!(findings.lines().matches('→').count(), 2);

@@ -1,6 +1,6 @@
 //! The checks of a node's configuration file and its machine. They work whether or not the node runs.
 
-use super::findings::{Findings, State, up_to};
+use super::findings::{Findings, Severity, severity_of};
 use quorate_domain::Clock;
 use quorate_node::{FirstStart, Settings, SystemClock};
 use rustix::fs::statvfs;
@@ -16,8 +16,8 @@ const SYNCS: usize = 50;
 const SLOW_SYNC: Duration = Duration::from_millis(50);
 const BAD_SYNC: Duration = Duration::from_millis(500);
 /// The recommended limit on open files: two for each request, and some for peers and storage.
-const FILES_WELL: u64 = 65_536;
-const FILES_FEW: u64 = 4_096;
+const FILES_RECOMMENDED: u64 = 65_536;
+const FILES_MIN: u64 = 4_096;
 
 /// Checks the configuration file and the machine.
 pub(super) fn examine(config: &Path, findings: &mut Findings) {
@@ -25,36 +25,36 @@ pub(super) fn examine(config: &Path, findings: &mut Findings) {
         Ok(settings) => settings,
         Err(error) => {
             let next = "correct the file; `quorate config validate FILE` checks it again";
-            findings.add("file", (State::Fail, error.to_string().replace('\n', " ")), next);
+            findings.add("file", (Severity::Fail, error.to_string().replace('\n', " ")), next);
             return;
         }
     };
     findings.ok("file", format!("{} is valid", config.display()));
     secrets(config, &settings, findings);
     for problem in settings.beginning.unresolved_credentials() {
-        findings.add("credentials", (State::Warn, problem), "give the node that variable or file");
+        findings.add("credentials", (Severity::Warn, problem), "give the node that variable or file");
     }
     open_files(findings);
     if !settings.data_dir.exists() {
         findings.ok("data", format!("{} will be created", settings.data_dir.display()));
         return;
     }
-    rights(&settings.data_dir, findings);
-    room(&settings, findings);
+    permissions(&settings.data_dir, findings);
+    disk_space(&settings, findings);
     syncs(&settings.data_dir, findings);
 }
 
-fn rights(dir: &Path, findings: &mut Findings) {
+fn permissions(dir: &Path, findings: &mut Findings) {
     match mode(dir) {
         Ok(0) => findings.ok("data", format!("{} is accessible only to its owner", dir.display())),
         Ok(_) => {
-            let said = format!("{} holds secrets and is accessible to other users", dir.display());
-            findings.add("data", (State::Fail, said), "chmod 700 it");
+            let message = format!("{} holds secrets and is accessible to other users", dir.display());
+            findings.add("data", (Severity::Fail, message), "chmod 700 it");
         }
         Err(error) => {
             findings.add(
                 "data",
-                (State::Fail, format!("{}: {error}", dir.display())),
+                (Severity::Fail, format!("{}: {error}", dir.display())),
                 "run this as the user of the node",
             );
         }
@@ -79,12 +79,16 @@ fn secrets(config: &Path, settings: &Settings, findings: &mut Findings) {
         match mode(&file) {
             Ok(0) => findings.ok("secrets", format!("{shown} is accessible only to its owner")),
             Ok(_) => {
-                findings.add("secrets", (State::Warn, format!("{shown} is accessible to other users")), next);
+                findings.add(
+                    "secrets",
+                    (Severity::Warn, format!("{shown} is accessible to other users")),
+                    next,
+                );
             }
             Err(error) => {
                 findings.add(
                     "secrets",
-                    (State::Warn, format!("{shown}: {error}")),
+                    (Severity::Warn, format!("{shown}: {error}")),
                     "make sure that the node can read it",
                 );
             }
@@ -102,19 +106,19 @@ fn open_files(findings: &mut Findings) {
     // A node raises its soft limit to the hard limit.
     let limit = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);
     let state = match limit {
-        FILES_WELL.. => State::Ok,
-        FILES_FEW..FILES_WELL => State::Warn,
-        0..FILES_FEW => State::Fail,
+        FILES_RECOMMENDED.. => Severity::Ok,
+        FILES_MIN..FILES_RECOMMENDED => Severity::Warn,
+        0..FILES_MIN => Severity::Fail,
     };
     let next = "raise the node's limit, for example with systemd's LimitNOFILE=; each request needs two";
     findings.add("open files", (state, format!("this shell's hard limit is {limit}")), next);
 }
 
-fn room(settings: &Settings, findings: &mut Findings) {
+fn disk_space(settings: &Settings, findings: &mut Findings) {
     let found = match statvfs(&settings.data_dir) {
         Ok(found) => found,
         Err(error) => {
-            findings.add("room", (State::Fail, error.to_string()), "check that the disk is mounted");
+            findings.add("room", (Severity::Fail, error.to_string()), "check that the disk is mounted");
             return;
         }
     };
@@ -123,9 +127,9 @@ fn room(settings: &Settings, findings: &mut Findings) {
     let limits = settings.machine;
     let left = found.f_bavail.saturating_mul(found.f_frsize);
     let state = if left > limits.headroom_bytes {
-        State::Ok
+        Severity::Ok
     } else {
-        up_to(percent, u64::from(limits.warn_percent), u64::from(limits.read_only_percent))
+        severity_of(percent, u64::from(limits.warn_percent), u64::from(limits.read_only_percent))
     };
     let left = left >> 20;
     findings.add(
@@ -142,19 +146,19 @@ fn syncs(dir: &Path, findings: &mut Findings) {
     let removed = std::fs::remove_file(&path);
     match measured.and_then(|slowest| removed.map(|()| slowest)) {
         Ok(slowest) => {
-            let state = up_to(slowest, SLOW_SYNC, BAD_SYNC);
-            let said = format!(
+            let state = severity_of(slowest, SLOW_SYNC, BAD_SYNC);
+            let message = format!(
                 "the slowest of {SYNCS} writes of 4 KiB took {:.1} ms",
                 slowest.as_secs_f64() * 1_000.0
             );
             findings.add(
                 "fsync",
-                (state, said),
+                (state, message),
                 "give the node a disk of its own, or a faster one: every change waits for it",
             );
         }
         Err(error) => {
-            findings.add("fsync", (State::Fail, error.to_string()), "run this as the user of the node");
+            findings.add("fsync", (Severity::Fail, error.to_string()), "run this as the user of the node");
         }
     }
 }
@@ -165,10 +169,10 @@ fn measure(path: &Path) -> io::Result<Duration> {
     let mut file = std::fs::File::create(path)?;
     let mut slowest = Duration::ZERO;
     for _ in 0..SYNCS {
-        let begun = clock.mono();
+        let started = clock.mono();
         file.write_all(&BLOCK)?;
         file.sync_data()?;
-        slowest = slowest.max(clock.mono().since(begun));
+        slowest = slowest.max(clock.mono().since(started));
     }
     Ok(slowest)
 }
@@ -178,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_that_values_come_from_are_found() {
+    fn file_references_are_found() {
         let text = "a = \"${file:/run/a}\"\nb = \"Bearer ${file:/run/b} ${env:C}\"";
         assert_eq!(named_files(text), ["/run/a", "/run/b"].map(PathBuf::from));
     }

@@ -2,7 +2,8 @@
 
 use crate::error::CliError;
 use crate::output::{Output, printable, tell};
-use crate::support::{read_input_file, render_toml};
+use crate::read_input_file;
+use crate::support::render_toml;
 use quorate_input::{Document, Format};
 use quorate_litellm::Verdict;
 use quorate_node::{ConfigFile, environment};
@@ -51,11 +52,8 @@ pub(super) fn read(file: &Path) -> Result<Value, CliError> {
         let value = Document::parse(&read_input_file::read(path)?, Format::Yaml)
             .map_err(|cause| read_input_file::malformed(path, &cause))?
             .to_value();
-        value
-            .as_object()
-            .cloned()
-            .filter(|it| !it.is_empty())
-            .ok_or_else(|| read_input_file::malformed(path, "it has no settings of LiteLLM"))
+        let settings = value.as_object().cloned().filter(|it| !it.is_empty());
+        settings.ok_or_else(|| read_input_file::malformed(path, "it has no settings of LiteLLM"))
     };
     let mut config = parse(file)?;
     let included = serde_json::from_value::<Vec<String>>(config.remove("include").unwrap_or(json!([])));

@@ -5,7 +5,7 @@ use crate::admin_client::Client;
 use crate::commands::apply_and_export;
 use crate::error::CliError;
 use crate::output::{Output, cell, printable, tell};
-use crate::support::revocation_output::all_know;
+use crate::support::revocation_output::check_revocation;
 use clap::Args;
 use quorate_domain::Clock;
 use quorate_litellm::Report;
@@ -92,7 +92,7 @@ async fn write(client: &Client, documents: &[Value], overwrite: bool) -> Result<
         let done = apply_and_export::send(client, &format!("keep_existing={}", !overwrite), document)
             .await
             .inspect_err(stopped)?;
-        all_know(&done, "a blocked key is disabled".to_owned()).inspect_err(stopped)?;
+        check_revocation(&done, "a blocked key is disabled".to_owned()).inspect_err(stopped)?;
         n_changes += count(&[done], "changes");
         if index % 10 == 9 || index + 1 == documents.len() {
             tell(&format!("imported {} of {} objects", objects(&documents[..=index]), objects(documents)));
@@ -113,10 +113,9 @@ async fn names(client: &Client, path: &str) -> Result<BTreeSet<String>, CliError
 /// Prints each note once, with the first objects that it is about.
 fn summarise(report: &Report) {
     let mut by_note = BTreeMap::<_, Vec<_>>::new();
-    report
-        .0
-        .iter()
-        .for_each(|it| by_note.entry((it.verdict, &it.note)).or_default().push(it.setting.as_str()));
+    for it in &report.0 {
+        by_note.entry((it.verdict, &it.note)).or_default().push(it.setting.as_str());
+    }
     for ((verdict, note), objects) in by_note {
         let (first, rest) = objects.split_at(objects.len().min(EXAMPLES_MAX));
         let more = if rest.is_empty() {

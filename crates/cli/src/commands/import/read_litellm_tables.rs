@@ -1,9 +1,9 @@
 //! Reads LiteLLM's tables, from its API or from exported files.
 
-use crate::admin_client::innermost;
+use crate::admin_client::root_cause;
 use crate::error::CliError;
 use crate::output::tell;
-use crate::support::read_input_file;
+use crate::read_input_file;
 use quorate_litellm::tenants::Tables;
 use quorate_node::environment;
 use serde_json::Value;
@@ -52,7 +52,7 @@ async fn fetch(url: &str, http: &reqwest::Client, tables: &mut Tables) -> Result
                 http.get(format!("{url}{path}page={page}")).bearer_auth(key.trim()).timeout(TIMEOUT);
             let bytes = async { request.send().await?.error_for_status()?.bytes().await }
                 .await
-                .map_err(|error| innermost(&error))?;
+                .map_err(|error| root_cause(&error))?;
             let mut body: Value =
                 serde_json::from_slice(&bytes).map_err(|_| format!("the list of {field} is not JSON"))?;
             let count = body["total_count"].as_u64().or(body["total"].as_u64());

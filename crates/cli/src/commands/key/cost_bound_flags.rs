@@ -1,6 +1,6 @@
 //! The flags of `quorate key create` and `quorate key set` for the key's `bounds`.
 
-use crate::support::crud_subcommands::Parts;
+use crate::support::crud_subcommands::FieldMap;
 use clap::Args;
 use serde_json::Value;
 use std::num::{NonZeroU64, ParseIntError};
@@ -42,12 +42,12 @@ pub(super) struct BoundFlags {
 }
 
 impl BoundFlags {
-    pub(super) fn given(&self) -> Parts {
-        let allowance = Parts::default()
+    pub(super) fn given(&self) -> FieldMap {
+        let allowance = FieldMap::default()
             .with("usd", self.allowance_usd.clone())
             .with("tokens", self.allowance_tokens.clone());
-        Parts::default()
-            .within("allowance", allowance)
+        FieldMap::default()
+            .nested("allowance", allowance)
             .with("unknown_fields", self.unknown_fields.clone())
             .with("hosted_tool_calls", self.hosted_tool_calls.clone())
             .with("hosted_tool_result_tokens", self.hosted_tool_result_tokens.clone())

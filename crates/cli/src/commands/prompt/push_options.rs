@@ -1,8 +1,8 @@
 //! The content of a new version of a prompt, from flags and files.
 
 use crate::error::CliError;
-use crate::support::crud_subcommands::{Parts, name_and_value, overlay};
-use crate::support::read_input_file;
+use crate::read_input_file;
+use crate::support::crud_subcommands::{FieldMap, name_and_value, overlay};
 use clap::{ArgGroup, Args};
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
@@ -56,7 +56,7 @@ impl Draft {
         };
         let defaults: Map<_, _> =
             self.default.iter().map(|(name, value)| (name.clone(), json!(value))).collect();
-        let flags = Parts::default()
+        let flags = FieldMap::default()
             .with("defaults", (!defaults.is_empty()).then_some(defaults))
             .with("model", self.model.clone())
             .with("labels", (!self.label.is_empty()).then(|| self.label.clone()))

@@ -4,7 +4,7 @@ use crate::admin_client::Client;
 use crate::commands::init::KEY_FILE;
 use crate::error::CliError;
 use crate::output::{Output, cell};
-use crate::support::read_input_file;
+use crate::read_input_file;
 use quorate_node::Settings;
 use serde_json::{Value, json};
 use std::io::IsTerminal;
