@@ -3,8 +3,7 @@
 
 use crate::bootstrap::await_init_or_join::{SetupCall, SetupCalls};
 use crate::bootstrap::create_cluster::Founder;
-use crate::data_dir::copy_detection::DirLocation;
-use crate::data_dir::rejection_marker;
+use crate::data_dir::{copy_detection::DirLocation, rejection_marker};
 use crate::security::bootstrap_secret;
 use crate::startup_errors::TokenFileError;
 use crate::{FirstStart, Settings, exit_advice};
@@ -59,12 +58,12 @@ impl Bootstrap<'_> {
             FirstStart::Wait => Start::Resume,
         };
         let founds = first == Start::Found;
-        let place = Identity::load(&self.settings.data_dir)?.and_then(|identity| identity.place);
-        let is_new = place.is_none();
+        let cluster = Identity::load(&self.settings.data_dir)?.and_then(|identity| identity.place);
+        let is_new = cluster.is_none();
         let new_location = self.detect_copy(is_new).await?;
         match self.start_replica(first, new_location.is_some()).await {
             Ok((replica, runner)) => {
-                let is_founder = place.map_or(founds, |place| place.founder);
+                let is_founder = cluster.map_or(founds, |cluster| cluster.founder);
                 let founder = is_founder.then_some(Founder::Unattended);
                 Ok(Some(Member { replica, runner, founder, is_new, new_location }))
             }

@@ -85,11 +85,8 @@ impl InitialState {
 
     /// Returns all budgets, those of imported keys included.
     pub(crate) fn budgets_in(&self, catalog: &Catalog) -> Vec<Wanted> {
-        self.budgets
-            .iter()
-            .cloned()
-            .chain(self.imported_in(catalog).flat_map(|key| key.budgets).map(Wanted::from))
-            .collect()
+        let imported = self.imported_in(catalog).flat_map(|key| key.budgets).map(Wanted::from);
+        self.budgets.iter().cloned().chain(imported).collect()
     }
 
     /// Describes each reference of a provider that has no value in this process.

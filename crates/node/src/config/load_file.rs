@@ -148,9 +148,8 @@ impl ConfigFile {
         let mut objects: Value =
             OBJECT_TABLES.iter().filter_map(|name| Some((*name, self.tables.get(*name)?.clone()))).collect();
         let mut more = Vec::new();
-        for (index, key) in
-            objects.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten().enumerate()
-        {
+        let keys = objects.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten();
+        for (index, key) in keys.enumerate() {
             match key["secret"].as_str().map(secret_reference::resolve) {
                 Some(Ok(secret)) => key["secret"] = json!(secret.expose()),
                 Some(Err(cause)) => more.push(format!("keys[{index}].secret: {cause}")),

@@ -116,10 +116,8 @@ impl SsoTable {
 
     fn check_rules(&self, problems: &mut Problems) {
         let is_at = |start: &&str| {
-            self.issuer
-                .as_str()
-                .strip_prefix(start)
-                .is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/']))
+            let rest = self.issuer.as_str().strip_prefix(start);
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/']))
         };
         let is_protected =
             ["https", "http://localhost", "http://127.0.0.1", "http://[::1]"].iter().any(is_at);
@@ -152,19 +150,15 @@ impl SsoTable {
             ),
             ("sso.roles", !self.roles.is_empty(), "is empty, so nobody would have access"),
         ];
-        rules
-            .into_iter()
-            .filter(|(_, holds, _)| !holds)
-            .for_each(|(path, _, problem)| problems.add(path, problem));
+        for (path, _, problem) in rules.into_iter().filter(|(_, holds, _)| !holds) {
+            problems.add(path, problem);
+        }
         for (number, mapping) in self.roles.iter().enumerate() {
             let has_tenant = mapping.team.is_some() || mapping.organisation.is_some();
+            let is_malformed = |it: &String| !it.contains('.') || it.contains(['*', ',', '/']);
             let checked = if mapping.role == Role::Admin && has_tenant {
                 Err("the role admin covers the cluster: use team_admin or org_admin".to_owned())
-            } else if mapping
-                .domain
-                .as_ref()
-                .is_some_and(|it| !it.contains('.') || it.contains(['*', ',', '/']))
-            {
+            } else if mapping.domain.as_ref().is_some_and(is_malformed) {
                 Err("domain must be one domain, such as example.com".to_owned())
             } else if mapping.role == Role::Scim {
                 Err("the role scim is only for keys".to_owned())

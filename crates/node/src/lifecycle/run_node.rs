@@ -1,5 +1,8 @@
 //! Runs a node: binds its ports, becomes a member, starts its services, serves, and shuts down in order.
 
+use super::open_listeners::{self, ADMIN_GRACE, spawn_server};
+use super::operator_drain::{DrainOutcome, OperatorDrain};
+use super::stop_signals::StopSignal;
 use crate::background::record_store_and_exporters::RunningRecords;
 use crate::background::{check_and_deliver_alerts, log_time_ticker};
 use crate::bootstrap::await_init_or_join::SetupCalls;
@@ -9,9 +12,6 @@ use crate::data_dir::copy_detection::{self, DirLocation};
 use crate::data_dir::write_watchdog::{Watchdog, WatchedDatabase};
 use crate::data_dir::{ballast_file, rejection_marker};
 use crate::gateway_consensus_adapter::{JournalAdapter, ReplicaAdapter};
-use crate::lifecycle::open_listeners::{self, ADMIN_GRACE, spawn_server};
-use crate::lifecycle::operator_drain::{DrainOutcome, OperatorDrain};
-use crate::lifecycle::stop_signals::StopSignal;
 use crate::security::bootstrap_secret;
 use crate::security::encryption_at_rest::Encryption;
 use crate::tasks::{ClientThreads, OnEnd, TaskExit, Tasks};
