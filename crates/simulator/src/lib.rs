@@ -13,7 +13,7 @@
 //! | `oracles` | True spending, and the checks that compare the ledger with it |
 //! | `plans` | The input of a run, and its generation from a seed |
 //! | `coverage_states` | The states that a campaign must reach |
-//! | `harness` | Campaigns, coverage and shrinking, shared with the cluster simulator |
+//! | `harness` | The command line, campaigns, coverage and shrinking, shared with the cluster simulator |
 
 mod checkers;
 mod coverage_states;
@@ -30,6 +30,7 @@ pub use coverage_states::Reached;
 pub use deprecated_rust_aliases::{
     Listed, Making, Measured, Overspending, Rates, Reserved, SHRINKS_FOR, What,
 };
+pub use harness::command_line::{CommandResult, Simulator, print_verdict, run_command_line};
 pub use harness::failing_run_report::{CAMPAIGN_SHRINK_LIMIT, FailingRun, shrink_within};
 pub use harness::plan_shrinking::{Shrinkable, Shrunk};
 pub use harness::seed_campaign::{Campaign, Counts, Findings, Outcome, Verdict, Violation};

@@ -59,7 +59,7 @@ impl AddAssign for Counts {
 }
 
 /// A range of seeds, and the way to run them.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Campaign {
     /// The first seed.
     pub start: u64,
