@@ -16,11 +16,11 @@ const REPORT_BATCH: usize = 2_000;
 /// A node's overspend, by budget.
 #[derive(Debug, Default)]
 pub struct Overdrafts {
-    drafts: Mutex<BTreeMap<BudgetId, Totals>>,
+    drafts: Mutex<BTreeMap<BudgetId, Overdraft>>,
 }
 
 #[derive(Debug, Default)]
-struct Totals {
+struct Overdraft {
     /// The amount settled.
     settled: Amount,
     /// The most that requests in flight may add.
@@ -34,7 +34,7 @@ struct Totals {
     durable_entries: u64,
 }
 
-impl Totals {
+impl Overdraft {
     fn bound(&self) -> Amount {
         self.settled.saturating_add(self.in_flight)
     }
@@ -69,15 +69,15 @@ impl Entry {
 #[derive(Debug)]
 pub(crate) struct Overdrawn {
     entry: Entry,
-    unit: Unit,
-    amount: Amount,
+    pub(crate) unit: Unit,
+    pub(crate) amount: Amount,
 }
 
 impl Overdrafts {
     /// Restores the totals from the journal. Each bound counts as spent in full.
     pub fn restored(journalled: impl IntoIterator<Item = (BudgetId, Amount)>) -> Self {
         let draft =
-            |(budget, bound)| (budget, Totals { settled: bound, durable: bound, ..Totals::default() });
+            |(budget, bound)| (budget, Overdraft { settled: bound, durable: bound, ..Overdraft::default() });
         Self { drafts: Mutex::new(journalled.into_iter().map(draft).collect()) }
     }
 
@@ -112,7 +112,7 @@ impl Overdrafts {
         Entry { drafts: Arc::clone(self), budget, number }
     }
 
-    fn enter(&self, budget: BudgetId, add: impl FnOnce(&mut Totals)) -> u64 {
+    fn enter(&self, budget: BudgetId, add: impl FnOnce(&mut Overdraft)) -> u64 {
         let mut drafts = self.drafts.lock();
         let draft = drafts.entry(budget).or_default();
         add(draft);
@@ -124,7 +124,8 @@ impl Overdrafts {
     #[must_use]
     pub fn marks(&self) -> Vec<OverspendMark> {
         let drafts = self.drafts.lock();
-        let is_due = |draft: &Totals| draft.entries > draft.durable_entries || draft.durable != draft.bound();
+        let is_due =
+            |draft: &Overdraft| draft.entries > draft.durable_entries || draft.durable != draft.bound();
         let due = drafts.iter().filter(|(_, draft)| is_due(draft));
         due.map(|(budget, draft)| OverspendMark {
             budget: *budget,
@@ -167,19 +168,11 @@ impl Overdrawn {
         self.entry.is_durable()
     }
 
-    pub(crate) const fn unit(&self) -> Unit {
-        self.unit
-    }
-
-    pub(crate) const fn amount(&self) -> Amount {
-        self.amount
-    }
-
     /// Settles the actual cost. If that exceeds the bound, returns an entry that must be journalled before
     /// the response ends.
     pub(crate) fn settle(self, spent: Amount) -> Option<Entry> {
         let Self { entry, amount, .. } = self;
-        let settle = |draft: &mut Totals| {
+        let settle = |draft: &mut Overdraft| {
             draft.in_flight = draft.in_flight.saturating_sub(amount);
             draft.settled = draft.settled.saturating_add(spent);
         };
@@ -191,7 +184,7 @@ impl Overdrawn {
     pub(crate) fn shrink(&mut self, bound: Amount) {
         let beyond = self.amount.saturating_sub(bound);
         self.amount = self.amount.saturating_sub(beyond);
-        let less = |draft: &mut Totals| draft.in_flight = draft.in_flight.saturating_sub(beyond);
+        let less = |draft: &mut Overdraft| draft.in_flight = draft.in_flight.saturating_sub(beyond);
         self.entry.drafts.drafts.lock().get_mut(&self.entry.budget).into_iter().for_each(less);
     }
 }

@@ -107,7 +107,7 @@ impl Reservation {
 
     /// Charges the actual cost and releases the rest. Any cost above the reservation is overrun.
     pub fn settle(mut self, spent: &Cost) -> Overrun {
-        self.end(|part| spent.to_charge(part.unit), |part| spent.to_charge(part.unit()))
+        self.end(|part| spent.to_charge(part.unit), |part| spent.to_charge(part.unit))
     }
 
     /// Charges the most that the request can have cost, for when the actual cost is unknown.
@@ -117,7 +117,7 @@ impl Reservation {
 
     fn settle_in_full(&mut self) -> Overrun {
         self.mark_assumed();
-        self.end(|part| part.full, Overdrawn::amount)
+        self.end(|part| part.full, |part| part.amount)
     }
 
     /// Settles every part with the charge that these functions return.
@@ -197,7 +197,7 @@ impl Reservation {
             part.full = part.full.min(bound.to_reserve(part.unit));
         }
         for part in &mut self.overdrawn {
-            part.shrink(bound.to_reserve(part.unit()));
+            part.shrink(bound.to_reserve(part.unit));
         }
         self.update_tally();
     }

@@ -197,7 +197,9 @@ impl Wallet {
     pub fn give_back_all(&self) {
         self.give_back_next();
         self.collect_activated();
-        for account in self.open_accounts() {
+        let mut open = Vec::new();
+        self.each_slot(|slot| open.extend(slot.open.clone()));
+        for account in open {
             account.end();
             if account.wants_mark() {
                 // Lower the journal's watermark too. If the return is never reported, the ledger charges up
@@ -217,12 +219,6 @@ impl Wallet {
         let mut accounts = Vec::new();
         self.each_slot(|slot| accounts.extend(slot.open.iter().chain(&slot.next).cloned()));
         accounts.extend(self.retired.lock().values().cloned());
-        accounts
-    }
-
-    fn open_accounts(&self) -> Vec<Arc<Account>> {
-        let mut accounts = Vec::new();
-        self.each_slot(|slot| accounts.extend(slot.open.clone()));
         accounts
     }
 

@@ -171,10 +171,10 @@ impl Wallet {
     }
 
     /// Returns whether the wallet has moved past the window of a response.
-    pub(crate) fn has_rolled_past(&self, budget: BudgetId, acknowledged: Window) -> bool {
-        self.observe_log_time(acknowledged.id.start());
+    pub(crate) fn has_rolled_past(&self, budget: BudgetId, granted: Window) -> bool {
+        self.observe_log_time(granted.id.start());
         self.roll_window(budget);
-        self.account(budget).is_some_and(|open| open.window().id > acknowledged.id)
+        self.account(budget).is_some_and(|open| open.window().id > granted.id)
     }
 
     /// Rolls a batch of the windows that have begun. If the batch is full, budgets in central mode go first,

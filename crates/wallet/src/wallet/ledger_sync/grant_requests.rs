@@ -52,7 +52,7 @@ impl QueueRequester<'_> {
             return None;
         }
         let account = self.wallet.account(budget);
-        let bucket = self.bucket(budget);
+        let bucket = self.ledger.budget(budget).filter(|budget| budget.spec().kind.refill().is_some());
         let last_poll = state.rate_limit_polls.get(&budget).copied();
         let entries = self.entries(account.as_deref(), budget);
         let urgency = self.urgency(state, budget, &entries);
@@ -80,10 +80,6 @@ impl QueueRequester<'_> {
         };
         let window = account.map(|account| account.window().id);
         Some(Ask { budget, window, places: entries, want, urgency })
-    }
-
-    fn bucket(&self, budget: BudgetId) -> Option<&Budget> {
-        self.ledger.budget(budget).filter(|budget| budget.spec().kind.refill().is_some())
     }
 
     /// Returns whether the first entry's shortfall should have refilled by now.
