@@ -1,22 +1,17 @@
-//! Wrong versions of buckets: of what leaks, from when on, and of when a bucket can be said to be empty (I12, G2).
+//! Mutations of rate limits: the amount and start of a refill (I12), and the conditions for a denial (G2).
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const ACCOUNT: &str = "crates/ledger/src/account.rs";
-const BUCKET: &str = "crates/ledger/src/bucket.rs";
-const BUDGET: &str = "crates/ledger/src/budget.rs";
-const LEDGER: &str = "crates/ledger/src/ledger.rs";
-const RESOLVE: &str = "crates/ledger/src/ledger/resolve.rs";
-const PROSPECT: &str = "crates/ledger/src/prospect.rs";
-const LINE: &str = "crates/wallet/src/line.rs";
-const VERDICT: &str = "crates/wallet/src/verdict.rs";
+const RATE_LIMIT_REFILL: &str = "crates/ledger/src/budget/rate_limit_refill.rs";
+const GRANT_AND_REPORT: &str = "crates/ledger/src/ledger/grant_and_report.rs";
+const DENY_REQUESTS: &str = "crates/wallet/src/wallet/deny_requests.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "time-is-saved-up",
-        why: "what was not spent does not leak: a bucket that is full stays as it is",
+        why: "only spending refills, so a full rate limit must not gain capacity",
         edits: &[Edit {
-            file: BUCKET,
+            file: RATE_LIMIT_REFILL,
             right: ".min(most).max(before)",
             wrong: ".min(most.max(u128::MAX)).max(before)",
         }],
@@ -24,25 +19,29 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "time-counts-twice",
-        why: "what has leaked up to an entry leaks no second time at the next one",
-        edits: &[Edit { file: BUCKET, right: "as_of: self.as_of.max(at),", wrong: "as_of: self.as_of," }],
+        why: "the time before one entry must not refill again at the next",
+        edits: &[Edit {
+            file: RATE_LIMIT_REFILL,
+            right: "as_of: self.as_of.max(at),",
+            wrong: "as_of: self.as_of,",
+        }],
         breaks: &["I12"],
     },
     Mutation {
         name: "leaks-what-an-entry-tells",
-        why: "what an entry tells has leaked nothing before it: nobody knew of it",
+        why: "spending must not refill before the entry that reports it",
         edits: &[Edit {
-            file: LEDGER,
-            right: "        self.leak(budget);\n        let recorded =\n            self.with_account(budget, window, |account, terms| account.record(session, report, terms));\n",
-            wrong: "        let recorded =\n            self.with_account(budget, window, |account, terms| account.record(session, report, terms));\n        self.leak(budget);\n",
+            file: GRANT_AND_REPORT,
+            right: "        self.apply_refill(budget);\n        let recorded =\n            self.with_account(budget, window, |account, terms| account.record_report(session, report, terms));\n",
+            wrong: "        let recorded =\n            self.with_account(budget, window, |account, terms| account.record_report(session, report, terms));\n        self.apply_refill(budget);\n",
         }],
         breaks: &["I12"],
     },
     Mutation {
         name: "bucket-kept-for-ever",
-        why: "what a node holds that was declared dead leaks one refill later, and may not be spent after that",
+        why: "a dead session's grant refills after one period, so it must have lapsed by then",
         edits: &[Edit {
-            file: LEDGER,
+            file: GRANT_AND_REPORT,
             right: "until_end.or_else(|| refill.map(Refill::half))",
             wrong: "until_end.or_else(|| refill.map(Refill::half).filter(|_| false))",
         }],
@@ -50,9 +49,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "debt-is-forgiven",
-        why: "what requests used beyond their estimates must leak before anything is granted",
+        why: "usage above estimates must refill before anything is granted",
         edits: &[Edit {
-            file: ACCOUNT,
+            file: "crates/ledger/src/account.rs",
             right: "limit.saturating_sub(self.committed).saturating_sub(self.beyond_grants())",
             wrong: "limit.saturating_sub(self.committed)",
         }],
@@ -60,15 +59,15 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "doubt-leaks-at-once",
-        why: "a session that is declared dead may be alive, and spend what it holds as long as that is good",
+        why: "a session that is declared dead may still spend its grant until that lapses",
         edits: &[
             Edit {
-                file: BUDGET,
+                file: "crates/ledger/src/budget/spec.rs",
                 right: "AutoResolve::AsSpent { after: refill.span() }",
-                wrong: "AutoResolve::AsSpent { after: if refill.span().millis() > 0 { Span::from_millis(0) } else { refill.span() } }",
+                wrong: "AutoResolve::AsSpent { after: if refill.span().millis() > 0 { quorate_domain::Span::from_millis(0) } else { refill.span() } }",
             },
             Edit {
-                file: RESOLVE,
+                file: "crates/ledger/src/ledger/resolve_doubt.rs",
                 right: "let left_ms @ 1.. = doubt.since.plus(refill.span())",
                 wrong: "let left_ms @ u64::MAX.. = doubt.since.plus(refill.span())",
             },
@@ -77,7 +76,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "debt-leaks-without-being-known",
-        why: "what is not known as spent does not leak: a debt that no entry has told of is none",
+        why: "overrun then refills twice, although it was spent only once",
         edits: &[Edit {
             file: "crates/ledger/src/budget.rs",
             right: "let spent = account.used().saturating_add(account.beyond_grants());",
@@ -87,40 +86,40 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "empty-by-an-old-clock",
-        why: "log time stands still while nothing is agreed on: only an entry after the request shows what has leaked",
+        why: "log time stands still while nothing commits, so only an entry after the request shows the refill",
         edits: &[Edit {
-            file: VERDICT,
-            right: "if goes_by_time { ticket.heard_at } else { Some(ticket.since) }",
-            wrong: "Some(if goes_by_time { ticket.since } else { ticket.since })",
+            file: DENY_REQUESTS,
+            right: "if uses_log_time { request.synced_at } else { Some(request.since) }",
+            wrong: "Some(if uses_log_time { request.since } else { request.since })",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "behind-the-hopeless",
-        why: "who is about to be refused takes nothing from those behind",
+        why: "a request that is about to be denied takes nothing from later requests",
         edits: &[Edit {
-            file: LINE,
-            right: "if has_hope(ticket, ahead) {",
-            wrong: "if has_hope(ticket, ahead) || true {",
+            file: "crates/wallet/src/request_queue.rs",
+            right: "if is_servable(request, ahead) {",
+            wrong: "if is_servable(request, ahead) || true {",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "one-bucketful-for-all",
-        why: "what those in front spend leaks within the patience of who stands behind them",
+        why: "the spending of earlier requests also refills within a later request's wait timeout",
         edits: &[Edit {
-            file: PROSPECT,
-            right: "let is_first = patience.ahead.is_zero();",
-            wrong: "let is_first = patience.ahead.is_zero() || true;",
+            file: "crates/ledger/src/request_availability.rs",
+            right: "let is_first = wait.ahead.is_zero();",
+            wrong: "let is_first = wait.ahead.is_zero() || true;",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "lapsed-for-ever",
-        why: "a grant by name that has lapsed may never be renewed",
+        why: "a designated grant that has lapsed may never be renewed",
         edits: &[Edit {
-            file: VERDICT,
-            right: "return if account.has_ended_at(now) { out_of_time(ticket, now) } else { Verdict::Wait };",
+            file: DENY_REQUESTS,
+            right: "return if account.has_ended_at(now) { out_of_time(request, now) } else { Verdict::Wait };",
             wrong: "return if account.has_ended_at(now) { Verdict::Wait } else { Verdict::Wait };",
         }],
         breaks: &["L2"],

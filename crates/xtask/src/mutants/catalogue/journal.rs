@@ -1,26 +1,25 @@
-//! Wrong versions of the watermark journal: nothing is spent that the journal does not cover (I2).
+//! Mutations of the watermark journal, which must cover all spending (I2).
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const ACCOUNT: &str = "crates/wallet/src/account.rs";
-const OVERRUN: &str = "crates/wallet/src/account/overrun.rs";
+const WATERMARK: &str = "crates/wallet/src/account/watermark.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "no-journal-bound",
-        why: "a crash then gives back what was spent above the mark that the journal holds",
+        why: "a crash then frees an amount that was spent above the journalled watermark",
         edits: &[Edit {
-            file: ACCOUNT,
-            right: "let watermark = written.spent_bound.min(book.kept());",
-            wrong: "let watermark = book.kept();",
+            file: WATERMARK,
+            right: "let watermark = written.spent_bound.min(balances.kept());",
+            wrong: "let watermark = balances.kept();",
         }],
         breaks: &["I2"],
     },
     Mutation {
         name: "journal-written-later",
-        why: "the mark counts before it is on the disk",
+        why: "the watermark takes effect before it is on disk",
         edits: &[Edit {
-            file: "crates/wallet/src/mark.rs",
+            file: "crates/wallet/src/wallet/journal_batch.rs",
             right: "account.mark(bound)",
             wrong: "let marked = account.mark(bound)?;\n            marked.account.journalled(&marked, now);\n            Some(marked)",
         }],
@@ -28,20 +27,20 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "overrun-told-first",
-        why: "the client hears of the end of a request whose overrun a crash may still lose",
+        why: "the client sees the end of a response whose overrun a crash can still lose",
         edits: &[Edit {
-            file: OVERRUN,
-            right: "book.durable_overrun.max(book.reported.overrun) >= upto",
-            wrong: "book.durable_overrun.max(book.reported.overrun) >= upto || true",
+            file: "crates/wallet/src/account/overrun.rs",
+            right: "balances.durable_overrun.max(balances.reported.overrun) >= upto",
+            wrong: "balances.durable_overrun.max(balances.reported.overrun) >= upto || true",
         }],
         breaks: &["G1"],
     },
     Mutation {
         name: "grant-above-the-mark",
-        why: "a mark above what is left of the grant lets the account spend what it has returned",
+        why: "a watermark above the unreturned grant lets the account spend an amount that it has returned",
         edits: &[Edit {
-            file: ACCOUNT,
-            right: "let watermark = written.spent_bound.min(book.kept());",
+            file: WATERMARK,
+            right: "let watermark = written.spent_bound.min(balances.kept());",
             wrong: "let watermark = written.spent_bound;",
         }],
         breaks: &["G1", "I2", "I3", "I1"],

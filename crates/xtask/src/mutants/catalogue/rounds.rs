@@ -1,29 +1,30 @@
-//! Wrong versions of central mode: of the line, of rounds, and of what they prove to a request that is turned away (G2).
+//! Mutations of central mode: the queue, recall rounds, and the proof of a denial (G2).
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const CENTRAL: &str = "crates/ledger/src/central.rs";
 const LEDGER_ACCOUNT: &str = "crates/ledger/src/account.rs";
-const PROSPECT: &str = "crates/ledger/src/prospect.rs";
-const ACCOUNT: &str = "crates/wallet/src/account.rs";
-const VERDICT: &str = "crates/wallet/src/verdict.rs";
+const QUEUE_SNAPSHOT: &str = "crates/ledger/src/account/queue_snapshot.rs";
+const RECALL_ROUNDS: &str = "crates/ledger/src/account/recall_rounds.rs";
+const WALLET_ACCOUNT: &str = "crates/wallet/src/account.rs";
+const DENY_REQUESTS: &str = "crates/wallet/src/wallet/deny_requests.rs";
+const LEDGER_SYNC: &str = "crates/wallet/src/wallet/ledger_sync.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "no-barrier",
-        why: "that a request was not served says nothing about what lies unreserved in grants: only a round does",
+        why: "only a recall round shows how much is unreserved in other nodes' grants",
         edits: &[Edit {
-            file: PROSPECT,
-            right: "let Some(shown) = proof else { return Prospect::Open };",
-            wrong: "let Some(shown) = proof else {\n            return Prospect::Held { doubtful: Amount::ZERO, lost: Amount::ZERO };\n        };",
+            file: "crates/ledger/src/request_availability.rs",
+            right: "let Some(evidence) = proof else { return Availability::Open };",
+            wrong: "let Some(evidence) = proof else {\n            return Availability::Held { doubtful: Amount::ZERO, lost: Amount::ZERO };\n        };",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "one-round",
-        why: "a holder that had not heard of central mode when the round began may have spent unseen meanwhile",
+        why: "a holder that did not know of the recall when the round began may have spent during it",
         edits: &[Edit {
-            file: CENTRAL,
+            file: RECALL_ROUNDS,
             right: "self.unproven = holders.iter().filter(is_unaware).map(held).collect();",
             wrong: "self.unproven = holders.iter().filter(is_unaware).map(held).take(0).collect();",
         }],
@@ -31,26 +32,26 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "recall-without-granted",
-        why: "who answers a round without knowing of a grant that is on its way has not returned it",
+        why: "a holder that acknowledges a round without knowing of a grant has not returned that grant",
         edits: &[
             Edit {
-                file: CENTRAL,
+                file: RECALL_ROUNDS,
                 right: "if is_complete && round == self.round {",
                 wrong: "if (is_complete || true) && round == self.round {",
             },
             Edit {
-                file: "crates/wallet/src/speech.rs",
-                right: "&View::of(shown, self.session())",
-                wrong: "&View { granted: account.granted(), ..View::of(shown, self.session()) }",
+                file: LEDGER_SYNC,
+                right: "&View::of(stored, self.session())",
+                wrong: "&View { granted: account.granted(), ..View::of(stored, self.session()) }",
             },
         ],
         breaks: &["G2", "L2"],
     },
     Mutation {
         name: "answer-to-any-round",
-        why: "an answer to an earlier round was given before this one began",
+        why: "the acknowledgement of an earlier round was sent before this round began",
         edits: &[Edit {
-            file: CENTRAL,
+            file: RECALL_ROUNDS,
             right: "if is_complete && round == self.round {",
             wrong: "if is_complete && round <= self.round {",
         }],
@@ -58,59 +59,55 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "proof-from-before",
-        why: "a round that began before the request came proves nothing about the time it has waited",
+        why: "a round that began before the request arrived proves nothing about the time that it waited",
         edits: &[Edit {
-            file: CENTRAL,
-            right: "self.tally.as_ref().filter(|tally| tally.round >= from)",
+            file: RECALL_ROUNDS,
+            right: "self.tally.as_ref().filter(|total| total.round >= from)",
             wrong: "self.tally.as_ref()",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "arrivals-not-counted",
-        why: "what comes back while the round is under way was unreserved when it began",
+        why: "an amount that is returned during a round was unreserved when the round began",
         edits: &[Edit {
             file: LEDGER_ACCOUNT,
-            right: "central.arrived(session, new.returned.saturating_sub(old.returned));",
-            wrong: "central.arrived(session, Amount::ZERO);",
+            right: "central.count_return(session, new.returned.saturating_sub(old.returned));",
+            wrong: "central.count_return(session, Amount::ZERO);",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "owed-to-itself",
-        why: "what is owed to a request itself is not owed to those before it",
+        why: "a request's own need is not owed to the requests ahead of it",
         edits: &[Edit {
-            file: "crates/ledger/src/turn.rs",
-            right: "position(|turn| (turn.session, turn.id) == (session, id));",
-            wrong: "position(|turn| (turn.session, turn.id) == (session, id)).map(|at| at + 1);",
+            file: QUEUE_SNAPSHOT,
+            right: "position(|call| (call.session, call.id) == (session, id));",
+            wrong: "position(|call| (call.session, call.id) == (session, id)).map(|at| at + 1);",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "too-large-takes-all",
-        why: "one that needs more than there is leaves all of it to those behind it",
-        edits: &[Edit {
-            file: "crates/ledger/src/turn.rs",
-            right: "None => left,",
-            wrong: "None => Amount::ZERO,",
-        }],
+        why: "a request that needs more than is available leaves all of it to later requests",
+        edits: &[Edit { file: QUEUE_SNAPSHOT, right: "None => left,", wrong: "None => Amount::ZERO," }],
         breaks: &["G2"],
     },
     Mutation {
         name: "answered-too-early",
-        why: "what comes back with an answer was unreserved when the round began",
+        why: "an amount that is returned with an acknowledgement was unreserved when the round began",
         edits: &[Edit {
             file: LEDGER_ACCOUNT,
-            right: "self.speaks(session);\n        let granted",
-            wrong: "self.speaks(session);\n        if let (Some(heard), Mode::Central(central)) = (report.heard, &mut self.mode) {\n            central.answer(session, heard.round, heard.granted == merged.granted);\n        }\n        let granted",
+            right: "self.clear_silent(session);\n        let granted",
+            wrong: "self.clear_silent(session);\n        if let (Some(ack), Mode::Central(central)) = (report.heard, &mut self.mode) {\n            central.acknowledge(session, ack.round, ack.granted == merged.granted);\n        }\n        let granted",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "served-with-too-little",
-        why: "less than its need is of no use to a request",
+        why: "a request cannot use less than its minimum",
         edits: &[Edit {
-            file: "crates/ledger/src/line.rs",
+            file: "crates/ledger/src/sync_message.rs",
             right: "(self.need <= pool).then",
             wrong: "(!pool.is_zero()).then",
         }],
@@ -118,9 +115,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "replica-not-asked",
-        why: "a replica that is behind shows a budget as spent that was raised or returned to since",
+        why: "a stale replica may show a budget as spent after its limit was raised or a grant was returned",
         edits: &[Edit {
-            file: VERDICT,
+            file: DENY_REQUESTS,
             right: "Prospect::Spent if is_known => denied",
             wrong: "Prospect::Spent => denied",
         }],
@@ -128,9 +125,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "replica-asked-before",
-        why: "what the replica showed before the request came says nothing about the time it has waited",
+        why: "a read barrier from before the request arrived says nothing about the time that it waited",
         edits: &[Edit {
-            file: VERDICT,
+            file: DENY_REQUESTS,
             right: "as_of.is_some_and(|as_of| known_from.is_some_and(|from| from <= as_of))",
             wrong: "as_of.is_some()",
         }],
@@ -138,31 +135,31 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "answer-without-return",
-        why: "who answers a round and keeps what is free hides it from the round",
+        why: "a holder that acknowledges a round but keeps its unused grant hides that grant from the round",
         edits: &[Edit {
-            file: ACCOUNT,
-            right: "filter(|(id, _)| waits(*id)));\n                book.closed = Some(closed);\n                book.return_free();",
-            wrong: "filter(|(id, _)| waits(*id)));\n                book.closed = Some(closed);",
+            file: WALLET_ACCOUNT,
+            right: "filter(|(id, _)| waits(*id)));\n                balances.recall = Some(recall);\n                balances.return_unused();",
+            wrong: "filter(|(id, _)| waits(*id)));\n                balances.recall = Some(recall);",
         }],
         breaks: &["G2"],
     },
     Mutation {
         name: "refunds-kept",
-        why: "a refund that a closed account keeps and spends by itself was unreserved, and no round has seen it",
+        why: "a refund that a recalled account keeps and spends was unreserved, but no round has counted it",
         edits: &[
             Edit {
-                file: ACCOUNT,
-                right: "            book.returned = book.returned.saturating_add(refund);\n            book.watermark = book.watermark.saturating_sub(refund);",
-                wrong: "            if let Some(closed) = &mut book.closed { closed.room = closed.room.saturating_add(refund); }",
+                file: WALLET_ACCOUNT,
+                right: "            balances.returned = balances.returned.saturating_add(refund);\n            balances.watermark = balances.watermark.saturating_sub(refund);",
+                wrong: "            if let Some(recall) = &mut balances.recall { recall.room = recall.room.saturating_add(refund); }",
             },
             Edit {
-                file: ACCOUNT,
-                right: "let amount = *closed.designated.get(&id)?;",
-                wrong: "let meant = closed.designated.get(&id).copied();\n        let amount = meant.unwrap_or(most);\n        if closed.room < amount.saturating_add(closed.designated()).saturating_sub(meant.unwrap_or_default()) {\n            return None;\n        }",
+                file: WALLET_ACCOUNT,
+                right: "let amount = *recall.designated.get(&id)?;",
+                wrong: "let own = recall.designated.get(&id).copied();\n        let amount = own.unwrap_or(most);\n        if recall.room < amount.saturating_add(recall.designated()).saturating_sub(own.unwrap_or_default()) {\n            return None;\n        }",
             },
             Edit {
-                file: ACCOUNT,
-                right: "let below = closed.room.saturating_sub(meant).min(free);",
+                file: WALLET_ACCOUNT,
+                right: "let below = recall.room.saturating_sub(designated_sum).min(free);",
                 wrong: "let free = above;\n        let below = Amount::ZERO;",
             },
         ],
@@ -170,9 +167,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "old-quotes-served",
-        why: "what was granted by name in slices is part of a slice that others have spent from since",
+        why: "an amount granted for a request in grant mode is part of a slice that other requests may have spent",
         edits: &[Edit {
-            file: LEDGER_ACCOUNT,
+            file: "crates/ledger/src/account/grant_and_recall.rs",
             right: "terms: &Terms<'_>) {\n        self.forget_all_served();\n        self.last_round",
             wrong: "terms: &Terms<'_>) {\n        self.last_round",
         }],
@@ -180,19 +177,19 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "silent-holder-awaited",
-        why: "a round waits for ever for a holder that does not answer, and nobody gets proof",
+        why: "a round waits for ever for a silent holder, so no request gets its proof",
         edits: &[Edit {
-            file: "crates/wallet/src/asker.rs",
-            right: "if self.is_overdue(talk, budget, round) {",
-            wrong: "if self.is_overdue(talk, budget, round) && false {",
+            file: "crates/wallet/src/wallet/ledger_sync/grant_requests.rs",
+            right: "if self.is_overdue(state, budget, round) {",
+            wrong: "if self.is_overdue(state, budget, round) && false {",
         }],
         breaks: &["L2"],
     },
     Mutation {
         name: "doubt-not-named",
-        why: "a denial that rests on what the dead hold has to say so",
+        why: "a denial that depends on the grants of dead sessions must report them",
         edits: &[Edit {
-            file: "crates/wallet/src/verdict.rs",
+            file: DENY_REQUESTS,
             right: "denied(Cause::InDoubt, shortage.in_doubt)",
             wrong: "denied(Cause::InDoubt, Amount::ZERO)",
         }],
@@ -200,37 +197,41 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "old-asks-heard",
-        why: "an old copy of a message brings back who has left the line, and takes out who has come",
+        why: "an old message queues requests that have left, and dequeues those that have arrived since",
         edits: &[Edit {
-            file: "crates/ledger/src/ledger.rs",
-            right: "        if is_new {\n            self.hear(",
-            wrong: "        if is_new || true {\n            self.hear(",
+            file: "crates/ledger/src/ledger/grant_and_report.rs",
+            right: "        if is_new {\n            self.apply_request(",
+            wrong: "        if is_new || true {\n            self.apply_request(",
         }],
         breaks: &["L2"],
     },
     Mutation {
         name: "told-of-another-mode",
-        why: "what the ledger was told of the line in the other mode means nothing any more",
+        why: "a change of mode voids the queue entries that were sent to the ledger",
         edits: &[Edit {
-            file: "crates/wallet/src/speech.rs",
-            right: "== Followed::ModeChanged",
-            wrong: "== Followed::ModeChanged && false",
+            file: LEDGER_SYNC,
+            right: "== ViewChange::ModeChanged",
+            wrong: "== ViewChange::ModeChanged && false",
         }],
         breaks: &["L2"],
     },
     Mutation {
         name: "never-reopened",
-        why: "slices are granted again, and the account that was closed spends none of them",
-        edits: &[Edit { file: ACCOUNT, right: "None => self.reopen(&mut book),", wrong: "None => {}" }],
+        why: "the ledger grants slices again, but the recalled account cannot spend them",
+        edits: &[Edit {
+            file: WALLET_ACCOUNT,
+            right: "None => self.end_recall(&mut balances),",
+            wrong: "None => {}",
+        }],
         breaks: &["L2"],
     },
     Mutation {
         name: "last-come-first-served",
-        why: "the line is no line: who came first is passed over",
+        why: "later requests overtake earlier ones",
         edits: &[Edit {
-            file: "crates/ledger/src/line.rs",
-            right: "(!waiting.place.is_last_call, waiting.arrival)",
-            wrong: "(!waiting.place.is_last_call, u64::MAX - waiting.arrival)",
+            file: "crates/ledger/src/account/request_queue.rs",
+            right: "(!queued.place.is_last_call, queued.arrival)",
+            wrong: "(!queued.place.is_last_call, u64::MAX - queued.arrival)",
         }],
         breaks: &["L3"],
     },

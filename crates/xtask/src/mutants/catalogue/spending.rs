@@ -1,10 +1,10 @@
-//! Wrong versions of reports and accounts: of what is said to be spent, returned and overrun.
+//! Mutations of reports and accounts: the amounts spent, returned, overrun and overspent.
 
 use crate::mutants::mutation::{Edit, Mutation};
 
 const LEDGER_ACCOUNT: &str = "crates/ledger/src/account.rs";
-const ACCOUNT: &str = "crates/wallet/src/account.rs";
-const OVERDRAFT: &str = "crates/wallet/src/overdraft.rs";
+const WALLET_ACCOUNT: &str = "crates/wallet/src/account.rs";
+const OVERSPEND: &str = "crates/wallet/src/overspend.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
@@ -19,7 +19,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "latest-report-counts",
-        why: "an old copy of a report takes back what a newer one has said",
+        why: "an old copy of a report undoes a newer one",
         edits: &[Edit {
             file: LEDGER_ACCOUNT,
             right: "returned: known.returned.max(report.returned),",
@@ -29,7 +29,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "overrun-not-reported",
-        why: "what a provider billed beyond its bound is missing from the ledger",
+        why: "the amount that a provider billed above the bound is missing from the ledger",
         edits: &[Edit {
             file: LEDGER_ACCOUNT,
             right: "overrun: known.overrun.max(report.overrun),",
@@ -39,7 +39,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "overrun-lost-with-the-node",
-        why: "a client was told of the end of a request, and a crash takes its overrun out of the books",
+        why: "a crash loses the overrun of a request whose response the client has seen",
         edits: &[Edit {
             file: LEDGER_ACCOUNT,
             right: "let overrun = known.overrun.max(proof.overrun);",
@@ -49,19 +49,19 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "refunds-counted-twice",
-        why: "what a closed account gives back it cannot have below its watermark any more",
+        why: "a refund that a recalled account returns must not stay below its watermark",
         edits: &[Edit {
-            file: ACCOUNT,
-            right: "            book.watermark = book.watermark.saturating_sub(refund);\n        } else {",
-            wrong: "            if let Some(closed) = &mut book.closed { closed.room = closed.room.saturating_add(refund); }\n        } else {",
+            file: WALLET_ACCOUNT,
+            right: "            balances.watermark = balances.watermark.saturating_sub(refund);\n        } else {",
+            wrong: "            if let Some(recall) = &mut balances.recall { recall.room = recall.room.saturating_add(refund); }\n        } else {",
         }],
         breaks: &["G1", "I1", "I2", "I3", "I5"],
     },
     Mutation {
         name: "headroom-kept-when-given-back",
-        why: "what was given back is granted to others, and must not be spent here",
+        why: "a returned amount is granted to other nodes, and must not be spent here",
         edits: &[Edit {
-            file: ACCOUNT,
+            file: WALLET_ACCOUNT,
             right: "let below = Amount::new(self.headroom.swap(0, Ordering::AcqRel));",
             wrong: "let below = Amount::new(self.headroom.load(Ordering::Acquire));",
         }],
@@ -69,29 +69,29 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "two-accounts-of-a-window",
-        why: "a second account of a window that is over gives back what the first has spent",
+        why: "a second account for an ended window returns an amount that the first has spent",
         edits: &[Edit {
             file: "crates/wallet/src/wallet.rs",
-            right: "at_hand.or_else(|| self.retired.lock().get(&(budget, window)).cloned())",
-            wrong: "at_hand",
+            right: "in_slot.or_else(|| self.retired.lock().get(&(budget, window)).cloned())",
+            wrong: "in_slot",
         }],
         breaks: &["I1", "I3", "I5", "I6"],
     },
     Mutation {
         name: "overspend-lost-with-the-node",
-        why: "what a node had overspent when it died is forgotten",
+        why: "a crash loses the node's unreported overspend",
         edits: &[Edit {
-            file: OVERDRAFT,
-            right: "Draft { settled: bound, durable: bound, ..Draft::default() }",
-            wrong: "Draft { settled: Amount::ZERO, durable: bound, ..Draft::default() }",
+            file: OVERSPEND,
+            right: "Overdraft { settled: bound, durable: bound, ..Overdraft::default() }",
+            wrong: "Overdraft { settled: Amount::ZERO, durable: bound, ..Overdraft::default() }",
         }],
         breaks: &["G1"],
     },
     Mutation {
         name: "overspent-before-it-is-written",
-        why: "a request overspends before the journal says so, and its node dies",
+        why: "a crash loses overspend that was not journalled before the request was sent",
         edits: &[Edit {
-            file: OVERDRAFT,
+            file: OVERSPEND,
             right: "draft.durable_entries >= self.number",
             wrong: "draft.entries >= self.number",
         }],
@@ -99,17 +99,17 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "overspend-counted-anew",
-        why: "what is told of overspending a second time is counted a second time",
+        why: "overspend that was already reported is counted again",
         edits: &[Edit {
-            file: "crates/ledger/src/ledger/overspend.rs",
-            right: "let more = told.total.saturating_sub(known);",
-            wrong: "let more = told.total.min(told.total.saturating_sub(known).saturating_mul(u64::MAX));",
+            file: "crates/ledger/src/ledger/record_overspend.rs",
+            right: "let more = reported.total.saturating_sub(known);",
+            wrong: "let more = reported.total.min(reported.total.saturating_sub(known).saturating_mul(u64::MAX));",
         }],
         breaks: &["I1"],
     },
     Mutation {
         name: "overspend-granted-again",
-        why: "what was spent without a grant is there no more to be granted",
+        why: "an amount that was spent without a grant is no longer available to grant",
         edits: &[Edit {
             file: LEDGER_ACCOUNT,
             right: "self.overrun.saturating_add(self.overspend)",

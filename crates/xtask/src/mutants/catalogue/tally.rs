@@ -1,9 +1,8 @@
-//! Wrong versions of the tally: a process crash is charged all that was in flight (G1), and no more (G4).
+//! Mutations of the tally. A process crash must be charged everything in flight (G1), and no more (G4).
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const TALLY: &str = "crates/wallet/src/tally.rs";
-const WALLET: &str = "crates/wallet/src/wallet.rs";
+const CRASH_TALLY: &str = "crates/wallet/src/crash_tally.rs";
 const OVERSPENT: &[&str] = &["G1", "I3", "I12"];
 
 pub(super) const MUTATIONS: &[Mutation] = &[
@@ -11,17 +10,17 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "reservation-not-tallied",
         why: "a request that was sent just before a crash is billed, and no budget is charged",
         edits: &[Edit {
-            file: WALLET,
-            right: "        reservation.update_tally();\n        Ok(",
-            wrong: "        Ok(",
+            file: "crates/wallet/src/wallet/reserve.rs",
+            right: "            reservation.push(part);\n        }\n        reservation.update_tally();",
+            wrong: "            reservation.push(part);\n        }",
         }],
         breaks: OVERSPENT,
     },
     Mutation {
         name: "queued-reservation-not-tallied",
-        why: "the same holds for a request that had to queue",
+        why: "a queued request that was sent just before a crash is billed, and no budget is charged",
         edits: &[Edit {
-            file: WALLET,
+            file: "crates/wallet/src/wallet/serve_queue.rs",
             right: "served.inspect(|(_, reservation)| reservation.update_tally())",
             wrong: "served",
         }],
@@ -40,14 +39,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "tally-without-requests-in-flight",
         why: "a dead process's requests go on at their providers, and are billed",
-        edits: &[Edit { file: TALLY, right: ".min(totals.taken)", wrong: ".min(totals.settled)" }],
+        edits: &[Edit { file: CRASH_TALLY, right: ".min(totals.taken)", wrong: ".min(totals.settled)" }],
         breaks: OVERSPENT,
     },
     Mutation {
         name: "rewrite-drops-lines",
         why: "an account without a line counts as never spent from",
         edits: &[Edit {
-            file: TALLY,
+            file: CRASH_TALLY,
             right: "self.lines.iter().for_each(",
             wrong: "self.lines.iter().skip(1).for_each(",
         }],
@@ -57,7 +56,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "tally-ignored",
         why: "a process crash then costs as much as a machine crash",
         edits: &[Edit {
-            file: TALLY,
+            file: CRASH_TALLY,
             right: "mark.spent_bound.min(totals.taken)",
             wrong: "mark.spent_bound.max(totals.taken)",
         }],

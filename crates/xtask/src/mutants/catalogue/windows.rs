@@ -1,16 +1,15 @@
-//! Wrong versions of windows that follow each other: of what was granted before one began.
+//! Mutations of advance grants and of the change from one window to the next.
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const AHEAD: &str = "crates/wallet/src/ahead.rs";
-const BUDGET: &str = "crates/ledger/src/budget.rs";
+const NEXT_WINDOW: &str = "crates/wallet/src/wallet/next_window.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "next-window-by-an-own-clock",
-        why: "a window is spent from once the log says that it has begun, not once the one before it is over here",
+        why: "a window may be spent from only once log time reaches it, not by the node's own clock",
         edits: &[Edit {
-            file: AHEAD,
+            file: NEXT_WINDOW,
             right: "account.window().id.start() <= self.journalled_log_time()",
             wrong: "account.window().id.start().millis() <= self.journalled_log_time().millis() + 10_000",
         }],
@@ -18,9 +17,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "next-window-before-the-journal-knows",
-        why: "a node that spends of a window before its journal knows that it has begun gives back at a crash what it spent",
+        why: "a crash frees the spending in a window whose start is not journalled",
         edits: &[Edit {
-            file: AHEAD,
+            file: NEXT_WINDOW,
             right: "account.window().id.start() <= self.journalled_log_time()",
             wrong: "account.window().id.start() <= self.log_time()",
         }],
@@ -28,9 +27,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "charged-before-it-began",
-        why: "of a window that had not begun when a node died, nothing is charged for its crash",
+        why: "a crash must charge nothing to a window that had not begun",
         edits: &[Edit {
-            file: "crates/ledger/src/begun.rs",
+            file: "crates/ledger/src/session/journal_evidence.rs",
             right: "mark.session != self.session || mark.window.start() <= self.upto",
             wrong: "mark.session != self.session || mark.window.start() <= self.upto || !mark.spent_bound.is_zero()",
         }],
@@ -38,9 +37,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "next-window-begins-empty",
-        why: "what was granted of a window ahead is granted when it begins",
+        why: "advance grants must still count when their window begins",
         edits: &[Edit {
-            file: BUDGET,
+            file: "crates/ledger/src/budget.rs",
             right: "let ahead = self.next.take().map(|next| *next);",
             wrong: "let ahead = self.next.take().map(|next| *next).filter(|_| false);",
         }],
@@ -48,11 +47,11 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "late-answer-revives-a-window",
-        why: "an answer about a window that is over here by now opens it no second time",
+        why: "a late response must not reopen a window that has ended on this node",
         edits: &[Edit {
-            file: AHEAD,
-            right: "self.account(budget).is_some_and(|open| open.window().id > answered.id)",
-            wrong: "self.account(budget).is_some_and(|open| open.window().id > answered.id) && false",
+            file: NEXT_WINDOW,
+            right: "self.account(budget).is_some_and(|open| open.window().id > granted.id)",
+            wrong: "self.account(budget).is_some_and(|open| open.window().id > granted.id) && false",
         }],
         breaks: &["I1", "I3", "I4"],
     },
