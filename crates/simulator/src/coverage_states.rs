@@ -55,8 +55,7 @@ crate::reachable! {
     Clamped,
     /// A request settled after its window had ended.
     SettledLate,
-    /// A node asked for a grant for queued requests without naming a window, as it does when a window has
-    /// ended.
+    /// A node asked for a grant for queued requests before it had an account for the current window.
     RolledWithLine,
     /// A node received a grant for a window that had not begun.
     GrantedAhead,

@@ -62,17 +62,10 @@ impl AllowedEffects {
                 }
             }
         }
-        match outcome {
-            Outcome::Rejected(rejection @ Rejection::Inconsistent { .. }) => {
-                broken("I1", rejection.to_string())
-            }
-            Outcome::Rejected(_)
-            | Outcome::Done
-            | Outcome::BudgetStored { .. }
-            | Outcome::SessionOpened { .. }
-            | Outcome::Synced { .. }
-            | Outcome::Fenced => Ok(()),
+        if let Outcome::Rejected(rejection @ Rejection::Inconsistent { .. }) = outcome {
+            return broken("I1", rejection.to_string());
         }
+        Ok(())
     }
 }
 

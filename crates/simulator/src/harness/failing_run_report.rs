@@ -98,16 +98,9 @@ fn format_plan(plan: &Value) -> String {
     let Value::Object(fields) = plan else { return plan.to_string() };
     let entries =
         |list: &[Value]| list.iter().map(|entry| format!("\n    {entry}")).collect::<Vec<_>>().join(",");
-    let field = |(name, value): (&String, &Value)| match value {
-        Value::Array(list) if list.iter().any(Value::is_object) => {
-            format!("  \"{name}\": [{}\n  ]", entries(list))
-        }
-        Value::Array(_)
-        | Value::Null
-        | Value::Bool(_)
-        | Value::Number(_)
-        | Value::String(_)
-        | Value::Object(_) => format!("  \"{name}\": {value}"),
+    let field = |(name, value): (&String, &Value)| match value.as_array() {
+        Some(list) if list.iter().any(Value::is_object) => format!("  \"{name}\": [{}\n  ]", entries(list)),
+        Some(_) | None => format!("  \"{name}\": {value}"),
     };
     format!("{{\n{}\n}}\n", fields.iter().map(field).collect::<Vec<_>>().join(",\n"))
 }

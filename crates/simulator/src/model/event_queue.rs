@@ -9,59 +9,40 @@ use std::collections::BinaryHeap;
 /// A simulated event. The trace hashes its bincode form, so the order of variants and fields matters.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) enum Event {
+    /// The request with this index in the plan reaches its node.
     RequestArrives(usize),
+    /// A request's client disconnects.
     ClientLeaves(usize),
+    /// A request's provider finishes and bills.
     ProviderBills(usize),
+    /// The fault with this index in the plan begins.
     Fault(usize),
-    /// The end of a crash or a drain. The next three variants end the other faults.
+    /// A node restarts after a crash or a drain.
     Restarts(usize),
+    /// A node's partition ends.
     Heals(usize, Direction),
+    /// A node's pause ends.
     Resumes(usize),
+    /// The cluster has a leader again.
     LeaderBack,
+    /// The leader advances log time.
     Tick,
     /// A node's worker timer fires.
     WorkerWakes(usize),
     /// A command that a node sent during this boot reaches the log.
-    Proposed {
-        node: usize,
-        boot: u64,
-        call: u64,
-        command: Command,
-    },
+    Proposed { node: usize, boot: u64, call: u64, command: Command },
     /// The log's response reaches the node.
-    Responded {
-        node: usize,
-        boot: u64,
-        call: u64,
-        outcome: Outcome,
-    },
+    Responded { node: usize, boot: u64, call: u64, outcome: Outcome },
     /// A node's call to the ledger times out.
-    TimedOut {
-        node: usize,
-        boot: u64,
-        call: u64,
-    },
-    /// A node's write of overspend marks is synced. `JournalSynced` is the same for watermarks.
-    OverspentSynced {
-        node: usize,
-        boot: u64,
-    },
-    JournalSynced {
-        node: usize,
-        boot: u64,
-    },
+    TimedOut { node: usize, boot: u64, call: u64 },
+    /// A node's write of overspend marks is synced.
+    OverspentSynced { node: usize, boot: u64 },
+    /// A node's write of watermarks is synced.
+    JournalSynced { node: usize, boot: u64 },
     /// A node's replica receives the first `upto` log entries.
-    Applies {
-        node: usize,
-        boot: u64,
-        upto: usize,
-    },
+    Applies { node: usize, boot: u64, upto: usize },
     /// A node's read barrier returns, which shows that its replica was up to date.
-    Barrier {
-        node: usize,
-        boot: u64,
-        upto: usize,
-    },
+    Barrier { node: usize, boot: u64, upto: usize },
 }
 
 /// The pending events. Events with the same time keep their order of insertion.

@@ -90,7 +90,7 @@ impl Node {
         })
     }
 
-    pub(crate) fn has_line(&self) -> bool {
+    pub(crate) fn has_queue(&self) -> bool {
         self.wallet.as_ref().is_some_and(|wallet| wallet.has_line())
     }
 

@@ -79,21 +79,15 @@ impl OverspendOracle {
     /// Returns the overspend of `budget` that the ledger does not know of, including requests in flight.
     #[must_use]
     pub fn unreported(&self, budget: BudgetId, ledger: &Ledger) -> u64 {
-        self.0
-            .iter()
-            .filter(|((_, id), _)| *id == budget)
-            .map(|(key, owed)| owed.unreported(*key, ledger))
-            .sum()
+        let entries = self.0.iter().filter(|((_, id), _)| *id == budget);
+        entries.map(|(key, owed)| owed.unreported(*key, ledger)).sum()
     }
 
     /// Returns the overspend of `node` that the ledger does not know of, over all budgets.
     #[must_use]
     pub fn unreported_by(&self, node: NodeId, ledger: &Ledger) -> u64 {
-        self.0
-            .iter()
-            .filter(|((id, _), _)| *id == node)
-            .map(|(key, owed)| owed.unreported(*key, ledger))
-            .sum()
+        let entries = self.0.iter().filter(|((id, _), _)| *id == node);
+        entries.map(|(key, owed)| owed.unreported(*key, ledger)).sum()
     }
 
     /// Checks G1 and I6 once all nodes have reported. The ledger must know of all billed overspend, except

@@ -312,15 +312,11 @@ impl SpendingOracle {
                     return broken("L2", "a departed request is still queued");
                 }
                 if outstanding != in_doubt {
+                    let held: Vec<_> =
+                        account.holdings().filter(|it| !it.1.outstanding().is_zero()).collect();
                     return broken(
                         "I5",
-                        &format!(
-                            "{outstanding} outstanding, {in_doubt} in doubt: {:?}",
-                            account
-                                .holdings()
-                                .filter(|(_, held)| !held.outstanding().is_zero())
-                                .collect::<Vec<_>>()
-                        ),
+                        &format!("{outstanding} outstanding, {in_doubt} in doubt: {held:?}"),
                     );
                 }
                 if billed > used + in_doubt {

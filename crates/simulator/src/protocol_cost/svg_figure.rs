@@ -58,7 +58,7 @@ fn svg(cells: &[Cell]) -> String {
     );
     for (count, colour) in nodes.iter().zip(COLOURS) {
         let index = nodes.range(..count).count();
-        append_element(
+        emit(
             &mut text,
             format_args!("<text x=\"{}\" y=\"18\" fill=\"{colour}\">{count} nodes</text>", 50 + 90 * index),
         );
@@ -75,14 +75,14 @@ fn svg(cells: &[Cell]) -> String {
 impl Panel {
     fn frame(&self, text: &mut String) {
         let Self { title, left, lowest, .. } = self;
-        append_element(
+        emit(
             text,
             format_args!("<text x=\"{left}\" y=\"{}\" font-weight=\"bold\">{title}</text>", TOP - 16.0),
         );
         for step in 0..=STEPS {
             let value = lowest + (100.0 - lowest) * f64::from(step) / f64::from(STEPS);
             let (y, right) = (self.y(value), left + WIDTH);
-            append_element(
+            emit(
                 text,
                 format_args!(
                     "<path d=\"M{left} {y:.1}H{right}\" stroke=\"#808080\" stroke-opacity=\".35\"/>"
@@ -90,20 +90,17 @@ impl Panel {
             );
             let (x, y) = (left - 6.0, y + 4.0);
             let digits = usize::from(100.0 - lowest < 10.0);
-            append_element(
+            emit(
                 text,
                 format_args!("<text x=\"{x}\" y=\"{y:.1}\" text-anchor=\"end\">{value:.digits$}%</text>"),
             );
         }
         for headroom in self.headrooms.iter().copied() {
             let (x, y) = (self.x(headroom), TOP + HEIGHT + 18.0);
-            append_element(
-                text,
-                format_args!("<text x=\"{x:.1}\" y=\"{y}\" text-anchor=\"middle\">{headroom}</text>"),
-            );
+            emit(text, format_args!("<text x=\"{x:.1}\" y=\"{y}\" text-anchor=\"middle\">{headroom}</text>"));
         }
         let (x, y) = (left + WIDTH / 2.0, TOP + HEIGHT + 38.0);
-        append_element(
+        emit(
             text,
             format_args!("<text x=\"{x}\" y=\"{y}\" text-anchor=\"middle\">headroom, requests</text>"),
         );
@@ -114,17 +111,14 @@ impl Panel {
             cells.map(|cell| (self.x(cell.headroom), self.y((self.metric)(cell)))).collect();
         let path: Vec<String> = points.iter().map(|(x, y)| format!("{x:.1},{y:.1}")).collect();
         let path = path.join(" ");
-        append_element(
+        emit(
             text,
             format_args!(
                 "<polyline points=\"{path}\" fill=\"none\" stroke=\"{colour}\" stroke-width=\"2\"/>"
             ),
         );
         for (x, y) in points {
-            append_element(
-                text,
-                format_args!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3\" fill=\"{colour}\"/>"),
-            );
+            emit(text, format_args!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3\" fill=\"{colour}\"/>"));
         }
     }
 
@@ -146,7 +140,7 @@ fn axis_minimum(cells: &[Cell], metric: fn(&Cell) -> f64) -> f64 {
     [99.5, 99.0, 98.0, 95.0, 90.0, 50.0].into_iter().find(|edge| *edge <= lowest).unwrap_or(0.0)
 }
 
-fn append_element(text: &mut String, element: std::fmt::Arguments<'_>) {
+fn emit(text: &mut String, element: std::fmt::Arguments<'_>) {
     // Writing to a `String` cannot fail.
     let _written = writeln!(text, "{element}");
 }

@@ -165,11 +165,8 @@ impl World {
         let node = &self.nodes[index];
         let Some(number) = node.queued.get(&id) else { return };
         let connected_since = node.connected_since.max(self.log.leads_since);
-        let is_free = self.log.has_leader
-            && !node.drops_inbound
-            && !node.drops_outbound
-            && self.plan.timing.is_reliable();
-        if is_free && connected_since + CALL_TIMEOUT_US <= self.plan.requests[*number].at_us {
+        let is_reachable = !self.is_cut_off(index) && self.plan.timing.is_reliable();
+        if is_reachable && connected_since + CALL_TIMEOUT_US <= self.plan.requests[*number].at_us {
             let what = format!("request {number} was rejected as unavailable, but the ledger is reachable");
             self.violation.get_or_insert(Violation { id: "L2".to_owned(), what });
         }
@@ -224,8 +221,7 @@ impl World {
     /// its test of reachability.
     fn request_barrier(&mut self, index: usize, wallet: &Wallet) {
         let node = &self.nodes[index];
-        let can_ask =
-            !node.drops_outbound && !node.drops_inbound && self.log.has_leader && node.barrier.is_none();
+        let can_ask = !self.is_cut_off(index) && node.barrier.is_none();
         if !can_ask || !wallet.needs_barrier(&node.replica, self.mono(index)) {
             return;
         }

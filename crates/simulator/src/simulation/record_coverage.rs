@@ -32,7 +32,7 @@ impl World {
             };
             reached.extend(sync.reports.iter().filter(is_still_asked).map(|_| Reached::AnswerDidNotCount));
         }
-        let rolled = sync_rolls(command) && self.nodes.iter().any(Node::has_line);
+        let rolled = sync_rolls(command) && self.nodes.iter().any(Node::has_queue);
         reached.extend(rolled.then_some(Reached::RolledWithLine));
         reached.into_iter().for_each(|state| self.coverage.reach(state));
     }
@@ -171,7 +171,7 @@ impl World {
     }
 }
 
-/// Returns whether a command asks for a grant for queued requests without naming a window.
+/// Returns whether a command asks for a grant for queued requests of a node that has no account yet.
 fn sync_rolls(command: &Command) -> bool {
     let Command::Sync(sync) = command else { return false };
     sync.asks.iter().any(|ask| ask.window.is_none() && !ask.places.is_empty())

@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 use std::hash::DefaultHasher;
 
 /// The replicated log, and the leader's ledger.
+#[derive(Default)]
 pub(crate) struct Log {
     pub(crate) ledger: Ledger,
     pub(crate) entries: Vec<(LogTime, Command)>,
@@ -72,13 +73,7 @@ pub(crate) struct CheckedVersions {
 impl World {
     pub(crate) fn new(plan: Plan, with_story: bool) -> Self {
         let rng = ChaCha8Rng::seed_from_u64(plan.seed ^ 0x51_0D_0C);
-        let log = Log {
-            ledger: Ledger::default(),
-            entries: Vec::new(),
-            wall_offset_ms: 0,
-            has_leader: true,
-            leads_since: 0,
-        };
+        let log = Log { has_leader: true, ..Log::default() };
         let nodes = (0..plan.nodes).map(Node::new).collect();
         let requests = plan.requests.iter().map(|_| Request::default()).collect();
         let is_fault_free = plan.is_fault_free();
