@@ -14,6 +14,7 @@ mod resolve;
 mod tests;
 
 use anyhow::Result;
+pub(super) use parse::Files;
 use resolve::Edge;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -63,9 +64,6 @@ const DIALECT: &[&str] = &[
     "api",
     "wire",
 ];
-
-/// The text of each source file, by path.
-pub(super) type Files = BTreeMap<String, String>;
 
 /// The imports among the children of one module: importer, imported, and the first edge between them.
 type Graph<'a> = BTreeMap<&'a str, BTreeMap<&'a str, &'a Edge<'a>>>;

@@ -1,12 +1,14 @@
 //! Parses a crate into its modules: the names that each one defines, imports and refers to.
 
-use super::Files;
 use anyhow::{Context, Result};
 use proc_macro2::{Delimiter, Spacing, TokenStream, TokenTree};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use syn::visit::{self, Visit};
 use syn::{Ident, UseTree, Visibility};
+
+/// The text of each source file, by path.
+pub(crate) type Files = BTreeMap<String, String>;
 
 /// The modules of a crate, by path from the crate root.
 pub(super) type Modules = BTreeMap<Vec<String>, Module>;
