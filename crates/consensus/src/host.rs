@@ -13,14 +13,16 @@ mod tcp;
 pub(crate) mod write_batching;
 pub(crate) mod write_timer;
 
-pub use crate::randomness::{Lots, seed_this_thread};
-pub use disk::{Content, Disk, Hands, Job, Room};
+#[doc(hidden)]
+pub use crate::deprecated_rust_aliases::{Content, Hands, Lots, Room, Visit};
+pub use crate::randomness::{RaftRng, seed_this_thread};
+pub use disk::{Disk, DiskFile, DiskSpace, Job, WriterHandle};
 pub use network::{BoxedFuture, Network, Socket, Stream};
-pub use tables::{Durability, Table, Tables, Visit, Write};
+pub use tables::{Durability, RecordVisitor, Table, Tables, Write};
 
 pub(crate) use crate::randomness::{fill, random};
 pub(crate) use disk::{replace_file, run_blocking};
-pub(crate) use read_only_database::look;
+pub(crate) use read_only_database::open_read_only;
 
 use os_disk::MachineDisk;
 use std::sync::Arc;

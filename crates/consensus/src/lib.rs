@@ -8,6 +8,7 @@
 
 mod codec;
 mod command;
+mod deprecated_rust_aliases;
 pub mod host;
 mod metrics;
 mod raft;
@@ -25,8 +26,10 @@ mod watermark_journal;
 pub use codec::CodecError;
 
 pub use command::{Batch, Command, OpId, Outcome, Proposal};
+#[doc(hidden)]
+pub use deprecated_rust_aliases::Underway;
 pub use host::write_batching::WriterWork;
-pub use host::write_timer::Underway;
+pub use host::write_timer::WriteTimer;
 pub use metrics::{JournalMetrics, Metrics};
 pub use replica::{
     ChangeError, MachineLimits, PeerStatus, ProposeError, ReadError, Replica, Role, RunError, Runner,

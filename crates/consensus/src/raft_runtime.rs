@@ -1,6 +1,6 @@
 //! openraft's runtime: tokio, but for the lots it draws, which come from where all our randomness comes from.
 
-use crate::randomness::Lots;
+use crate::randomness::RaftRng;
 use openraft::AsyncRuntime;
 use openraft::impls::TokioRuntime;
 use std::future::Future;
@@ -17,7 +17,7 @@ impl AsyncRuntime for Runtime {
     type Instant = <TokioRuntime as AsyncRuntime>::Instant;
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + Send> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
-    type ThreadLocalRng = Lots;
+    type ThreadLocalRng = RaftRng;
     type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
     type Watch = <TokioRuntime as AsyncRuntime>::Watch;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
@@ -54,8 +54,8 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::is_panic(join_error)
     }
 
-    fn thread_rng() -> Lots {
-        Lots
+    fn thread_rng() -> RaftRng {
+        RaftRng
     }
 
     fn new(threads: usize) -> Self {

@@ -16,10 +16,10 @@ pub fn seed_this_thread(seed: u64) {
 /// Fills the bytes at random.
 pub(crate) fn fill(bytes: &mut [u8]) -> Result<(), getrandom::Error> {
     let Some(mut state) = SEEDED.get() else { return getrandom::fill(bytes) };
-    for piece in bytes.chunks_mut(8) {
+    for chunk in bytes.chunks_mut(8) {
         let (next, drawn) = split_mix(state);
         state = next;
-        piece.copy_from_slice(&drawn.to_le_bytes()[..piece.len()]);
+        chunk.copy_from_slice(&drawn.to_le_bytes()[..chunk.len()]);
     }
     SEEDED.set(Some(state));
     Ok(())
@@ -42,9 +42,9 @@ const fn split_mix(state: u64) -> (u64, u64) {
 
 /// Draws lots for openraft: how long to wait before an election.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Lots;
+pub struct RaftRng;
 
-impl rand::TryRng for Lots {
+impl rand::TryRng for RaftRng {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {
@@ -70,13 +70,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seeded_thread_draws_the_same_again_and_others_do_not() {
+    fn a_seed_makes_only_its_own_thread_deterministic() {
         let drawn = || (0..4).map(|_| random().unwrap()).collect::<Vec<_>>();
         seed_this_thread(7);
         let first = drawn();
         seed_this_thread(7);
         assert_eq!(drawn(), first);
-        let elsewhere = std::thread::spawn(move || random().unwrap()).join().unwrap();
-        assert!(!first.contains(&elsewhere));
+        let other_thread = std::thread::spawn(move || random().unwrap()).join().unwrap();
+        assert!(!first.contains(&other_thread));
     }
 }

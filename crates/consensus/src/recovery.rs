@@ -21,14 +21,16 @@ mod restore_backup;
 mod unlogged_spend;
 mod verify_data_dir;
 
+#[doc(hidden)]
+pub use crate::deprecated_rust_aliases::{At, Wanted, moved};
 pub use backup_file::{BackupFile, Contents};
-pub use confirm_move::moved;
+pub use confirm_move::confirm_moved;
 pub use error::RecoveryError;
 pub use expired_certificate::renew_certificate;
 pub use inspect_backup::inspect;
 pub use plan_and_apply::{Applied, apply, plan};
-pub use plan_format::{At, Charged, CopyRead, LeftBehind, Plan, Uncertain, Unknowable};
-pub use restore_backup::{Restored, Wanted, restore};
+pub use plan_format::{Charged, CopyRead, LeftBehind, LogPosition, Plan, Uncertain, Unknowable};
+pub use restore_backup::{RestoreOptions, Restored, restore};
 pub use verify_data_dir::{Verified, verify};
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ mod snapshot_sections;
 mod state;
 mod tenancy;
 
+pub(crate) use log_digest::DIGEST_VERSION;
 pub use log_digest::Fingerprint;
-pub(crate) use log_digest::HISTORY_VERSION;
-pub(crate) use state::Frozen;
+pub(crate) use state::SnapshotState;
 pub use state::State;

@@ -14,11 +14,11 @@ mod writer;
 
 pub(crate) use database::{Database, Keyspace, LOG, META};
 pub use node_identity::Identity;
-pub(crate) use node_identity::{Place, UNFINISHED};
+pub(crate) use node_identity::{ClusterIdentity, RESTORE_MARKER};
 pub(crate) use offline_log::StoredLog;
 pub(crate) use raft_log::LogStore;
 pub(crate) use snapshot_files::{Incoming, SnapshotFile, Snapshots};
-pub(crate) use state_store::{StateStore, takes_a_snapshot};
+pub(crate) use state_store::{StateStore, snapshot_fits};
 
 pub(crate) use writer::Writer;
 

@@ -13,13 +13,13 @@ mod raft_network;
 mod rejections;
 mod server;
 
-pub(crate) use client::{AskError, Caller, Lane, Link, LinkError, LinkTask, Links, ask_once};
+pub(crate) use client::{Dialer, Lane, Link, LinkError, LinkTask, Links, OneShotError, request_once};
 pub(crate) use handler::RequestHandler;
 pub use handshake::Refusal;
-pub(crate) use handshake::{HandshakeError, Local};
-pub(crate) use message::{AppendV1, Certified, Joined, LeaderHint, Piece, Pulse, Request, Response};
+pub(crate) use handshake::{Credentials, HandshakeError};
+pub(crate) use message::{AppendV1, Certified, Chunk, Joined, LeaderHint, Pulse, Request, Response};
 pub(crate) use raft_network::Network;
-pub(crate) use rejections::Told;
+pub(crate) use rejections::Rejections;
 pub(crate) use server::Listener;
 
 #[cfg(test)]

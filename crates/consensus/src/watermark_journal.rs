@@ -4,7 +4,7 @@
 //! One fsync serves everyone who waits (docs/adr/0002-storage-layout.md).
 
 use crate::codec::{self, BegunV1, CodecError, Kind, MarkV1, MarkV2};
-use crate::host::write_timer::Underway;
+use crate::host::write_timer::WriteTimer;
 use crate::host::{Disk, Host, Table, Write};
 use crate::metrics::JournalMetrics;
 use crate::store::{Database, META, Writer};
@@ -36,7 +36,7 @@ pub struct Journal {
 
 /// What a journal says of its node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Journalled {
+pub(crate) struct JournalContents {
     /// As [`Journal::load`].
     pub(crate) marks: Vec<Mark>,
     /// As [`Journal::load_overspent`].
@@ -47,7 +47,7 @@ pub(crate) struct Journalled {
 
 #[derive(Debug)]
 struct Generation {
-    given: AtomicU64,
+    issued: AtomicU64,
     durable: AtomicU64,
 }
 
@@ -68,7 +68,7 @@ impl Journal {
     pub fn open_on(disk: &dyn Disk, dir: &Path, metrics: JournalMetrics) -> Result<Self, StoreError> {
         let database = Arc::new(Database::open(disk, dir, PURPOSE, &TABLES)?);
         let opened = stored_generation(&database)?;
-        let generation = Arc::new(Generation { given: opened.into(), durable: opened.into() });
+        let generation = Arc::new(Generation { issued: opened.into(), durable: opened.into() });
         let writer = Arc::new(Writer::start(disk, "journal", &database, metrics.sync.clone())?);
         Ok(Self { database, writer, generation })
     }
@@ -101,8 +101,8 @@ impl Journal {
 
     /// Since when a write has been under way.
     #[must_use]
-    pub fn underway(&self) -> Underway {
-        self.writer.underway().clone()
+    pub fn write_timer(&self) -> WriteTimer {
+        self.writer.write_timer().clone()
     }
 
     /// How many times the journal was written to, as far as the disk knows. One that is lower than before means that the disk was
@@ -121,13 +121,13 @@ impl Journal {
     }
 
     /// What the journal of a stopped node says; nothing if it has none. Nothing is changed.
-    pub(crate) fn look(dir: &Path) -> Result<Journalled, StoreError> {
+    pub(crate) fn read_offline(dir: &Path) -> Result<JournalContents, StoreError> {
         if !dir.exists() {
-            return Ok(Journalled::default());
+            return Ok(JournalContents::default());
         }
-        let database = Database::look(dir, PURPOSE, &TABLES)?;
+        let database = Database::open_read_only(dir, PURPOSE, &TABLES)?;
         let (marks, overspent) = (marks_in(&database)?, overspent_in(&database)?.into_iter().collect());
-        Ok(Journalled { marks, overspent, is_copied: is_copied(&database)? })
+        Ok(JournalContents { marks, overspent, is_copied: is_copied(&database)? })
     }
 
     /// How much the node may have overspent of each budget. Blocks.
@@ -148,7 +148,7 @@ impl Journal {
             key: budget_key(*budget),
             value: codec::encode(Kind::Overspent, &bound.get()),
         };
-        self.raise(bounds.iter().map(put).collect()).await
+        self.write_with_generation(bounds.iter().map(put).collect()).await
     }
 
     /// Forgets what was overspent of budgets that are gone.
@@ -169,7 +169,7 @@ impl Journal {
         let stored = BegunV1 { session: begun.session.get(), upto: begun.upto.millis() };
         let value = codec::encode(Kind::Begun, &stored);
         let begun = Write::Put { table: META, key: BEGUN.to_vec(), value };
-        self.raise(marks.iter().map(put).chain([begun]).collect()).await
+        self.write_with_generation(marks.iter().map(put).chain([begun]).collect()).await
     }
 
     /// Forgets the marks of these windows: the ledger knows all there is to know of them.
@@ -189,19 +189,19 @@ impl Journal {
     }
 
     /// Forgets the marks of all sessions before this one: the ledger has closed them. The generation goes on where the ledger is,
-    /// which had heard of `heard`: after an old disk was put back, that is further.
+    /// which had heard of `ledger_generation`: after an old disk was put back, that is further.
     ///
     /// # Errors
     /// When this or an earlier write failed.
-    pub async fn forget_before(&self, session: SessionId, heard: u64) -> Result<(), StoreError> {
+    pub async fn forget_before(&self, session: SessionId, ledger_generation: u64) -> Result<(), StoreError> {
         let (from, to) = (session_key(SessionId::new(0)), session_key(session));
-        self.generation.given.fetch_max(heard, Ordering::AcqRel);
+        self.generation.issued.fetch_max(ledger_generation, Ordering::AcqRel);
         let is_copied = Write::Delete { table: META, key: COPIED.to_vec() };
-        self.raise(vec![Write::DeleteRange { table: MARKS, from, to }, is_copied]).await
+        self.write_with_generation(vec![Write::DeleteRange { table: MARKS, from, to }, is_copied]).await
     }
 
-    async fn raise(&self, mut writes: Vec<Write>) -> Result<(), StoreError> {
-        let generation = self.generation.given.fetch_add(1, Ordering::AcqRel) + 1;
+    async fn write_with_generation(&self, mut writes: Vec<Write>) -> Result<(), StoreError> {
+        let generation = self.generation.issued.fetch_add(1, Ordering::AcqRel) + 1;
         let value = codec::encode(Kind::Generation, &generation);
         writes.push(Write::Put { table: META, key: GENERATION.to_vec(), value });
         self.writer.write(writes).await?;
@@ -310,12 +310,12 @@ fn stored(value: &[u8]) -> Result<MarkV2, CodecError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trust::tests::Hand;
+    use crate::trust::tests::ManualClock;
     use tempfile::TempDir;
 
     fn open(dir: &TempDir) -> Journal {
         let mut registry = prometheus_client::registry::Registry::default();
-        Journal::open(dir.path(), JournalMetrics::register(&mut registry, Hand::at(0))).unwrap()
+        Journal::open(dir.path(), JournalMetrics::register(&mut registry, ManualClock::at(0))).unwrap()
     }
 
     fn mark(session: u64, budget: u64, spent: u64) -> Mark {
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn marks_of_windows_that_had_not_begun_for_their_session_are_nothing_to_go_by() {
+    async fn watermarks_of_windows_that_had_not_begun_are_ignored() {
         let dir = TempDir::new().unwrap();
         let journal = open(&dir);
         journal.write(begun(2, 59_999), vec![mark(1, 1, 10), mark(2, 1, 30)]).await.unwrap();
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_journal_that_was_copied_is_one_until_the_sessions_before_are_closed() {
+    async fn a_journal_counts_as_copied_until_earlier_sessions_are_closed() {
         let dir = TempDir::new().unwrap();
         let journal = open(&dir);
         journal.write(begun(2, 60_000), vec![mark(1, 1, 10)]).await.unwrap();
@@ -379,8 +379,8 @@ mod tests {
         journal.close();
         drop(journal);
         Journal::note_copied(dir.path()).unwrap();
-        let journalled = Journal::look(dir.path()).unwrap();
-        assert_eq!((journalled.marks, journalled.is_copied), (vec![mark(1, 1, 10)], true));
+        let contents = Journal::read_offline(dir.path()).unwrap();
+        assert_eq!((contents.marks, contents.is_copied), (vec![mark(1, 1, 10)], true));
         let journal = open(&dir);
         assert!(journal.is_copied().unwrap());
         journal.forget_before(SessionId::new(2), 0).await.unwrap();
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_overspent_is_there_after_a_restart_whatever_sessions_are_forgotten() {
+    async fn overspend_survives_a_restart_and_the_removal_of_sessions() {
         let dir = TempDir::new().unwrap();
         let journal = open(&dir);
         let of = |budget, bound| (BudgetId::new(budget), Amount::new(bound));

@@ -51,7 +51,7 @@ fn entry(payload: EntryPayload<Batch, u64, raft::Peer>) -> raft::Entry {
     raft::Entry { log_id: log_id(), payload }
 }
 
-fn rafts_notions(samples: &mut Samples) {
+fn raft_records(samples: &mut Samples) {
     samples.check("v1_vote", Kind::Vote, &VoteV1 { term: 7, node: 3, committed: true });
     samples.check("v1_log_id", Kind::LogId, &LogIdV1::from(&log_id()));
     samples.check("v1_entry_blank", Kind::Entry, &EntryV1::from(&entry(EntryPayload::Blank)));
@@ -107,9 +107,9 @@ fn outcomes(samples: &mut Samples) {
 }
 
 #[test]
-fn what_any_version_stored_is_read_and_written_for_ever_and_every_variant_has_a_sample() {
+fn frozen_samples_round_trip_and_cover_every_variant() {
     let mut samples = Samples::default();
-    rafts_notions(&mut samples);
+    raft_records(&mut samples);
     journal(&mut samples);
     commands(&mut samples);
     outcomes(&mut samples);
@@ -125,7 +125,7 @@ fn what_any_version_stored_is_read_and_written_for_ever_and_every_variant_has_a_
 }
 
 #[test]
-fn rafts_notions_survive_the_way_to_our_structures_and_back() {
+fn raft_types_round_trip_through_the_stored_types() {
     for payload in
         [EntryPayload::Blank, EntryPayload::Normal(batch()), EntryPayload::Membership(membership())]
     {
@@ -139,7 +139,7 @@ fn rafts_notions_survive_the_way_to_our_structures_and_back() {
 }
 
 #[test]
-fn foreign_newer_damaged_cut_and_misplaced_bytes_are_told_apart() {
+fn foreign_newer_damaged_truncated_and_misplaced_bytes_have_distinct_errors() {
     let good = encode(Kind::Vote, &VoteV1 { term: 1, node: 2, committed: false });
     let with = |at: usize, byte: u8| {
         let mut bytes = good.clone();
@@ -157,12 +157,12 @@ fn foreign_newer_damaged_cut_and_misplaced_bytes_are_told_apart() {
 }
 
 #[test]
-fn a_length_that_lies_does_not_allocate() {
+fn a_false_length_does_not_allocate() {
     let lie = encode(Kind::Entry, &(u64::MAX - 1, 0_u8));
     assert!(matches!(decode::<String>(Kind::Entry, &lie), Err(CodecError::Unreadable { .. })));
 }
 
 #[test]
-fn the_size_of_a_record_is_what_encoding_it_takes() {
+fn size_of_equals_the_encoded_size() {
     assert_eq!(size_of(&batch()) + HEADER_LEN, encode(Kind::Entry, &batch()).len());
 }

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 /// How much room there is, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct DiskSpace {
     /// Taken, by whomever.
     pub used: u64,
     /// Left for this process.
@@ -21,7 +21,7 @@ pub struct Room {
 pub type Job = Box<dyn FnOnce() + Send>;
 
 /// An open file.
-pub trait Content: fmt::Debug + Send + Sync {
+pub trait DiskFile: fmt::Debug + Send + Sync {
     /// How many bytes it has.
     ///
     /// # Errors
@@ -38,7 +38,7 @@ pub trait Content: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// When the disk fails.
-    fn append(&mut self, piece: &[u8]) -> io::Result<()>;
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
     /// Makes its content durable; its name is so only with its directory's [`Disk::sync_dir`].
     ///
@@ -48,7 +48,7 @@ pub trait Content: fmt::Debug + Send + Sync {
 }
 
 /// Whoever writes a database.
-pub trait Hands: fmt::Debug + Send + Sync {
+pub trait WriterHandle: fmt::Debug + Send + Sync {
     /// There is something to do.
     fn wake(&self);
 
@@ -68,7 +68,7 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     ///
     /// # Errors
     /// When nobody can be found to do it.
-    fn start_writer(&self, name: &str, work: WriterWork) -> io::Result<Box<dyn Hands>>;
+    fn start_writer(&self, name: &str, work: WriterWork) -> io::Result<Box<dyn WriterHandle>>;
 
     /// Does what blocks. The future is there when it is done.
     fn run(&self, job: Job) -> BoxedFuture<'static, ()>;
@@ -89,13 +89,13 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     ///
     /// # Errors
     /// When it cannot.
-    fn create(&self, path: &Path) -> io::Result<Box<dyn Content>>;
+    fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
     /// Opens a file to be read.
     ///
     /// # Errors
     /// When there is none, or it cannot be read.
-    fn open(&self, path: &Path) -> io::Result<Box<dyn Content>>;
+    fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
     /// Gives a file another name, in place of another file of that name.
     ///
@@ -119,7 +119,7 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     ///
     /// # Errors
     /// When the disk does not say.
-    fn room(&self, dir: &Path) -> io::Result<Room>;
+    fn room(&self, dir: &Path) -> io::Result<DiskSpace>;
 }
 
 /// Does what blocks aside, and brings back what came of it.

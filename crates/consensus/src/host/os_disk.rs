@@ -2,7 +2,7 @@
 
 use super::rocksdb_tables::Rocks;
 use super::write_batching::WriterWork;
-use super::{BoxedFuture, Content, Disk, Hands, Job, Room, Table, Tables};
+use super::{BoxedFuture, Disk, DiskFile, DiskSpace, Job, Table, Tables, WriterHandle};
 use crate::store_error::StoreError;
 use parking_lot::Mutex;
 use std::fs::File;
@@ -21,7 +21,7 @@ struct OpenFile(File);
 #[derive(Debug)]
 struct WriterThread(Mutex<Option<JoinHandle<()>>>);
 
-impl Hands for WriterThread {
+impl WriterHandle for WriterThread {
     fn wake(&self) {}
 
     fn finish(&self) {
@@ -31,7 +31,7 @@ impl Hands for WriterThread {
     }
 }
 
-impl Content for OpenFile {
+impl DiskFile for OpenFile {
     fn size(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
     }
@@ -44,8 +44,8 @@ impl Content for OpenFile {
         Ok(bytes)
     }
 
-    fn append(&mut self, piece: &[u8]) -> io::Result<()> {
-        self.0.write_all(piece)
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.0.write_all(bytes)
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -58,7 +58,7 @@ impl Disk for MachineDisk {
         Ok(Box::new(Rocks::open(dir, tables)?))
     }
 
-    fn start_writer(&self, name: &str, work: WriterWork) -> io::Result<Box<dyn Hands>> {
+    fn start_writer(&self, name: &str, work: WriterWork) -> io::Result<Box<dyn WriterHandle>> {
         let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || work.run())?;
         Ok(Box::new(WriterThread(Mutex::new(Some(thread)))))
     }
@@ -77,12 +77,12 @@ impl Disk for MachineDisk {
         std::fs::read_dir(dir)?.map(|item| Ok(item?.path())).collect()
     }
 
-    fn create(&self, path: &Path) -> io::Result<Box<dyn Content>> {
+    fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
         Ok(Box::new(OpenFile(file)))
     }
 
-    fn open(&self, path: &Path) -> io::Result<Box<dyn Content>> {
+    fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         Ok(Box::new(OpenFile(File::open(path)?)))
     }
 
@@ -98,9 +98,12 @@ impl Disk for MachineDisk {
         File::open(dir)?.sync_all()
     }
 
-    fn room(&self, dir: &Path) -> io::Result<Room> {
+    fn room(&self, dir: &Path) -> io::Result<DiskSpace> {
         let found = rustix::fs::statvfs(dir)?;
         let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-        Ok(Room { used: bytes(found.f_blocks.saturating_sub(found.f_bfree)), left: bytes(found.f_bavail) })
+        Ok(DiskSpace {
+            used: bytes(found.f_blocks.saturating_sub(found.f_bfree)),
+            left: bytes(found.f_bavail),
+        })
     }
 }

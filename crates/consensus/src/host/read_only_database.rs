@@ -13,9 +13,9 @@ use std::path::Path;
 const LOCK: &str = "LOCK";
 
 /// Looks at the database in a directory. Whoever tries to open it meanwhile finds it in use.
-pub(crate) fn look(dir: &Path, tables: &[Table]) -> Result<Box<dyn Tables>, StoreError> {
+pub(crate) fn open_read_only(dir: &Path, tables: &[Table]) -> Result<Box<dyn Tables>, StoreError> {
     let lock = lock(dir)?;
-    Ok(Box::new(Rocks::look(dir, tables, lock)?))
+    Ok(Box::new(Rocks::open_read_only(dir, tables, lock)?))
 }
 
 /// Takes the lock that `RocksDB` would take; `None` of a medium that cannot be written anyway.

@@ -1,6 +1,6 @@
 //! A database of the machine's: RocksDB, and how it is opened.
 
-use super::Visit;
+use super::RecordVisitor;
 use super::{Durability, Table, Tables, Write};
 use crate::store_error::StoreError;
 use rocksdb::{
@@ -37,11 +37,15 @@ impl Rocks {
     }
 
     /// Opens a database to look at what is in it. Writes nothing, and does not see whether somebody has it open.
-    pub(super) fn look(dir: &Path, tables: &[Table], lock: Option<File>) -> Result<Self, StoreError> {
-        let mut only_there = options();
-        only_there.create_if_missing(false);
+    pub(super) fn open_read_only(
+        dir: &Path,
+        tables: &[Table],
+        lock: Option<File>,
+    ) -> Result<Self, StoreError> {
+        let mut existing_only = options();
+        existing_only.create_if_missing(false);
         let names = tables.iter().map(|table| (table.0, options()));
-        let raw = DB::open_cf_with_opts_for_read_only(&only_there, dir, names, false)
+        let raw = DB::open_cf_with_opts_for_read_only(&existing_only, dir, names, false)
             .map_err(|error| StoreError::from_rocksdb(dir, &error))?;
         Ok(Self { raw, dir: dir.to_owned(), _lock: lock })
     }
@@ -70,7 +74,7 @@ impl Tables for Rocks {
         self.raw.get_cf(self.table(table), key).map_err(|error| self.error(&error))
     }
 
-    fn scan(&self, table: Table, from: &[u8], visit: Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, from: &[u8], visit: RecordVisitor<'_>) -> Result<(), StoreError> {
         let mode = IteratorMode::From(from, Direction::Forward);
         for item in self.raw.iterator_cf(self.table(table), mode) {
             let (key, value) = item.map_err(|error| self.error(&error))?;

@@ -48,7 +48,7 @@ pub enum Durability {
 }
 
 /// What is called for each record of a scan.
-pub type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError>;
+pub type RecordVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError>;
 
 /// An open database. All calls may block.
 pub trait Tables: fmt::Debug + Send + Sync {
@@ -62,7 +62,7 @@ pub trait Tables: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// When a record cannot be read, or the visitor's.
-    fn scan(&self, table: Table, from: &[u8], visit: Visit<'_>) -> Result<(), StoreError>;
+    fn scan(&self, table: Table, from: &[u8], visit: RecordVisitor<'_>) -> Result<(), StoreError>;
 
     /// Writes all or nothing.
     ///

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 const SEND_BUFFER: u32 = 512 << 10;
 
 /// A name may have several addresses, and the first may answer nobody: the next is tried while whoever dials still waits.
-const ONE_OF_SEVERAL: Duration = Duration::from_millis(900);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// TCP.
 #[derive(Debug)]
@@ -48,8 +48,8 @@ async fn connect(address: &str) -> io::Result<TcpStream> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         socket.set_send_buffer_size(SEND_BUFFER)?;
         socket.set_nodelay(true)?;
-        let patience = if addresses.peek().is_some() { ONE_OF_SEVERAL } else { Duration::MAX };
-        match timeout(patience, socket.connect(address)).await {
+        let limit = if addresses.peek().is_some() { ATTEMPT_TIMEOUT } else { Duration::MAX };
+        match timeout(limit, socket.connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => failure = error,
             Err(_) => failure = io::ErrorKind::TimedOut.into(),

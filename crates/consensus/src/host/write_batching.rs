@@ -2,7 +2,7 @@
 //! then notifies the callers in order.
 
 use super::tables::{Durability, Tables, Write};
-use super::write_timer::Underway;
+use super::write_timer::WriteTimer;
 use crate::metrics::SyncMetrics;
 use crate::raft;
 use crate::store_error::StoreError;
@@ -32,22 +32,22 @@ pub(crate) struct Change {
     pub(crate) done: Done,
 }
 
-pub(crate) enum Order {
+pub(crate) enum WriterMessage {
     Write(Change, OwnedSemaphorePermit),
     Stop,
 }
 
 /// What there is to write to a database, and who waits for it. For whoever the disk lets write.
 pub struct WriterWork {
-    pub(crate) orders: Receiver<Order>,
+    pub(crate) messages: Receiver<WriterMessage>,
     pub(crate) tables: Arc<dyn Tables>,
     pub(crate) metrics: SyncMetrics,
     pub(crate) failure: Arc<OnceLock<String>>,
-    pub(crate) underway: Underway,
+    pub(crate) write_timer: WriteTimer,
 }
 
 /// What is written together.
-pub struct Taken {
+pub struct QueuedBatch {
     changes: Vec<(Change, OwnedSemaphorePermit)>,
     is_last: bool,
 }
@@ -56,20 +56,20 @@ impl WriterWork {
     /// Writes until it is told to end. Blocks.
     pub fn run(self) {
         let mut is_last = false;
-        while !is_last && let Ok(first) = self.orders.recv() {
+        while !is_last && let Ok(first) = self.messages.recv() {
             is_last = self.write(self.collect(first));
         }
     }
 
     /// Takes what waits, if anything does.
     #[must_use]
-    pub fn take(&self) -> Option<Taken> {
-        Some(self.collect(self.orders.try_recv().ok()?))
+    pub fn take(&self) -> Option<QueuedBatch> {
+        Some(self.collect(self.messages.try_recv().ok()?))
     }
 
     /// Writes it and tells whoever waits. Says whether that was the end. May block.
-    pub fn write(&self, taken: Taken) -> bool {
-        let (changes, slots): (Vec<_>, Vec<_>) = taken.changes.into_iter().unzip();
+    pub fn write(&self, queued: QueuedBatch) -> bool {
+        let (changes, slots): (Vec<_>, Vec<_>) = queued.changes.into_iter().unzip();
         let (batch, dones) = batch(changes);
         let result = match self.failure.get() {
             Some(cause) => Err(cause.clone()),
@@ -77,30 +77,30 @@ impl WriterWork {
         };
         drop(slots);
         for done in dones {
-            done.tell(result.as_ref().err());
+            done.notify(result.as_ref().err());
         }
-        taken.is_last
+        queued.is_last
     }
 
     /// Takes what waits, up to a batch's size.
-    fn collect(&self, first: Order) -> Taken {
-        let mut taken = Taken { changes: Vec::new(), is_last: false };
+    fn collect(&self, first: WriterMessage) -> QueuedBatch {
+        let mut queued = QueuedBatch { changes: Vec::new(), is_last: false };
         let mut next = Some(first);
         let mut bytes = 0;
-        while let Some(order) = next {
-            match order {
-                Order::Stop => {
-                    taken.is_last = true;
+        while let Some(message) = next {
+            match message {
+                WriterMessage::Stop => {
+                    queued.is_last = true;
                     break;
                 }
-                Order::Write(change, slot) => {
+                WriterMessage::Write(change, slot) => {
                     bytes += change.writes.iter().map(Write::bytes).sum::<usize>();
-                    taken.changes.push((change, slot));
+                    queued.changes.push((change, slot));
                 }
             }
-            next = if bytes < BATCH_BYTES { self.orders.try_recv().ok() } else { None };
+            next = if bytes < BATCH_BYTES { self.messages.try_recv().ok() } else { None };
         }
-        taken
+        queued
     }
 
     /// After the first failure nothing is written any more: what the disk holds then is not known (fsync may
@@ -110,9 +110,9 @@ impl WriterWork {
         let sync = dones.iter().any(|done| !matches!(done, Done::Unsynced));
         let durability = if sync { Durability::Synced } else { Durability::Unsynced };
         let timer = self.metrics.start();
-        self.underway.begin(timer);
+        self.write_timer.begin(timer);
         let written = self.tables.write(batch, durability);
-        self.underway.end();
+        self.write_timer.end();
         if sync {
             self.metrics.synced(timer, entries);
         }
@@ -140,7 +140,7 @@ impl std::fmt::Debug for WriterWork {
     }
 }
 
-impl std::fmt::Debug for Taken {
+impl std::fmt::Debug for QueuedBatch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Taken").field("changes", &self.changes.len()).finish_non_exhaustive()
     }
@@ -164,7 +164,7 @@ impl Done {
         }
     }
 
-    fn tell(self, failure: Option<&String>) {
+    fn notify(self, failure: Option<&String>) {
         let result = || failure.map_or(Ok(()), |cause| Err(StoreError::Stopped { cause: cause.clone() }));
         match self {
             Self::Unsynced => {}

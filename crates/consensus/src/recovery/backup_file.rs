@@ -4,7 +4,7 @@
 
 use crate::codec::{self, CodecError, HEADER_LEN, Kind, SnapshotMetaV1};
 use crate::raft;
-use crate::state_machine::{Frozen, State};
+use crate::state_machine::{SnapshotState, State};
 use crate::store_error::StoreError;
 use bytes::Bytes;
 use quorate_domain::{ClusterId, LogTime, Revision};
@@ -61,7 +61,7 @@ impl BackupFile {
 }
 
 impl Head {
-    fn of(meta: &raft::SnapshotMeta, frozen: &Frozen) -> Self {
+    fn of(meta: &raft::SnapshotMeta, frozen: &SnapshotState) -> Self {
         let (term, index) = meta.last_log_id.map_or((0, 0), |last| (last.leader_id.term, last.index));
         let members = &frozen.members;
         Self {
@@ -97,7 +97,7 @@ impl Backup {
     fn of(bytes: &[u8], path: &Path) -> Result<Self, StoreError> {
         let corrupt = |cause: &str| StoreError::Corrupt { dir: path.to_owned(), cause: cause.to_owned() };
         let unreadable = |error: CodecError| StoreError::from_codec(path, &error);
-        let (content, sha256) = checked(bytes, path)?;
+        let (content, sha256) = verify_checksum(bytes, path)?;
         let mut rest = content.get(PREAMBLE..).unwrap_or_default();
         let mut record = |kind| {
             let header = rest.first_chunk::<HEADER_LEN>().ok_or_else(|| corrupt("it is truncated"))?;
@@ -108,10 +108,10 @@ impl Backup {
         };
         let (head, meta) = (record(Kind::Backup)?, record(Kind::SnapshotMeta)?);
         let head: Head = codec::decode(Kind::Backup, head).map_err(unreadable)?;
-        readable(head.level, path)?;
+        check_level(head.level, path)?;
         let meta: SnapshotMetaV1 = codec::decode(Kind::SnapshotMeta, meta).map_err(unreadable)?;
         let meta = raft::SnapshotMeta::try_from(meta).map_err(|error| corrupt(&error.to_string()))?;
-        let frozen = Frozen::decode(rest).map_err(unreadable)?;
+        let frozen = SnapshotState::decode(rest).map_err(unreadable)?;
         let state = State::default();
         state.restore(&meta, frozen);
         let last = meta.last_log_id.ok_or_else(|| corrupt("it contains no log entry"))?;
@@ -120,14 +120,14 @@ impl Backup {
 }
 
 /// Whether this program knows what a cluster of that level writes.
-pub(super) fn readable(level: u32, dir: &Path) -> Result<(), StoreError> {
+pub(super) fn check_level(level: u32, dir: &Path) -> Result<(), StoreError> {
     let (found, supported) = (u64::from(level), u64::from(Levels::OURS.max));
     let newer = || StoreError::Newer { dir: dir.to_owned(), found, supported };
     Levels::OURS.know(level).then_some(()).ok_or_else(newer)
 }
 
 /// What the file holds before its sum, which is right.
-fn checked<'a>(bytes: &'a [u8], path: &Path) -> Result<(&'a [u8], [u8; SUM]), StoreError> {
+fn verify_checksum<'a>(bytes: &'a [u8], path: &Path) -> Result<(&'a [u8], [u8; SUM]), StoreError> {
     let dir = path.to_owned();
     if !bytes.starts_with(MAGIC) {
         let is_ours = !bytes.is_empty() && MAGIC.starts_with(&bytes[..bytes.len().min(MAGIC.len())]);

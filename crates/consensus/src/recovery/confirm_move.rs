@@ -1,7 +1,7 @@
 //! A directory that was moved while nobody could be asked.
 
 use super::error::RecoveryError;
-use super::read_data_dir::{JOURNAL, RAFT, known};
+use super::read_data_dir::{JOURNAL, RAFT, load_identity};
 use crate::host::Host;
 use crate::store::{Database, LOG, META, StoredLog};
 use crate::watermark_journal::Journal;
@@ -13,12 +13,12 @@ use std::path::Path;
 ///
 /// # Errors
 /// When it holds no node, is in use, or cannot be written.
-pub fn moved(dir: &Path) -> Result<(), RecoveryError> {
-    known(dir)?;
+pub fn confirm_moved(dir: &Path) -> Result<(), RecoveryError> {
+    load_identity(dir)?;
     let disk = Host::machine().disk;
     let _held = Database::open(&*disk, &dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
     Journal::note_copied(&dir.join(JOURNAL))?;
-    let (mut identity, _place) = known(dir)?;
+    let (mut identity, _place) = load_identity(dir)?;
     identity.starts += MOVED;
     Ok(identity.store(&*disk, dir)?)
 }

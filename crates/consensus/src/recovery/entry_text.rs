@@ -3,11 +3,11 @@
 use crate::command::Command;
 use crate::raft;
 use openraft::EntryPayload;
-use quorate_catalog::{Actor, Command as OfCatalog};
+use quorate_catalog::{Actor, Command as CatalogCommand};
 use quorate_domain::LogTime;
-use quorate_idempotency::Command as OfRecords;
-use quorate_ledger::{Command as OfLedger, PutBudget};
-use quorate_membership::{Change, Command as OfMembers, HandOver};
+use quorate_idempotency::Command as IdempotencyCommand;
+use quorate_ledger::{Command as LedgerCommand, PutBudget};
+use quorate_membership::{Change, Command as MembershipCommand, HandOver};
 
 /// What an entry asks, one sentence for each wish.
 pub(super) fn of(entry: &raft::Entry) -> Vec<String> {
@@ -43,51 +43,53 @@ fn command(command: &Command) -> Vec<String> {
     }
 }
 
-fn catalog(command: &OfCatalog) -> Vec<String> {
+fn catalog(command: &CatalogCommand) -> Vec<String> {
     match command {
-        OfCatalog::Found(_) => vec!["initialise the configuration".to_owned()],
-        OfCatalog::Apply(apply) => {
+        CatalogCommand::Found(_) => vec!["initialise the configuration".to_owned()],
+        CatalogCommand::Apply(apply) => {
             let by = match apply.actor {
                 Actor::Key(key) => format!("key {key}"),
                 Actor::Node(node) => format!("the configuration file of node {node}"),
             };
             apply.changes.iter().map(|change| format!("{change} (by {by})")).collect()
         }
-        OfCatalog::GoOn { .. } => {
+        CatalogCommand::GoOn { .. } => {
             vec!["continue the configuration from a recovered or restored copy".to_owned()]
         }
     }
 }
 
-fn ledger(command: &OfLedger) -> String {
+fn ledger(command: &LedgerCommand) -> String {
     match command {
-        OfLedger::Tick => "advance log time".to_owned(),
-        OfLedger::PutBudget(put) => budget(put),
-        OfLedger::PutTemplate(template) => budget(&template.put),
-        OfLedger::PutBudgets(budgets) => format!("put {} budgets", budgets.len()),
-        OfLedger::MeetEndUser(meet) | OfLedger::MeetEndUserOf(meet, _) => {
+        LedgerCommand::Tick => "advance log time".to_owned(),
+        LedgerCommand::PutBudget(put) => budget(put),
+        LedgerCommand::PutTemplate(template) => budget(&template.put),
+        LedgerCommand::PutBudgets(budgets) => format!("put {} budgets", budgets.len()),
+        LedgerCommand::MeetEndUser(meet) | LedgerCommand::MeetEndUserOf(meet, _) => {
             format!("create budgets for end user {} of {}", meet.end_user.as_str(), meet.organisation)
         }
-        OfLedger::RemoveBudget { budget, .. } => format!("delete budget {budget}"),
-        OfLedger::OpenSession(open) => format!("node {} opens a session", open.node),
-        OfLedger::Sync(sync) => format!(
+        LedgerCommand::RemoveBudget { budget, .. } => format!("delete budget {budget}"),
+        LedgerCommand::OpenSession(open) => format!("node {} opens a session", open.node),
+        LedgerCommand::Sync(sync) => format!(
             "session {} reports spend on {} budgets and requests grants from {}",
             sync.session,
             sync.reports.len(),
             sync.asks.len()
         ),
-        OfLedger::CloseSession { session } => format!("session {session} closes after returning its grants"),
-        OfLedger::ExpireSession { session } => format!("declare session {session} dead"),
-        OfLedger::Resolve(resolve) => {
+        LedgerCommand::CloseSession { session } => {
+            format!("session {session} closes after returning its grants")
+        }
+        LedgerCommand::ExpireSession { session } => format!("declare session {session} dead"),
+        LedgerCommand::Resolve(resolve) => {
             format!(
                 "resolve the amount in doubt in budget {} for session {}",
                 resolve.budget, resolve.session
             )
         }
-        OfLedger::Increase(increase) => format!("increase budget {} for a time", increase.budget),
-        OfLedger::PutTimeZone(zone) => format!("store the rules of time zone {}", zone.name),
-        OfLedger::TellMarks(tell) => format!("node {} reports part of its journal", tell.node),
-        OfLedger::GoOn { .. } => "continue the budgets from a recovered or restored copy".to_owned(),
+        LedgerCommand::Increase(increase) => format!("increase budget {} for a time", increase.budget),
+        LedgerCommand::PutTimeZone(zone) => format!("store the rules of time zone {}", zone.name),
+        LedgerCommand::TellMarks(tell) => format!("node {} reports part of its journal", tell.node),
+        LedgerCommand::GoOn { .. } => "continue the budgets from a recovered or restored copy".to_owned(),
     }
 }
 
@@ -95,23 +97,27 @@ fn budget(put: &PutBudget) -> String {
     format!("put budget of {}: {} {}", put.spec.subject, put.spec.limit.get(), put.spec.unit)
 }
 
-fn members(command: &OfMembers) -> String {
+fn members(command: &MembershipCommand) -> String {
     match command {
-        OfMembers::Found(_) => "found the cluster".to_owned(),
-        OfMembers::Admit(admission) => format!("admit the node at {}", admission.profile.peer_address),
-        OfMembers::Introduce(introduction) => format!("node {} reports that it started", introduction.node),
-        OfMembers::Change(order) => change(&order.change),
-        OfMembers::Report { node, .. } => format!("node {node} reports its drain progress"),
-        OfMembers::CreateToken(_) => "create a join token".to_owned(),
-        OfMembers::WithdrawToken { .. } => "withdraw a join token".to_owned(),
-        OfMembers::Certify { node, .. } => format!("record the certificate of node {node}"),
-        OfMembers::Trust { node, .. } => format!("node {node} trusts the newest root"),
-        OfMembers::Rotate { .. } => "begin to rotate the certificate authority".to_owned(),
-        OfMembers::Raise { from, to, .. } => format!("raise the format level from {from} to {to}"),
-        OfMembers::Recover(recovery) => {
+        MembershipCommand::Found(_) => "found the cluster".to_owned(),
+        MembershipCommand::Admit(admission) => {
+            format!("admit the node at {}", admission.profile.peer_address)
+        }
+        MembershipCommand::Introduce(introduction) => {
+            format!("node {} reports that it started", introduction.node)
+        }
+        MembershipCommand::Change(order) => change(&order.change),
+        MembershipCommand::Report { node, .. } => format!("node {node} reports its drain progress"),
+        MembershipCommand::CreateToken(_) => "create a join token".to_owned(),
+        MembershipCommand::WithdrawToken { .. } => "withdraw a join token".to_owned(),
+        MembershipCommand::Certify { node, .. } => format!("record the certificate of node {node}"),
+        MembershipCommand::Trust { node, .. } => format!("node {node} trusts the newest root"),
+        MembershipCommand::Rotate { .. } => "begin to rotate the certificate authority".to_owned(),
+        MembershipCommand::Raise { from, to, .. } => format!("raise the format level from {from} to {to}"),
+        MembershipCommand::Recover(recovery) => {
             format!("recover from node {} with plan {}", recovery.keeper, recovery.plan)
         }
-        OfMembers::Refound(_) => "found a new cluster from this state".to_owned(),
+        MembershipCommand::Refound(_) => "found a new cluster from this state".to_owned(),
     }
 }
 
@@ -133,11 +139,13 @@ fn change(change: &Change) -> String {
     }
 }
 
-fn records(command: &OfRecords) -> String {
+fn records(command: &IdempotencyCommand) -> String {
     match command {
-        OfRecords::Begin(begin) => {
+        IdempotencyCommand::Begin(begin) => {
             format!("key {} begins a request with an Idempotency-Key", begin.name.key)
         }
-        OfRecords::End(end) => format!("key {} has ended a request with an Idempotency-Key", end.name.key),
+        IdempotencyCommand::End(end) => {
+            format!("key {} has ended a request with an Idempotency-Key", end.name.key)
+        }
     }
 }

@@ -5,10 +5,10 @@
 
 use super::error::RecoveryError;
 use super::plan_text;
-use super::read_data_dir::Copy;
+use super::read_data_dir::DataDir;
 use crate::host::Host;
 use crate::store_error::StoreError;
-use crate::trust::{self, CERTIFICATE_LIFETIME, Held, Keyring, Lifetime};
+use crate::trust::{self, CERTIFICATE_LIFETIME, KeyMaterial, Keyring, Lifetime};
 use quorate_domain::Clock;
 use std::path::Path;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// # Errors
 /// When it holds no node, is in use or cannot be written, or the authority itself has ended.
 pub fn renew_certificate(dir: &Path, clock: &Arc<dyn Clock>) -> Result<String, RecoveryError> {
-    let (copy, _locked) = Copy::open(dir)?;
+    let (copy, _locked) = DataDir::open(dir)?;
     let missing =
         |what: &str| StoreError::Corrupt { dir: dir.to_owned(), cause: format!("its {what} is missing") };
     let keyring = Keyring::load(&Host::machine().disk, dir, clock)?.ok_or_else(|| missing("certificate"))?;
@@ -28,17 +28,17 @@ pub fn renew_certificate(dir: &Path, clock: &Arc<dyn Clock>) -> Result<String, R
     if root.until <= now {
         return Err(RecoveryError::AuthorityEnded { at: plan_text::time(root.until) });
     }
-    let (held, life) =
-        (keyring.held(), Lifetime { since: now, until: now.plus(CERTIFICATE_LIFETIME).min(root.until) });
-    let signed = trust::public(&held.key)
-        .and_then(|key| trust::sign(root, (copy.place.cluster, copy.place.node), key, life));
+    let (keys, lifetime) =
+        (keyring.keys(), Lifetime { since: now, until: now.plus(CERTIFICATE_LIFETIME).min(root.until) });
+    let signed = trust::public(&keys.key)
+        .and_then(|key| trust::sign(root, (copy.place.cluster, copy.place.node), key, lifetime));
     let certificate = signed.map_err(|error| RecoveryError::Certificate(error.to_string()))?;
-    keyring.replace(Held {
+    keyring.replace(KeyMaterial {
         certificate,
         issuer: root.certificate.clone(),
-        since: life.since,
-        until: life.until,
-        ..held
+        since: lifetime.since,
+        until: lifetime.until,
+        ..keys
     })?;
-    Ok(plan_text::time(life.until))
+    Ok(plan_text::time(lifetime.until))
 }

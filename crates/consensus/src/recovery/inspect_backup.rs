@@ -28,7 +28,7 @@ pub fn inspect(path: &Path) -> Result<Contents, StoreError> {
         sessions: ledger.sessions().count(),
         providers: catalog.providers().len(),
         routes: catalog.routes().len(),
-        history: state.history().map_or_else(String::new, |at| at.hex()),
+        history: state.log_digest().map_or_else(String::new, |at| at.hex()),
         size,
         sha256: sha256.iter().map(|byte| format!("{byte:02x}")).collect(),
     })

@@ -1,16 +1,16 @@
 //! How a cluster goes on that has lost its quorum for good: a plan from what is left, and doing it. One synced write: a crash leaves the
 //! directory as it was, or done.
 
-use super::choose_copy::{Seen, Survey, Voters, survey};
+use super::choose_copy::{Choice, CopySummary, Voters, choose};
 use super::error::RecoveryError;
-use super::plan_format::{At, Charged, CopyRead, FORMAT, LeftBehind, Plan, Uncertain, Unknowable};
-use super::read_data_dir::Copy;
-use super::recovery_entries::{self, Heir};
-use super::unlogged_spend::Beyond;
+use super::plan_format::{Charged, CopyRead, FORMAT, LeftBehind, LogPosition, Plan, Uncertain, Unknowable};
+use super::read_data_dir::DataDir;
+use super::recovery_entries::{self, Survivor};
+use super::unlogged_spend::UnloggedSpend;
 use super::{entry_text, plan_text};
 use crate::host::Host;
 use crate::raft;
-use crate::store::{Identity, Place};
+use crate::store::{ClusterIdentity, Identity};
 use quorate_domain::{LogTime, NodeId};
 use quorate_ledger::SessionState;
 use quorate_membership::PlanId;
@@ -33,22 +33,22 @@ pub enum Applied {
 /// # Errors
 /// When a directory cannot be read, is in use, or they do not belong together; and when nothing is lost.
 pub fn plan(dirs: &[PathBuf], was_copied: impl Fn(&Path) -> bool) -> Result<Plan, RecoveryError> {
-    let look = |dir: &PathBuf| {
-        let mut copy = Copy::look(dir)?;
+    let read = |dir: &PathBuf| {
+        let mut copy = DataDir::open_read_only(dir)?;
         copy.journal.is_copied |= was_copied(dir);
         Ok(copy)
     };
-    let copies = dirs.iter().map(look).collect::<Result<Vec<_>, RecoveryError>>()?;
-    belong_together(&copies)?;
-    let seen: Vec<_> = copies.iter().map(Copy::seen).collect();
-    let survey = survey(&seen, |index| copies.get(index).map(Copy::voters).unwrap_or_default());
-    let survey =
-        survey.map_err(|there| RecoveryError::Majority { given: there.given, voters: there.voters })?;
-    let keeper = copies.get(survey.best).expect("the best copy is one of them");
+    let copies = dirs.iter().map(read).collect::<Result<Vec<_>, RecoveryError>>()?;
+    check_same_cluster(&copies)?;
+    let summaries: Vec<_> = copies.iter().map(DataDir::summary).collect();
+    let choice = choose(&summaries, |index| copies.get(index).map(DataDir::voters).unwrap_or_default());
+    let choice = choice
+        .map_err(|majority| RecoveryError::Majority { given: majority.given, voters: majority.voters })?;
+    let keeper = copies.get(choice.best).expect("the best copy is one of them");
     if keeper.state.membership.read().get(keeper.place.node).is_none() {
         return Err(RecoveryError::NoMember(keeper.place.node));
     }
-    Ok(keeper.plan(&copies, &survey))
+    Ok(keeper.plan(&copies, &choice))
 }
 
 /// Does what was planned, on the directory that it was planned for. A second time it changes nothing.
@@ -59,24 +59,25 @@ pub fn apply(plan: &Plan, dir: &Path) -> Result<Applied, RecoveryError> {
     if plan.format != FORMAT {
         return Err(RecoveryError::Plan(format!("its format is {}, not {FORMAT}", plan.format)));
     }
-    let (copy, database) = Copy::open(dir)?;
+    let (copy, database) = DataDir::open(dir)?;
     let id = u64::from_str_radix(&plan.plan, 16).map(PlanId::new);
     let id = id.map_err(|_| RecoveryError::Plan(format!("{:?} is not a plan id", plan.plan)))?;
     if copy.state.membership.read().fence().plan() == Some(id) {
         // A crash may have come between the two writes.
-        copy.keep_lineage(plan.next_lineage())?;
+        copy.store_lineage(plan.next_lineage())?;
         return Ok(Applied::Before);
     }
-    copy.is_as_planned(plan, id)?;
-    let heir = copy.heir().ok_or(RecoveryError::NoMember(copy.place.node))?;
-    database
-        .write_synced(recovery_entries::recovery(&copy.state, &heir, id, &copy.beyond_grants()).writes())?;
-    copy.keep_lineage(plan.next_lineage())?;
+    copy.check_matches_plan(plan, id)?;
+    let survivor = copy.survivor().ok_or(RecoveryError::NoMember(copy.place.node))?;
+    database.write_synced(
+        recovery_entries::recovery(&copy.state, &survivor, id, &copy.unlogged_spend()).writes(),
+    )?;
+    copy.store_lineage(plan.next_lineage())?;
     Ok(Applied::Now)
 }
 
-fn belong_together(copies: &[Copy]) -> Result<(), RecoveryError> {
-    let newest = copies.iter().map(Copy::lineage).max().unwrap_or_default();
+fn check_same_cluster(copies: &[DataDir]) -> Result<(), RecoveryError> {
+    let newest = copies.iter().map(DataDir::lineage).max().unwrap_or_default();
     for (index, copy) in copies.iter().enumerate() {
         let dir = copy.dir.clone();
         for other in copies.iter().skip(index + 1) {
@@ -97,9 +98,9 @@ fn belong_together(copies: &[Copy]) -> Result<(), RecoveryError> {
     Ok(())
 }
 
-impl Copy {
-    fn seen(&self) -> Seen {
-        Seen { node: self.place.node, last: self.last, committed: self.committed }
+impl DataDir {
+    fn summary(&self) -> CopySummary {
+        CopySummary { node: self.place.node, last: self.last, committed: self.committed }
     }
 
     fn lineage(&self) -> u32 {
@@ -111,13 +112,13 @@ impl Copy {
         self.memberships.iter().map(|known| known.membership().get_joint_config().clone()).collect()
     }
 
-    fn read_as(&self) -> CopyRead {
+    fn describe(&self) -> CopyRead {
         CopyRead {
             directory: self.dir.display().to_string(),
             node: self.place.node,
             name: self.name_of(self.place.node),
             last: self.last.into(),
-            committed: self.committed.map(At::from).unwrap_or_default(),
+            committed: self.committed.map(LogPosition::from).unwrap_or_default(),
         }
     }
 
@@ -132,20 +133,20 @@ impl Copy {
         PlanId::new(sum.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)))
     }
 
-    fn plan(&self, copies: &[Self], survey: &Survey) -> Plan {
+    fn plan(&self, copies: &[Self], choice: &Choice) -> Plan {
         let others = copies.iter().filter(|copy| copy.place.node != self.place.node);
         Plan {
             format: FORMAT,
             plan: self.plan_id().to_string(),
             cluster: plan_text::hex(self.place.cluster.get()),
             lineage: self.lineage(),
-            keeper: self.read_as(),
-            why: survey.why.to_owned(),
+            keeper: self.describe(),
+            why: choice.why.to_owned(),
             digest: self.digest.iter().map(|byte| format!("{byte:02x}")).collect(),
-            others: others.map(Self::read_as).collect(),
-            proven: survey.proven.map(At::from).unwrap_or_default(),
-            uncertain: self.beyond(survey.proven),
-            unknowable: self.unknowable(survey),
+            others: others.map(Self::describe).collect(),
+            proven: choice.proven.map(LogPosition::from).unwrap_or_default(),
+            uncertain: self.uncertain_entries(choice.proven),
+            unknowable: self.unknowable(choice),
             left_behind: self.left_behind(copies),
             charged: self.charged(),
             spent_beyond: self.spent_beyond(),
@@ -153,7 +154,7 @@ impl Copy {
     }
 
     /// Entries behind what is proven.
-    fn beyond(&self, proven: Option<raft::LogId>) -> Vec<Uncertain> {
+    fn uncertain_entries(&self, proven: Option<raft::LogId>) -> Vec<Uncertain> {
         let entries = self.log.entries.iter().filter(|entry| Some(entry.log_id) > proven);
         entries
             .map(|entry| Uncertain {
@@ -164,8 +165,8 @@ impl Copy {
             .collect()
     }
 
-    fn unknowable(&self, survey: &Survey) -> Unknowable {
-        if survey.others_decide {
+    fn unknowable(&self, choice: &Choice) -> Unknowable {
+        if choice.others_decide {
             Unknowable::Later { after: self.last.into(), since_ms: self.time() }
         } else {
             Unknowable::Nothing
@@ -200,29 +201,29 @@ impl Copy {
             for (session, holding) in
                 budget.accounts().chain(budget.next()).flat_map(|account| account.holdings())
             {
-                let Some(life) = ledger.session(session) else { continue };
+                let Some(holder) = ledger.session(session) else { continue };
                 let amount = holding.outstanding().get();
-                if (life.node == self.place.node && !self.journal.is_copied)
-                    || life.state != SessionState::Live
+                if (holder.node == self.place.node && !self.journal.is_copied)
+                    || holder.state != SessionState::Live
                     || amount == 0
                 {
                     continue;
                 }
                 let (subject, unit) = (budget.spec().subject.to_string(), budget.spec().unit.to_string());
-                charged.push(Charged { budget: id, subject, unit, node: life.node, session, amount });
+                charged.push(Charged { budget: id, subject, unit, node: holder.node, session, amount });
             }
         }
         charged
     }
 
-    fn beyond_grants(&self) -> Beyond {
-        Beyond::of(&self.state, self.place.node, &self.journal)
+    fn unlogged_spend(&self) -> UnloggedSpend {
+        UnloggedSpend::of(&self.state, self.place.node, &self.journal)
     }
 
     fn spent_beyond(&self) -> Vec<Charged> {
         let ledger = self.state.ledger.read();
         let (node, session) = (self.place.node, ledger.latest_session(self.place.node));
-        let beyond = self.beyond_grants().spent.into_iter();
+        let beyond = self.unlogged_spend().spent.into_iter();
         let charged = beyond.filter_map(|(id, amount)| {
             let spec = ledger.budget(id)?.spec();
             let (subject, unit) = (spec.subject.to_string(), spec.unit.to_string());
@@ -231,21 +232,21 @@ impl Copy {
         charged.collect()
     }
 
-    fn heir(&self) -> Option<Heir> {
+    fn survivor(&self) -> Option<Survivor> {
         let address = self.state.membership.read().get(self.place.node)?.address().to_owned();
         let term = self.log.vote.map_or(0, |vote| vote.term);
-        Some(Heir { node: self.place.node, address, last: self.last, term })
+        Some(Survivor { node: self.place.node, address, last: self.last, term })
     }
 
     /// Notes the lineage in the directory's identity, unless it is there, or a later one.
-    fn keep_lineage(&self, lineage: u32) -> Result<(), RecoveryError> {
+    fn store_lineage(&self, lineage: u32) -> Result<(), RecoveryError> {
         let known = Identity::load(&self.dir)?.filter(|identity| identity.place == Some(self.place));
         let Some(identity) = known.filter(|_| self.place.lineage < lineage) else { return Ok(()) };
-        let place = Some(Place { lineage, ..self.place });
+        let place = Some(ClusterIdentity { lineage, ..self.place });
         Ok(Identity { place, ..identity }.store(&*Host::machine().disk, &self.dir)?)
     }
 
-    fn is_as_planned(&self, plan: &Plan, id: PlanId) -> Result<(), RecoveryError> {
+    fn check_matches_plan(&self, plan: &Plan, id: PlanId) -> Result<(), RecoveryError> {
         let why = if plan.cluster != plan_text::hex(self.place.cluster.get()) {
             format!(
                 "it belongs to cluster {}, but the plan is for {}",

@@ -9,7 +9,7 @@ pub(super) const FORMAT: u32 = 1;
 
 /// A place in the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct At {
+pub struct LogPosition {
     /// The term of the leader that put it there.
     pub term: u64,
     /// The index.
@@ -26,16 +26,16 @@ pub struct CopyRead {
     /// What people call it.
     pub name: String,
     /// The last entry that it has.
-    pub last: At,
+    pub last: LogPosition,
     /// The last entry that it knows a majority to have had.
-    pub committed: At,
+    pub committed: LogPosition,
 }
 
 /// An entry that is kept although nobody knows whether it was ever acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Uncertain {
     /// Where it stands.
-    pub at: At,
+    pub at: LogPosition,
     /// When it was written, in milliseconds since 1970.
     pub log_time_ms: Option<LogTime>,
     /// What it asks, in words.
@@ -51,7 +51,7 @@ pub enum Unknowable {
     /// The others are a majority by themselves: whatever they agreed on behind the last entry is lost.
     Later {
         /// The last entry that is kept.
-        after: At,
+        after: LogPosition,
         /// Its log time, or that of the last entry before it that has one.
         since_ms: LogTime,
     },
@@ -109,7 +109,7 @@ pub struct Plan {
     /// The other copies that were read.
     pub others: Vec<CopyRead>,
     /// Up to here a majority had everything.
-    pub proven: At,
+    pub proven: LogPosition,
     /// What is kept beyond that.
     pub uncertain: Vec<Uncertain>,
     /// What may be lost.

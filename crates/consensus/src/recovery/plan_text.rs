@@ -1,12 +1,12 @@
 //! A plan as people read it.
 
-use super::plan_format::{At, Charged, CopyRead, LeftBehind, Plan, Uncertain, Unknowable};
+use super::plan_format::{Charged, CopyRead, LeftBehind, LogPosition, Plan, Uncertain, Unknowable};
 use quorate_domain::LogTime;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 use time::OffsetDateTime;
 
-impl fmt::Display for At {
+impl fmt::Display for LogPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.term, self.index)
     }
@@ -32,7 +32,7 @@ pub(super) fn time(at: LogTime) -> String {
 impl Plan {
     /// All of it, in sentences. Ends with a new line.
     #[must_use]
-    pub fn told(&self) -> String {
+    pub fn to_text(&self) -> String {
         let mut text = format!(
             "PLAN {}   cluster {}, lineage {} -> {}\n",
             self.plan,
@@ -49,12 +49,16 @@ impl Plan {
 
     fn copies(&self) -> Vec<String> {
         let keeper = &self.keeper;
-        let chosen =
-            format!("Best copy: {}, which ends with entry {} ({})", place(keeper), keeper.last, self.why);
+        let chosen = format!(
+            "Best copy: {}, which ends with entry {} ({})",
+            describe_copy(keeper),
+            keeper.last,
+            self.why
+        );
         let others = self.others.iter().map(|copy| {
             format!(
                 "  {} ends with entry {}: join that node again with an empty data directory",
-                place(copy),
+                describe_copy(copy),
                 copy.last
             )
         });
@@ -131,7 +135,7 @@ impl Plan {
     }
 }
 
-fn place(copy: &CopyRead) -> String {
+fn describe_copy(copy: &CopyRead) -> String {
     format!("{} (node {}, {})", copy.directory, copy.node, copy.name)
 }
 

@@ -1,15 +1,15 @@
 //! What the directory of a stopped node holds: who it is, its log, and the state at the end of it.
 
-use super::backup_file::readable;
+use super::backup_file::check_level;
 use super::error::RecoveryError;
-use super::plan_format::At;
+use super::plan_format::LogPosition;
 use crate::codec::{self, EntryV1, Kind};
 use crate::host::Host;
 use crate::raft;
 use crate::state_machine::State;
-use crate::store::{Database, Identity, LOG, META, Place, Snapshots, StoredLog};
+use crate::store::{ClusterIdentity, Database, Identity, LOG, META, Snapshots, StoredLog};
 use crate::store_error::StoreError;
-use crate::watermark_journal::{Journal, Journalled};
+use crate::watermark_journal::{Journal, JournalContents};
 use openraft::EntryPayload;
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
@@ -25,16 +25,16 @@ const CURRENT: &str = "CURRENT";
 
 /// A copy of the cluster's state and log.
 #[derive(Debug)]
-pub(super) struct Copy {
+pub(super) struct DataDir {
     pub(super) dir: PathBuf,
-    pub(super) place: Place,
+    pub(super) place: ClusterIdentity,
     pub(super) log: StoredLog,
     /// The state after all entries, also those that are not known to be committed.
     pub(super) state: State,
     /// Who may decide: the last membership that is known to be committed, and all after it.
     pub(super) memberships: Vec<raft::StoredMembership>,
     /// What the node may have spent.
-    pub(super) journal: Journalled,
+    pub(super) journal: JournalContents,
     /// The last entry.
     pub(super) last: raft::LogId,
     /// The last entry that is known to be committed.
@@ -43,17 +43,17 @@ pub(super) struct Copy {
     pub(super) digest: [u8; 32],
 }
 
-impl Copy {
+impl DataDir {
     /// Reads a directory and changes nothing in it. Refuses one that is in use.
-    pub(super) fn look(dir: &Path) -> Result<Self, RecoveryError> {
-        let known = known(dir)?;
-        let database = Database::look(&dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
+    pub(super) fn open_read_only(dir: &Path) -> Result<Self, RecoveryError> {
+        let known = load_identity(dir)?;
+        let database = Database::open_read_only(&dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
         Self::read(dir, known, &database)
     }
 
     /// Opens the log of a directory to change it, and reads all of it first.
     pub(super) fn open(dir: &Path) -> Result<(Self, Database), RecoveryError> {
-        let known = known(dir)?;
+        let known = load_identity(dir)?;
         let (disk, tables) = (Host::machine().disk, [LOG, META]);
         let database = Database::open(&*disk, &dir.join(RAFT), StoredLog::PURPOSE, &tables)?;
         Ok((Self::read(dir, known, &database)?, database))
@@ -61,7 +61,7 @@ impl Copy {
 
     fn read(
         dir: &Path,
-        (identity, place): (Identity, Place),
+        (identity, place): (Identity, ClusterIdentity),
         database: &Database,
     ) -> Result<Self, RecoveryError> {
         let log = StoredLog::read(database)?;
@@ -69,7 +69,7 @@ impl Copy {
         let mut digest = Sha256::new();
         digest.update(codec::encode(Kind::Identity, &identity));
         digest.update(codec::encode(Kind::Vote, &log.vote));
-        let snapshot = Snapshots::look(&dir.join(SNAPSHOTS))?;
+        let snapshot = Snapshots::newest_offline(&dir.join(SNAPSHOTS))?;
         let mut snapshot_end = None;
         if let Some(file) = snapshot {
             let (meta, frozen) = file.read()?;
@@ -81,15 +81,15 @@ impl Copy {
         for entry in &log.entries {
             digest.update(codec::encode(Kind::Entry, &EntryV1::from(entry)));
             if Some(entry.log_id) > snapshot_end {
-                follows(dir, &state, entry)?;
-                state.take(entry.clone());
+                check_contiguous(dir, &state, entry)?;
+                state.apply_entry(entry.clone());
                 if matches!(entry.payload, EntryPayload::Membership(_)) {
                     memberships.push(state.progress().1);
                 }
             }
         }
-        readable(state.membership.read().level(), dir)?;
-        let journal = Journal::look(&dir.join(JOURNAL))?;
+        check_level(state.membership.read().level(), dir)?;
+        let journal = Journal::read_offline(&dir.join(JOURNAL))?;
         let last = state.progress().0.ok_or_else(|| RecoveryError::NoNode { dir: dir.to_owned() })?;
         let committed = log.committed.max(snapshot_end).map(|id| id.min(last));
         let settled = memberships.iter().rposition(|membership| *membership.log_id() <= committed);
@@ -100,7 +100,7 @@ impl Copy {
 }
 
 /// Whether the next entry is the next one: a snapshot that ends before the log begins leaves a gap.
-fn follows(dir: &Path, state: &State, entry: &raft::Entry) -> Result<(), StoreError> {
+fn check_contiguous(dir: &Path, state: &State, entry: &raft::Entry) -> Result<(), StoreError> {
     let expected = state.progress().0.map_or(0, |applied| applied.index + 1);
     if entry.log_id.index == expected {
         return Ok(());
@@ -110,7 +110,7 @@ fn follows(dir: &Path, state: &State, entry: &raft::Entry) -> Result<(), StoreEr
 }
 
 /// Who the directory is. What is no node's is not touched: opening it would make it one's.
-pub(super) fn known(dir: &Path) -> Result<(Identity, Place), RecoveryError> {
+pub(super) fn load_identity(dir: &Path) -> Result<(Identity, ClusterIdentity), RecoveryError> {
     let no_node = || RecoveryError::NoNode { dir: dir.to_owned() };
     let identity = Identity::load(dir)?.ok_or_else(no_node)?;
     let place = identity.place.ok_or_else(no_node)?;
@@ -121,7 +121,7 @@ pub(super) fn known(dir: &Path) -> Result<(Identity, Place), RecoveryError> {
     Ok((identity, place))
 }
 
-impl From<raft::LogId> for At {
+impl From<raft::LogId> for LogPosition {
     fn from(id: raft::LogId) -> Self {
         Self { term: id.leader_id.term, index: id.index }
     }

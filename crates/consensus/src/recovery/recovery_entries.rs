@@ -1,7 +1,7 @@
 //! The entries by which a cluster goes on from one copy of its state: who votes now, and one batch that changes the state itself. They
 //! stand in the log like all others, so every replica that ever reads them does the same. Pure.
 
-use super::unlogged_spend::Beyond;
+use super::unlogged_spend::UnloggedSpend;
 use crate::codec::VoteV1;
 use crate::command::{Batch, Command, Proposal};
 use crate::raft::{self, Peer};
@@ -9,16 +9,16 @@ use crate::state_machine::State;
 use crate::store::StoredLog;
 use openraft::EntryPayload;
 use quorate_domain::{ClusterId, NodeId};
-use quorate_ledger::{Command as OfLedger, SessionState};
-use quorate_membership::{Command as OfMembers, Founding, PlanId, Recovery};
+use quorate_ledger::{Command as LedgerCommand, SessionState};
+use quorate_membership::{Command as MembershipCommand, Founding, PlanId, Recovery};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// So many revisions, budgets and sessions get no number: more than anybody made after the copy was.
-const LEFT_OUT: u64 = 1_000_000;
+const IDS_SKIPPED: u64 = 1_000_000;
 
 /// Whoever goes on, and from which entry.
 #[derive(Clone, Debug)]
-pub(super) struct Heir {
+pub(super) struct Survivor {
     pub(super) node: NodeId,
     /// Where its peers reach it.
     pub(super) address: String,
@@ -29,48 +29,55 @@ pub(super) struct Heir {
 }
 
 /// What makes a cluster go on without the nodes that are lost. The keeper's own sessions are settled by its journal, as after a crash.
-pub(super) fn recovery(state: &State, heir: &Heir, plan: PlanId, beyond: &Beyond) -> StoredLog {
-    let recover = OfMembers::Recover(Recovery { keeper: heir.node, plan });
-    let told = beyond.told(state, heir.node).into_iter().map(Command::Ledger);
-    let first = std::iter::once(Command::Membership(recover)).chain(told);
-    entries(state, heir, first, None)
+pub(super) fn recovery(
+    state: &State,
+    survivor: &Survivor,
+    plan: PlanId,
+    unlogged: &UnloggedSpend,
+) -> StoredLog {
+    let recover = MembershipCommand::Recover(Recovery { keeper: survivor.node, plan });
+    let overspend = unlogged.commands(state, survivor.node).into_iter().map(Command::Ledger);
+    let first = std::iter::once(Command::Membership(recover)).chain(overspend);
+    entries(state, survivor, first, None)
 }
 
 /// What makes another cluster of a copy, with one fresh node.
-pub(super) fn refounding(state: &State, heir: &Heir, founding: Founding) -> StoredLog {
+pub(super) fn refounding(state: &State, survivor: &Survivor, founding: Founding) -> StoredLog {
     let cluster = founding.cluster;
-    let refound = Command::Membership(OfMembers::Refound(founding));
-    entries(state, heir, std::iter::once(refound), Some(cluster))
+    let refound = Command::Membership(MembershipCommand::Refound(founding));
+    entries(state, survivor, std::iter::once(refound), Some(cluster))
 }
 
 /// The id that the node of a new cluster has.
 pub(super) fn fresh_id(state: &State, founding: Founding) -> NodeId {
     let mut trial = state.membership.read().clone();
-    trial.apply(state.time(), OfMembers::Refound(founding));
+    trial.apply(state.time(), MembershipCommand::Refound(founding));
     trial.iter().map(|(id, _)| id).next().expect("a founded cluster has a node")
 }
 
 fn entries(
     state: &State,
-    heir: &Heir,
+    survivor: &Survivor,
     first: impl Iterator<Item = Command>,
     cluster: Option<ClusterId>,
 ) -> StoredLog {
-    let left_out = LEFT_OUT;
-    let dead = dead_sessions(state, heir.node).map(Command::Ledger);
-    let go_on = [
+    let left_out = IDS_SKIPPED;
+    let dead = dead_sessions(state, survivor.node).map(Command::Ledger);
+    let skip_ids = [
         Command::Catalog(quorate_catalog::Command::GoOn { cluster, left_out }),
-        Command::Ledger(OfLedger::GoOn { left_out }),
+        Command::Ledger(LedgerCommand::GoOn { left_out }),
     ];
-    let commands = first.chain(dead).chain(go_on);
+    let commands = first.chain(dead).chain(skip_ids);
     let proposals = commands.map(|command| Proposal { origin: None, command }).collect();
     let batch = Batch { at: state.time(), proposals };
 
-    let leader =
-        raft::LeaderId { term: heir.term.max(heir.last.leader_id.term) + 1, node_id: heir.node.get() };
-    let at = |offset| raft::LogId::new(leader, heir.last.index + offset);
-    let peers = BTreeMap::from([(heir.node.get(), Peer { address: heir.address.clone() })]);
-    let voters = vec![BTreeSet::from([heir.node.get()])];
+    let leader = raft::LeaderId {
+        term: survivor.term.max(survivor.last.leader_id.term) + 1,
+        node_id: survivor.node.get(),
+    };
+    let at = |offset| raft::LogId::new(leader, survivor.last.index + offset);
+    let peers = BTreeMap::from([(survivor.node.get(), Peer { address: survivor.address.clone() })]);
+    let voters = vec![BTreeSet::from([survivor.node.get()])];
     let membership = raft::Membership::new(voters, peers).expect("its only voter has an address");
     let entries = vec![
         raft::Entry { log_id: at(1), payload: EntryPayload::Membership(membership) },
@@ -81,10 +88,11 @@ fn entries(
 }
 
 /// Sessions of everybody else that live by this copy. Nobody will report for them any more.
-fn dead_sessions(state: &State, keeper: NodeId) -> impl Iterator<Item = OfLedger> + use<> {
+fn dead_sessions(state: &State, keeper: NodeId) -> impl Iterator<Item = LedgerCommand> + use<> {
     let ledger = state.ledger.read();
-    let of_others =
-        ledger.sessions().filter(|(_, life)| life.node != keeper && life.state == SessionState::Live);
+    let of_others = ledger
+        .sessions()
+        .filter(|(_, session)| session.node != keeper && session.state == SessionState::Live);
     let sessions: Vec<_> = of_others.map(|(session, _)| session).collect();
-    sessions.into_iter().map(|session| OfLedger::ExpireSession { session })
+    sessions.into_iter().map(|session| LedgerCommand::ExpireSession { session })
 }

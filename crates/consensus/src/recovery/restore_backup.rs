@@ -5,11 +5,11 @@ use super::backup_file::Backup;
 use super::error::RecoveryError;
 use super::plan_text;
 use super::read_data_dir::{RAFT, SNAPSHOTS};
-use super::recovery_entries::{self, Heir};
+use super::recovery_entries::{self, Survivor};
 use crate::host::{self, Host};
-use crate::store::{Database, Identity, LOG, META, Place, Snapshots, StoredLog, UNFINISHED};
+use crate::store::{ClusterIdentity, Database, Identity, LOG, META, RESTORE_MARKER, Snapshots, StoredLog};
 use crate::store_error::StoreError;
-use crate::trust::{self, CERTIFICATE_LIFETIME, Held, Keyring, Lifetime};
+use crate::trust::{self, CERTIFICATE_LIFETIME, KeyMaterial, Keyring, Lifetime};
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, Name, NodeId};
 use quorate_membership::{FIRST_LINEAGE, Founding, Levels, Profile, StorageId};
 use std::fs::{File, Permissions, TryLockError};
@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// Who the first node of the new cluster is.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct RestoreOptions {
     /// What people call it.
     pub name: Name,
     /// Where its peers will reach it, `host:port`.
@@ -49,17 +49,17 @@ pub struct Restored {
 pub fn restore(
     file: &Path,
     dir: &Path,
-    wanted: Wanted,
+    options: RestoreOptions,
     clock: &Arc<dyn Clock>,
 ) -> Result<Restored, RecoveryError> {
     let backup = Backup::read(file)?;
-    let draft = Draft::begin(dir)?;
-    let heirloom = Heirloom::new(&backup, wanted, clock.wall())?;
-    heirloom.write(dir, &backup, clock)?;
-    draft.finish()?;
+    let restoring = RestoreInProgress::begin(dir)?;
+    let initial = InitialState::new(&backup, options, clock.wall())?;
+    initial.write(dir, &backup, clock)?;
+    restoring.finish()?;
     Ok(Restored {
-        cluster: plan_text::hex(heirloom.founding.cluster.get()),
-        node: heirloom.node,
+        cluster: plan_text::hex(initial.founding.cluster.get()),
+        node: initial.node,
         from_cluster: plan_text::hex(backup.head.cluster.get()),
         log_time: plan_text::time(backup.head.at),
         sessions: backup.state.ledger.read().sessions().count(),
@@ -67,12 +67,12 @@ pub fn restore(
 }
 
 /// A directory that is being written, while it is nobody else's.
-struct Draft<'a> {
+struct RestoreInProgress<'a> {
     dir: &'a Path,
     lock: File,
 }
 
-impl<'a> Draft<'a> {
+impl<'a> RestoreInProgress<'a> {
     /// Makes the directory if it is not there, and empties it of what an attempt has left that was cut short.
     fn begin(dir: &'a Path) -> Result<Self, RecoveryError> {
         let io = |error: io::Error| StoreError::from_io(dir, &error);
@@ -84,15 +84,15 @@ impl<'a> Draft<'a> {
             Err(TryLockError::Error(error)) => return Err(io(error).into()),
         }
         let left = contents(dir).map_err(io)?;
-        let was_cut_short = dir.join(UNFINISHED).exists() && Identity::load(dir)?.is_none();
+        let was_cut_short = dir.join(RESTORE_MARKER).exists() && Identity::load(dir)?.is_none();
         if !left.is_empty() && !was_cut_short {
             return Err(RecoveryError::NotEmpty { dir: dir.to_owned() });
         }
         // The state has secrets.
         lock.set_permissions(Permissions::from_mode(0o700)).map_err(io)?;
-        File::create(dir.join(UNFINISHED)).and_then(|_| lock.sync_all()).map_err(io)?;
+        File::create(dir.join(RESTORE_MARKER)).and_then(|_| lock.sync_all()).map_err(io)?;
         left.iter()
-            .filter(|item| !item.ends_with(UNFINISHED))
+            .filter(|item| !item.ends_with(RESTORE_MARKER))
             .try_for_each(|item| remove(item))
             .map_err(io)?;
         Ok(Self { dir, lock })
@@ -100,7 +100,7 @@ impl<'a> Draft<'a> {
 
     fn finish(self) -> Result<(), StoreError> {
         let finished = || {
-            std::fs::remove_file(self.dir.join(UNFINISHED))?;
+            std::fs::remove_file(self.dir.join(RESTORE_MARKER))?;
             self.lock.sync_all()?;
             // The directory itself may be new, unless the folder around it is none of ours.
             match File::open(self.dir.join("..")) {
@@ -123,21 +123,21 @@ fn remove(item: &Path) -> io::Result<()> {
 }
 
 /// What the new node is given.
-struct Heirloom {
+struct InitialState {
     node: NodeId,
     founding: Founding,
-    held: Held,
+    keys: KeyMaterial,
     log: StoredLog,
 }
 
-impl Heirloom {
-    fn new(backup: &Backup, wanted: Wanted, now: LogTime) -> Result<Self, RecoveryError> {
+impl InitialState {
+    fn new(backup: &Backup, options: RestoreOptions, now: LogTime) -> Result<Self, RecoveryError> {
         let cluster = ClusterId::new(random()?);
-        let root = trust::root(cluster, &draw()?, now).map_err(|error| certificate(&error))?;
+        let root = trust::root(cluster, &generate_key()?, now).map_err(|error| certificate(&error))?;
         let profile = Profile {
-            name: Some(wanted.name),
+            name: Some(options.name),
             zone: None,
-            peer_address: wanted.peer_address.clone(),
+            peer_address: options.peer_address.clone(),
             admin_address: String::new(),
             release: env!("CARGO_PKG_VERSION").to_owned(),
             levels: Levels::OURS,
@@ -146,10 +146,10 @@ impl Heirloom {
         let founding = Founding { cluster, storage, profile, root, starts: 0, boot: BootId::default() };
         let node = recovery_entries::fresh_id(&backup.state, founding.clone());
         let last = backup.last;
-        let heir = Heir { node, address: wanted.peer_address, last, term: 0 };
-        let log = recovery_entries::refounding(&backup.state, &heir, founding.clone());
-        let held = held(&founding, node, now)?;
-        Ok(Self { node, held, log: StoredLog { purged: Some(last), ..log }, founding })
+        let survivor = Survivor { node, address: options.peer_address, last, term: 0 };
+        let log = recovery_entries::refounding(&backup.state, &survivor, founding.clone());
+        let keys = issue_keys(&founding, node, now)?;
+        Ok(Self { node, keys, log: StoredLog { purged: Some(last), ..log }, founding })
     }
 
     fn write(&self, dir: &Path, backup: &Backup, clock: &Arc<dyn Clock>) -> Result<(), RecoveryError> {
@@ -159,8 +159,8 @@ impl Heirloom {
         drop(database);
         let (meta, frozen) = backup.state.freeze();
         Snapshots::open(disk.clone(), &dir.join(SNAPSHOTS))?.write(&meta, &frozen)?;
-        Keyring::create(self.held.clone(), (&disk, dir, clock))?;
-        let place = Some(Place {
+        Keyring::create(self.keys.clone(), (&disk, dir, clock))?;
+        let place = Some(ClusterIdentity {
             cluster: self.founding.cluster,
             node: self.node,
             founder: true,
@@ -171,13 +171,14 @@ impl Heirloom {
 }
 
 /// What proves that the node is that node.
-fn held(founding: &Founding, node: NodeId, now: LogTime) -> Result<Held, RecoveryError> {
-    let life = Lifetime { since: now, until: now.plus(CERTIFICATE_LIFETIME) };
-    Held::issue(&founding.root, (founding.cluster, node), draw()?, life).map_err(|error| certificate(&error))
+fn issue_keys(founding: &Founding, node: NodeId, now: LogTime) -> Result<KeyMaterial, RecoveryError> {
+    let lifetime = Lifetime { since: now, until: now.plus(CERTIFICATE_LIFETIME) };
+    KeyMaterial::issue(&founding.root, (founding.cluster, node), generate_key()?, lifetime)
+        .map_err(|error| certificate(&error))
 }
 
-fn draw() -> Result<trust::KeySeed, RecoveryError> {
-    trust::draw().map_err(|error| RecoveryError::Random(error.to_string()))
+fn generate_key() -> Result<trust::KeySeed, RecoveryError> {
+    trust::generate_key().map_err(|error| RecoveryError::Random(error.to_string()))
 }
 
 fn random() -> Result<u64, RecoveryError> {

@@ -1,18 +1,18 @@
 //! Directories of nodes that ran nowhere, and files of their states.
 
 use super::backup_file::{Backup, BackupFile};
-use super::read_data_dir::Copy;
-use super::unlogged_spend::Beyond;
+use super::read_data_dir::DataDir;
+use super::unlogged_spend::UnloggedSpend;
 use super::*;
 use crate::codec::VoteV1;
 use crate::command::{Batch, Command, Proposal};
 use crate::host::Host;
 use crate::raft::{self, Peer};
 use crate::state_machine::State;
-use crate::store::{Database, Identity, LOG, META, Place, StoredLog};
+use crate::store::{ClusterIdentity, Database, Identity, LOG, META, StoredLog};
 use crate::store_error::StoreError;
-use crate::trust::tests::{Hand, NOW, profile_at};
-use crate::watermark_journal::Journalled;
+use crate::trust::tests::{ManualClock, NOW, profile_at};
+use crate::watermark_journal::JournalContents;
 use openraft::EntryPayload;
 use quorate_catalog::{ApiKeyText, Founding as CatalogFounding};
 use quorate_domain::{
@@ -20,11 +20,11 @@ use quorate_domain::{
     Unit, WindowId,
 };
 use quorate_ledger::{
-    Ask, AutoResolve, BudgetSpec, Command as OfLedger, Evidence, Expected, Kind, Mark, OpenSession,
+    Ask, AutoResolve, BudgetSpec, Command as LedgerCommand, Evidence, Expected, Kind, Mark, OpenSession,
     PutBudget, Reserve, SessionState, SpendingReport, Sync, Urgency,
 };
 use quorate_membership::{
-    Admission, Command as OfMembers, Founding, NewToken, Profile, Root, StorageId, TokenId,
+    Admission, Command as MembershipCommand, Founding, NewToken, Profile, Root, StorageId, TokenId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -84,10 +84,10 @@ fn members() -> Vec<Command> {
     let admit =
         |node| Admission { token, storage: StorageId::new(node), profile: profile(node), key: [0; 32] };
     [
-        OfMembers::Found(founding),
-        OfMembers::CreateToken(new),
-        OfMembers::Admit(admit(2)),
-        OfMembers::Admit(admit(3)),
+        MembershipCommand::Found(founding),
+        MembershipCommand::CreateToken(new),
+        MembershipCommand::Admit(admit(2)),
+        MembershipCommand::Admit(admit(3)),
     ]
     .map(Command::Membership)
     .into()
@@ -108,12 +108,17 @@ fn budget() -> Command {
         auto_resolve: AutoResolve::Never,
         reserve: Reserve::Bound,
     };
-    Command::Ledger(OfLedger::PutBudget(PutBudget { spec, expected: Expected::Absent }))
+    Command::Ledger(LedgerCommand::PutBudget(PutBudget { spec, expected: Expected::Absent }))
 }
 
 fn session_of(node: u64) -> Command {
     let (boot, previous, evidence) = (BootId::new(node), SessionId::default(), Evidence::Old(vec![]));
-    Command::Ledger(OfLedger::OpenSession(OpenSession { node: NodeId::new(node), boot, previous, evidence }))
+    Command::Ledger(LedgerCommand::OpenSession(OpenSession {
+        node: NodeId::new(node),
+        boot,
+        previous,
+        evidence,
+    }))
 }
 
 /// The session asks for so much, and is granted it.
@@ -126,7 +131,7 @@ fn ask(session: u64, sequence: u64, need: u64) -> Command {
     };
     let (want, urgency) = (Amount::new(need), Urgency::CanWait);
     let asks = vec![Ask { budget: BUDGET, window: None, places: vec![place], want, urgency }];
-    Command::Ledger(OfLedger::Sync(Sync {
+    Command::Ledger(LedgerCommand::Sync(Sync {
         session: SessionId::new(session),
         sequence,
         generation: 0,
@@ -148,11 +153,11 @@ fn log() -> Vec<raft::Entry> {
 }
 
 /// A data directory that holds this log.
-struct Town {
+struct DataDirs {
     root: TempDir,
 }
 
-impl Town {
+impl DataDirs {
     fn new() -> Self {
         Self { root: TempDir::new().unwrap() }
     }
@@ -172,7 +177,12 @@ impl Town {
         let log = StoredLog { vote, committed, purged: None, entries };
         let database = Database::open(&*disk, &dir.join("raft"), StoredLog::PURPOSE, &[LOG, META]).unwrap();
         database.write_synced(log.writes()).unwrap();
-        let place = Some(Place { cluster: CLUSTER, node: NodeId::new(node), founder: node == 1, lineage: 1 });
+        let place = Some(ClusterIdentity {
+            cluster: CLUSTER,
+            node: NodeId::new(node),
+            founder: node == 1,
+            lineage: 1,
+        });
         Identity { storage: StorageId::new(node), place, starts: 1 }.store(&*disk, dir).unwrap();
     }
 }
@@ -197,25 +207,25 @@ fn mark(session: u64, spent_bound: u64, settled: u64, overrun: u64) -> Mark {
     Mark { session, budget: BUDGET, window, spent_bound, settled, overrun }
 }
 
-fn journal(marks: &[Mark]) -> Journalled {
-    Journalled { marks: marks.to_vec(), ..Journalled::default() }
+fn journal(marks: &[Mark]) -> JournalContents {
+    JournalContents { marks: marks.to_vec(), ..JournalContents::default() }
 }
 
-fn apply_all(state: &State, commands: Vec<OfLedger>) {
+fn apply_all(state: &State, commands: Vec<LedgerCommand>) {
     for command in commands {
         state.ledger.write().apply(state.time(), command);
     }
 }
 
 fn sessions(state: &State) -> Vec<(u64, SessionState)> {
-    state.ledger.read().sessions().map(|(id, life)| (id.get(), life.state)).collect()
+    state.ledger.read().sessions().map(|(id, session)| (id.get(), session.state)).collect()
 }
 
 #[test]
-fn a_plan_tells_what_is_proven_and_what_is_not_and_changes_nothing() {
-    let town = Town::new();
+fn a_plan_lists_proven_and_uncertain_entries_and_changes_nothing() {
+    let nodes = DataDirs::new();
     let longer = [log(), vec![batch(at(1, 5), vec![ask(2, 2, 5)]), batch(at(1, 6), vec![budget()])]].concat();
-    let (one, two) = (town.node(1, longer, 3), town.node(2, log(), 4));
+    let (one, two) = (nodes.node(1, longer, 3), nodes.node(2, log(), 4));
     let before = (files(&one), files(&two));
     assert!(matches!(
         plan(&[two.clone(), one.clone()]),
@@ -223,34 +233,37 @@ fn a_plan_tells_what_is_proven_and_what_is_not_and_changes_nothing() {
     ));
     let plan = plan(std::slice::from_ref(&one)).unwrap();
     assert_eq!((files(&one), files(&two)), before);
-    assert_eq!((plan.proven, plan.keeper.last), (At { term: 1, index: 3 }, At { term: 1, index: 6 }));
+    assert_eq!(
+        (plan.proven, plan.keeper.last),
+        (LogPosition { term: 1, index: 3 }, LogPosition { term: 1, index: 6 })
+    );
     let uncertain: Vec<_> = plan.uncertain.iter().map(|entry| (entry.at.index, entry.asks.len())).collect();
     assert_eq!(uncertain, [(4, 3), (5, 1), (6, 1)]);
     let left: Vec<_> =
         plan.left_behind.iter().map(|left| (left.node.get(), left.is_voter, left.was_read)).collect();
     assert_eq!(left, [(2, true, false), (3, true, false)]);
     let charged: u64 = plan.charged.iter().map(|charged| charged.amount).sum();
-    let state = Copy::look(&one).unwrap().state;
+    let state = DataDir::open_read_only(&one).unwrap().state;
     let report = state.ledger.read().report(BUDGET).unwrap();
     let own = report.holdings.iter().find(|holding| holding.node == NodeId::new(1)).unwrap();
     assert_eq!(charged, report.outstanding.get() - own.outstanding.get());
     let copied = super::plan(std::slice::from_ref(&one), |_| true).unwrap();
     let charged: u64 = copied.charged.iter().map(|charged| charged.amount).sum();
     assert_eq!(charged, report.outstanding.get(), "of a copy its node's own, too");
-    let told = plan.told();
+    let text = plan.to_text();
     for sentence in [
         "PROVEN: everything up to entry 1/3",
         "entry 1/6",
         "put budget of key:1: 100 tokens",
         "nodes 2, 3 are a majority",
     ] {
-        assert!(told.contains(sentence), "{told}");
+        assert!(text.contains(sentence), "{text}");
     }
 }
 
 #[test]
-fn two_of_five_are_compared_and_what_either_knows_is_proven() {
-    let town = Town::new();
+fn the_commit_index_of_either_of_two_copies_counts_as_proven() {
+    let nodes = DataDirs::new();
     let five = |mut entries: Vec<raft::Entry>| {
         let peers: BTreeMap<u64, Peer> = (1..=5).map(|node| (node, Peer::default())).collect();
         let membership = raft::Membership::new(vec![(1..=5).collect()], peers).unwrap();
@@ -258,12 +271,12 @@ fn two_of_five_are_compared_and_what_either_knows_is_proven() {
         entries
     };
     let longer = [log(), vec![batch(at(2, 5), vec![])]].concat();
-    let dirs = [town.node(1, five(log()), 4), town.node(2, five(longer), 2)];
+    let dirs = [nodes.node(1, five(log()), 4), nodes.node(2, five(longer), 2)];
     let made = plan(&dirs).unwrap();
-    assert_eq!((made.keeper.node, made.proven), (NodeId::new(2), At { term: 1, index: 4 }));
+    assert_eq!((made.keeper.node, made.proven), (NodeId::new(2), LogPosition { term: 1, index: 4 }));
     assert_eq!(made.why, "it has the most recent log");
     assert_eq!(made.others.len(), 1);
-    assert!(matches!(made.unknowable, Unknowable::Later { after: At { term: 2, index: 5 }, .. }));
+    assert!(matches!(made.unknowable, Unknowable::Later { after: LogPosition { term: 2, index: 5 }, .. }));
     let refused = apply(&made, &dirs[0]).unwrap_err();
     assert!(matches!(refused, RecoveryError::NotAsPlanned { .. }), "{refused}");
     assert_eq!(apply(&made, &dirs[1]).unwrap(), Applied::Now);
@@ -271,17 +284,17 @@ fn two_of_five_are_compared_and_what_either_knows_is_proven() {
 }
 
 #[test]
-fn what_was_planned_is_done_once_and_the_dead_count() {
-    let town = Town::new();
-    let dir = town.node(1, log(), 2);
+fn a_plan_is_applied_once_and_lost_nodes_grants_are_in_doubt() {
+    let nodes = DataDirs::new();
+    let dir = nodes.node(1, log(), 2);
     let made = plan(std::slice::from_ref(&dir)).unwrap();
-    let was = Copy::look(&dir).unwrap();
+    let was = DataDir::open_read_only(&dir).unwrap();
     let (free, revision) = {
         let report = was.state.ledger.read().report(BUDGET).unwrap();
         (report.free, was.state.catalog.read().revision())
     };
     assert_eq!(apply(&made, &dir).unwrap(), Applied::Now);
-    let now = Copy::look(&dir).unwrap();
+    let now = DataDir::open_read_only(&dir).unwrap();
     assert_eq!(now.committed, Some(now.last), "all of it is agreed on");
     assert!(now.last > at(3, 6), "it goes on beyond every term that it voted in");
     let is_state = sessions(&now.state);
@@ -298,12 +311,12 @@ fn what_was_planned_is_done_once_and_the_dead_count() {
     assert_eq!(Identity::load(&dir).unwrap().unwrap().place.unwrap().lineage, 2);
     let before = now.digest;
     assert_eq!(apply(&made, &dir).unwrap(), Applied::Before);
-    assert_eq!(Copy::look(&dir).unwrap().digest, before);
+    assert_eq!(DataDir::open_read_only(&dir).unwrap().digest, before);
 }
 
 #[test]
-fn what_the_node_spent_of_grants_that_its_copy_lacks_is_counted() {
-    let state = furnished();
+fn spending_from_grants_missing_in_the_log_is_counted() {
+    let state = populated_state();
     let held = |session| {
         let ledger = state.ledger.read();
         let holding = ledger.budget(BUDGET).unwrap().current().holding(SessionId::new(session)).unwrap();
@@ -312,7 +325,7 @@ fn what_the_node_spent_of_grants_that_its_copy_lacks_is_counted() {
     let own = NodeId::new(1);
     let mark = |session, spent| mark(session, spent, 0, 0);
 
-    let beyond = |marks: &[Mark]| Beyond::of(&state, own, &journal(marks));
+    let beyond = |marks: &[Mark]| UnloggedSpend::of(&state, own, &journal(marks));
     assert_eq!(beyond(&[mark(1, held(1))]).spent, BTreeMap::new(), "all of it is in the copy");
     let more = beyond(&[mark(1, held(1) + 5)]);
     assert_eq!(more.spent, BTreeMap::from([(BUDGET, Amount::new(5))]));
@@ -323,62 +336,67 @@ fn what_the_node_spent_of_grants_that_its_copy_lacks_is_counted() {
     );
 
     let before = state.ledger.read().report(BUDGET).unwrap();
-    let told = more.told(&state, own);
-    apply_all(&state, [told.clone(), told].concat());
+    let commands = more.commands(&state, own);
+    apply_all(&state, [commands.clone(), commands].concat());
     let after = state.ledger.read().report(BUDGET).unwrap();
     assert_eq!((after.overspend, before.free.get() - after.free.get()), (Amount::new(5), 5));
 
     // It goes on counting what it overspent besides, in the same account.
     let overspent = BTreeMap::from([(BUDGET, Amount::new(40))]);
-    let besides = Journalled { overspent, ..journal(&[mark(1, held(1) + 5)]) };
-    apply_all(&state, Beyond::of(&state, own, &besides).told(&state, own));
+    let besides = JournalContents { overspent, ..journal(&[mark(1, held(1) + 5)]) };
+    apply_all(&state, UnloggedSpend::of(&state, own, &besides).commands(&state, own));
     assert_eq!(state.ledger.read().report(BUDGET).unwrap().overspend, Amount::new(45));
 }
 
 /// G1: of what the copy holds the next start tells the overrun; of the rest nobody else would.
 #[test]
-fn what_was_billed_beyond_grants_that_the_copy_lacks_is_counted() {
-    let (state, own) = (furnished(), NodeId::new(1));
+fn overrun_of_grants_missing_in_the_log_is_counted() {
+    let (state, own) = (populated_state(), NodeId::new(1));
     let mark = |session, overrun| mark(session, 1, 1, overrun);
 
-    let told = |marks: &[Mark]| {
-        apply_all(&state, Beyond::of(&state, own, &journal(marks)).told(&state, own));
+    let overspend = |marks: &[Mark]| {
+        apply_all(&state, UnloggedSpend::of(&state, own, &journal(marks)).commands(&state, own));
         state.ledger.read().report(BUDGET).unwrap().overspend.get()
     };
-    assert_eq!(told(&[mark(1, 5_000)]), 0, "the copy holds it: its overrun is told when the node starts");
-    assert_eq!(told(&[mark(1, 5_000), mark(4, 7_000)]), 7_001);
+    assert_eq!(
+        overspend(&[mark(1, 5_000)]),
+        0,
+        "the copy holds it: its overrun is told when the node starts"
+    );
+    assert_eq!(overspend(&[mark(1, 5_000), mark(4, 7_000)]), 7_001);
 
     // The same where the node's latest session is over by the copy: it had closed it, and opened another one.
-    let state = furnished();
-    let over = OfLedger::ExpireSession { session: SessionId::new(1) };
+    let state = populated_state();
+    let over = LedgerCommand::ExpireSession { session: SessionId::new(1) };
     state.ledger.write().apply(state.time(), over);
-    let beyond = Beyond::of(&state, own, &journal(&[mark(1, 5_000), mark(4, 7_000)]));
-    apply_all(&state, beyond.told(&state, own));
+    let beyond = UnloggedSpend::of(&state, own, &journal(&[mark(1, 5_000), mark(4, 7_000)]));
+    apply_all(&state, beyond.commands(&state, own));
     let report = state.ledger.read().report(BUDGET).unwrap();
     assert_eq!((report.overspend.get(), report.overrun.get()), (7_001, 5_000));
 }
 
 #[test]
-fn what_was_returned_may_have_been_granted_again() {
-    let state = furnished();
+fn a_returned_amount_may_have_been_granted_again() {
+    let state = populated_state();
     let (own, session) = (NodeId::new(1), SessionId::new(1));
     let used = Amount::new(1);
     let granted = state.ledger.read().budget(BUDGET).unwrap().current().holding(session).unwrap().granted;
     let window = WindowId::LIFETIME;
     let (returned, overrun) = (granted.saturating_sub(used), Amount::ZERO);
     let report = SpendingReport { budget: BUDGET, window, used, returned, overrun, heard: None };
-    let told =
+    let sync =
         Sync { session, sequence: 9, generation: 0, reports: vec![report], asks: vec![], overspent: vec![] };
-    state.ledger.write().apply(state.time(), OfLedger::Sync(told));
+    state.ledger.write().apply(state.time(), LedgerCommand::Sync(sync));
     let mark = mark(1, granted.get(), granted.get(), 0);
-    let beyond = Beyond::of(&state, own, &Journalled { marks: vec![mark], ..Journalled::default() });
+    let beyond =
+        UnloggedSpend::of(&state, own, &JournalContents { marks: vec![mark], ..JournalContents::default() });
     assert_eq!(beyond.spent.values().copied().collect::<Vec<_>>(), [granted.saturating_sub(used)]);
 }
 
 #[test]
 fn a_plan_is_refused_when_anything_has_changed_since() {
-    let town = Town::new();
-    let dir = town.node(1, log(), 2);
+    let nodes = DataDirs::new();
+    let dir = nodes.node(1, log(), 2);
     let made = plan(std::slice::from_ref(&dir)).unwrap();
     let refused = |why: &str| {
         let error = apply(&made, &dir).unwrap_err();
@@ -389,20 +407,20 @@ fn a_plan_is_refused_when_anything_has_changed_since() {
     Identity { starts: 2, ..identity }.store(&*disk, &dir).unwrap();
     refused("it was started");
     identity.store(&*disk, &dir).unwrap();
-    town.write(&dir, 1, [log(), vec![batch(at(1, 5), vec![])]].concat(), 2);
+    nodes.write(&dir, 1, [log(), vec![batch(at(1, 5), vec![])]].concat(), 2);
     refused("an entry came");
     let other = Plan { format: 2, ..made.clone() };
     assert!(matches!(apply(&other, &dir), Err(RecoveryError::Plan(_))));
 }
 
 #[test]
-fn directories_that_do_not_belong_together_are_told_apart() {
-    let town = Town::new();
-    let one = town.node(1, log(), 2);
-    let copy = town.root.path().join("copy");
-    town.write(&copy, 1, log(), 2);
+fn duplicate_empty_and_damaged_directories_are_rejected() {
+    let nodes = DataDirs::new();
+    let one = nodes.node(1, log(), 2);
+    let copy = nodes.root.path().join("copy");
+    nodes.write(&copy, 1, log(), 2);
     assert!(matches!(plan(&[one.clone(), copy]), Err(RecoveryError::Twice { .. })));
-    let empty = town.root.path().join("empty");
+    let empty = nodes.root.path().join("empty");
     std::fs::create_dir(&empty).unwrap();
     assert!(matches!(plan(std::slice::from_ref(&empty)), Err(RecoveryError::NoNode { .. })));
     assert_eq!(files(&empty).len(), 0, "what is no node's is not made one");
@@ -410,24 +428,24 @@ fn directories_that_do_not_belong_together_are_told_apart() {
     assert!(matches!(plan(&[one]), Err(RecoveryError::Store(StoreError::Corrupt { .. }))));
 }
 
-fn furnished() -> State {
+fn populated_state() -> State {
     let state = State::default();
-    log().into_iter().for_each(|entry| drop(state.take(entry)));
+    log().into_iter().for_each(|entry| drop(state.apply_entry(entry)));
     state
 }
 
-fn written(state: &State, path: &Path) -> Vec<u8> {
+fn write_backup(state: &State, path: &Path) -> Vec<u8> {
     let bytes = BackupFile::of(state).pieces().concat();
     std::fs::write(path, &bytes).unwrap();
     bytes
 }
 
 #[test]
-fn a_file_holds_all_of_the_state_and_damage_anywhere_is_told() {
+fn a_backup_holds_the_whole_state_and_any_damage_is_detected() {
     let dir = TempDir::new().unwrap();
     let path = dir.path().join("a.snapshot");
-    let state = furnished();
-    let bytes = written(&state, &path);
+    let state = populated_state();
+    let bytes = write_backup(&state, &path);
     assert_eq!(Backup::read(&path).unwrap().state.hash(), state.hash());
     let contents = inspect(&path).unwrap();
     assert_eq!((contents.index, contents.budgets, contents.nodes, contents.sessions), (4, 1, 3, 3));
@@ -436,28 +454,29 @@ fn a_file_holds_all_of_the_state_and_damage_anywhere_is_told() {
         let mut damaged = bytes.clone();
         damaged[place] ^= 0x10;
         std::fs::write(&path, &damaged).unwrap();
-        let told = inspect(&path).unwrap_err();
-        assert!(is_damage(&told), "byte {place}: {told}");
+        let error = inspect(&path).unwrap_err();
+        assert!(is_damage(&error), "byte {place}: {error}");
     }
     for length in (0..bytes.len()).step_by(7) {
         std::fs::write(&path, &bytes[..length]).unwrap();
-        let told = inspect(&path).unwrap_err();
-        assert!(is_damage(&told), "{length} bytes: {told}");
+        let error = inspect(&path).unwrap_err();
+        assert!(is_damage(&error), "{length} bytes: {error}");
     }
 }
 
 #[test]
-fn a_new_cluster_begins_with_a_file_and_has_nothing_of_the_old_one_but_its_state() {
+fn a_restore_creates_a_new_cluster_with_the_old_state() {
     let root = TempDir::new().unwrap();
     let (file, dir) = (root.path().join("a.snapshot"), root.path().join("data"));
-    written(&furnished(), &file);
-    let clock: Arc<dyn Clock> = Hand::at(NOW);
-    let wanted = || Wanted { name: "new".parse().unwrap(), peer_address: "10.9.9.9:7000".to_owned() };
+    write_backup(&populated_state(), &file);
+    let clock: Arc<dyn Clock> = ManualClock::at(NOW);
+    let options =
+        || RestoreOptions { name: "new".parse().unwrap(), peer_address: "10.9.9.9:7000".to_owned() };
     std::fs::create_dir_all(dir.join("lost+found")).unwrap();
-    let restored = restore(&file, &dir, wanted(), &clock).unwrap();
+    let restored = restore(&file, &dir, options(), &clock).unwrap();
     assert!(restored.node > NodeId::new(3) && restored.cluster != restored.from_cluster);
-    assert!(matches!(restore(&file, &dir, wanted(), &clock), Err(RecoveryError::NotEmpty { .. })));
-    let copy = Copy::look(&dir).unwrap();
+    assert!(matches!(restore(&file, &dir, options(), &clock), Err(RecoveryError::NotEmpty { .. })));
+    let copy = DataDir::open_read_only(&dir).unwrap();
     assert!(copy.place.founder && copy.place.node == restored.node);
     assert_eq!(copy.committed, Some(copy.last));
     assert!(sessions(&copy.state).iter().all(|(_, state)| *state == SessionState::InDoubt));
@@ -472,28 +491,29 @@ fn a_new_cluster_begins_with_a_file_and_has_nothing_of_the_old_one_but_its_state
     assert!(!dir.join("restoring").exists() && dir.join("lost+found").exists());
     // It was cut short when all was written, and a node may have served from it since.
     std::fs::write(dir.join("restoring"), "").unwrap();
-    assert!(matches!(restore(&file, &dir, wanted(), &clock), Err(RecoveryError::NotEmpty { .. })));
+    assert!(matches!(restore(&file, &dir, options(), &clock), Err(RecoveryError::NotEmpty { .. })));
 }
 
 #[test]
-fn of_several_that_restore_to_one_place_at_once_one_does_and_the_others_are_told() {
+fn only_one_of_several_concurrent_restores_succeeds() {
     let root = TempDir::new().unwrap();
     let (file, dir) = (root.path().join("a.snapshot"), root.path().join("data"));
-    written(&furnished(), &file);
+    write_backup(&populated_state(), &file);
     // What an attempt leaves that was cut short.
     std::fs::create_dir_all(dir.join("raft")).unwrap();
     std::fs::write(dir.join("restoring"), "").unwrap();
-    let clock: Arc<dyn Clock> = Hand::at(NOW);
+    let clock: Arc<dyn Clock> = ManualClock::at(NOW);
     let attempt = || {
-        let wanted = Wanted { name: "new".parse().unwrap(), peer_address: "10.9.9.9:7000".to_owned() };
-        restore(&file, &dir, wanted, &clock)
+        let options =
+            RestoreOptions { name: "new".parse().unwrap(), peer_address: "10.9.9.9:7000".to_owned() };
+        restore(&file, &dir, options, &clock)
     };
-    let told = std::thread::scope(|scope| {
+    let results = std::thread::scope(|scope| {
         let attempts: Vec<_> = (0..4).map(|_| scope.spawn(attempt)).collect();
         attempts.into_iter().map(|attempt| attempt.join().unwrap()).collect::<Vec<_>>()
     });
-    assert_eq!(told.iter().filter(|told| told.is_ok()).count(), 1, "{told:?}");
-    for error in told.into_iter().filter_map(Result::err) {
+    assert_eq!(results.iter().filter(|result| result.is_ok()).count(), 1, "{results:?}");
+    for error in results.into_iter().filter_map(Result::err) {
         assert!(
             matches!(error, RecoveryError::NotEmpty { .. } | RecoveryError::Store(StoreError::Locked { .. })),
             "{error}"
@@ -503,7 +523,7 @@ fn of_several_that_restore_to_one_place_at_once_one_does_and_the_others_are_told
 }
 
 #[test]
-fn log_time_is_told_in_utc() {
+fn log_time_is_formatted_in_utc() {
     assert_eq!(plan_text::time(LogTime::from_millis(0)), "1970-01-01T00:00:00Z");
     assert_eq!(plan_text::time(LogTime::from_millis(1_800_000_000_999)), "2027-01-15T08:00:00Z");
 }

@@ -1,9 +1,9 @@
 //! Whether a directory is what recovery or restoring should have made of it, and what comes next.
 
 use super::error::RecoveryError;
-use super::plan_format::At;
+use super::plan_format::LogPosition;
 use super::plan_text;
-use super::read_data_dir::Copy;
+use super::read_data_dir::DataDir;
 use quorate_domain::{BudgetId, NodeId};
 use serde::Serialize;
 use std::path::Path;
@@ -22,7 +22,7 @@ pub struct Verified {
     /// Where its peers reach it.
     pub address: String,
     /// The last entry.
-    pub last: At,
+    pub last: LogPosition,
     /// All members.
     pub members: Vec<NodeId>,
     /// Who was left behind.
@@ -36,7 +36,7 @@ pub struct Verified {
 /// # Errors
 /// When the directory cannot be read, is in use, or does not hold together.
 pub fn verify(dir: &Path) -> Result<Verified, RecoveryError> {
-    let copy = Copy::look(dir)?;
+    let copy = DataDir::open_read_only(dir)?;
     let unsound = |why: String| RecoveryError::Unsound { dir: dir.to_owned(), why };
     let ledger = copy.state.ledger.read();
     ledger.validate().map_err(|violation| unsound(violation.to_string()))?;

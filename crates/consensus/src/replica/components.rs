@@ -1,14 +1,14 @@
 //! The components of a replica, one per mechanism. The runner gives each task only those that it uses.
 
 use super::copy_quarantine::Quarantine;
-use super::gossip::News;
+use super::gossip::Gossip;
 use super::health::node_health::Health;
 use super::leadership::leader_view::Leadership;
-use super::lease::lease_state::Freshness;
+use super::lease::lease_state::LeaseState;
 use super::local_node::LocalNode;
 use super::members::certificate_renewal::Certificates;
 use super::members::register_start::Registration;
-use super::peer_calls::Handler;
+use super::peer_calls::CallHandler;
 use super::propose::proposer::Proposer;
 use super::storage_handles::Storage;
 use std::fmt;
@@ -20,17 +20,17 @@ pub(super) struct Components {
     pub(super) storage: Arc<Storage>,
     pub(super) quarantine: Arc<Quarantine>,
     pub(super) proposer: Arc<Proposer>,
-    pub(super) leases: Arc<Freshness>,
+    pub(super) leases: Arc<LeaseState>,
     pub(super) health: Arc<Health>,
     pub(super) leadership: Arc<Leadership>,
     pub(super) certificates: Arc<Certificates>,
     pub(super) registration: Arc<Registration>,
-    pub(super) gossip: Arc<News>,
-    pub(super) call_handler: OnceLock<Handler>,
+    pub(super) gossip: Arc<Gossip>,
+    pub(super) call_handler: OnceLock<CallHandler>,
 }
 
 impl fmt::Debug for Components {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Components").field("register", &self.local.register).finish_non_exhaustive()
+        f.debug_struct("Components").field("registry", &self.local.registry).finish_non_exhaustive()
     }
 }

@@ -10,39 +10,39 @@ use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
 /// So much may wait to be told, and to be read by a listener. What is older is dropped.
-const NEWS_MAX: usize = 256;
+const MESSAGES_MAX: usize = 256;
 /// Later it is worth nothing.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Both ways that news go.
 #[derive(Debug)]
-pub(super) struct News {
+pub(super) struct Gossip {
     /// What this node tells.
-    pub(super) told: broadcast::Sender<Vec<u8>>,
+    pub(super) outbound: broadcast::Sender<Vec<u8>>,
     /// What it is told.
-    pub(super) heard: broadcast::Sender<Vec<u8>>,
+    pub(super) inbound: broadcast::Sender<Vec<u8>>,
 }
 
-impl Default for News {
+impl Default for Gossip {
     fn default() -> Self {
-        Self { told: broadcast::Sender::new(NEWS_MAX), heard: broadcast::Sender::new(NEWS_MAX) }
+        Self { outbound: broadcast::Sender::new(MESSAGES_MAX), inbound: broadcast::Sender::new(MESSAGES_MAX) }
     }
 }
 
 /// Tells all members what this node has to tell. Runs until the replica stops.
-pub(super) async fn run(local: Arc<LocalNode>, gossip: Arc<News>) {
-    let mut news = gossip.told.subscribe();
+pub(super) async fn run(local: Arc<LocalNode>, gossip: Arc<Gossip>) {
+    let mut messages = gossip.outbound.subscribe();
     // A member that does not answer keeps nobody else waiting.
-    let mut under_way = FuturesUnordered::new();
+    let mut in_flight = FuturesUnordered::new();
     loop {
         tokio::select! {
-            Some(()) = under_way.next() => {}
-            news = news.recv(), if under_way.len() < NEWS_MAX => match news {
-                Ok(news) => {
-                    let (members, _) = local.here_and_gone();
+            Some(()) = in_flight.next() => {}
+            received = messages.recv(), if in_flight.len() < MESSAGES_MAX => match received {
+                Ok(message) => {
+                    let (members, _) = local.current_and_departed();
                     let others = members.into_iter().filter(|member| *member != local.id);
                     let links = others.filter_map(|member| local.link(member));
-                    under_way.extend(links.map(|link| tell(link, news.clone())));
+                    in_flight.extend(links.map(|link| send(link, message.clone())));
                 }
                 Err(RecvError::Lagged(_)) => {}
                 Err(RecvError::Closed) => return,
@@ -51,6 +51,6 @@ pub(super) async fn run(local: Arc<LocalNode>, gossip: Arc<News>) {
     }
 }
 
-async fn tell(link: Arc<Link>, news: Vec<u8>) {
-    drop(link.ask(Lane::Control, &Request::Tell(news), PATIENCE).await);
+async fn send(link: Arc<Link>, message: Vec<u8>) {
+    drop(link.request(Lane::Control, &Request::Tell(message), TIMEOUT).await);
 }

@@ -7,7 +7,7 @@ use super::health::disk_space;
 use super::lease::revocation_barrier;
 use super::peer_calls;
 use crate::command::{Command, Outcome};
-use crate::host::write_timer::Underway;
+use crate::host::write_timer::WriteTimer;
 use crate::recovery::BackupFile;
 use crate::state_machine::State;
 use crate::transport::{Lane, Request, Response};
@@ -23,11 +23,11 @@ use std::time::Duration;
 use tokio::sync::{broadcast, watch};
 
 /// How long a proposal is tried unless the caller says otherwise: two elections.
-const PROPOSE_PATIENCE: Duration = Duration::from_secs(5);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// More than any cluster has voters: one that is reached is enough.
 const SEEDS_MAX: usize = 16;
 /// Between attempts to have a read confirmed.
-const PAUSE: Duration = Duration::from_millis(25);
+const RETRY_DELAY: Duration = Duration::from_millis(25);
 
 /// A cheap handle on this node's part in the cluster. Every call works on every node.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ impl Replica {
     /// # Errors
     /// See [`ProposeError`]: each tells whether the command may have been applied.
     pub async fn propose(&self, command: Command) -> Result<Outcome, ProposeError> {
-        self.propose_within(command, PROPOSE_PATIENCE).await
+        self.propose_within(command, PROPOSE_TIMEOUT).await
     }
 
     /// Proposes a command and waits for its outcome, for this long at most.
@@ -67,8 +67,8 @@ impl Replica {
 
     /// Waits until no node goes by what was withdrawn any more, as by the revocation of a key: every member has applied it,
     /// or its lease has ended. It was committed at `since` or before, on this node's clock, and this node has applied it.
-    pub async fn everywhere(&self, since: MonoTime) -> Standing {
-        revocation_barrier::everywhere(&self.0.local, &self.0.leases, since).await
+    pub async fn revocation_barrier(&self, since: MonoTime) -> Standing {
+        revocation_barrier::wait(&self.0.local, &self.0.leases, since).await
     }
 
     /// The replicated state as far as this node has applied it.
@@ -120,20 +120,20 @@ impl Replica {
 
     /// Since when a write to the log has been under way.
     #[must_use]
-    pub fn underway(&self) -> Underway {
-        self.0.storage.log.underway().clone()
+    pub fn write_timer(&self) -> WriteTimer {
+        self.0.storage.log.write_timer().clone()
     }
 
     /// Has peers told how many requests are under way on this node, whenever they ask.
-    pub fn tell_requests(&self, count: impl Fn() -> usize + Send + Sync + 'static) {
-        self.0.health.vitals.lock().count = Some(Box::new(count));
+    pub fn set_request_counter(&self, count: impl Fn() -> usize + Send + Sync + 'static) {
+        self.0.health.stats.lock().count = Some(Box::new(count));
     }
 
     /// Tells all other members something that is soon out of date. Who does not hear it is not told again; where there is too much to tell, some is
     /// not.
-    pub fn tell(&self, news: Vec<u8>) {
+    pub fn gossip(&self, message: Vec<u8>) {
         // Nobody is told while the replica does not run.
-        let _n_listeners = self.0.gossip.told.send(news);
+        let _n_listeners = self.0.gossip.outbound.send(message);
     }
 
     /// Sets the handler of peers' calls. Only the first one counts. It returns `None` once it can serve no more.
@@ -161,25 +161,25 @@ impl Replica {
     /// When the node stops meanwhile.
     pub async fn backup(&self) -> Result<BackupFile, ReadError> {
         let state = Arc::clone(self.state());
-        let made = host::run_blocking(&*self.0.storage.disk, move || BackupFile::of(&state));
-        made.await.map_err(|_| ReadError::Stopped)
+        let backup = host::run_blocking(&*self.0.storage.disk, move || BackupFile::of(&state));
+        backup.await.map_err(|_| ReadError::Stopped)
     }
 
     /// Takes a snapshot, and deletes the older one and the log from the disk. Returns whether that succeeded.
     pub async fn truncate_log(&self) -> bool {
-        disk_space::make_room(&self.0.local, &self.0.storage).await
+        disk_space::truncate_log(&self.0.local, &self.0.storage).await
     }
 
     /// What other members tell from now on.
     #[must_use]
-    pub fn news(&self) -> broadcast::Receiver<Vec<u8>> {
-        self.0.gossip.heard.subscribe()
+    pub fn subscribe_gossip(&self) -> broadcast::Receiver<Vec<u8>> {
+        self.0.gossip.inbound.subscribe()
     }
 
     /// Notes that a write to one of this node's databases took seconds: it should not lead for a while.
     pub fn note_stall(&self) {
         self.0.local.metrics.machine.stalls.inc();
-        self.0.health.vitals.lock().stalled(self.0.local.clock.mono());
+        self.0.health.stats.lock().record_stall(self.0.local.clock.mono());
     }
 
     /// This node's view of the cluster.
@@ -206,11 +206,11 @@ impl Replica {
             let oldest = *roots.first().ok_or(Rejection::NotFounded)?;
             (roots, oldest, seeds)
         };
-        let drawn =
+        let fill_random =
             |bytes: &mut [u8]| host::fill(bytes).map_err(|error| ChangeError::Random(error.to_string()));
         let (mut id, mut secret) = ([0; 8], [0; 32]);
-        drawn(&mut id)?;
-        drawn(&mut secret)?;
+        fill_random(&mut id)?;
+        fill_random(&mut secret)?;
         let id = TokenId::new(u64::from_le_bytes(id));
         let token = JoinToken { cluster: local.cluster, roots, id, secret: Secret::new(secret), seeds };
         let until = local.state.time().plus(ttl);
@@ -224,27 +224,27 @@ impl Replica {
     ///
     /// # Errors
     /// When what was brought is not suitable, when it cannot be written, one is being replaced already, or the one that there is has ended.
-    pub async fn rotate_root(&self, brought: Option<BroughtRoot>) -> Result<(), ChangeError> {
-        if self.has_authority_ended() {
+    pub async fn rotate_root(&self, imported: Option<BroughtRoot>) -> Result<(), ChangeError> {
+        if self.has_authority_expired() {
             return Err(ChangeError::AuthorityEnded);
         }
-        let root = match brought {
-            Some(brought) => trust::accept(&brought, self.0.local.cluster, self.0.local.clock.wall())?,
+        let root = match imported {
+            Some(imported) => trust::accept(&imported, self.0.local.cluster, self.0.local.clock.wall())?,
             None => self.make_root()?,
         };
         self.change(membership::Command::Rotate { root }).await
     }
 
     /// Whether nodes talk only because they have not hung up: a change to another root would have them call each other anew, and refuse.
-    fn has_authority_ended(&self) -> bool {
+    fn has_authority_expired(&self) -> bool {
         let members = self.0.local.state.membership.read();
-        let has_ended =
+        let has_expired =
             members.authority().is_some_and(|known| known.signer().until <= self.0.local.clock.wall());
-        has_ended && members.iter().count() > 1
+        has_expired && members.iter().count() > 1
     }
 
     fn make_root(&self) -> Result<Root, ChangeError> {
-        let key = trust::draw().map_err(|error| ChangeError::Random(error.to_string()))?;
+        let key = trust::generate_key().map_err(|error| ChangeError::Random(error.to_string()))?;
         let root = trust::root(self.0.local.cluster, &key, self.0.local.clock.wall());
         root.map_err(|error| ChangeError::Certificate(error.to_string()))
     }
@@ -272,38 +272,38 @@ impl Replica {
 
     /// A founder enters its cluster some moments after it leads.
     pub(super) async fn until_founded(&self) -> Result<(), ChangeError> {
-        self.read_barrier(PROPOSE_PATIENCE).await.map_err(|_| ChangeError::TimedOut)?;
+        self.read_barrier(PROPOSE_TIMEOUT).await.map_err(|_| ChangeError::TimedOut)?;
         let mut applied = self.0.local.applied.clone();
         let founded = applied.wait_for(|_| self.0.local.state.membership.read().cluster().is_some());
-        tokio::time::timeout(PROPOSE_PATIENCE, founded).await.map(drop).map_err(|_| ChangeError::TimedOut)
+        tokio::time::timeout(PROPOSE_TIMEOUT, founded).await.map(drop).map_err(|_| ChangeError::TimedOut)
     }
 
     /// What the leader sees of the members: what plans are made from.
     ///
     /// # Errors
     /// When no leader answers in time.
-    pub async fn sight(&self, within: Duration) -> Result<Sight, ReadError> {
-        let seen = async {
+    pub async fn leader_view(&self, within: Duration) -> Result<Sight, ReadError> {
+        let received = async {
             loop {
-                match self.ask_sight().await {
-                    Some(sight) => return Ok(sight),
+                match self.request_leader_view().await {
+                    Some(view) => return Ok(view),
                     None if self.0.proposer.is_stopped() => return Err(ReadError::Stopped),
-                    None => tokio::time::sleep(PAUSE).await,
+                    None => tokio::time::sleep(RETRY_DELAY).await,
                 }
             }
         };
-        tokio::time::timeout(within, seen).await.unwrap_or(Err(ReadError::Unavailable))
+        tokio::time::timeout(within, received).await.unwrap_or(Err(ReadError::Unavailable))
     }
 
-    async fn ask_sight(&self) -> Option<Sight> {
+    async fn request_leader_view(&self) -> Option<Sight> {
         let local = &self.0.local;
         let leader = local.leader()?;
         if leader == local.id {
-            return self.0.leadership.sight();
+            return self.0.leadership.leader_view();
         }
-        let answer =
-            local.link(leader)?.ask(Lane::Control, &Request::Sight, local.timings.election_max * 2).await;
-        if let Ok(Response::Sight(sight)) = answer { Some(sight) } else { None }
+        let response =
+            local.link(leader)?.request(Lane::Control, &Request::Sight, local.timings.election_max * 2).await;
+        if let Ok(Response::Sight(view)) = response { Some(view) } else { None }
     }
 
     /// Has leadership handed to this node, and waits until it leads; or, if `None`, to one against which less speaks than against the
@@ -315,15 +315,15 @@ impl Replica {
         let local = &self.0.local;
         let leader = local.leader().ok_or(ChangeError::NotLeader(None))?;
         if leader == local.id {
-            return self.0.leadership.hand_over_as_told(to).await;
+            return self.0.leadership.transfer_on_request(to).await;
         }
         if Some(leader) == to {
             return Ok(leader);
         }
         let link = local.link(leader).ok_or(ChangeError::NotLeader(None))?;
         // The leader waits for as long, and then says so.
-        let within = self.0.leadership.patience() + local.timings.election_max;
-        match link.ask(Lane::Control, &Request::HandOver { to }, within).await {
+        let within = self.0.leadership.transfer_timeout() + local.timings.election_max;
+        match link.request(Lane::Control, &Request::HandOver { to }, within).await {
             Ok(Response::HandedOver(leader)) => Ok(leader),
             Ok(Response::NotLeader(hint)) => Err(ChangeError::NotLeader(hint.map(|hint| hint.node))),
             Ok(Response::Failed(cause)) => Err(ChangeError::Refused(cause)),
@@ -341,7 +341,7 @@ impl Replica {
             if self.0.proposer.is_stopped() {
                 return Err(ReadError::Stopped);
             }
-            let _ = tokio::time::timeout(PAUSE, leader.changed()).await;
+            let _ = tokio::time::timeout(RETRY_DELAY, leader.changed()).await;
         };
         let mut applied = self.0.local.applied.clone();
         applied.wait_for(|applied| *applied >= index).await.map(drop).map_err(|_| ReadError::Stopped)
@@ -356,7 +356,7 @@ impl Replica {
         }
         // One round of heartbeats by the leader; a little more than its lease lasts, and it is asked again.
         let within = local.timings.election_max * 2;
-        let answer = local.link(leader)?.ask(Lane::Control, &Request::ReadIndex, within).await.ok()?;
-        if let Response::ReadIndex(index) = answer { Some(index) } else { None }
+        let response = local.link(leader)?.request(Lane::Control, &Request::ReadIndex, within).await.ok()?;
+        if let Response::ReadIndex(index) = response { Some(index) } else { None }
     }
 }

@@ -6,7 +6,7 @@ use crate::raft::Types;
 use crate::state_machine::State;
 use crate::store::StateStore;
 use crate::transport::{LeaderHint, Link, Links};
-use crate::trust::Register;
+use crate::trust::PeerRegistry;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_domain::{BootId, Clock, ClusterId, NodeId};
@@ -25,7 +25,7 @@ pub(super) struct LocalNode {
     pub(super) applied: watch::Receiver<u64>,
     pub(super) leader: watch::Sender<Option<NodeId>>,
     pub(super) links: Arc<Links>,
-    pub(super) register: Arc<Register>,
+    pub(super) registry: Arc<PeerRegistry>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) timings: Timings,
     pub(super) metrics: Metrics,
@@ -38,26 +38,26 @@ impl LocalNode {
     }
 
     /// Whether this node leads, as far as it knows.
-    pub(super) fn leads(&self) -> bool {
+    pub(super) fn is_leader(&self) -> bool {
         self.leader() == Some(self.id)
     }
 
     /// Where Raft's membership has a node; `None` if it is no member.
-    pub(super) fn logged_address(&self, node: NodeId) -> Option<String> {
+    pub(super) fn raft_address(&self, node: NodeId) -> Option<String> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.get_node(&node.get()).map(|peer| peer.address.clone())
     }
 
     /// Returns each node in Raft's membership with its address.
-    pub(super) fn logged_addresses(&self) -> BTreeMap<NodeId, String> {
+    pub(super) fn raft_addresses(&self) -> BTreeMap<NodeId, String> {
         let membership = self.raft.metrics().borrow_watched().membership_config.clone();
         membership.nodes().map(|(id, peer)| (NodeId::new(*id), peer.address.clone())).collect()
     }
 
     /// Of all nodes that were ever given an id, those that belong to the cluster, or did until a change that is not committed
     /// yet; and those that are gone. An id that is given later is given after what this node has applied by now.
-    pub(super) fn here_and_gone(&self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
+    pub(super) fn current_and_departed(&self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
         let (ever, table) = {
             let members = self.state.membership.read();
             (
@@ -69,19 +69,19 @@ impl LocalNode {
         let metrics = metrics.borrow_watched();
         let memberships = [&metrics.membership_config, &metrics.committed_membership_config];
         let members = memberships.into_iter().flat_map(|membership| membership.nodes());
-        let here: BTreeSet<NodeId> = members.map(|(id, _)| NodeId::new(*id)).chain(table).collect();
-        let gone = ever.difference(&here).copied().collect();
-        (here, gone)
+        let current: BTreeSet<NodeId> = members.map(|(id, _)| NodeId::new(*id)).chain(table).collect();
+        let departed = ever.difference(&current).copied().collect();
+        (current, departed)
     }
 
     /// The way to a node.
     pub(super) fn link(&self, node: NodeId) -> Option<Arc<Link>> {
-        Some(self.links.to(node, &self.logged_address(node)?))
+        Some(self.links.to(node, &self.raft_address(node)?))
     }
 
     /// What to tell a peer that took this node for the leader.
     pub(super) fn leader_hint(&self) -> Option<LeaderHint> {
         let node = self.leader().filter(|leader| *leader != self.id)?;
-        Some(LeaderHint { node, address: self.register.find(node, &self.logged_address(node)?, 0) })
+        Some(LeaderHint { node, address: self.registry.find(node, &self.raft_address(node)?, 0) })
     }
 }

@@ -1,14 +1,15 @@
 //! Calls between the owners of two replicas, over the peers' authenticated connection. Raft's traffic goes first.
 
 use super::local_node::LocalNode;
-use crate::transport::{Lane, Piece, Request, Response};
+use crate::transport::{Chunk, Lane, Request, Response};
 use futures_util::future::BoxFuture;
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_domain::NodeId;
 use std::time::Duration;
 
 /// Replies to a peer's message, or returns `None` if it no longer can.
-pub(super) type Handler = Box<dyn Fn(NodeId, Vec<u8>) -> Option<BoxFuture<'static, Vec<u8>>> + Send + Sync>;
+pub(super) type CallHandler =
+    Box<dyn Fn(NodeId, Vec<u8>) -> Option<BoxFuture<'static, Vec<u8>>> + Send + Sync>;
 
 pub(super) async fn call(
     local: &LocalNode,
@@ -23,7 +24,7 @@ pub(super) async fn call(
         return Err("it runs an older release".to_owned());
     }
     let link = local.link(node).ok_or("it has not finished joining")?;
-    let response = link.ask(Lane::Snapshot, &Request::Call(Piece(message.into())), timeout).await;
+    let response = link.request(Lane::Snapshot, &Request::Call(Chunk(message.into())), timeout).await;
     let response = response.map_err(|error| error.to_string())?;
     if let Response::Called(reply) = response {
         return Ok(reply.0.into());
@@ -35,9 +36,9 @@ pub(super) async fn call(
     })
 }
 
-pub(super) async fn serve(handler: Option<&Handler>, peer: NodeId, message: Vec<u8>) -> Response {
+pub(super) async fn serve(handler: Option<&CallHandler>, peer: NodeId, message: Vec<u8>) -> Response {
     match handler.and_then(|handler| handler(peer, message)) {
-        Some(reply) => Response::Called(Piece(reply.await.into())),
+        Some(reply) => Response::Called(Chunk(reply.await.into())),
         None => Response::Failed("it is starting, stopping, or has records turned off".to_owned()),
     }
 }

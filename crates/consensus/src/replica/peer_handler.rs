@@ -2,7 +2,7 @@
 
 use super::components::Components;
 use super::error::ChangeError;
-use super::lease::revocation_barrier::APPLY_PATIENCE;
+use super::lease::revocation_barrier::APPLY_TIMEOUT;
 use super::propose::batcher::NotWritten;
 use super::{copy_quarantine, peer_calls};
 use crate::command::{Command, Outcome, Proposal};
@@ -21,13 +21,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A newcomer waits for one entry of the log.
-const ADMIT_PATIENCE: Duration = Duration::from_secs(4);
+const ADMIT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Answers peers' questions.
 #[derive(Clone, Debug)]
-pub(super) struct Service(pub(super) Arc<Components>);
+pub(super) struct PeerHandler(pub(super) Arc<Components>);
 
-impl RequestHandler for Service {
+impl RequestHandler for PeerHandler {
     /// Answers what can be answered in any order.
     async fn respond(&self, peer: NodeId, request: Request) -> Response {
         let failed = |error: &dyn std::fmt::Display| Response::Failed(error.to_string());
@@ -43,26 +43,28 @@ impl RequestHandler for Service {
             Request::TransferLeader { from, to, last } => {
                 let transfer = TransferLeaderRequest::new(from.into(), to, last.map(Into::into));
                 match self.0.local.raft.handle_transfer_leader(transfer).await {
-                    Ok(answer) => Response::TransferLeader { accepted: answer.is_ok() },
+                    Ok(result) => Response::TransferLeader { accepted: result.is_ok() },
                     Err(error) => failed(&error),
                 }
             }
             Request::Propose(proposals) => self.propose(proposals).await,
-            Request::Recognise(told) if told.node == peer => self.recognise(told).await,
+            Request::Recognise(start) if start.node == peer => self.record_copied_start(start).await,
             Request::Recognise(_) => failed(&"a node can only introduce itself"),
             Request::ReadIndex => self.read_index().await,
             Request::Join { .. } => failed(&"this peer is already a member"),
             Request::Certify { key } => self.certify(peer, key),
             Request::Renew { node, bound } => self.renew(node, bound).await,
-            Request::Sight => self.sight(),
-            Request::HandOver { to } => self.hand_over(to).await,
-            Request::Pulse => Response::Pulse(self.0.health.pulse(), self.0.local.register.whereabouts()),
+            Request::Sight => self.leader_view(),
+            Request::HandOver { to } => self.transfer_leadership(to).await,
+            Request::Pulse => {
+                Response::Pulse(self.0.health.own_status(), self.0.local.registry.peer_addresses())
+            }
             Request::Call(message) => {
                 peer_calls::serve(self.0.call_handler.get(), peer, message.0.into()).await
             }
-            Request::Tell(news) => self.hear(news),
+            Request::Tell(message) => self.deliver_gossip(message),
             Request::Applied { index } => self.applied(index).await,
-            Request::History { version, index } => self.history(version, index).await,
+            Request::History { version, index } => self.log_digest(version, index).await,
             Request::Append { append, .. } => self.heartbeat(append).await,
             Request::SnapshotBegin { .. } | Request::SnapshotChunk { .. } | Request::SnapshotEnd { .. } => {
                 failed(&"snapshot chunks must be sent in order")
@@ -78,7 +80,7 @@ impl RequestHandler for Service {
         key: PublicKey,
     ) -> Response {
         let local = &self.0.local;
-        if !local.leads() {
+        if !local.is_leader() {
             return self.not_leader();
         }
         // A new leader may not have applied yet that the token was made.
@@ -90,7 +92,7 @@ impl RequestHandler for Service {
         }
         let admission = Admission { token, storage, profile, key };
         let admit = Command::Membership(membership::Command::Admit(admission));
-        let node = match self.0.proposer.propose(admit, ADMIT_PATIENCE).await {
+        let node = match self.0.proposer.propose(admit, ADMIT_TIMEOUT).await {
             Ok(Outcome::Membership(membership::Outcome::Admitted(node))) => node,
             Ok(Outcome::Membership(membership::Outcome::Rejected(rejection))) => {
                 return Response::NotAdmitted(rejection);
@@ -112,13 +114,13 @@ impl RequestHandler for Service {
     ///
     /// # Errors
     /// What the leader is told.
-    async fn check_history(
+    async fn check_log_conflict(
         &self,
         leader: raft::LeaderId,
-        mut in_its_log: impl Iterator<Item = raft::LogId> + Send,
+        mut log_ids: impl Iterator<Item = raft::LogId> + Send,
     ) -> Result<(), String> {
         let committed = self.0.local.raft.metrics().borrow_watched().local_committed;
-        let Some(committed) = committed.filter(|ours| in_its_log.any(|theirs| !fit_one_log(*ours, theirs)))
+        let Some(committed) = committed.filter(|ours| log_ids.any(|theirs| !fit_one_log(*ours, theirs)))
         else {
             return Ok(());
         };
@@ -137,7 +139,7 @@ impl RequestHandler for Service {
     }
 }
 
-impl Service {
+impl PeerHandler {
     /// Redirects the peer to the leader.
     fn not_leader(&self) -> Response {
         Response::NotLeader(self.0.local.leader_hint())
@@ -147,8 +149,8 @@ impl Service {
         let Ok(request) = append.try_into() else {
             return Response::Failed("an entry cannot be read".to_owned());
         };
-        let alone = futures_util::stream::once(std::future::ready(request));
-        let mut results = std::pin::pin!(self.0.local.raft.stream_append(alone));
+        let single = futures_util::stream::once(std::future::ready(request));
+        let mut results = std::pin::pin!(self.0.local.raft.stream_append(single));
         match results.next().await {
             Some(Ok(result)) => Response::Append(result.into()),
             Some(Err(fatal)) => Response::Failed(fatal.to_string()),
@@ -158,11 +160,11 @@ impl Service {
 
     /// Writes a peer's proposals, if this node leads.
     async fn propose(&self, proposals: Vec<Proposal>) -> Response {
-        if !self.0.local.leads() {
+        if !self.0.local.is_leader() {
             return self.not_leader();
         }
         let bytes = codec::size_of(&proposals);
-        match self.0.proposer.write_here(proposals, bytes).await {
+        match self.0.proposer.write_locally(proposals, bytes).await {
             Ok(outcomes) => Response::Proposed(outcomes),
             Err(NotWritten::NotLeader(hint)) => Response::NotLeader(hint),
             Err(NotWritten::Unknown) => Response::Unknown,
@@ -170,23 +172,23 @@ impl Service {
     }
 
     /// Writes down that a node was started whose directory was copied or moved, if this node leads, its original is silent, and the others are enough to agree on it.
-    pub(super) async fn recognise(&self, told: Introduction) -> Response {
+    pub(super) async fn record_copied_start(&self, start: Introduction) -> Response {
         let local = &self.0.local;
-        if !local.leads() {
+        if !local.is_leader() {
             return self.not_leader();
         }
-        let (original_answers, can_do_without) = tokio::join!(
-            copy_quarantine::original_answers(local, &told),
-            copy_quarantine::can_do_without(local, told.node)
+        let (original_responds, has_quorum_without) = tokio::join!(
+            copy_quarantine::original_responds(local, &start),
+            copy_quarantine::has_quorum_without(local, start.node)
         );
-        if original_answers {
+        if original_responds {
             let cloned = membership::Outcome::Rejected(Rejection::Cloned);
             return Response::Proposed(vec![Outcome::Membership(cloned)]);
         }
-        if !can_do_without {
-            return Response::Failed(format!("no majority is reachable without node {}", told.node));
+        if !has_quorum_without {
+            return Response::Failed(format!("no majority is reachable without node {}", start.node));
         }
-        let command = Command::Membership(membership::Command::Introduce(told));
+        let command = Command::Membership(membership::Command::Introduce(start));
         self.propose(vec![Proposal { origin: None, command }]).await
     }
 
@@ -200,26 +202,26 @@ impl Service {
 
     /// Renews a member's lease, if this node leads: says what is committed once a majority has confirmed it.
     async fn renew(&self, node: NodeId, bound: Span) -> Response {
-        let freshness = &self.0.leases;
-        freshness.heard(node, bound);
-        let Some(index) = freshness.confirmed().await else {
+        let leases = &self.0.leases;
+        leases.record_bound(node, bound);
+        let Some(index) = leases.confirmed_index().await else {
             return self.not_leader();
         };
         // After the round: who is removed later asked before that, and whoever hears that it is gone hears it later still.
-        if self.0.local.logged_address(node).is_none() {
+        if self.0.local.raft_address(node).is_none() {
             return Response::Failed(format!("node {node} is not a member"));
         }
-        Response::Renewed { index, bound: freshness.bound.span() }
+        Response::Renewed { index, bound: leases.bound.span() }
     }
 
     /// What this node sees of the members, if it leads.
-    fn sight(&self) -> Response {
-        self.0.leadership.sight().map_or_else(|| self.not_leader(), Response::Sight)
+    fn leader_view(&self) -> Response {
+        self.0.leadership.leader_view().map_or_else(|| self.not_leader(), Response::Sight)
     }
 
     /// Leaves the lead to another voter, if this node leads.
-    async fn hand_over(&self, to: Option<NodeId>) -> Response {
-        match self.0.leadership.hand_over_as_told(to).await {
+    async fn transfer_leadership(&self, to: Option<NodeId>) -> Response {
+        match self.0.leadership.transfer_on_request(to).await {
             Ok(leader) => Response::HandedOver(leader),
             Err(ChangeError::NotLeader(_)) => self.not_leader(),
             Err(error) => Response::Failed(error.to_string()),
@@ -227,9 +229,9 @@ impl Service {
     }
 
     /// Gives news to whoever listens on this node.
-    fn hear(&self, news: Vec<u8>) -> Response {
+    fn deliver_gossip(&self, message: Vec<u8>) -> Response {
         // Nobody listens before the gateway runs.
-        let _n_listeners = self.0.gossip.heard.send(news);
+        let _n_listeners = self.0.gossip.inbound.send(message);
         Response::Told
     }
 
@@ -237,18 +239,18 @@ impl Service {
     async fn applied(&self, index: u64) -> Response {
         let mut applied = self.0.local.applied.clone();
         let reached = applied.wait_for(|applied| *applied >= index);
-        match tokio::time::timeout(APPLY_PATIENCE, reached).await {
+        match tokio::time::timeout(APPLY_TIMEOUT, reached).await {
             Ok(Ok(_)) => Response::Applied,
             Ok(Err(_)) | Err(_) => Response::Failed(format!("entry {index} is not applied yet")),
         }
     }
 
     /// Tells the digest of the history up to there, once this node has applied it.
-    async fn history(&self, version: u32, index: u64) -> Response {
+    async fn log_digest(&self, version: u32, index: u64) -> Response {
         let mut applied = self.0.local.applied.clone();
         let reached = applied.wait_for(|applied| *applied >= index);
-        let _ = tokio::time::timeout(APPLY_PATIENCE, reached).await;
-        Response::History(self.0.local.state.history_at(version, index))
+        let _ = tokio::time::timeout(APPLY_TIMEOUT, reached).await;
+        Response::History(self.0.local.state.log_digest_at(version, index))
     }
 
     fn roots(&self) -> Vec<Vec<u8>> {
@@ -259,7 +261,7 @@ impl Service {
 
     /// Gives a member a new certificate, if this node leads.
     fn certify(&self, node: NodeId, key: PublicKey) -> Response {
-        if !self.0.local.leads() {
+        if !self.0.local.is_leader() {
             return self.not_leader();
         }
         match self.0.certificates.certify(node, key) {

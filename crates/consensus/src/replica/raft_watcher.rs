@@ -15,28 +15,28 @@ pub(super) async fn run(local: Arc<LocalNode>, storage: Arc<Storage>) -> RunErro
     let mut membership = None;
     loop {
         let stopped = {
-            let seen = metrics.borrow_watched();
-            publish(&local, &seen);
-            let before = membership.replace(seen.membership_config.clone());
-            if before.as_ref() != Some(&seen.membership_config) {
-                follow_addresses(&local, &seen);
+            let latest = metrics.borrow_watched();
+            publish(&local, &latest);
+            let before = membership.replace(latest.membership_config.clone());
+            if before.as_ref() != Some(&latest.membership_config) {
+                update_link_addresses(&local, &latest);
             }
-            seen.running_state.as_ref().err().map(ToString::to_string)
+            latest.running_state.as_ref().err().map(ToString::to_string)
         };
         if let Some(cause) = stopped {
-            return why(&storage, cause);
+            return stop_reason(&storage, cause);
         }
         if metrics.changed().await.is_err() {
-            return why(&storage, "its core task has ended".to_owned());
+            return stop_reason(&storage, "its core task has ended".to_owned());
         }
     }
 }
 
-fn why(storage: &Storage, cause: String) -> RunError {
+fn stop_reason(storage: &Storage, cause: String) -> RunError {
     if let Some(committed) = *storage.overruled.borrow() {
         return RunError::Overruled { committed };
     }
-    match (storage.log.check(), storage.refused.get()) {
+    match (storage.log.check(), storage.apply_error.get()) {
         (Err(error), _) => RunError::Storage(error),
         (Ok(()), Some(error)) => RunError::Storage(error.clone()),
         (Ok(()), None) => RunError::Raft(cause),
@@ -44,14 +44,14 @@ fn why(storage: &Storage, cause: String) -> RunError {
 }
 
 /// Ways that exist keep their peer even if it moved.
-fn follow_addresses(local: &LocalNode, seen: &RaftMetrics<Types>) {
-    for (id, peer) in seen.membership_config.nodes() {
+fn update_link_addresses(local: &LocalNode, latest: &RaftMetrics<Types>) {
+    for (id, peer) in latest.membership_config.nodes() {
         local.links.readdress(NodeId::new(*id), &peer.address);
     }
 }
 
-fn publish(local: &LocalNode, seen: &RaftMetrics<Types>) {
-    let leader = seen.current_leader.map(NodeId::new);
+fn publish(local: &LocalNode, latest: &RaftMetrics<Types>) {
+    let leader = latest.current_leader.map(NodeId::new);
     let gauges = &local.metrics.raft;
     let changed = local.leader.send_if_modified(|known| {
         let changed = *known != leader;
@@ -60,15 +60,15 @@ fn publish(local: &LocalNode, seen: &RaftMetrics<Types>) {
     });
     if changed {
         gauges.leader_changes.inc();
-        tracing::info!(leader = leader.map(NodeId::get), term = seen.current_term, "the leader changed");
+        tracing::info!(leader = leader.map(NodeId::get), term = latest.current_term, "the leader changed");
     }
     let number = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-    let committed = seen.local_committed.map_or(0, |id| id.index);
-    let applied = seen.last_applied.map_or(0, |id| id.index);
+    let committed = latest.local_committed.map_or(0, |id| id.index);
+    let applied = latest.last_applied.map_or(0, |id| id.index);
     gauges.is_leader.set(i64::from(leader == Some(local.id)));
     gauges.leader.set(number(leader.map_or(0, NodeId::get)));
-    gauges.term.set(number(seen.current_term));
-    gauges.last_log.set(number(seen.last_log_index.unwrap_or(0)));
+    gauges.term.set(number(latest.current_term));
+    gauges.last_log.set(number(latest.last_log_index.unwrap_or(0)));
     gauges.committed.set(number(committed));
     gauges.applied.set(number(applied));
     gauges.lag.set(number(committed.saturating_sub(applied)));

@@ -5,11 +5,11 @@ use super::error::RunError;
 use super::health::{disk_space, divergence_check};
 use super::leadership::health_poll;
 use super::leadership::leader_view::Leadership;
-use super::lease::read_index::{self, Asker};
+use super::lease::read_index::{self, IndexReply};
 use super::lease::renewal;
 use super::members::reconciler::Reconciler;
 use super::members::{fencing, rediscovery};
-use super::peer_handler::Service;
+use super::peer_handler::PeerHandler;
 use super::propose::batcher::{self, Group};
 use super::propose::proposer::Pending;
 use super::storage_handles::Storage;
@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 pub struct Runner {
     pub(super) components: Arc<Components>,
     pub(super) socket: Box<dyn Socket>,
-    pub(super) listener: Listener<Service>,
+    pub(super) listener: Listener<PeerHandler>,
     pub(super) links: mpsc::Receiver<LinkTask>,
     pub(super) queues: Queues,
 }
@@ -37,7 +37,7 @@ pub struct Runner {
 pub(super) struct Queues {
     pub(super) pending: mpsc::Receiver<Pending>,
     pub(super) groups: mpsc::Receiver<Group>,
-    pub(super) rounds: mpsc::Receiver<Asker>,
+    pub(super) read_index: mpsc::Receiver<IndexReply>,
 }
 
 impl Runner {
@@ -49,7 +49,7 @@ impl Runner {
         let Components { local, storage, quarantine, proposer, leases, health, leadership, .. } =
             &*self.components;
         let Components { certificates, registration, gossip, .. } = &*self.components;
-        let told = self.listener.told.clone();
+        let rejections = self.listener.rejections.clone();
         let reconciler =
             Reconciler { local: local.clone(), leadership: leadership.clone(), proposer: proposer.clone() };
         let mut tasks = JoinSet::new();
@@ -58,7 +58,7 @@ impl Runner {
         tasks.spawn(reconciler.run());
         tasks.spawn(certificates.clone().run());
         tasks.spawn(fencing::run(local.clone()));
-        tasks.spawn(read_index::run(local.clone(), leases.bound, self.queues.rounds));
+        tasks.spawn(read_index::run(local.clone(), leases.bound, self.queues.read_index));
         tasks.spawn(renewal::run(local.clone(), leases.clone()));
         tasks.spawn(gossip::run(local.clone(), gossip.clone()));
         tasks.spawn(health_poll::run(leadership.clone(), quarantine.clone(), leases.lease.clone()));
@@ -71,13 +71,13 @@ impl Runner {
             failure = raft_watcher::run(local.clone(), storage.clone()) => Err(failure),
             (at, from) = divergence_check::run(health.clone()) => Err(RunError::Diverged { applied: at.applied, from }),
             committed = storage.overruled() => Err(RunError::Overruled { committed }),
-            refusal = told.refused() => Err(RunError::Expelled(refusal)),
-            refusal = quarantine.old_disk(&told) => Err(RunError::Expelled(refusal)),
+            refusal = rejections.refused() => Err(RunError::Expelled(refusal)),
+            refusal = quarantine.watch_for_lost_entries(&rejections) => Err(RunError::Expelled(refusal)),
             end = registration.clone().run() => Err(end),
             () = stop.cancelled() => Ok(()),
         };
         if result.is_ok() {
-            retire(leadership, storage).await;
+            step_down_before_stop(leadership, storage).await;
         }
         // Raft first: it uses the links, and its last write must find the storage thread.
         let _ = local.raft.shutdown().await;
@@ -96,15 +96,15 @@ async fn run_links(mut started: mpsc::Receiver<LinkTask>) {
 }
 
 /// Leaves the lead before going, to the best there is: any that can be reached is better than nobody.
-async fn retire(leadership: &Leadership, storage: &Arc<Storage>) {
-    if !leadership.local.leads() {
+async fn step_down_before_stop(leadership: &Leadership, storage: &Arc<Storage>) {
+    if !leadership.local.is_leader() {
         return;
     }
-    let watching = raft_watcher::run(leadership.local.clone(), storage.clone());
+    let watcher = raft_watcher::run(leadership.local.clone(), storage.clone());
     tokio::select! {
-        _ = watching => {}
-        handed = leadership.hand_over(Objection::Gone) => {
-            if let Err(error) = handed {
+        _ = watcher => {}
+        transferred = leadership.step_down(Objection::Gone) => {
+            if let Err(error) = transferred {
                 tracing::info!(%error, "leadership transfer failed");
             }
         }

@@ -13,7 +13,7 @@ pub(super) struct Storage {
     pub(super) dir: PathBuf,
     pub(super) log: LogStore,
     /// The error that stopped the state machine, if any.
-    pub(super) refused: Arc<OnceLock<StoreError>>,
+    pub(super) apply_error: Arc<OnceLock<StoreError>>,
     /// This node's committed index. Set only if a leader's log conflicts with the committed entries.
     pub(super) overruled: Arc<watch::Sender<Option<u64>>>,
 }

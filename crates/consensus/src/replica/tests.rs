@@ -1,13 +1,15 @@
 //! What becomes of a replica whose disk fails, and what somebody gets of it who is nobody.
 
-use super::peer_handler::Service;
+use super::peer_handler::PeerHandler;
 use super::*;
 use crate::codec::{self, HEADER_LEN, Kind};
 use crate::host::Host;
 use crate::raft::{LeaderId, LogId};
-use crate::transport::{Caller, Local, Refusal, Request, RequestHandler as _, Response, Told, ask_once};
-use crate::trust::tests::{DAY, Hand, NOW};
-use crate::trust::{CERTIFICATE_LIFETIME, Myself, Stranger};
+use crate::transport::{
+    Credentials, Dialer, Refusal, Rejections, Request, RequestHandler as _, Response, request_once,
+};
+use crate::trust::tests::{DAY, ManualClock, NOW};
+use crate::trust::{CERTIFICATE_LIFETIME, JoinCredentials, LocalIdentity};
 use crate::{Command, Metrics, Outcome};
 use prometheus_client::registry::Registry;
 use quorate_domain::{BootId, Clock, GroupId, NodeId, Span};
@@ -22,11 +24,11 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// A cluster of one, which runs.
-async fn alone(dir: &TempDir) -> (Replica, JoinSet<Result<(), RunError>>) {
-    alone_by(Hand::at(NOW), dir).await
+async fn single_node(dir: &TempDir) -> (Replica, JoinSet<Result<(), RunError>>) {
+    single_node_with(ManualClock::at(NOW), dir).await
 }
 
-async fn alone_by(clock: Arc<dyn Clock>, dir: &TempDir) -> (Replica, JoinSet<Result<(), RunError>>) {
+async fn single_node_with(clock: Arc<dyn Clock>, dir: &TempDir) -> (Replica, JoinSet<Result<(), RunError>>) {
     let settings = Settings {
         dir: dir.path().to_owned(),
         from_elsewhere: false,
@@ -58,7 +60,7 @@ fn command() -> Command {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failed_write_stops_the_node_and_names_the_cause() {
     let dir = TempDir::new().unwrap();
-    let (replica, mut running) = alone(&dir).await;
+    let (replica, mut running) = single_node(&dir).await;
     replica.propose(command()).await.unwrap();
 
     replica.0.storage.log.fail("no space left on device");
@@ -71,23 +73,23 @@ async fn a_failed_write_stops_the_node_and_names_the_cause() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_leader_refuses_a_copy_whose_original_answers() {
+async fn the_leader_rejects_a_copy_whose_original_responds() {
     let dir = TempDir::new().unwrap();
-    let (replica, _running) = alone(&dir).await;
-    let Myself { node, storage, starts, boot, .. } = replica.0.local.register.myself;
-    let service = Service(replica.0.clone());
+    let (replica, _running) = single_node(&dir).await;
+    let LocalIdentity { node, storage, starts, boot, .. } = replica.0.local.registry.identity;
+    let service = PeerHandler(replica.0.clone());
     let is_refused = async |starts, boot| {
-        let told =
+        let start =
             Introduction { node, storage, starts, boot, profile: replica.0.registration.profile.clone() };
         let cloned = Outcome::Membership(quorate_membership::Outcome::Rejected(Rejection::Cloned));
-        matches!(service.recognise(told).await, Response::Proposed(outcomes) if outcomes == [cloned])
+        matches!(service.record_copied_start(start).await, Response::Proposed(outcomes) if outcomes == [cloned])
     };
     assert!(is_refused(starts + MOVED, BootId::new(!boot.get())).await);
     assert!(!is_refused(starts, boot).await, "who asks twice is no copy of itself");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_ends_when_its_leader_has_another_history_and_not_when_a_deposed_one_has() {
+async fn a_log_conflict_stops_the_node_unless_the_leader_is_deposed() {
     // Terms and indexes, counted from those of the last committed entry.
     let cases = [
         ("goes on", 1, (1, 1_000), false),
@@ -98,12 +100,13 @@ async fn a_node_ends_when_its_leader_has_another_history_and_not_when_a_deposed_
     ];
     for (case, sender, (term, index), ends) in cases {
         let dir = TempDir::new().unwrap();
-        let (replica, mut running) = alone(&dir).await;
+        let (replica, mut running) = single_node(&dir).await;
         let metrics = replica.0.local.raft.wait(None).applied_index_at_least(Some(2), case).await.unwrap();
         let ours = metrics.local_committed.unwrap();
         let leader = |later| LeaderId { term: ours.leader_id.term.strict_add_signed(later), node_id: 2 };
         let theirs = LogId::new(leader(term), ours.index.strict_add_signed(index));
-        let checked = Service(replica.0.clone()).check_history(leader(sender), [theirs].into_iter()).await;
+        let checked =
+            PeerHandler(replica.0.clone()).check_log_conflict(leader(sender), [theirs].into_iter()).await;
         assert_eq!(checked.is_err(), ends, "{case}");
         if ends {
             let ended = running.join_next().await.unwrap().unwrap();
@@ -113,33 +116,33 @@ async fn a_node_ends_when_its_leader_has_another_history_and_not_when_a_deposed_
 }
 
 /// Somebody who knows the root, and has no certificate.
-fn stranger(replica: &Replica) -> Stranger {
+fn join_credentials(replica: &Replica) -> JoinCredentials {
     let root = replica.0.local.state.membership.read().authority().unwrap().signer().id();
-    Stranger::new(&[root], &replica.0.local.clock).unwrap()
+    JoinCredentials::new(&[root], &replica.0.local.clock).unwrap()
 }
 
 /// Has a node join that never runs.
 async fn admit(replica: &Replica) {
     let token = replica.create_token(Span::from_millis(60_000), 1, "ann".to_owned()).await.unwrap();
-    let local = Local::Stranger(stranger(replica), replica.cluster());
-    let caller = Caller { local, told: Told::default(), network: Host::machine().network };
+    let credentials = Credentials::Joining(join_credentials(replica), replica.cluster());
+    let dialer = Dialer { credentials, rejections: Rejections::default(), network: Host::machine().network };
     let profile = quorate_membership::Profile {
         peer_address: "a:1".to_owned(),
         ..replica.0.registration.profile.clone()
     };
     let (storage, key) = (StorageId::new(7), [9; 32]);
     let join = Request::Join { token: token.id, secret: token.secret, storage, profile, key };
-    let answer = ask_once(&caller, replica.address(), &join, Duration::from_secs(20)).await.unwrap();
-    assert!(matches!(answer, Response::Joined(_)), "{answer:?}");
+    let response = request_once(&dialer, replica.address(), &join, Duration::from_secs(20)).await.unwrap();
+    assert!(matches!(response, Response::Joined(_)), "{response:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_authority_that_has_ended_is_replaced_only_where_nobody_would_be_cut_off() {
+async fn an_expired_authority_is_rotated_only_in_a_single_node_cluster() {
     let dirs = [0; 2].map(|_| TempDir::new().unwrap());
     let after_eleven_years = NOW + 11 * 365 * DAY;
     for (dir, has_others) in dirs.iter().zip([false, true]) {
-        let clock = Hand::at(NOW);
-        let (replica, _running) = alone_by(clock.clone(), dir).await;
+        let clock = ManualClock::at(NOW);
+        let (replica, _running) = single_node_with(clock.clone(), dir).await;
         if has_others {
             admit(&replica).await;
         }
@@ -151,48 +154,48 @@ async fn an_authority_that_has_ended_is_replaced_only_where_nobody_would_be_cut_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_token_that_was_used_up_gives_nobody_the_certificate_of_a_member() {
+async fn a_used_token_cannot_obtain_a_members_certificate() {
     let dir = TempDir::new().unwrap();
-    let (replica, _running) = alone(&dir).await;
+    let (replica, _running) = single_node(&dir).await;
     let token = replica.create_token(Span::from_millis(60_000), 1, "ann".to_owned()).await.unwrap();
-    let local = Local::Stranger(stranger(&replica), replica.cluster());
-    let caller = Caller { local, told: Told::default(), network: Host::machine().network };
-    let ask = async |storage, host: &str| {
+    let credentials = Credentials::Joining(join_credentials(&replica), replica.cluster());
+    let dialer = Dialer { credentials, rejections: Rejections::default(), network: Host::machine().network };
+    let request = async |storage, host: &str| {
         let profile = quorate_membership::Profile {
             peer_address: host.to_owned(),
             ..replica.0.registration.profile.clone()
         };
         let (token, secret) = (token.id, token.secret.clone());
         let join = Request::Join { token, secret, storage, profile, key: [9; 32] };
-        ask_once(&caller, replica.address(), &join, Duration::from_secs(20)).await.unwrap()
+        request_once(&dialer, replica.address(), &join, Duration::from_secs(20)).await.unwrap()
     };
-    let joined = ask(StorageId::new(7), "a:1").await;
+    let joined = request(StorageId::new(7), "a:1").await;
     assert!(matches!(joined, Response::Joined(_)), "{joined:?}");
     // It cannot know this number. If it did, it would help as little.
-    let storage = replica.0.local.register.myself.storage;
-    let refused = ask(storage, "a:2").await;
+    let storage = replica.0.local.registry.identity.storage;
+    let refused = request(storage, "a:2").await;
     let expected = Rejection::OtherKey(replica.node());
-    assert!(matches!(&refused, Response::NotAdmitted(told) if *told == expected), "{refused:?}");
-    let refused = ask(StorageId::new(8), "a:3").await;
+    assert!(matches!(&refused, Response::NotAdmitted(rejection) if *rejection == expected), "{refused:?}");
+    let refused = request(StorageId::new(8), "a:3").await;
     assert!(matches!(refused, Response::NotAdmitted(Rejection::TokenUsedUp)), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stranger_is_shown_no_card_and_ends_nobody_by_what_it_says() {
+async fn a_caller_without_a_certificate_gets_no_card_and_cannot_stop_the_node() {
     let dir = TempDir::new().unwrap();
-    let (replica, mut running) = alone(&dir).await;
+    let (replica, mut running) = single_node(&dir).await;
     let stream = tokio::net::TcpStream::connect(replica.address()).await.unwrap();
-    let tls = tokio_rustls::TlsConnector::from(stranger(&replica).client);
+    let tls = tokio_rustls::TlsConnector::from(join_credentials(&replica).client);
     let mut stream = tls.connect(ServerName::try_from("quorate.internal").unwrap(), stream).await.unwrap();
     stream.write_all(&codec::encode(Kind::Handshake, &3_u16)).await.unwrap();
     let hello = (GroupId::default(), None::<NodeId>, None::<Card>);
     stream.write_all(&codec::encode(Kind::Handshake, &hello)).await.unwrap();
     let refusal = Refusal::Card(Mismatch::Removed(replica.node()));
     stream.write_all(&codec::encode(Kind::Handshake, &Err::<(), _>(refusal))).await.unwrap();
-    let mut said = Vec::new();
+    let mut received = Vec::new();
     // It hangs up without a word.
-    let _ = stream.read_to_end(&mut said).await;
-    assert_eq!(said.len(), HEADER_LEN + 5, "a verdict, and no card: {said:?}");
+    let _ = stream.read_to_end(&mut received).await;
+    assert_eq!(received.len(), HEADER_LEN + 5, "a verdict, and no card: {received:?}");
     replica.propose(command()).await.unwrap();
     assert!(running.try_join_next().is_none(), "the node goes on");
 }

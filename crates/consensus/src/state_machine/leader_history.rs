@@ -9,11 +9,11 @@ const REMEMBERED: usize = 1_024;
 
 /// The first entry of each leader, in their order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Leads(VecDeque<LogIdV1>);
+pub(crate) struct LeaderHistory(VecDeque<LogIdV1>);
 
-impl Leads {
+impl LeaderHistory {
     /// Notes the next entry.
-    pub(super) fn note(&mut self, entry: LogIdV1) {
+    pub(super) fn record(&mut self, entry: LogIdV1) {
         if self.0.back().is_some_and(|last| (last.term, last.node) == (entry.term, entry.node)) {
             return;
         }
@@ -36,20 +36,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_is_known_by_the_leader_who_wrote_it_as_long_as_that_is_remembered() {
+    fn an_index_maps_to_its_leader_while_that_leader_is_remembered() {
         let entry = |term, index| LogIdV1 { term, node: term % 3, index };
-        let mut leads = Leads::default();
+        let mut leads = LeaderHistory::default();
         assert_eq!(leads.entry(0), None);
         for (term, index) in [(1, 4), (1, 5), (3, 6), (3, 7), (4, 8)] {
-            leads.note(entry(term, index));
+            leads.record(entry(term, index));
         }
-        let known = |leads: &Leads, index| leads.entry(index).map(|entry| entry.term);
+        let known = |leads: &LeaderHistory, index| leads.entry(index).map(|entry| entry.term);
         assert_eq!(
             [3, 4, 5, 7, 8, 9].map(|index| known(&leads, index)),
             [None, Some(1), Some(1), Some(3), Some(4), Some(4)]
         );
         for term in 5..5 + REMEMBERED as u64 {
-            leads.note(entry(term, 2 * term));
+            leads.record(entry(term, 2 * term));
         }
         assert_eq!((known(&leads, 9), known(&leads, 10), known(&leads, 13)), (None, Some(5), Some(6)));
     }

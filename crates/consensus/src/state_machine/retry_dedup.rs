@@ -30,7 +30,7 @@ struct Boot {
 
 impl Dedup {
     /// What came of the operation before; `None` if it is new.
-    pub(super) fn recall(&self, op: OpId) -> Option<Outcome> {
+    pub(super) fn lookup(&self, op: OpId) -> Option<Outcome> {
         let boot = self.boots.get(&op.boot)?;
         match boot.outcomes.get(&op.sequence) {
             Some(outcome) => Some(outcome.clone()),
@@ -51,13 +51,13 @@ impl Dedup {
             boot.forgotten = sequence;
         }
         if self.boots.len() > BOOTS_MAX {
-            self.forget_most_silent();
+            self.evict_least_recent();
         }
     }
 
-    fn forget_most_silent(&mut self) {
-        let silent = self.boots.iter().min_by_key(|(_, boot)| boot.last_used).map(|(id, _)| *id);
-        if let Some(id) = silent {
+    fn evict_least_recent(&mut self) {
+        let least_recent = self.boots.iter().min_by_key(|(_, boot)| boot.last_used).map(|(id, _)| *id);
+        if let Some(id) = least_recent {
             self.boots.remove(&id);
         }
     }
@@ -77,27 +77,27 @@ mod tests {
     }
 
     #[test]
-    fn an_operation_is_recalled_until_a_thousand_later_ones_and_then_known_to_be_forgotten() {
+    fn an_operation_is_remembered_until_evicted_and_then_reported_as_forgotten() {
         let mut dedup = Dedup::default();
         for sequence in 1..=SEQUENCES_MAX as u64 {
             dedup.remember(op(1, sequence), removed());
         }
-        assert_eq!(dedup.recall(op(1, 1)), Some(removed()));
+        assert_eq!(dedup.lookup(op(1, 1)), Some(removed()));
         dedup.remember(op(1, 5_000), removed());
-        assert_eq!(dedup.recall(op(1, 1)), Some(Outcome::Forgotten));
-        assert_eq!(dedup.recall(op(1, 2)), Some(removed()));
-        assert_eq!(dedup.recall(op(1, 4_999)), None);
+        assert_eq!(dedup.lookup(op(1, 1)), Some(Outcome::Forgotten));
+        assert_eq!(dedup.lookup(op(1, 2)), Some(removed()));
+        assert_eq!(dedup.lookup(op(1, 4_999)), None);
     }
 
     #[test]
-    fn the_process_that_was_silent_longest_is_forgotten_first() {
+    fn the_least_recently_active_process_is_evicted_first() {
         let mut dedup = Dedup::default();
         for boot in 0..BOOTS_MAX as u64 {
             dedup.remember(op(boot, 1), removed());
         }
         dedup.remember(op(0, 2), removed());
         dedup.remember(op(9_999, 1), removed());
-        assert_eq!(dedup.recall(op(1, 1)), None);
-        assert_eq!(dedup.recall(op(0, 1)), Some(removed()));
+        assert_eq!(dedup.lookup(op(1, 1)), None);
+        assert_eq!(dedup.lookup(op(0, 1)), Some(removed()));
     }
 }

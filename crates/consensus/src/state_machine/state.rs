@@ -1,7 +1,7 @@
 //! The state itself. One writer applies entries; everybody reads under short locks.
 
-use super::leader_history::Leads;
-use super::log_digest::{Digester, History};
+use super::leader_history::LeaderHistory;
+use super::log_digest::{DigestHasher, LogDigest};
 use super::retry_dedup::Dedup;
 use super::snapshot_sections::Sections;
 use super::{Fingerprint, tenancy};
@@ -41,7 +41,7 @@ pub struct State {
     time: AtomicU64,
     /// Digests of what was applied, beside the locks too: whoever asks for one does not wait for a snapshot. Written under
     /// `progress` alone; taken last and for a moment.
-    history: Mutex<History>,
+    history: Mutex<LogDigest>,
     /// Taken before any of the locks above by whoever changes the state or needs all of it at one index.
     progress: Mutex<Progress>,
 }
@@ -52,18 +52,18 @@ struct Progress {
     time: LogTime,
     applied: Option<raft::LogId>,
     membership: raft::StoredMembership,
-    leads: Leads,
-    digester: Digester,
+    leads: LeaderHistory,
+    hasher: DigestHasher,
     dedup: Dedup,
 }
 
 /// All of the state at one index, as it stands in a snapshot. The derived layout is that of levels 1 and 2, and is frozen.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Frozen {
+pub(crate) struct SnapshotState {
     pub(crate) time: LogTime,
     applied: Option<LogIdV1>,
     history: Fingerprint,
-    leads: Leads,
+    leads: LeaderHistory,
     pub(crate) members: Membership,
     dedup: Dedup,
     pub(crate) catalog: Catalog,
@@ -90,15 +90,15 @@ impl State {
         let proposals = batch.proposals.iter();
         self.drop_expired(progress.time);
         let outcomes: Vec<_> = proposals.map(|proposal| self.apply_one(&mut progress, proposal)).collect();
-        self.note(&mut progress, at, PayloadV1::Batch(batch.clone()), &outcomes);
+        self.record(&mut progress, at, PayloadV1::Batch(batch.clone()), &outcomes);
         outcomes
     }
 
     /// Takes an entry as it stands in the log.
-    pub(crate) fn take(&self, entry: raft::Entry) -> Vec<Outcome> {
+    pub(crate) fn apply_entry(&self, entry: raft::Entry) -> Vec<Outcome> {
         let at = entry.log_id;
         match entry.payload {
-            EntryPayload::Blank => self.pass(at),
+            EntryPayload::Blank => self.apply_blank(at),
             EntryPayload::Normal(batch) => return self.apply(at, &batch),
             EntryPayload::Membership(membership) => self.apply_membership(at, membership),
         }
@@ -106,14 +106,14 @@ impl State {
     }
 
     /// Notes an entry that changes nothing here.
-    pub(crate) fn pass(&self, at: raft::LogId) {
-        self.note(&mut self.progress.lock(), at, PayloadV1::Blank, &[]);
+    pub(crate) fn apply_blank(&self, at: raft::LogId) {
+        self.record(&mut self.progress.lock(), at, PayloadV1::Blank, &[]);
     }
 
     /// Notes a new membership of the Raft group.
     pub(crate) fn apply_membership(&self, at: raft::LogId, membership: raft::Membership) {
         let mut progress = self.progress.lock();
-        self.note(&mut progress, at, PayloadV1::Membership((&membership).into()), &[]);
+        self.record(&mut progress, at, PayloadV1::Membership((&membership).into()), &[]);
         progress.membership = raft::StoredMembership::new(Some(at), membership);
     }
 
@@ -124,11 +124,11 @@ impl State {
     }
 
     /// The last entry that was applied here, if others stand there in the history of a snapshot.
-    pub(crate) fn overruled_by(&self, frozen: &Frozen) -> Option<u64> {
+    pub(crate) fn conflict_with(&self, frozen: &SnapshotState) -> Option<u64> {
         let ours = LogIdV1::from(&self.progress.lock().applied?);
         let theirs = frozen.leads.entry(ours.index)?;
-        let goes_on = frozen.applied.is_some_and(|last| last.index >= ours.index);
-        (goes_on && theirs != ours).then_some(ours.index)
+        let reaches_ours = frozen.applied.is_some_and(|last| last.index >= ours.index);
+        (reaches_ours && theirs != ours).then_some(ours.index)
     }
 
     /// Log time of the last applied entry.
@@ -138,7 +138,7 @@ impl State {
     }
 
     /// A copy of everything at one index. Applying waits while it is made; readers do not.
-    pub(crate) fn freeze(&self) -> (raft::SnapshotMeta, Frozen) {
+    pub(crate) fn freeze(&self) -> (raft::SnapshotMeta, SnapshotState) {
         let progress = self.progress.lock();
         let meta = raft::SnapshotMeta {
             last_log_id: progress.applied,
@@ -146,7 +146,7 @@ impl State {
         };
         // Before the copy: a guard within it would be held to its end.
         let history = self.history.lock().now().unwrap_or_default();
-        let frozen = Frozen {
+        let frozen = SnapshotState {
             time: progress.time,
             applied: progress.applied.as_ref().map(Into::into),
             history,
@@ -163,13 +163,13 @@ impl State {
     }
 
     /// Becomes what a snapshot holds.
-    pub(crate) fn restore(&self, meta: &raft::SnapshotMeta, frozen: Frozen) {
+    pub(crate) fn restore(&self, meta: &raft::SnapshotMeta, frozen: SnapshotState) {
         let mut progress = self.progress.lock();
         progress.time = frozen.time;
         self.time.store(frozen.time.millis(), Ordering::Release);
         progress.applied = meta.last_log_id;
         progress.membership = meta.last_membership.clone();
-        *self.history.lock() = History::since(frozen.applied.map(|_| frozen.history));
+        *self.history.lock() = LogDigest::since(frozen.applied.map(|_| frozen.history));
         progress.leads = frozen.leads;
         progress.dedup = frozen.dedup;
         *self.membership.write() = frozen.members;
@@ -196,21 +196,21 @@ impl State {
     /// The fingerprint of all that was applied so far and of what came of it, once anything was. Costs no more than
     /// looking at the time, and says nothing about what no outcome shows.
     #[must_use]
-    pub fn history(&self) -> Option<Fingerprint> {
+    pub fn log_digest(&self) -> Option<Fingerprint> {
         self.history.lock().now()
     }
 
     /// The same as it was when that entry had been applied, if it is remembered and of that version.
-    pub(crate) fn history_at(&self, version: u32, index: u64) -> Option<Fingerprint> {
+    pub(crate) fn log_digest_at(&self, version: u32, index: u64) -> Option<Fingerprint> {
         self.history.lock().at(version, index)
     }
 
-    fn note(&self, progress: &mut Progress, at: raft::LogId, payload: PayloadV1, outcomes: &[Outcome]) {
+    fn record(&self, progress: &mut Progress, at: raft::LogId, payload: PayloadV1, outcomes: &[Outcome]) {
         progress.applied = Some(at);
-        progress.leads.note((&at).into());
+        progress.leads.record((&at).into());
         let before = self.history.lock().now();
         let entry = EntryV1 { log_id: (&at).into(), payload };
-        let next = progress.digester.after(before, &entry, outcomes);
+        let next = progress.hasher.after(before, &entry, outcomes);
         self.history.lock().push(next);
     }
 
@@ -218,7 +218,7 @@ impl State {
         let Some(op) = proposal.origin else {
             return self.execute(progress.time, proposal.command.clone());
         };
-        if let Some(earlier) = progress.dedup.recall(op) {
+        if let Some(earlier) = progress.dedup.lookup(op) {
             return earlier;
         }
         let outcome = self.execute(progress.time, proposal.command.clone());
@@ -291,7 +291,7 @@ impl State {
     }
 }
 
-impl Frozen {
+impl SnapshotState {
     /// The kind of record it is stored as. At each level that is one which the releases of that level read.
     pub(crate) const fn kind(&self) -> Kind {
         match self.members.level() {
@@ -391,7 +391,7 @@ impl Frozen {
 mod tests {
     use super::*;
     use crate::command::OpId;
-    use crate::state_machine::HISTORY_VERSION;
+    use crate::state_machine::DIGEST_VERSION;
     use quorate_domain::{BootId, KeyId, NodeId, Offsets, SessionId, Span, TimeZone, UtcOffset, ZoneName};
     use quorate_membership::{self as membership, NewToken, Rejection, RootId, TokenId};
     use std::time::Duration;
@@ -406,7 +406,7 @@ mod tests {
 
     fn through_snapshot(state: &State) -> State {
         let ((meta, frozen), restored) = (state.freeze(), State::default());
-        restored.restore(&meta, Frozen::decode(&frozen.encode()).unwrap());
+        restored.restore(&meta, SnapshotState::decode(&frozen.encode()).unwrap());
         restored
     }
 
@@ -423,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_gets_the_first_answer_also_after_a_snapshot() {
+    fn a_retry_gets_the_first_outcome_even_after_a_snapshot() {
         let state = State::default();
         state.apply(log_id(1), &batch(5, vec![token()]));
         let done = vec![Outcome::Membership(membership::Outcome::Done)];
@@ -439,9 +439,9 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_of_nothing_has_no_history() {
+    fn a_snapshot_of_an_empty_state_has_no_digest() {
         let restored = through_snapshot(&State::default());
-        assert_eq!((restored.history(), restored.history_at(HISTORY_VERSION, 0)), (None, None));
+        assert_eq!((restored.log_digest(), restored.log_digest_at(DIGEST_VERSION, 0)), (None, None));
     }
 
     #[test]
@@ -454,8 +454,8 @@ mod tests {
             known_until: LogTime::from_millis(1_000),
             offsets: Offsets::new(hour, [summer]),
         };
-        let told = Command::Ledger(quorate_ledger::Command::PutTimeZone(zone.clone()));
-        state.apply(log_id(1), &batch(5, vec![Proposal { origin: None, command: told }]));
+        let put_zone = Command::Ledger(quorate_ledger::Command::PutTimeZone(zone.clone()));
+        state.apply(log_id(1), &batch(5, vec![Proposal { origin: None, command: put_zone }]));
         let restored = through_snapshot(&state);
         assert_eq!(restored.ledger.read().time_zone(&zone.name), Some(&zone));
         assert_eq!(restored.hash(), state.hash());
@@ -463,14 +463,14 @@ mod tests {
 
     #[test]
     fn a_record_knows_by_the_ledger_that_its_owner_is_gone_also_after_a_snapshot() {
-        use quorate_idempotency::{Begin, Command as Ask, Digest, Name, Outcome as Told, Owner};
+        use quorate_idempotency::{Begin, Command as Request, Digest, Name, Outcome as Reply, Owner};
         use quorate_ledger::{Command as Ledger, Evidence, OpenSession};
         let (name, fingerprint) =
             (Name { key: KeyId::new(1), text: Digest::of(&[b"a"]) }, Digest::of(&[b"body"]));
         let begin = |session, number| {
             let owner = Owner { session: SessionId::new(session), boot: BootId::new(1), number };
             let keep = Span::from_millis(1_000);
-            Command::Idempotency(Ask::Begin(Begin { name, fingerprint, owner, keep, records_max: 9 }))
+            Command::Idempotency(Request::Begin(Begin { name, fingerprint, owner, keep, records_max: 9 }))
         };
         let open = |boot, previous| {
             let (boot, previous) = (BootId::new(boot), SessionId::new(previous));
@@ -482,7 +482,7 @@ mod tests {
                 evidence,
             }))
         };
-        let told = |state: &State, index, at, command| {
+        let outcome_of = |state: &State, index, at, command| {
             let proposals = vec![Proposal { origin: None, command }];
             state.apply(log_id(index), &batch(at, proposals)).remove(0)
         };
@@ -491,22 +491,22 @@ mod tests {
             format!("{:?}", records.look(&name, &fingerprint, &|session| ledger.is_live(session)))
         };
         let state = State::default();
-        assert_eq!(told(&state, 1, 1, begin(1, 1)), Outcome::Idempotency(Told::OwnerGone));
-        told(&state, 2, 1, open(1, 0));
-        assert_eq!(told(&state, 3, 1, begin(1, 2)), Outcome::Idempotency(Told::Begun));
+        assert_eq!(outcome_of(&state, 1, 1, begin(1, 1)), Outcome::Idempotency(Reply::OwnerGone));
+        outcome_of(&state, 2, 1, open(1, 0));
+        assert_eq!(outcome_of(&state, 3, 1, begin(1, 2)), Outcome::Idempotency(Reply::Begun));
         assert_eq!(found(&state), "InFlight");
-        told(&state, 4, 2, open(2, 1));
+        outcome_of(&state, 4, 2, open(2, 1));
         let restored = through_snapshot(&state);
         for state in [state, restored] {
             assert_eq!(found(&state), "Unknown");
-            assert_eq!(told(&state, 5, 3, begin(2, 3)), Outcome::Idempotency(Told::Found));
-            told(&state, 6, 1_001, Command::Ledger(Ledger::Tick));
+            assert_eq!(outcome_of(&state, 5, 3, begin(2, 3)), Outcome::Idempotency(Reply::Found));
+            outcome_of(&state, 6, 1_001, Command::Ledger(Ledger::Tick));
             assert!(state.idempotency.read().is_empty(), "time alone drops what has expired");
         }
     }
 
     #[test]
-    fn nobody_sees_the_ledger_of_a_snapshot_beside_the_records_before_it() {
+    fn a_restore_replaces_the_ledger_and_the_records_together() {
         let (meta, frozen) = State::default().freeze();
         let state = &State::default();
         std::thread::scope(|scope| {
@@ -532,7 +532,7 @@ mod tests {
     }
 
     #[test]
-    fn who_holds_a_lock_may_ask_for_the_time_while_another_applies() {
+    fn log_time_is_readable_while_a_lock_blocks_the_writer() {
         let state = State::default();
         let held = state.ledger.read();
         std::thread::scope(|scope| {
@@ -550,10 +550,10 @@ mod tests {
     }
 
     #[test]
-    fn the_history_is_told_while_a_snapshot_copies_the_state() {
+    fn the_digest_is_readable_while_a_snapshot_copies_the_state() {
         let state = State::default();
-        state.pass(log_id(0));
-        let (told, answer) = std::sync::mpsc::channel();
+        state.apply_blank(log_id(0));
+        let (sender, received) = std::sync::mpsc::channel();
         let state = &state;
         std::thread::scope(|scope| {
             // Let go before the threads are waited for, also if the assertion below fails.
@@ -562,10 +562,10 @@ mod tests {
             while state.progress.try_lock().is_some() {
                 std::thread::yield_now();
             }
-            scope.spawn(move || told.send((state.history(), state.history_at(HISTORY_VERSION, 0))));
-            let answer = answer.recv_timeout(Duration::from_secs(10));
+            scope.spawn(move || sender.send((state.log_digest(), state.log_digest_at(DIGEST_VERSION, 0))));
+            let received = received.recv_timeout(Duration::from_secs(10));
             drop(held);
-            let (now, first) = answer.expect("nobody waits for a snapshot to ask for the history");
+            let (now, first) = received.expect("nobody waits for a snapshot to ask for the history");
             assert!(now.is_some() && now == first);
             assert!(freezing.join().unwrap().0.last_log_id.is_some());
         });

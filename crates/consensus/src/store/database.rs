@@ -75,8 +75,8 @@ impl Database {
     }
 
     /// Looks at a database of the machine's that is not in use. It cannot be written.
-    pub(crate) fn look(dir: &Path, purpose: &str, tables: &[Table]) -> Result<Self, StoreError> {
-        let raw = host::look(dir, tables)?.into();
+    pub(crate) fn open_read_only(dir: &Path, purpose: &str, tables: &[Table]) -> Result<Self, StoreError> {
+        let raw = host::open_read_only(dir, tables)?.into();
         let database = Self { raw, dir: dir.to_owned(), is_new: false, format: FIRST_FORMAT.into() };
         let found = stored_format(&database)?;
         let nothing =

@@ -9,8 +9,8 @@ const BYTES_MAX: usize = 64 << 20;
 
 /// A run of entries without gaps that ends with the last of the log.
 #[derive(Debug, Default)]
-pub(super) struct Tail {
-    entries: VecDeque<Kept>,
+pub(super) struct LogCache {
+    entries: VecDeque<CachedEntry>,
     bytes: usize,
     /// The first entry of the log, kept here or not.
     oldest: u64,
@@ -18,12 +18,12 @@ pub(super) struct Tail {
 }
 
 #[derive(Debug)]
-struct Kept {
+struct CachedEntry {
     entry: raft::Entry,
     bytes: usize,
 }
 
-impl Tail {
+impl LogCache {
     /// The last entry of the log, kept here or not.
     pub(super) const fn last(&self) -> Option<raft::LogId> {
         self.last
@@ -36,7 +36,7 @@ impl Tail {
 
     /// The first entry kept.
     pub(super) fn first_index(&self) -> Option<u64> {
-        self.entries.front().map(|kept| kept.entry.log_id.index)
+        self.entries.front().map(|cached| cached.entry.log_id.index)
     }
 
     /// Adds the next entry. Forgets the oldest ones that are on the disk (up to `durable`) if there are too many.
@@ -46,7 +46,7 @@ impl Tail {
         }
         self.last = Some(entry.log_id);
         self.bytes += bytes;
-        self.entries.push_back(Kept { entry, bytes });
+        self.entries.push_back(CachedEntry { entry, bytes });
         while self.bytes > BYTES_MAX && self.first_index().is_some_and(|first| first <= durable) {
             self.pop_front();
         }
@@ -54,10 +54,13 @@ impl Tail {
 
     /// Forgets everything after `last`, which becomes the last entry.
     pub(super) fn truncate(&mut self, last: Option<raft::LogId>) {
-        while self.entries.back().is_some_and(|kept| last.is_none_or(|id| kept.entry.log_id.index > id.index))
+        while self
+            .entries
+            .back()
+            .is_some_and(|cached| last.is_none_or(|id| cached.entry.log_id.index > id.index))
         {
-            let gone = self.entries.pop_back();
-            self.bytes -= gone.map_or(0, |kept| kept.bytes);
+            let removed = self.entries.pop_back();
+            self.bytes -= removed.map_or(0, |cached| cached.bytes);
         }
         let unchanged = |id: &raft::LogId| self.last.is_none_or(|ours| id.index >= ours.index);
         if !last.as_ref().is_some_and(unchanged) {
@@ -83,12 +86,12 @@ impl Tail {
         self.entries
             .iter()
             .skip(skip)
-            .take_while(move |kept| kept.entry.log_id.index < range.end)
-            .map(|kept| (&kept.entry, kept.bytes))
+            .take_while(move |cached| cached.entry.log_id.index < range.end)
+            .map(|cached| (&cached.entry, cached.bytes))
     }
 
     fn pop_front(&mut self) {
-        let gone = self.entries.pop_front();
-        self.bytes -= gone.map_or(0, |kept| kept.bytes);
+        let removed = self.entries.pop_front();
+        self.bytes -= removed.map_or(0, |cached| cached.bytes);
     }
 }

@@ -12,7 +12,7 @@ use std::path::Path;
 const FILE: &str = "identity";
 
 /// A file that is there while a directory is restored: until there is an identity, all beside it is a part of that.
-pub(crate) const UNFINISHED: &str = "restoring";
+pub(crate) const RESTORE_MARKER: &str = "restoring";
 
 /// The identity of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,14 +20,14 @@ pub struct Identity {
     /// The directory itself.
     pub storage: StorageId,
     /// Its place in a cluster, once it has one.
-    pub place: Option<Place>,
+    pub place: Option<ClusterIdentity>,
     /// How often a node was started on it, and [more](quorate_membership::MOVED) when it had been moved. Counted before anybody hears of the start.
     pub starts: u64,
 }
 
 /// A place in a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct ClusterIdentity {
     /// The cluster.
     pub cluster: ClusterId,
     /// The id in it.

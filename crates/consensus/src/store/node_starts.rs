@@ -11,7 +11,7 @@ use quorate_membership::{self as membership, StorageId, is_rolled_back};
 
 /// A start of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct WrittenStart {
+pub(crate) struct LoggedStart {
     pub(crate) storage: StorageId,
     /// How often its directory was started, this time included.
     pub(crate) starts: u64,
@@ -22,17 +22,22 @@ pub(crate) struct WrittenStart {
 
 /// The starts in a log, each with the index of its entry. There are few: a node writes one when it starts.
 #[derive(Debug, Default)]
-pub(super) struct Starts(Vec<(u64, NodeId, WrittenStart)>);
+pub(super) struct NodeStarts(Vec<(u64, NodeId, LoggedStart)>);
 
-impl Starts {
+impl NodeStarts {
     /// Notes what the next entry tells.
-    pub(super) fn note(&mut self, entry: &raft::Entry) {
+    pub(super) fn record(&mut self, entry: &raft::Entry) {
         let EntryPayload::Normal(batch) = &entry.payload else { return };
         for proposal in &*batch.proposals {
-            if let Command::Membership(membership::Command::Introduce(told)) = &proposal.command {
+            if let Command::Membership(membership::Command::Introduce(introduction)) = &proposal.command {
                 let by = entry.log_id.leader_id;
-                let start = WrittenStart { storage: told.storage, starts: told.starts, boot: told.boot, by };
-                self.0.push((entry.log_id.index, told.node, start));
+                let start = LoggedStart {
+                    storage: introduction.storage,
+                    starts: introduction.starts,
+                    boot: introduction.boot,
+                    by,
+                };
+                self.0.push((entry.log_id.index, introduction.node, start));
             }
         }
     }
@@ -49,9 +54,9 @@ impl Starts {
 
     /// The latest start of a node that is believed when all entries are applied, if that is later than what is `known`: its storage and count of starts. An entry
     /// that is refused stays in the log, and takes nobody's place.
-    pub(super) fn latest(&self, node: NodeId, known: Option<(StorageId, u64)>) -> Option<WrittenStart> {
+    pub(super) fn latest(&self, node: NodeId, known: Option<(StorageId, u64)>) -> Option<LoggedStart> {
         let of_node = self.0.iter().filter(|(_, other, _)| *other == node).map(|(.., start)| *start);
-        of_node.fold(None, |latest: Option<WrittenStart>, start| {
+        of_node.fold(None, |latest: Option<LoggedStart>, start| {
             let before = latest.map(|latest| (latest.storage, latest.starts)).or(known);
             let follows = before.is_none_or(|(storage, starts)| {
                 start.storage == storage && start.starts > starts && !is_rolled_back(start.starts, starts)
@@ -72,20 +77,20 @@ pub(crate) mod tests {
     pub(crate) fn started(index: u64, (starts, boot): (u64, u64)) -> raft::Entry {
         let profile = crate::trust::tests::profile_at("a:1");
         let (node, storage, boot) = (NodeId::new(3), StorageId::new(3), BootId::new(boot));
-        let told = Introduction { node, storage, starts, boot, profile };
-        let command = Command::Membership(membership::Command::Introduce(told));
+        let introduction = Introduction { node, storage, starts, boot, profile };
+        let command = Command::Membership(membership::Command::Introduce(introduction));
         let proposals = vec![Proposal { origin: None, command }].into();
         let log_id = raft::LogId::new(raft::LeaderId { term: 1, node_id: 1 }, index);
         raft::Entry { log_id, payload: EntryPayload::Normal(Batch { at: LogTime::default(), proposals }) }
     }
 
     #[test]
-    fn the_latest_start_counts_as_long_as_the_log_tells_of_it() {
-        let mut starts = Starts::default();
+    fn the_latest_start_counts_while_the_log_contains_it() {
+        let mut starts = NodeStarts::default();
         for (index, start) in [(4, (1, 10)), (5, (3, 30)), (6, (3, 31)), (7, (2, 20))] {
-            starts.note(&started(index, start));
+            starts.record(&started(index, start));
         }
-        let latest = |starts: &Starts| starts.latest(NodeId::new(3), None).map(|start| start.boot.get());
+        let latest = |starts: &NodeStarts| starts.latest(NodeId::new(3), None).map(|start| start.boot.get());
         assert_eq!(latest(&starts), Some(30), "of two copies the first");
         assert_eq!(starts.latest(NodeId::new(2), None), None);
         starts.truncate(Some(4));
@@ -95,17 +100,17 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn an_old_copy_takes_nobodys_place_however_often_it_was_moved() {
-        let mut starts = Starts::default();
-        let latest = |starts: &Starts| {
+    fn an_old_copy_supersedes_no_start_however_often_it_was_moved() {
+        let mut starts = NodeStarts::default();
+        let latest = |starts: &NodeStarts| {
             starts.latest(NodeId::new(3), Some((StorageId::new(3), 5))).map(|start| start.boot.get())
         };
-        starts.note(&started(4, (3 + 2 * MOVED, 30)));
+        starts.record(&started(4, (3 + 2 * MOVED, 30)));
         assert_eq!(latest(&starts), None);
-        starts.note(&started(5, (6, 60)));
-        starts.note(&started(6, (5 + MOVED, 50)));
+        starts.record(&started(5, (6, 60)));
+        starts.record(&started(6, (5 + MOVED, 50)));
         assert_eq!(latest(&starts), Some(60), "the start before it has made it an old one");
-        starts.note(&started(7, (6 + MOVED, 61)));
+        starts.record(&started(7, (6 + MOVED, 61)));
         assert_eq!(latest(&starts), Some(61));
     }
 }

@@ -1,6 +1,6 @@
 //! A log as it stands on the disk, for whoever works on it while no node runs.
 
-use super::raft_log::{COMMITTED, PURGED, VOTE, read_mark, scan_entries};
+use super::raft_log::{COMMITTED, PURGED, VOTE, read_meta, scan_entries};
 use super::{Database, Keyspace, LOG, META};
 use crate::codec::{self, EntryV1, Kind, LogIdV1, VoteV1};
 use crate::host::Write;
@@ -23,12 +23,12 @@ impl StoredLog {
     /// Reads all of it. A gap or a damaged entry is an error.
     pub(crate) fn read(database: &Database) -> Result<Self, StoreError> {
         let keys = Keyspace::default();
-        let committed: Option<LogIdV1> = read_mark(database, keys, COMMITTED, Kind::LogId)?;
-        let purged: Option<LogIdV1> = read_mark(database, keys, PURGED, Kind::LogId)?;
+        let committed: Option<LogIdV1> = read_meta(database, keys, COMMITTED, Kind::LogId)?;
+        let purged: Option<LogIdV1> = read_meta(database, keys, PURGED, Kind::LogId)?;
         let mut entries = Vec::new();
         scan_entries(database, purged.map(Into::into), |entry, _| entries.push(entry))?;
         Ok(Self {
-            vote: read_mark(database, keys, VOTE, Kind::Vote)?,
+            vote: read_meta(database, keys, VOTE, Kind::Vote)?,
             committed: committed.map(Into::into),
             purged: purged.map(Into::into),
             entries,
@@ -38,15 +38,15 @@ impl StoredLog {
     /// What writes all of this into a database, beside the entries that are there.
     pub(crate) fn writes(&self) -> Vec<Write> {
         let keys = Keyspace::default();
-        let mark = |tag, value| Write::Put { table: META, key: keys.tag(tag), value };
-        let place = |tag, id: raft::LogId| mark(tag, codec::encode(Kind::LogId, &LogIdV1::from(&id)));
+        let record = |tag, value| Write::Put { table: META, key: keys.tag(tag), value };
+        let log_id = |tag, id: raft::LogId| record(tag, codec::encode(Kind::LogId, &LogIdV1::from(&id)));
         let entry = |entry: &raft::Entry| {
             let value = codec::encode(Kind::Entry, &EntryV1::from(entry));
             Write::Put { table: LOG, key: keys.at(entry.log_id.index), value }
         };
-        let vote = self.vote.map(|vote| mark(VOTE, codec::encode(Kind::Vote, &vote)));
-        let committed = self.committed.map(|id| place(COMMITTED, id));
-        let purged = self.purged.map(|id| place(PURGED, id));
+        let vote = self.vote.map(|vote| record(VOTE, codec::encode(Kind::Vote, &vote)));
+        let committed = self.committed.map(|id| log_id(COMMITTED, id));
+        let purged = self.purged.map(|id| log_id(PURGED, id));
         self.entries.iter().map(entry).chain(vote).chain(committed).chain(purged).collect()
     }
 }

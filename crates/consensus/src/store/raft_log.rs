@@ -1,12 +1,12 @@
 //! The Raft log, vote, committed and purged marks, as openraft wants them kept.
 
 use super::database::raise_format;
-use super::log_cache::Tail;
-use super::node_starts::{Starts, WrittenStart};
+use super::log_cache::LogCache;
+use super::node_starts::{LoggedStart, NodeStarts};
 use super::{Database, Keyspace, LOG, META, Writer};
 use crate::codec::{self, EntryV1, Kind, LogIdV1, VoteV1};
 use crate::host::write_batching::{Change, Done};
-use crate::host::write_timer::Underway;
+use crate::host::write_timer::WriteTimer;
 use crate::host::{Disk, Write};
 use crate::metrics::SyncMetrics;
 use crate::raft::{self, Types};
@@ -46,17 +46,17 @@ struct Shared {
     writer: Writer,
     /// The last entry known to be on the disk.
     durable: Arc<AtomicU64>,
-    view: RwLock<View>,
+    cached: RwLock<Cached>,
 }
 
 /// What is read often, as it is on disk or will be after the changes in the queue.
 #[derive(Debug, Default)]
-struct View {
+struct Cached {
     vote: Option<raft::Vote>,
     committed: Option<raft::LogId>,
     purged: Option<raft::LogId>,
-    tail: Tail,
-    starts: Starts,
+    tail: LogCache,
+    starts: NodeStarts,
 }
 
 /// Returns the cluster level that a release must know to decode the entry. Only a finalized cluster proposes one.
@@ -70,11 +70,11 @@ impl LogStore {
     pub(crate) fn open(disk: &dyn Disk, dir: &Path, metrics: SyncMetrics) -> Result<Self, StoreError> {
         let database = Arc::new(Database::open(disk, dir, PURPOSE, &[LOG, META])?);
         let keys = Keyspace::default();
-        let view = View::load(&database, keys)?;
-        let durable = Arc::new(AtomicU64::new(view.tail.last().map_or(0, |last| last.index)));
+        let cached = Cached::load(&database, keys)?;
+        let durable = Arc::new(AtomicU64::new(cached.tail.last().map_or(0, |last| last.index)));
         let writer = Writer::start(disk, "raft-log", &database, metrics)?;
-        let (database, view) = (RwLock::new(Some(database)), RwLock::new(view));
-        Ok(Self(Arc::new(Shared { database, keys, writer, durable, view })))
+        let (database, cached) = (RwLock::new(Some(database)), RwLock::new(cached));
+        Ok(Self(Arc::new(Shared { database, keys, writer, durable, cached })))
     }
 
     /// Writes what waits and closes the files. Blocks. Nothing is read any more.
@@ -90,18 +90,18 @@ impl LogStore {
 
     /// The last entry of the log, on the disk or on its way there; 0 if there is none.
     pub(crate) fn last_index(&self) -> u64 {
-        let view = self.0.view.read();
-        view.tail.last().or(view.purged).map_or(0, |last| last.index)
+        let cached = self.0.cached.read();
+        cached.tail.last().or(cached.purged).map_or(0, |last| last.index)
     }
 
     /// The latest start of a node that the log tells of, committed or not, and that follows the storage and count of starts that are `known`.
-    pub(crate) fn start_of(&self, node: NodeId, known: Option<(StorageId, u64)>) -> Option<WrittenStart> {
-        self.0.view.read().starts.latest(node, known)
+    pub(crate) fn latest_start(&self, node: NodeId, known: Option<(StorageId, u64)>) -> Option<LoggedStart> {
+        self.0.cached.read().starts.latest(node, known)
     }
 
     /// Since when a write has been under way.
-    pub(crate) fn underway(&self) -> &Underway {
-        self.0.writer.underway()
+    pub(crate) fn write_timer(&self) -> &WriteTimer {
+        self.0.writer.write_timer()
     }
 
     /// Gives back all that removed entries take. Blocks.
@@ -112,11 +112,11 @@ impl LogStore {
 
     /// The last entry that is gone from the log.
     pub(crate) fn purged(&self) -> Option<raft::LogId> {
-        self.0.view.read().purged
+        self.0.cached.read().purged
     }
 
     /// Fails if there was no log before this start: a node that has started before may have voted and acknowledged what is gone.
-    pub(crate) fn must_be_old(&self) -> Result<(), StoreError> {
+    pub(crate) fn require_existing(&self) -> Result<(), StoreError> {
         let database = self.database()?;
         if database.is_new {
             let cause = "it is empty, although this node has started before".to_owned();
@@ -126,7 +126,7 @@ impl LogStore {
     }
 
     /// Fails if there are entries: a node that has never started cannot know whose they are.
-    pub(crate) fn must_be_empty(&self) -> Result<(), StoreError> {
+    pub(crate) fn require_empty(&self) -> Result<(), StoreError> {
         if self.last_index() > 0 {
             let cause = "it has a log, but the file `identity` beside it is missing".to_owned();
             return Err(StoreError::Corrupt { dir: self.database()?.dir.clone(), cause });
@@ -145,15 +145,15 @@ impl LogStore {
         self.0.writer.fail(cause);
     }
 
-    fn put_mark<T: Serialize>(&self, tag: u8, kind: Kind, mark: &T) -> Write {
-        Write::Put { table: META, key: self.0.keys.tag(tag), value: codec::encode(kind, mark) }
+    fn put_meta<T: Serialize>(&self, tag: u8, kind: Kind, record: &T) -> Write {
+        Write::Put { table: META, key: self.0.keys.tag(tag), value: codec::encode(kind, record) }
     }
 
     /// The part of a range that is in the log.
     fn present(&self, range: &impl RangeBounds<u64>) -> Range<u64> {
-        let view = self.0.view.read();
-        let first = view.tail.oldest();
-        let end = view.tail.last().map_or(first, |last| last.index + 1);
+        let cached = self.0.cached.read();
+        let first = cached.tail.oldest();
+        let end = cached.tail.last().map_or(first, |last| last.index + 1);
         let from = match range.start_bound() {
             Bound::Included(index) => *index,
             Bound::Excluded(index) => index + 1,
@@ -172,8 +172,8 @@ impl LogStore {
         let mut entries = Vec::new();
         let mut bytes = 0;
         // Held to the end: entries that leave memory in between would be a gap.
-        let view = self.0.view.read();
-        let kept_from = view.tail.first_index().unwrap_or(u64::MAX);
+        let cached = self.0.cached.read();
+        let kept_from = cached.tail.first_index().unwrap_or(u64::MAX);
         for index in range.start..range.end.min(kept_from) {
             if bytes >= bytes_max {
                 return Ok(entries);
@@ -183,7 +183,7 @@ impl LogStore {
             entries.push(entry);
         }
         let next = range.start + entries.len() as u64;
-        for (entry, size) in view.tail.range(next..range.end) {
+        for (entry, size) in cached.tail.range(next..range.end) {
             if bytes >= bytes_max {
                 break;
             }
@@ -203,24 +203,24 @@ impl LogStore {
     }
 }
 
-impl View {
+impl Cached {
     fn load(database: &Database, keys: Keyspace) -> Result<Self, StoreError> {
-        let vote: Option<VoteV1> = read_mark(database, keys, VOTE, Kind::Vote)?;
-        let committed: Option<LogIdV1> = read_mark(database, keys, COMMITTED, Kind::LogId)?;
-        let purged: Option<LogIdV1> = read_mark(database, keys, PURGED, Kind::LogId)?;
-        let mut view = Self {
+        let vote: Option<VoteV1> = read_meta(database, keys, VOTE, Kind::Vote)?;
+        let committed: Option<LogIdV1> = read_meta(database, keys, COMMITTED, Kind::LogId)?;
+        let purged: Option<LogIdV1> = read_meta(database, keys, PURGED, Kind::LogId)?;
+        let mut cached = Self {
             vote: vote.map(Into::into),
             committed: committed.map(Into::into),
             purged: purged.map(Into::into),
-            tail: Tail::default(),
-            starts: Starts::default(),
+            tail: LogCache::default(),
+            starts: NodeStarts::default(),
         };
         // A gap or a damaged entry must be found before the node votes on the basis of this log.
-        scan_entries(database, view.purged, |entry, bytes| {
-            view.starts.note(&entry);
-            view.tail.push(entry, bytes, u64::MAX);
+        scan_entries(database, cached.purged, |entry, bytes| {
+            cached.starts.record(&entry);
+            cached.tail.push(entry, bytes, u64::MAX);
         })?;
-        Ok(view)
+        Ok(cached)
     }
 }
 
@@ -256,7 +256,7 @@ fn decode_entry(database: &Database, index: u64, bytes: &[u8]) -> Result<raft::E
     }
 }
 
-pub(super) fn read_mark<T: DeserializeOwned>(
+pub(super) fn read_meta<T: DeserializeOwned>(
     database: &Database,
     keys: Keyspace,
     tag: u8,
@@ -279,7 +279,7 @@ impl RaftLogReader<Types> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<raft::Vote>, io::Error> {
-        Ok(self.0.view.read().vote)
+        Ok(self.0.cached.read().vote)
     }
 }
 
@@ -287,8 +287,8 @@ impl RaftLogStorage<Types> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, io::Error> {
-        let view = self.0.view.read();
-        Ok(LogState { last_purged_log_id: view.purged, last_log_id: view.tail.last().or(view.purged) })
+        let cached = self.0.cached.read();
+        Ok(LogState { last_purged_log_id: cached.purged, last_log_id: cached.tail.last().or(cached.purged) })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -296,22 +296,22 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &raft::Vote) -> Result<(), io::Error> {
-        self.0.writer.write(vec![self.put_mark(VOTE, Kind::Vote, &VoteV1::from(vote))]).await?;
-        self.0.view.write().vote = Some(*vote);
+        self.0.writer.write(vec![self.put_meta(VOTE, Kind::Vote, &VoteV1::from(vote))]).await?;
+        self.0.cached.write().vote = Some(*vote);
         Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<raft::LogId>) -> Result<(), io::Error> {
         let write = match &committed {
-            Some(id) => self.put_mark(COMMITTED, Kind::LogId, &LogIdV1::from(id)),
+            Some(id) => self.put_meta(COMMITTED, Kind::LogId, &LogIdV1::from(id)),
             None => Write::Delete { table: META, key: self.0.keys.tag(COMMITTED) },
         };
-        self.0.view.write().committed = committed;
+        self.0.cached.write().committed = committed;
         Ok(self.0.writer.submit(Change { writes: vec![write], done: Done::Unsynced }).await?)
     }
 
     async fn read_committed(&mut self) -> Result<Option<raft::LogId>, io::Error> {
-        Ok(self.0.view.read().committed)
+        Ok(self.0.cached.read().committed)
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> Result<(), io::Error>
@@ -326,12 +326,12 @@ impl RaftLogStorage<Types> for LogStore {
             level = level.max(level_of(&entry));
             let value = codec::encode(Kind::Entry, &EntryV1::from(&entry));
             let key = self.0.keys.at(entry.log_id.index);
-            let mut view = self.0.view.write();
-            view.starts.note(&entry);
-            view.tail.push(entry, value.len(), durable);
+            let mut cached = self.0.cached.write();
+            cached.starts.record(&entry);
+            cached.tail.push(entry, value.len(), durable);
             writes.push(Write::Put { table: LOG, key, value });
         }
-        let last = self.0.view.read().tail.last().map_or(0, |last| last.index);
+        let last = self.0.cached.read().tail.last().map_or(0, |last| last.index);
         let (entries, durable) = (writes.len() as u64, self.0.durable.clone());
         let done = Done::Flushed { callback, entries, last, durable };
         writes.extend(raise_format(&*self.database()?, level, PURPOSE));
@@ -340,11 +340,11 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn truncate_after(&mut self, last: Option<raft::LogId>) -> Result<(), io::Error> {
         let (first, end) = {
-            let mut view = self.0.view.write();
-            let end = view.tail.last().map_or(0, |id| id.index + 1);
-            let first = last.map_or(view.tail.oldest(), |id| id.index + 1);
-            view.tail.truncate(last);
-            view.starts.truncate(last.map(|id| id.index));
+            let mut cached = self.0.cached.write();
+            let end = cached.tail.last().map_or(0, |id| id.index + 1);
+            let first = last.map_or(cached.tail.oldest(), |id| id.index + 1);
+            cached.tail.truncate(last);
+            cached.starts.truncate(last.map(|id| id.index));
             (first, end)
         };
         let gone = (first..end).map(|index| Write::Delete { table: LOG, key: self.0.keys.at(index) });
@@ -357,16 +357,16 @@ impl RaftLogStorage<Types> for LogStore {
     async fn purge(&mut self, upto: raft::LogId) -> Result<(), io::Error> {
         let keys = self.0.keys;
         let from = {
-            let mut view = self.0.view.write();
-            let from = view.purged.map_or(0, |purged| purged.index + 1);
-            view.purged = Some(upto);
-            view.tail.purge(upto.index);
-            view.starts.purge(upto.index);
+            let mut cached = self.0.cached.write();
+            let from = cached.purged.map_or(0, |purged| purged.index + 1);
+            cached.purged = Some(upto);
+            cached.tail.purge(upto.index);
+            cached.starts.purge(upto.index);
             from
         };
-        let mark = self.put_mark(PURGED, Kind::LogId, &LogIdV1::from(&upto));
+        let record = self.put_meta(PURGED, Kind::LogId, &LogIdV1::from(&upto));
         let gone = Write::DeleteRange { table: LOG, from: keys.at(from), to: keys.at(upto.index + 1) };
-        self.0.writer.write(vec![mark, gone]).await?;
+        self.0.writer.write(vec![record, gone]).await?;
         // `reclaim` includes its end, so it gets the last purged key, not the first kept one.
         Ok(self.database()?.raw.reclaim(LOG, &keys.at(from), &keys.at(upto.index))?)
     }

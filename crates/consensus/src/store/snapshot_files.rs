@@ -1,9 +1,9 @@
 //! Snapshot files: written beside, synced, renamed, directory synced. A file is two records, what it covers and the state.
 
 use crate::codec::{self, HEADER_LEN, Kind, SnapshotMetaV1};
-use crate::host::{Content, Disk, Host};
+use crate::host::{Disk, DiskFile, Host};
 use crate::raft;
-use crate::state_machine::Frozen;
+use crate::state_machine::SnapshotState;
 use crate::store_error::StoreError;
 use parking_lot::Mutex;
 use std::io::ErrorKind;
@@ -17,7 +17,7 @@ const UNFINISHED: &str = "tmp";
 /// An open snapshot file. It can be read to its end even if a newer one has taken its place.
 #[derive(Debug)]
 pub(crate) struct SnapshotFile {
-    file: Box<dyn Content>,
+    file: Box<dyn DiskFile>,
     pub(crate) path: PathBuf,
     pub(crate) size: u64,
 }
@@ -55,7 +55,7 @@ impl Snapshots {
     }
 
     /// The newest snapshot of a node that is stopped. Nothing is changed.
-    pub(crate) fn look(dir: &Path) -> Result<Option<SnapshotFile>, StoreError> {
+    pub(crate) fn newest_offline(dir: &Path) -> Result<Option<SnapshotFile>, StoreError> {
         let disk = Host::machine().disk;
         let listing = match disk.list(dir) {
             Ok(listing) => listing,
@@ -83,7 +83,7 @@ impl Snapshots {
     }
 
     /// Fails unless the snapshots go on to where the log begins, after the entry that was purged last.
-    pub(crate) fn reach(&self, purged: Option<raft::LogId>) -> Result<(), StoreError> {
+    pub(crate) fn check_covers(&self, purged: Option<raft::LogId>) -> Result<(), StoreError> {
         let covered = self.current.lock().as_ref().and_then(|(meta, _)| meta.last_log_id);
         match purged {
             Some(purged) if covered.is_none_or(|covered| covered.index < purged.index) => {
@@ -101,7 +101,7 @@ impl Snapshots {
     pub(crate) fn write(
         &self,
         meta: &raft::SnapshotMeta,
-        state: &Frozen,
+        state: &SnapshotState,
     ) -> Result<SnapshotFile, StoreError> {
         let mut incoming = self.receive()?;
         incoming.write(&codec::encode(Kind::SnapshotMeta, &SnapshotMetaV1::from(meta)))?;
@@ -168,11 +168,11 @@ impl SnapshotFile {
     }
 
     /// What the snapshot covers, and the state.
-    pub(crate) fn read(&self) -> Result<(raft::SnapshotMeta, Frozen), StoreError> {
+    pub(crate) fn read(&self) -> Result<(raft::SnapshotMeta, SnapshotState), StoreError> {
         let bytes = self.bytes(0, self.size)?;
         let meta = self.meta()?;
         let state = usize::try_from(self.first_record(&bytes)?).map_or(&[][..], |start| &bytes[start..]);
-        let state = Frozen::decode(state).map_err(|error| StoreError::from_own(&self.path, &error))?;
+        let state = SnapshotState::decode(state).map_err(|error| StoreError::from_own(&self.path, &error))?;
         Ok((meta, state))
     }
 
@@ -198,7 +198,7 @@ impl SnapshotFile {
 /// A snapshot on its way. Dropped unfinished, it leaves a file that the next start removes.
 #[derive(Debug)]
 pub(crate) struct Incoming {
-    file: Box<dyn Content>,
+    file: Box<dyn DiskFile>,
     path: PathBuf,
     size: u64,
     sum: crc32fast::Hasher,
@@ -206,10 +206,10 @@ pub(crate) struct Incoming {
 
 impl Incoming {
     /// Adds a piece.
-    pub(crate) fn write(&mut self, piece: &[u8]) -> Result<(), StoreError> {
-        self.sum.update(piece);
-        self.size += piece.len() as u64;
-        self.file.append(piece).map_err(|error| StoreError::from_io(&self.path, &error))
+    pub(crate) fn write(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
+        self.sum.update(chunk);
+        self.size += chunk.len() as u64;
+        self.file.append(chunk).map_err(|error| StoreError::from_io(&self.path, &error))
     }
 
     /// Bytes so far.

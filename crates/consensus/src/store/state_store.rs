@@ -4,7 +4,7 @@ use super::{SnapshotFile, Snapshots};
 use crate::host::run_blocking;
 use crate::metrics::SnapshotMetrics;
 use crate::raft::{self, Types};
-use crate::state_machine::{Frozen, State};
+use crate::state_machine::{SnapshotState, State};
 use crate::store_error::StoreError;
 use futures_util::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -18,7 +18,7 @@ use tokio::sync::watch;
 const SNAPSHOT_ROOM_MIN: u64 = 1 << 20;
 
 /// What openraft calls a snapshot of ours.
-type Taken = Snapshot<raft::LeaderId, u64, raft::Peer, SnapshotFile>;
+type RaftSnapshot = Snapshot<raft::LeaderId, u64, raft::Peer, SnapshotFile>;
 
 /// The state and the place where its snapshots are kept.
 #[derive(Clone, Debug)]
@@ -30,15 +30,15 @@ pub(crate) struct StateStore {
     /// What this program is to know.
     levels: Levels,
     /// Why nothing more is applied.
-    refused: Arc<OnceLock<StoreError>>,
+    apply_error: Arc<OnceLock<StoreError>>,
     /// Up to which entry this node has what others have lost.
     overruled: Arc<watch::Sender<Option<u64>>>,
 }
 
 /// A copy of the state on its way into a file.
-pub(crate) struct Draft {
+pub(crate) struct SnapshotBuilder {
     meta: raft::SnapshotMeta,
-    state: Option<Frozen>,
+    state: Option<SnapshotState>,
     store: StateStore,
 }
 
@@ -50,13 +50,13 @@ impl StateStore {
         metrics: SnapshotMetrics,
         levels: Levels,
     ) -> Self {
-        let (state, refused, overruled) = (Arc::default(), Arc::default(), Arc::default());
-        Self { state, snapshots, applied, metrics, levels, refused, overruled }
+        let (state, apply_error, overruled) = (Arc::default(), Arc::default(), Arc::default());
+        Self { state, snapshots, applied, metrics, levels, apply_error, overruled }
     }
 
     /// Where it is said why nothing more is applied: openraft passes on no more than the text.
-    pub(crate) fn refused(&self) -> Arc<OnceLock<StoreError>> {
-        self.refused.clone()
+    pub(crate) fn apply_error(&self) -> Arc<OnceLock<StoreError>> {
+        self.apply_error.clone()
     }
 
     /// Where it is said that a leader's state does not go on from what was applied here.
@@ -78,19 +78,20 @@ impl StateStore {
         }
         let (found, supported) = (u64::from(found), u64::from(self.levels.max));
         let error = StoreError::Newer { dir: self.snapshots.dir.clone(), found, supported };
-        Err(self.refused.get_or_init(|| error).clone())
+        Err(self.apply_error.get_or_init(|| error).clone())
     }
 
     /// Whether the disk seems to take a snapshot; one that does not say is tried.
-    async fn has_room(&self) -> bool {
+    async fn has_space(&self) -> bool {
         let (disk, dir) = (self.snapshots.disk.clone(), self.snapshots.dir.clone());
-        let room = run_blocking(&*self.snapshots.disk, move || disk.room(&dir)).await.and_then(|room| room);
-        room.map_or(true, |room| takes_a_snapshot(room.left, &self.metrics))
+        let space =
+            run_blocking(&*self.snapshots.disk, move || disk.room(&dir)).await.and_then(|space| space);
+        space.map_or(true, |space| snapshot_fits(space.left, &self.metrics))
     }
 
     fn apply_one(&self, (entry, responder): EntryResponder<Types>) {
         let at = entry.log_id;
-        let outcomes = self.state.take(entry);
+        let outcomes = self.state.apply_entry(entry);
         // Before the answer: whoever is answered must find its own write in the state.
         self.applied.send_replace(at.index);
         if let Some(responder) = responder {
@@ -100,15 +101,15 @@ impl StateStore {
 }
 
 /// Whether so many bytes take the next snapshot, going by the last: one that fails stops the node.
-pub(crate) fn takes_a_snapshot(left: u64, metrics: &SnapshotMetrics) -> bool {
+pub(crate) fn snapshot_fits(left: u64, metrics: &SnapshotMetrics) -> bool {
     let last = u64::try_from(metrics.bytes.get()).unwrap_or(0);
     left >= SNAPSHOT_ROOM_MIN.max(last.saturating_mul(2))
 }
 
-impl RaftSnapshotBuilder<Types> for Draft {
+impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = SnapshotFile;
 
-    async fn build_snapshot(&mut self) -> Result<Taken, io::Error> {
+    async fn build_snapshot(&mut self) -> Result<RaftSnapshot, io::Error> {
         let state =
             self.state.take().ok_or_else(|| io::Error::other("the snapshot draft was already written"))?;
         let (meta, store) = (self.meta.clone(), self.store.clone());
@@ -116,7 +117,7 @@ impl RaftSnapshotBuilder<Types> for Draft {
         let written = run_blocking(&*disk, move || store.snapshots.write(&meta, &state));
         let stopped = |error: StoreError| StoreError::Stopped { cause: error.to_string() };
         let snapshot =
-            written.await?.map_err(|error| self.store.refused.get_or_init(|| stopped(error)).clone())?;
+            written.await?.map_err(|error| self.store.apply_error.get_or_init(|| stopped(error)).clone())?;
         self.store.metrics.taken(snapshot.size, self.store.state.time());
         Ok(Snapshot { meta: self.meta.clone(), snapshot })
     }
@@ -124,7 +125,7 @@ impl RaftSnapshotBuilder<Types> for Draft {
 
 impl RaftStateMachine<Types> for StateStore {
     type SnapshotData = SnapshotFile;
-    type SnapshotBuilder = Draft;
+    type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<raft::LogId>, raft::StoredMembership), io::Error> {
         Ok(self.state.progress())
@@ -143,16 +144,16 @@ impl RaftStateMachine<Types> for StateStore {
     }
 
     /// None for now if the disk is full: the log goes on, and is cut later.
-    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Draft> {
-        if !force && !self.has_room().await {
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
+        if !force && !self.has_space().await {
             return None;
         }
         Some(self.get_snapshot_builder().await)
     }
 
-    async fn get_snapshot_builder(&mut self) -> Draft {
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         let (meta, state) = self.state.freeze();
-        Draft { meta, state: Some(state), store: self.clone() }
+        SnapshotBuilder { meta, state: Some(state), store: self.clone() }
     }
 
     async fn install_snapshot(
@@ -163,7 +164,7 @@ impl RaftStateMachine<Types> for StateStore {
         let (store, meta, disk) = (self.clone(), meta.clone(), self.snapshots.disk.clone());
         let installed = run_blocking(&*disk, move || {
             let (_, frozen) = snapshot.read()?;
-            if let Some(applied) = store.state.overruled_by(&frozen) {
+            if let Some(applied) = store.state.conflict_with(&frozen) {
                 store.overruled.send_replace(Some(applied));
                 return Err(io::Error::other("the snapshot conflicts with committed entries"));
             }
@@ -176,7 +177,7 @@ impl RaftStateMachine<Types> for StateStore {
         installed.await?
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Taken>, io::Error> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<RaftSnapshot>, io::Error> {
         let current = self.snapshots.current()?;
         Ok(current.map(|(meta, snapshot)| Snapshot { meta, snapshot }))
     }

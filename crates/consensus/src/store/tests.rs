@@ -8,7 +8,7 @@ use crate::host::{Disk, Host, Write};
 use crate::metrics::Metrics;
 use crate::raft::{self, Types};
 use crate::store_error::StoreError;
-use crate::trust::tests::Hand;
+use crate::trust::tests::ManualClock;
 use openraft::EntryPayload;
 use openraft::storage::{
     IOFlushed, RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMachine as _,
@@ -23,7 +23,7 @@ use tempfile::TempDir;
 use tokio::sync::watch;
 
 fn metrics() -> Metrics {
-    Metrics::register(&mut prometheus_client::registry::Registry::default(), Hand::at(0))
+    Metrics::register(&mut prometheus_client::registry::Registry::default(), ManualClock::at(0))
 }
 
 struct Fresh;
@@ -217,11 +217,11 @@ async fn a_gap_or_a_damaged_entry_refuses_to_open() {
 }
 
 #[test]
-fn a_damaged_snapshot_is_told_and_no_older_one_takes_its_place() {
+fn a_damaged_snapshot_is_an_error_and_no_older_one_replaces_it() {
     let dir = TempDir::new().unwrap();
     let snapshots = Snapshots::open(disk(), dir.path()).unwrap();
     let state = crate::State::default();
-    state.pass(log_id(7));
+    state.apply_blank(log_id(7));
     let (meta, frozen) = state.freeze();
     let path = snapshots.write(&meta, &frozen).unwrap().path;
     std::fs::write(dir.path().join("9.tmp"), "left over").unwrap();
@@ -256,16 +256,16 @@ async fn after_a_failed_write_nothing_is_written_any_more() {
     writer.fail("no space left on the test's disk");
     assert!(writer.write(put("b")).await.is_err());
     assert!(matches!(writer.check(), Err(StoreError::Stopped { .. })));
-    let (signal, told) = Types::oneshot::<std::io::Result<()>>();
+    let (signal, flushed) = Types::oneshot::<std::io::Result<()>>();
     let done =
         Done::Flushed { callback: IOFlushed::signal(signal), entries: 1, last: 1, durable: Arc::default() };
     let change = Change { writes: put("c"), done };
     assert!(writer.submit(change).await.is_err());
-    assert!(told.await.is_err());
+    assert!(flushed.await.is_err());
 }
 
 #[tokio::test]
-async fn no_snapshot_is_begun_that_the_disk_would_not_take() {
+async fn no_snapshot_is_started_without_enough_disk_space() {
     let dir = TempDir::new().unwrap();
     let snapshots = Arc::new(Snapshots::open(disk(), dir.path()).unwrap());
     let metrics = metrics().snapshot;

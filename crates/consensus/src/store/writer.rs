@@ -2,9 +2,9 @@
 //! Whose thread it is, the disk decides.
 
 use super::Database;
-use crate::host::write_batching::{Change, Done, Order, WriterWork};
-use crate::host::write_timer::Underway;
-use crate::host::{Disk, Hands, Write};
+use crate::host::write_batching::{Change, Done, WriterMessage, WriterWork};
+use crate::host::write_timer::WriteTimer;
+use crate::host::{Disk, Write, WriterHandle};
 use crate::metrics::SyncMetrics;
 use crate::store_error::StoreError;
 use crossbeam::channel::Sender;
@@ -17,11 +17,11 @@ const QUEUE_MAX: usize = 1_024;
 /// The handle of the thread.
 #[derive(Debug)]
 pub(crate) struct Writer {
-    queue: Sender<Order>,
+    queue: Sender<WriterMessage>,
     slots: Arc<Semaphore>,
     failure: Arc<OnceLock<String>>,
-    underway: Underway,
-    hands: Box<dyn Hands>,
+    write_timer: WriteTimer,
+    thread: Box<dyn WriterHandle>,
 }
 
 impl Writer {
@@ -33,15 +33,15 @@ impl Writer {
         metrics: SyncMetrics,
     ) -> Result<Self, StoreError> {
         // One place more than there are slots, so that `Stop` never waits either.
-        let (queue, orders) = crossbeam::channel::bounded(QUEUE_MAX + 1);
+        let (queue, messages) = crossbeam::channel::bounded(QUEUE_MAX + 1);
         let failure = Arc::new(OnceLock::new());
         let (dir, tables) = (&database.dir, database.raw.clone());
-        let underway = Underway::default();
-        let (failed, under) = (failure.clone(), underway.clone());
-        let work = WriterWork { orders, tables, metrics, failure: failed, underway: under };
-        let hands = disk.start_writer(name, work).map_err(|error| StoreError::from_io(dir, &error))?;
+        let write_timer = WriteTimer::default();
+        let (failed, timer) = (failure.clone(), write_timer.clone());
+        let work = WriterWork { messages, tables, metrics, failure: failed, write_timer: timer };
+        let thread = disk.start_writer(name, work).map_err(|error| StoreError::from_io(dir, &error))?;
         let slots = Arc::new(Semaphore::new(QUEUE_MAX));
-        Ok(Self { queue, slots, failure, underway, hands })
+        Ok(Self { queue, slots, failure, write_timer, thread })
     }
 
     /// Puts a change into the queue. Waits for a place, not for the disk.
@@ -49,9 +49,9 @@ impl Writer {
         self.check()?;
         let slot = self.slots.clone().acquire_owned().await.map_err(|_| stopped())?;
         self.queue
-            .try_send(Order::Write(change, slot))
+            .try_send(WriterMessage::Write(change, slot))
             .map_err(|_| self.check().err().unwrap_or_else(stopped))?;
-        self.hands.wake();
+        self.thread.wake();
         Ok(())
     }
 
@@ -64,8 +64,8 @@ impl Writer {
     }
 
     /// Since when a write has been under way.
-    pub(crate) fn underway(&self) -> &Underway {
-        &self.underway
+    pub(crate) fn write_timer(&self) -> &WriteTimer {
+        &self.write_timer
     }
 
     /// Fails if an earlier write failed.
@@ -85,8 +85,8 @@ impl Writer {
     /// Writes what waits and ends the thread. Blocks until it has ended.
     pub(crate) fn stop(&self) {
         self.slots.close();
-        let _ = self.queue.try_send(Order::Stop);
-        self.hands.finish();
+        let _ = self.queue.try_send(WriterMessage::Stop);
+        self.thread.finish();
     }
 }
 

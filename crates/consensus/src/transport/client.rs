@@ -1,12 +1,12 @@
 //! The asking side of a connection: requests in three lanes, answers in any order.
 
 use super::frame::{FRAME_MAX, FrameError, Frames};
-use super::handshake::{self, HandshakeError, Local};
+use super::handshake::{self, Credentials, HandshakeError};
 use super::message::{Request, Response};
-use super::rejections::Told;
+use super::rejections::Rejections;
 use crate::codec::{self, Kind};
 use crate::host::{self, Stream};
-use crate::trust::Shown;
+use crate::trust::PeerBoot;
 use futures_util::StreamExt as _;
 use parking_lot::Mutex;
 use quorate_domain::NodeId;
@@ -22,7 +22,7 @@ use tokio_util::codec::FramedRead;
 
 /// Requests that may wait per lane. Appends come at most a few dozen at a time; more waiting means a dead peer.
 const LANE_MAX: usize = 256;
-const CONNECT_PATIENCE: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A peer that owes an answer and says nothing for so long is gone, whatever TCP believes.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// A connection that is older is made anew, so that nobody talks by a certificate that has run out.
@@ -70,7 +70,7 @@ pub(crate) enum LinkError {
 
 type Reply = oneshot::Sender<Result<Response, LinkError>>;
 /// The answer to a question that was sent.
-pub(crate) type Awaited = oneshot::Receiver<Result<Response, LinkError>>;
+pub(crate) type PendingResponse = oneshot::Receiver<Result<Response, LinkError>>;
 
 struct Outgoing {
     id: u64,
@@ -91,26 +91,26 @@ pub(crate) struct Link {
 
 /// Who calls, and over which network.
 #[derive(Clone, Debug)]
-pub(crate) struct Caller {
-    pub(crate) local: Local,
+pub(crate) struct Dialer {
+    pub(crate) credentials: Credentials,
     /// Where it is noted that a peer will have nothing to do with this node any more.
-    pub(crate) told: Told,
+    pub(crate) rejections: Rejections,
     pub(crate) network: Arc<dyn host::Network>,
 }
 
 /// The ways to all peers.
 #[derive(Debug)]
 pub(crate) struct Links {
-    caller: Caller,
+    dialer: Dialer,
     links: Mutex<BTreeMap<NodeId, Arc<Link>>>,
     started: mpsc::Sender<LinkTask>,
 }
 
 impl Links {
     /// No links yet. Whoever holds the receiver must run every task that comes out of it.
-    pub(crate) fn new(caller: Caller) -> (Arc<Self>, mpsc::Receiver<LinkTask>) {
+    pub(crate) fn new(dialer: Dialer) -> (Arc<Self>, mpsc::Receiver<LinkTask>) {
         let (started, tasks) = mpsc::channel(LANE_MAX);
-        (Arc::new(Self { caller, links: Mutex::default(), started }), tasks)
+        (Arc::new(Self { dialer, links: Mutex::default(), started }), tasks)
     }
 
     /// The way to a node that listens at `address` now.
@@ -130,13 +130,13 @@ impl Links {
 
     /// Calls the member that answers at an address, this one or any, for no more than a handshake: each hears where the other listens. Says
     /// who it was; nobody, if this node is no member.
-    pub(crate) async fn meet(
+    pub(crate) async fn probe(
         &self,
         address: &str,
         node: Option<NodeId>,
-    ) -> Result<Option<Shown>, HandshakeError> {
-        let met = connect(address, &self.caller, node).await;
-        met.map(|(_, shown)| shown).inspect_err(|error| self.caller.told.note(error))
+    ) -> Result<Option<PeerBoot>, HandshakeError> {
+        let connected = connect(address, &self.dialer, node).await;
+        connected.map(|(_, peer_boot)| peer_boot).inspect_err(|error| self.dialer.rejections.record(error))
     }
 
     fn start(&self, node: NodeId, address: &str) -> Arc<Link> {
@@ -149,10 +149,10 @@ impl Links {
         // The owner stops before the links do: then nobody waits for an answer any more.
         let _ = self.started.try_send(LinkTask {
             link: link.clone(),
-            caller: self.caller.clone(),
+            dialer: self.dialer.clone(),
             queues,
-            in_vain: 0,
-            complained: false,
+            failures: 0,
+            warned: false,
         });
         link
     }
@@ -160,25 +160,25 @@ impl Links {
 
 impl Link {
     /// Asks and waits for the answer.
-    pub(crate) async fn ask(
+    pub(crate) async fn request(
         &self,
         lane: Lane,
         request: &Request,
         within: Duration,
     ) -> Result<Response, LinkError> {
         let node = self.node;
-        let asked = async {
-            let answer = self.send(lane, request).await?;
-            answer.await.unwrap_or(Err(LinkError::Broken { node }))
+        let exchange = async {
+            let response = self.send(lane, request).await?;
+            response.await.unwrap_or(Err(LinkError::Broken { node }))
         };
-        timeout(within, asked).await.unwrap_or(Err(LinkError::TimedOut { node, within }))
+        timeout(within, exchange).await.unwrap_or(Err(LinkError::TimedOut { node, within }))
     }
 
     /// Puts a question into its lane. Waits for a place there, not for the answer.
-    pub(crate) async fn send(&self, lane: Lane, request: &Request) -> Result<Awaited, LinkError> {
+    pub(crate) async fn send(&self, lane: Lane, request: &Request) -> Result<PendingResponse, LinkError> {
         let id = self.next_id();
         let bytes = codec::encode(Kind::Frame, &(id, request));
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let queue = match lane {
             Lane::Control => &self.control,
             Lane::Bulk => &self.bulk,
@@ -186,7 +186,7 @@ impl Link {
         };
         let sent = queue.send(Outgoing { id, bytes, reply }).await;
         sent.map_err(|_| LinkError::Broken { node: self.node })?;
-        Ok(answer)
+        Ok(response)
     }
 
     /// A number that no other request or stream on this link has.
@@ -201,29 +201,29 @@ impl Link {
 }
 
 /// Asks one question of whoever listens at an address, outside any link. For a node that is not a member yet.
-pub(crate) async fn ask_once(
-    caller: &Caller,
+pub(crate) async fn request_once(
+    dialer: &Dialer,
     address: &str,
     request: &Request,
     within: Duration,
-) -> Result<Response, AskError> {
+) -> Result<Response, OneShotError> {
     timeout(within, async {
-        let (Stream { read, mut write, peer: _ }, _) = connect(address, caller, None).await?;
+        let (Stream { read, mut write, peer: _ }, _) = connect(address, dialer, None).await?;
         write.write_all(&codec::encode(Kind::Frame, &(1_u64, request))).await.map_err(HandshakeError::Io)?;
         write.flush().await.map_err(HandshakeError::Io)?;
-        let mut answers = FramedRead::new(read, Frames::<(u64, Response)>::new(Kind::Frame, FRAME_MAX));
-        match answers.next().await {
-            Some(answer) => Ok(answer?.1),
-            None => Err(AskError::Handshake(HandshakeError::Ended)),
+        let mut responses = FramedRead::new(read, Frames::<(u64, Response)>::new(Kind::Frame, FRAME_MAX));
+        match responses.next().await {
+            Some(response) => Ok(response?.1),
+            None => Err(OneShotError::Handshake(HandshakeError::Ended)),
         }
     })
     .await
-    .unwrap_or(Err(AskError::TooSlow(within)))
+    .unwrap_or(Err(OneShotError::TooSlow(within)))
 }
 
 /// Why a single question got no answer.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum AskError {
+pub(crate) enum OneShotError {
     /// The peers did not come to talk.
     #[error(transparent)]
     Handshake(#[from] HandshakeError),
@@ -237,26 +237,26 @@ pub(crate) enum AskError {
 
 async fn connect(
     address: &str,
-    caller: &Caller,
+    dialer: &Dialer,
     expects: Option<NodeId>,
-) -> Result<(Stream, Option<Shown>), HandshakeError> {
-    let stream = timeout(CONNECT_PATIENCE, caller.network.dial(address))
+) -> Result<(Stream, Option<PeerBoot>), HandshakeError> {
+    let stream = timeout(CONNECT_TIMEOUT, dialer.network.dial(address))
         .await
         .map_err(|_| HandshakeError::TooSlow)
         .and_then(|dialled| Ok(dialled?))?;
-    handshake::call(stream, &caller.local, expects).await
+    handshake::call(stream, &dialer.credentials, expects).await
 }
 
 /// The work behind a link: connect, write what waits, hand out answers; again when the connection breaks.
 #[derive(Debug)]
 pub(crate) struct LinkTask {
     link: Arc<Link>,
-    caller: Caller,
+    dialer: Dialer,
     queues: Queues,
     /// Calls since the last that reached the peer.
-    in_vain: usize,
+    failures: usize,
     /// Whether people know already that the peer will not talk.
-    complained: bool,
+    warned: bool,
 }
 
 #[derive(Debug)]
@@ -271,7 +271,7 @@ struct Queues {
 struct Pending {
     /// In the order of asking, so that whoever waits is told in an order.
     replies: Mutex<BTreeMap<u64, Reply>>,
-    answered: Notify,
+    responded: Notify,
 }
 
 impl LinkTask {
@@ -279,36 +279,36 @@ impl LinkTask {
     pub(crate) async fn run(mut self) {
         while let Some(first) = self.queues.next().await {
             let address = self.address();
-            match connect(&address, &self.caller, Some(self.link.node)).await {
-                Ok((stream, shown)) => {
-                    (self.in_vain, self.complained) = (0, false);
-                    self.converse(stream, shown, first).await;
+            match connect(&address, &self.dialer, Some(self.link.node)).await {
+                Ok((stream, peer_boot)) => {
+                    (self.failures, self.warned) = (0, false);
+                    self.run_connection(stream, peer_boot, first).await;
                 }
-                Err(error) => self.refuse(first, &address, &error),
+                Err(error) => self.fail_queued(first, &address, &error),
             }
         }
     }
 
     fn address(&self) -> String {
-        let told = self.link.address.lock().clone();
-        match &self.caller.local {
-            Local::Member(_, register) => register.find(self.link.node, &told, self.in_vain),
-            Local::Stranger(..) => told,
+        let given = self.link.address.lock().clone();
+        match &self.dialer.credentials {
+            Credentials::Member(_, registry) => registry.find(self.link.node, &given, self.failures),
+            Credentials::Joining(..) => given,
         }
     }
 
-    async fn converse(&mut self, stream: Stream, shown: Option<Shown>, first: Outgoing) {
+    async fn run_connection(&mut self, stream: Stream, peer_boot: Option<PeerBoot>, first: Outgoing) {
         let pending = Pending::default();
         let Stream { read, write, peer: _ } = stream;
-        let stale = stale(&self.caller.local);
-        let local = self.caller.local.clone();
-        let is_replaced = || match (&local, shown) {
-            (Local::Member(_, register), Some(shown)) => register.is_replaced(shown),
-            (Local::Member(..) | Local::Stranger(..), _) => false,
+        let stale = stale(&self.dialer.credentials);
+        let credentials = self.dialer.credentials.clone();
+        let is_superseded = || match (&credentials, peer_boot) {
+            (Credentials::Member(_, registry), Some(peer_boot)) => registry.is_superseded(peer_boot),
+            (Credentials::Member(..) | Credentials::Joining(..), _) => false,
         };
         let ended = tokio::select! {
             ended = write_requests((write, first), &mut self.queues, &pending, stale) => ended,
-            ended = read_answers(read, &pending, is_replaced) => ended,
+            ended = read_responses(read, &pending, is_superseded) => ended,
         };
         let node = self.link.node;
         tracing::debug!(peer = node.get(), cause = ?ended.err(), "connection to a peer ended");
@@ -318,10 +318,10 @@ impl LinkTask {
     }
 
     /// Whoever waits now waits for a connection that cannot be had.
-    fn refuse(&mut self, first: Outgoing, address: &str, error: &HandshakeError) {
+    fn fail_queued(&mut self, first: Outgoing, address: &str, error: &HandshakeError) {
         let node = self.link.node;
-        self.in_vain += 1;
-        self.complain(address, error);
+        self.failures += 1;
+        self.report_failure(address, error);
         let mut next = Some(first);
         while let Some(outgoing) = next {
             let (address, cause) = (address.to_owned(), error.to_string());
@@ -331,11 +331,11 @@ impl LinkTask {
     }
 
     /// A peer that is away comes back; one that refuses needs a person. Told once, not at every attempt.
-    fn complain(&mut self, address: &str, error: &HandshakeError) {
+    fn report_failure(&mut self, address: &str, error: &HandshakeError) {
         let peer = self.link.node.get();
-        self.caller.told.note(error);
+        self.dialer.rejections.record(error);
         let refused = matches!(error, HandshakeError::Refused(_) | HandshakeError::Refuses(_));
-        if refused && !std::mem::replace(&mut self.complained, true) {
+        if refused && !std::mem::replace(&mut self.warned, true) {
             tracing::warn!(peer, address, %error, "the handshake with a peer was rejected");
         } else {
             tracing::debug!(peer, address, %error, "a peer cannot be reached");
@@ -363,8 +363,8 @@ impl Queues {
 
 /// Resolves when a connection is to be made anew: peers show their certificates again within the hour, and at once if this
 /// node has another one.
-async fn stale(local: &Local) {
-    let Local::Member(keyring, _) = local else { return std::future::pending().await };
+async fn stale(credentials: &Credentials) {
+    let Credentials::Member(keyring, _) = credentials else { return std::future::pending().await };
     let mut changes = keyring.changes();
     let changed = changes.changed();
     let _ = timeout(CONNECTION_MAX, changed).await;
@@ -396,39 +396,39 @@ async fn write_requests(
         }
     }
     // What waits from now on goes over the next connection.
-    while !owes_nothing(pending) {
-        let _ = timeout(SILENCE_MAX / 10, pending.answered.notified()).await;
+    while !none_pending(pending) {
+        let _ = timeout(SILENCE_MAX / 10, pending.responded.notified()).await;
     }
     Ok(())
 }
 
 /// Hands out answers, until the connection ends or its peer was started elsewhere: the word of a start that stood still meanwhile counts no more.
-async fn read_answers(
+async fn read_responses(
     read: impl AsyncRead + Unpin,
     pending: &Pending,
-    is_replaced: impl Fn() -> bool,
+    is_superseded: impl Fn() -> bool,
 ) -> Result<(), FrameError> {
-    let mut answers = FramedRead::new(read, Frames::<(u64, Response)>::new(Kind::Frame, FRAME_MAX));
+    let mut responses = FramedRead::new(read, Frames::<(u64, Response)>::new(Kind::Frame, FRAME_MAX));
     loop {
-        match timeout(SILENCE_MAX, answers.next()).await {
-            Ok(Some(_)) if is_replaced() => return Ok(()),
-            Ok(Some(answer)) => {
-                let (id, response) = answer?;
+        match timeout(SILENCE_MAX, responses.next()).await {
+            Ok(Some(_)) if is_superseded() => return Ok(()),
+            Ok(Some(frame)) => {
+                let (id, response) = frame?;
                 let reply = pending.replies.lock().remove(&id);
                 if let Some(reply) = reply {
                     let _ = reply.send(Ok(response));
                 }
-                pending.answered.notify_one();
+                pending.responded.notify_one();
             }
             Ok(None) => return Ok(()),
-            Err(_) if owes_nothing(pending) => {}
+            Err(_) if none_pending(pending) => {}
             Err(_) => return Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into()),
         }
     }
 }
 
 /// Forgets questions that nobody waits for, and says whether none is left.
-fn owes_nothing(pending: &Pending) -> bool {
+fn none_pending(pending: &Pending) -> bool {
     let mut replies = pending.replies.lock();
     replies.retain(|_, reply| !reply.is_closed());
     replies.is_empty()

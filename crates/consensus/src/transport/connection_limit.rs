@@ -6,27 +6,27 @@ use tokio::task::{AbortHandle, JoinSet};
 
 /// Tasks, each at its place.
 #[derive(Debug)]
-pub(super) struct Places<T> {
+pub(super) struct ConnectionLimit<T> {
     max: usize,
     tasks: JoinSet<T>,
     /// Who came first is first.
-    taken: VecDeque<AbortHandle>,
+    running: VecDeque<AbortHandle>,
 }
 
-impl<T: Send + 'static> Places<T> {
+impl<T: Send + 'static> ConnectionLimit<T> {
     pub(super) fn new(max: usize) -> Self {
-        Self { max, tasks: JoinSet::new(), taken: VecDeque::new() }
+        Self { max, tasks: JoinSet::new(), running: VecDeque::new() }
     }
 
     /// Gives a place to a task, and runs it.
-    pub(super) fn take(&mut self, task: impl Future<Output = T> + Send + 'static) {
-        self.taken.retain(|taken| !taken.is_finished());
-        if self.taken.len() >= self.max
-            && let Some(oldest) = self.taken.pop_front()
+    pub(super) fn spawn(&mut self, task: impl Future<Output = T> + Send + 'static) {
+        self.running.retain(|running| !running.is_finished());
+        if self.running.len() >= self.max
+            && let Some(oldest) = self.running.pop_front()
         {
             oldest.abort();
         }
-        self.taken.push_back(self.tasks.spawn(task));
+        self.running.push_back(self.tasks.spawn(task));
     }
 
     /// What came of the next task that ends by itself. Waits while there is none.
@@ -48,15 +48,15 @@ mod tests {
     use std::future::{pending, ready};
 
     #[tokio::test]
-    async fn who_has_been_there_longest_makes_room_and_who_is_done_needs_none() {
-        let mut places = Places::new(2);
-        places.take(pending());
-        places.take(pending());
-        for newcomer in 1..=3 {
-            places.take(ready(newcomer));
-            assert_eq!(places.next().await, newcomer);
+    async fn a_new_task_aborts_the_oldest_only_at_the_limit() {
+        let mut limit = ConnectionLimit::new(2);
+        limit.spawn(pending());
+        limit.spawn(pending());
+        for task in 1..=3 {
+            limit.spawn(ready(task));
+            assert_eq!(limit.next().await, task);
         }
-        let stay = places.taken.iter().filter(|taken| !taken.is_finished()).count();
-        assert_eq!(stay, 1, "one of the two had to leave, and the other need not");
+        let remaining = limit.running.iter().filter(|running| !running.is_finished()).count();
+        assert_eq!(remaining, 1, "one of the two had to leave, and the other need not");
     }
 }

@@ -21,7 +21,7 @@ pub(crate) trait RequestHandler: Clone + Send + Sync + 'static {
 
     /// Checks that `log_ids`, which are in the log of `leader`, fit the entries that this node knows to be
     /// committed. Returns the failure to send to the leader if they do not.
-    fn check_history(
+    fn check_log_conflict(
         &self,
         leader: LeaderId,
         log_ids: impl Iterator<Item = LogId> + Send,

@@ -5,7 +5,7 @@
 
 use crate::codec::{self, CodecError, HEADER_LEN, Kind};
 use crate::host::Stream;
-use crate::trust::{self, Keyring, OnDisks, Register, Shown, Stranger, Whereabouts};
+use crate::trust::{self, JoinCredentials, Keyring, PeerAddress, PeerBoot, PeerRegistry, StoredIndexes};
 use quorate_domain::{ClusterId, GroupId, NodeId};
 use quorate_membership::{Card, Mismatch};
 use rustls::ClientConfig;
@@ -23,24 +23,24 @@ const PROTOCOL: u16 = 3;
 /// A handshake's records are far smaller; a stranger must not make us reserve more.
 const RECORD_MAX: usize = 1_024;
 /// A few messages on a network where a heartbeat takes a tenth of that.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Who this node is at a handshake.
 #[derive(Clone, Debug)]
-pub(crate) enum Local {
+pub(crate) enum Credentials {
     /// It asks for a place in this cluster.
-    Stranger(Stranger, ClusterId),
+    Joining(JoinCredentials, ClusterId),
     /// It has one.
-    Member(Arc<Keyring>, Arc<Register>),
+    Member(Arc<Keyring>, Arc<PeerRegistry>),
 }
 
 /// Whom a connection reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Peer {
     /// Somebody who asks for a place.
-    Stranger,
+    Joining,
     /// A member.
-    Member(Shown),
+    Member(PeerBoot),
 }
 
 /// Why a peer will not talk.
@@ -107,7 +107,7 @@ pub(crate) enum HandshakeError {
     #[error("the connection ended during the handshake")]
     Ended,
     /// It took too long.
-    #[error("the handshake took longer than {} s", PATIENCE.as_secs())]
+    #[error("the handshake took longer than {} s", TIMEOUT.as_secs())]
     TooSlow,
     /// What was received is no handshake.
     #[error(transparent)]
@@ -119,7 +119,7 @@ pub(crate) enum HandshakeError {
 
 impl HandshakeError {
     /// Whether somebody answered, whatever it was.
-    pub(crate) fn is_from_somebody(&self) -> bool {
+    pub(crate) fn peer_responded(&self) -> bool {
         match self {
             Self::Refused(_) | Self::Refuses(_) | Self::Ended | Self::Codec(_) => true,
             // rustls says `InvalidData` of a peer that speaks TLS, and of its alerts.
@@ -155,102 +155,102 @@ pub(super) enum Verdict {
 /// given back.
 pub(super) async fn call(
     stream: Stream,
-    local: &Local,
+    credentials: &Credentials,
     expects: Option<NodeId>,
-) -> Result<(Stream, Option<Shown>), HandshakeError> {
+) -> Result<(Stream, Option<PeerBoot>), HandshakeError> {
     let called = async {
-        match local {
-            Local::Stranger(stranger, cluster) => {
-                call_as_stranger(stream, stranger, *cluster).await.map(|stream| (stream, None))
+        match credentials {
+            Credentials::Joining(tls_config, cluster) => {
+                call_to_join(stream, tls_config, *cluster).await.map(|stream| (stream, None))
             }
-            Local::Member(keyring, register) => {
-                let called = call_as_member(stream, (keyring, register), expects).await;
-                called.map(|(stream, shown)| (stream, Some(shown)))
+            Credentials::Member(keyring, registry) => {
+                let called = call_as_member(stream, (keyring, registry), expects).await;
+                called.map(|(stream, peer_boot)| (stream, Some(peer_boot)))
             }
         }
     };
-    tokio::time::timeout(PATIENCE, called).await.unwrap_or(Err(HandshakeError::TooSlow))
+    tokio::time::timeout(TIMEOUT, called).await.unwrap_or(Err(HandshakeError::TooSlow))
 }
 
 /// Answers a caller, as a member.
-pub(super) async fn answer(
+pub(super) async fn accept(
     stream: Stream,
     keyring: &Keyring,
-    register: &Register,
+    registry: &PeerRegistry,
 ) -> Result<(Stream, Peer), HandshakeError> {
-    let answered = tokio::time::timeout(PATIENCE, answer_in_time(stream, keyring, register));
-    answered.await.unwrap_or(Err(HandshakeError::TooSlow))
+    let accepted = tokio::time::timeout(TIMEOUT, accept_inner(stream, keyring, registry));
+    accepted.await.unwrap_or(Err(HandshakeError::TooSlow))
 }
 
-async fn call_as_stranger(
+async fn call_to_join(
     stream: Stream,
-    stranger: &Stranger,
+    tls_config: &JoinCredentials,
     cluster: ClusterId,
 ) -> Result<Stream, HandshakeError> {
-    let (mut stream, certificate) = secure_call(stream, stranger.client.clone(), cluster).await?;
-    is_of(cluster, &certificate).map_err(HandshakeError::Refuses)?;
-    greet(&mut stream, None, None).await?;
+    let (mut stream, certificate) = tls_connect(stream, tls_config.client.clone(), cluster).await?;
+    check_cluster(cluster, &certificate).map_err(HandshakeError::Refuses)?;
+    send_hello(&mut stream, None, None).await?;
     Ok(stream)
 }
 
 async fn call_as_member(
     stream: Stream,
-    (keyring, register): (&Keyring, &Register),
+    (keyring, registry): (&Keyring, &PeerRegistry),
     expects: Option<NodeId>,
-) -> Result<(Stream, Shown), HandshakeError> {
-    let (mut stream, certificate) = secure_call(stream, keyring.client(), register.myself.cluster).await?;
-    let (card, noted) = (register.card(), register.on_disks());
+) -> Result<(Stream, PeerBoot), HandshakeError> {
+    let (mut stream, certificate) = tls_connect(stream, keyring.client(), registry.identity.cluster).await?;
+    let (card, stored) = (registry.card(), registry.stored_indexes());
     // Only strangers are shown none.
-    let card = greet(&mut stream, expects, Some(card)).await?.ok_or(HandshakeError::Ended)?;
-    let assent = assent(register, expects, (&card, &noted), &certificate);
+    let card = send_hello(&mut stream, expects, Some(card)).await?.ok_or(HandshakeError::Ended)?;
+    let assent = check_server(registry, expects, (&card, &stored), &certificate);
     send(&mut stream, &assent).await?;
     assent.map_err(HandshakeError::Refuses)?;
-    let shown = Shown::from(&card);
-    register.note(whereabouts(card));
-    Ok((stream, shown))
+    let peer_boot = PeerBoot::from(&card);
+    registry.record_address(peer_address(card));
+    Ok((stream, peer_boot))
 }
 
 /// Says hello, and gives back what the other shows of itself.
-async fn greet(
+async fn send_hello(
     stream: &mut Stream,
     expects: Option<NodeId>,
     card: Option<Card>,
 ) -> Result<Option<Card>, HandshakeError> {
     send(stream, &PROTOCOL).await?;
     send(stream, &Hello { group: GroupId::default(), expects, card }).await?;
-    match receive(stream).await.map_err(by_alert)? {
+    match receive(stream).await.map_err(explain_alert)? {
         Verdict::Welcome(card) => Ok(card),
         Verdict::Refused(refusal) => Err(HandshakeError::Refused(refusal)),
     }
 }
 
-async fn answer_in_time(
+async fn accept_inner(
     stream: Stream,
     keyring: &Keyring,
-    register: &Register,
+    registry: &PeerRegistry,
 ) -> Result<(Stream, Peer), HandshakeError> {
     // Before the caller can have made its card.
-    let noted = register.on_disks();
-    let (mut stream, certificate) = secure_answer(stream, keyring).await?;
+    let stored = registry.stored_indexes();
+    let (mut stream, certificate) = tls_accept(stream, keyring).await?;
     let (protocol, hello) = (receive::<u16>(&mut stream).await?, read_record(&mut stream).await?);
     if protocol != PROTOCOL {
         return refuse(&mut stream, Refusal::Version { supported: PROTOCOL }).await;
     }
     let hello: Hello = codec::decode(Kind::Handshake, &hello)?;
-    if let Err(refusal) = admit((register, &noted), &hello, certificate.as_deref()) {
+    if let Err(refusal) = check_client((registry, &stored), &hello, certificate.as_deref()) {
         return refuse(&mut stream, refusal).await;
     }
-    let Some(caller) = hello.card else {
+    let Some(client_card) = hello.card else {
         // What a member refuses may end this node. What anybody says may not.
         send(&mut stream, &Verdict::Welcome(None)).await?;
-        return Ok((stream, Peer::Stranger));
+        return Ok((stream, Peer::Joining));
     };
-    send(&mut stream, &Verdict::Welcome(Some(register.card()))).await?;
+    send(&mut stream, &Verdict::Welcome(Some(registry.card()))).await?;
     let assent: Result<(), Refusal> = receive(&mut stream).await?;
     assent.map_err(HandshakeError::Refused)?;
-    let shown = Shown::from(&caller);
-    register.note(whereabouts(caller));
-    Ok((stream, Peer::Member(shown)))
+    let peer_boot = PeerBoot::from(&client_card);
+    registry.record_address(peer_address(client_card));
+    Ok((stream, Peer::Member(peer_boot)))
 }
 
 async fn refuse<T>(stream: &mut Stream, refusal: Refusal) -> Result<T, HandshakeError> {
@@ -258,12 +258,12 @@ async fn refuse<T>(stream: &mut Stream, refusal: Refusal) -> Result<T, Handshake
     Err(HandshakeError::Refuses(refusal))
 }
 
-fn whereabouts(card: Card) -> Whereabouts {
-    Whereabouts { node: card.node, starts: card.starts, address: card.address }
+fn peer_address(card: Card) -> PeerAddress {
+    PeerAddress { node: card.node, starts: card.starts, address: card.address }
 }
 
 /// TLS as the one who calls. Which node it must be, the certificate is asked once it has shown its card.
-async fn secure_call(
+async fn tls_connect(
     stream: Stream,
     client: Arc<ClientConfig>,
     cluster: ClusterId,
@@ -271,17 +271,14 @@ async fn secure_call(
     let Stream { read, write, peer } = stream;
     let name = ServerName::try_from("quorate.internal").expect("it is a name");
     let connected = TlsConnector::from(client).connect(name, tokio::io::join(read, write)).await;
-    let tls = connected.map_err(|error| untrusted(error, cluster))?;
-    let certificate = shown(tls.get_ref().1.peer_certificates()).unwrap_or_default();
+    let tls = connected.map_err(|error| explain_tls_error(error, cluster))?;
+    let certificate = leaf_certificate(tls.get_ref().1.peer_certificates()).unwrap_or_default();
     let (read, write) = tokio::io::split(tls);
     Ok((Stream { read: Box::new(read), write: Box::new(write), peer }, certificate))
 }
 
 /// TLS as the one who answers. A caller may have no certificate.
-async fn secure_answer(
-    stream: Stream,
-    keyring: &Keyring,
-) -> Result<(Stream, Option<Vec<u8>>), HandshakeError> {
+async fn tls_accept(stream: Stream, keyring: &Keyring) -> Result<(Stream, Option<Vec<u8>>), HandshakeError> {
     let Stream { read, write, peer } = stream;
     let accepted = TlsAcceptor::from(keyring.server()).accept(tokio::io::join(read, write)).await;
     let tls = accepted.map_err(|error| match rustls_error(&error) {
@@ -290,51 +287,51 @@ async fn secure_answer(
         }
         Some(_) | None => HandshakeError::Io(error),
     })?;
-    let certificate = shown(tls.get_ref().1.peer_certificates());
+    let certificate = leaf_certificate(tls.get_ref().1.peer_certificates());
     let (read, write) = tokio::io::split(tls);
     Ok((Stream { read: Box::new(read), write: Box::new(write), peer }, certificate))
 }
 
-fn shown(chain: Option<&[CertificateDer<'_>]>) -> Option<Vec<u8>> {
+fn leaf_certificate(chain: Option<&[CertificateDer<'_>]>) -> Option<Vec<u8>> {
     chain.and_then(|chain| chain.first()).map(|der| der.to_vec())
 }
 
 /// Whether whoever answered is who was called.
-fn assent(
-    register: &Register,
+fn check_server(
+    registry: &PeerRegistry,
     expects: Option<NodeId>,
-    (card, noted): (&Card, &OnDisks),
+    (card, stored): (&Card, &StoredIndexes),
     certificate: &[u8],
 ) -> Result<(), Refusal> {
-    let expected = register.myself.cluster;
+    let expected = registry.identity.cluster;
     if card.cluster != expected {
         return Err(Mismatch::Cluster { expected, actual: card.cluster }.into());
     }
-    is_its_own(card, certificate)?;
+    check_certificate(card, certificate)?;
     if let Some(expected) = expects.filter(|expected| *expected != card.node) {
         return Err(Refusal::Node { expected, actual: card.node });
     }
-    Ok(register.judge(card, noted)?)
+    Ok(registry.check_peer(card, stored)?)
 }
 
 /// To a stranger, who is shown no card, the certificate alone says that whoever answers is a node of the cluster.
-fn is_of(cluster: ClusterId, certificate: &[u8]) -> Result<(), Refusal> {
-    let nobody = || Refusal::Certificate { cause: "it is not a node certificate".to_owned() };
-    let actual = trust::cluster_in(certificate).ok_or_else(nobody)?;
+fn check_cluster(cluster: ClusterId, certificate: &[u8]) -> Result<(), Refusal> {
+    let not_a_node = || Refusal::Certificate { cause: "it is not a node certificate".to_owned() };
+    let actual = trust::cluster_in(certificate).ok_or_else(not_a_node)?;
     if actual == cluster { Ok(()) } else { Err(Mismatch::Cluster { expected: cluster, actual }.into()) }
 }
 
 /// Whether a caller is let in.
-fn admit(
-    (register, noted): (&Register, &OnDisks),
+fn check_client(
+    (registry, stored): (&PeerRegistry, &StoredIndexes),
     hello: &Hello,
     certificate: Option<&[u8]>,
 ) -> Result<(), Refusal> {
     if let Some(card) = &hello.card {
-        is_its_own(card, certificate.unwrap_or_default())?;
-        register.judge(card, noted)?;
+        check_certificate(card, certificate.unwrap_or_default())?;
+        registry.check_peer(card, stored)?;
     }
-    let actual = register.myself.node;
+    let actual = registry.identity.node;
     match hello.expects.filter(|expected| *expected != actual) {
         Some(expected) => Err(Refusal::Node { expected, actual }),
         None => Ok(()),
@@ -342,7 +339,7 @@ fn admit(
 }
 
 /// A card counts only with the certificate of the node that it names.
-fn is_its_own(card: &Card, certificate: &[u8]) -> Result<(), Refusal> {
+fn check_certificate(card: &Card, certificate: &[u8]) -> Result<(), Refusal> {
     if trust::is_certificate_of(certificate, card.cluster, card.node) {
         return Ok(());
     }
@@ -350,7 +347,7 @@ fn is_its_own(card: &Card, certificate: &[u8]) -> Result<(), Refusal> {
 }
 
 /// Says what was wrong with the certificate of whoever answered, if that was it.
-fn untrusted(error: io::Error, expected: ClusterId) -> HandshakeError {
+fn explain_tls_error(error: io::Error, expected: ClusterId) -> HandshakeError {
     let refusal = match rustls_error(&error) {
         Some(rustls::Error::InvalidCertificate(cause)) => match trust::foreign_cluster(cause) {
             Some(actual) if actual != expected => Mismatch::Cluster { expected, actual }.into(),
@@ -363,7 +360,7 @@ fn untrusted(error: io::Error, expected: ClusterId) -> HandshakeError {
 }
 
 /// In TLS 1.3 a caller hears only when it reads that its certificate was not taken.
-fn by_alert(error: HandshakeError) -> HandshakeError {
+fn explain_alert(error: HandshakeError) -> HandshakeError {
     let HandshakeError::Io(io) = &error else { return error };
     match rustls_error(io) {
         Some(rustls::Error::AlertReceived(alert)) => {

@@ -23,24 +23,24 @@ type Request = AppendEntriesRequest<Types>;
 
 /// The pipelined appends of a connection: there is one stream at a time, because a peer has one leader.
 #[derive(Debug, Default)]
-pub(super) struct Appends {
+pub(super) struct AppendStream {
     current: Option<(u64, mpsc::Sender<(u64, Request)>)>,
 }
 
-impl Appends {
+impl AppendStream {
     /// Takes the next append of a stream. A new stream ends the one before.
-    pub(super) async fn take(
+    pub(super) async fn push(
         &mut self,
         (stream, id): (u64, u64),
         append: AppendV1,
         raft: &Raft<Types, StateStore>,
-        (answers, tasks): (&Answers, &mut JoinSet<()>),
+        (responses, tasks): (&ResponseQueue, &mut JoinSet<()>),
     ) -> Result<(), std::io::Error> {
         let request = Request::try_from(append)?;
         let running = self.current.take().filter(|(current, _)| *current == stream);
         let (_, queue) = running.unwrap_or_else(|| {
             let (queue, requests) = mpsc::channel(APPENDS_MAX);
-            tasks.spawn(pump(raft.clone(), requests, answers.clone()));
+            tasks.spawn(pump(raft.clone(), requests, responses.clone()));
             (stream, queue)
         });
         // A stream ends at its first conflict; what was sent behind it is void, and its sender knows.
@@ -51,14 +51,18 @@ impl Appends {
 }
 
 /// Feeds appends to openraft in order and answers in the same order.
-async fn pump(raft: Raft<Types, StateStore>, requests: mpsc::Receiver<(u64, Request)>, answers: Answers) {
+async fn pump(
+    raft: Raft<Types, StateStore>,
+    requests: mpsc::Receiver<(u64, Request)>,
+    responses: ResponseQueue,
+) {
     let ids = Arc::new(Mutex::new(VecDeque::new()));
-    let noted = ids.clone();
+    let sent_ids = ids.clone();
     let input = futures_util::stream::unfold(requests, move |mut requests| {
-        let noted = noted.clone();
+        let sent_ids = sent_ids.clone();
         async move {
             let (id, request): (u64, Request) = requests.recv().await?;
-            noted.lock().push_back(id);
+            sent_ids.lock().push_back(id);
             Some((request, requests))
         }
     });
@@ -66,18 +70,18 @@ async fn pump(raft: Raft<Types, StateStore>, requests: mpsc::Receiver<(u64, Requ
     while let Some(result) = results.next().await {
         let Some(id) = ids.lock().pop_front() else { return };
         let Ok(result) = result else { return };
-        answers.send(id, &Response::Append(result.into())).await;
+        responses.send(id, &Response::Append(result.into())).await;
     }
 }
 
 /// A snapshot that arrives piece by piece.
 #[derive(Debug)]
-pub(super) struct Arrival {
+pub(super) struct SnapshotReceiver {
     snapshots: Arc<Snapshots>,
     current: Option<(u64, u64, Incoming)>,
 }
 
-impl Arrival {
+impl SnapshotReceiver {
     pub(super) const fn new(snapshots: Arc<Snapshots>) -> Self {
         Self { snapshots, current: None }
     }
@@ -94,14 +98,14 @@ impl Arrival {
     }
 
     /// Adds a piece, if it is the next one.
-    pub(super) fn add(&mut self, transfer: u64, offset: u64, piece: &[u8]) -> Response {
+    pub(super) fn add(&mut self, transfer: u64, offset: u64, chunk: &[u8]) -> Response {
         match &mut self.current {
             Some((current, size, incoming))
                 if *current == transfer
                     && incoming.size() == offset
-                    && offset + piece.len() as u64 <= *size =>
+                    && offset + chunk.len() as u64 <= *size =>
             {
-                match incoming.write(piece) {
+                match incoming.write(chunk) {
                     Ok(()) => Response::SnapshotProgress,
                     Err(error) => Response::Failed(error.to_string()),
                 }
@@ -127,7 +131,7 @@ impl Arrival {
 
 /// Makes an arrived snapshot durable and hands it to openraft.
 pub(super) async fn install(
-    (raft, service): (&Raft<Types, StateStore>, &impl RequestHandler),
+    (raft, handler): (&Raft<Types, StateStore>, &impl RequestHandler),
     disk: &dyn Disk,
     vote: raft::Vote,
     incoming: Incoming,
@@ -141,8 +145,8 @@ pub(super) async fn install(
         Ok(Err(error)) => return Response::Failed(error.to_string()),
         Err(error) => return Response::Failed(error.to_string()),
     };
-    if let Err(why) = service.check_history(vote.leader_id, meta.last_log_id.into_iter()).await {
-        return Response::Failed(why);
+    if let Err(reason) = handler.check_log_conflict(vote.leader_id, meta.last_log_id.into_iter()).await {
+        return Response::Failed(reason);
     }
     let upto = meta.last_log_id.map_or(0, |last| last.index);
     match raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await {
@@ -156,9 +160,9 @@ pub(super) async fn install(
 
 /// Where answers wait for the network.
 #[derive(Clone, Debug)]
-pub(crate) struct Answers(pub(super) mpsc::Sender<Vec<u8>>);
+pub(crate) struct ResponseQueue(pub(super) mpsc::Sender<Vec<u8>>);
 
-impl Answers {
+impl ResponseQueue {
     /// Sends an answer. If the connection is gone, so is the one who asked.
     pub(super) async fn send(&self, id: u64, response: &Response) {
         let _ = self.0.send(codec::encode(Kind::Frame, &(id, response))).await;

@@ -4,7 +4,7 @@ use crate::codec::{EntryV1, LogIdV1, VoteV1};
 use crate::command::{Outcome, Proposal};
 use crate::raft::{self, Types};
 use crate::state_machine::Fingerprint;
-use crate::trust::{PublicKey, Whereabouts};
+use crate::trust::{PeerAddress, PublicKey};
 use bytes::Bytes;
 use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,
@@ -28,7 +28,7 @@ pub(crate) enum Request {
     /// A snapshot follows.
     SnapshotBegin { transfer: u64, size: u64 },
     /// The next piece of it.
-    SnapshotChunk { transfer: u64, offset: u64, piece: Piece },
+    SnapshotChunk { transfer: u64, offset: u64, piece: Chunk },
     /// That was all; install it.
     SnapshotEnd { transfer: u64, vote: VoteV1, checksum: u32 },
     /// To the leader: write these.
@@ -56,12 +56,12 @@ pub(crate) enum Request {
     /// To the leader: the asker's directory was copied or moved. May it take part?
     Recognise(Introduction),
     /// A message for the handler that the peer's owner has set. Only releases that know level 3 can decode it.
-    Call(Piece),
+    Call(Chunk),
 }
 
 impl Request {
     /// Whether it is Raft's own: to answer is to vote, or to keep entries for others.
-    pub(crate) const fn asks_to_take_part(&self) -> bool {
+    pub(crate) const fn needs_participation(&self) -> bool {
         match self {
             Self::Append { .. }
             | Self::Vote(_)
@@ -122,9 +122,9 @@ pub(crate) enum Response {
     Sight(Sight),
     /// This node leads now.
     HandedOver(NodeId),
-    Pulse(Pulse, Vec<Whereabouts>),
+    Pulse(Pulse, Vec<PeerAddress>),
     Told,
-    Called(Piece),
+    Called(Chunk),
 }
 
 /// What a node says of its machine to a peer that asks.
@@ -290,9 +290,9 @@ impl From<VotedV1> for VoteResponse<Types> {
 
 /// Bytes that are copied as a whole. A plain vector would be written byte by byte, into the same bytes.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Piece(pub(crate) Bytes);
+pub(crate) struct Chunk(pub(crate) Bytes);
 
-impl fmt::Debug for Piece {
+impl fmt::Debug for Chunk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
     }

@@ -1,7 +1,7 @@
 //! Peers as openraft sees them.
 
 use super::client::{Lane, Link, LinkError, Links};
-use super::message::{Piece, Request, Response};
+use super::message::{Chunk, Request, Response};
 use crate::raft::{self, Types};
 use crate::store::SnapshotFile;
 use futures_util::stream::BoxStream;
@@ -24,9 +24,9 @@ use tokio::sync::watch;
 const APPENDS_MAX: usize = 32;
 /// An append waits for the follower's disk, not for the network alone: openraft's own limit, one heartbeat, is too
 /// short for it. Replication has a task per follower, so nothing else waits meanwhile.
-const APPEND_PATIENCE: Duration = Duration::from_secs(2);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Per piece of a snapshot. The end of a snapshot has as long as openraft gives the whole.
-const CHUNK_PATIENCE: Duration = Duration::from_secs(10);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// A heartbeat waits behind one piece at most.
 const CHUNK_BYTES: u64 = 256 << 10;
 
@@ -39,7 +39,7 @@ pub(crate) struct Network {
 
 /// A lane of the way to a peer.
 #[derive(Clone, Debug)]
-pub(crate) struct Way {
+pub(crate) struct PeerLane {
     link: Arc<Link>,
     lane: Lane,
     takes_part: watch::Receiver<bool>,
@@ -53,25 +53,25 @@ impl Network {
         Self { links: links.clone(), takes_part }
     }
 
-    fn way(&self, target: u64, peer: &raft::Peer, lane: Lane) -> Way {
+    fn peer_lane(&self, target: u64, peer: &raft::Peer, lane: Lane) -> PeerLane {
         let link = self.links.to(NodeId::new(target), &peer.address);
-        Way { link, lane, takes_part: self.takes_part.clone() }
+        PeerLane { link, lane, takes_part: self.takes_part.clone() }
     }
 }
 
 impl RaftNetworkFactory<Types> for Network {
-    type Network = Way;
+    type Network = PeerLane;
 
-    async fn new_client(&mut self, target: u64, peer: &raft::Peer) -> Way {
-        self.way(target, peer, Lane::Bulk)
+    async fn new_client(&mut self, target: u64, peer: &raft::Peer) -> PeerLane {
+        self.peer_lane(target, peer, Lane::Bulk)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, peer: &raft::Peer) -> Way {
-        self.way(target, peer, Lane::Control)
+    async fn new_heartbeat_client(&mut self, target: u64, peer: &raft::Peer) -> PeerLane {
+        self.peer_lane(target, peer, Lane::Control)
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, peer: &raft::Peer) -> Way {
-        self.way(target, peer, Lane::Snapshot)
+    async fn new_snapshot_client(&mut self, target: u64, peer: &raft::Peer) -> PeerLane {
+        self.peer_lane(target, peer, Lane::Snapshot)
     }
 }
 
@@ -94,9 +94,9 @@ fn appended(response: Result<Response, LinkError>) -> Result<StreamAppendResult<
     Ok(appended.into())
 }
 
-impl Way {
-    async fn ballot(&self, request: Request, within: Duration) -> Result<VoteResponse<Types>, Failure> {
-        let response = self.link.ask(Lane::Control, &request, within).await?;
+impl PeerLane {
+    async fn request_vote(&self, request: Request, within: Duration) -> Result<VoteResponse<Types>, Failure> {
+        let response = self.link.request(Lane::Control, &request, within).await?;
         if !*self.takes_part.borrow() {
             return Err(Failure::Network(NetworkError::from_string("this node does not vote yet")));
         }
@@ -114,9 +114,9 @@ impl Way {
         let node = link.node();
         let sent = link.send(lane, &Request::Append { stream, append: (&request).into() }).await;
         async move {
-            let answer = tokio::time::timeout(APPEND_PATIENCE, sent?).await;
-            let answer = answer.map_err(|_| LinkError::TimedOut { node, within: APPEND_PATIENCE })?;
-            appended(answer.unwrap_or(Err(LinkError::Broken { node })))
+            let response = tokio::time::timeout(APPEND_TIMEOUT, sent?).await;
+            let response = response.map_err(|_| LinkError::TimedOut { node, within: APPEND_TIMEOUT })?;
+            appended(response.unwrap_or(Err(LinkError::Broken { node })))
         }
     }
 
@@ -136,22 +136,22 @@ impl Way {
                 .map_err(|error| Failure::Network(NetworkError::new(&error)))?;
             sum.update(&piece);
             let length = piece.len() as u64;
-            self.progress(&Request::SnapshotChunk { transfer, offset, piece: Piece(piece.into()) }).await?;
+            self.progress(&Request::SnapshotChunk { transfer, offset, piece: Chunk(piece.into()) }).await?;
             offset += length;
         }
         let end = Request::SnapshotEnd { transfer, vote: vote.into(), checksum: sum.finalize() };
-        let response = self.link.ask(Lane::Snapshot, &end, within).await?;
+        let response = self.link.request(Lane::Snapshot, &end, within).await?;
         let Response::SnapshotInstalled { vote } = response else { return Err(unexpected(&response)) };
         Ok(SnapshotResponse::new(vote.into()))
     }
 
     async fn progress(&self, request: &Request) -> Result<(), Failure> {
-        let response = self.link.ask(Lane::Snapshot, request, CHUNK_PATIENCE).await?;
+        let response = self.link.request(Lane::Snapshot, request, CHUNK_TIMEOUT).await?;
         if matches!(response, Response::SnapshotProgress) { Ok(()) } else { Err(unexpected(&response)) }
     }
 }
 
-impl RaftNetworkV2<Types> for Way {
+impl RaftNetworkV2<Types> for PeerLane {
     type SnapshotData = SnapshotFile;
 
     async fn append_entries(
@@ -159,8 +159,8 @@ impl RaftNetworkV2<Types> for Way {
         request: AppendEntriesRequest<Types>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, Failure> {
-        let answer = Self::append(self.link.clone(), self.lane, 0, request).await;
-        Ok(answer.await?.into())
+        let response = Self::append(self.link.clone(), self.lane, 0, request).await;
+        Ok(response.await?.into())
     }
 
     fn stream_append<'s, S>(
@@ -178,15 +178,15 @@ impl RaftNetworkV2<Types> for Way {
         // Heartbeats stand alone, so that they overtake entries at the other end too.
         let stream = if lane == Lane::Control { 0 } else { link.next_id() };
         // `then` sends in order, one after another; only the answers are awaited together.
-        let answers: BoxStream<'s, _> = input
+        let responses: BoxStream<'s, _> = input
             .then(move |request| Self::append(link.clone(), lane, stream, request))
             .buffered(APPENDS_MAX)
             .boxed();
-        let until_failure = futures_util::stream::unfold(Some(answers), |answers| async move {
-            let mut answers = answers?;
-            let answer = answers.next().await?;
-            let more = matches!(answer, Ok(Ok(_)));
-            Some((answer, more.then_some(answers)))
+        let until_failure = futures_util::stream::unfold(Some(responses), |responses| async move {
+            let mut responses = responses?;
+            let response = responses.next().await?;
+            let more = matches!(response, Ok(Ok(_)));
+            Some((response, more.then_some(responses)))
         });
         async move { Ok(until_failure.boxed() as openraft::base::BoxStream<'s, _>) }.boxed()
     }
@@ -196,7 +196,7 @@ impl RaftNetworkV2<Types> for Way {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, Failure> {
-        self.ballot(Request::Vote((&request).into()), option.soft_ttl()).await
+        self.request_vote(Request::Vote((&request).into()), option.soft_ttl()).await
     }
 
     async fn pre_vote(
@@ -204,7 +204,7 @@ impl RaftNetworkV2<Types> for Way {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, Failure> {
-        self.ballot(Request::PreVote((&request).into()), option.soft_ttl()).await
+        self.request_vote(Request::PreVote((&request).into()), option.soft_ttl()).await
     }
 
     async fn full_snapshot(
@@ -228,7 +228,7 @@ impl RaftNetworkV2<Types> for Way {
         let from = *request.from_leader();
         let last = request.last_log_id().map(Into::into);
         let transfer = Request::TransferLeader { from: (&from).into(), to: *request.to_node_id(), last };
-        let response = self.link.ask(Lane::Control, &transfer, option.soft_ttl()).await?;
+        let response = self.link.request(Lane::Control, &transfer, option.soft_ttl()).await?;
         let Response::TransferLeader { accepted } = response else { return Err(unexpected(&response)) };
         let refused = TransferLeaderError::VoteChanged { expected: from, actual: from };
         Ok(if accepted { Ok(()) } else { Err(refused) })

@@ -9,29 +9,31 @@ use tokio::sync::watch;
 
 /// Where it is noted. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Told {
-    this_node: Arc<Verdict>,
-    old_disk: Arc<Verdict>,
+pub(crate) struct Rejections {
+    fatal: Arc<Slot>,
+    lost_entries: Arc<Slot>,
     copies: Counter,
-    foreigners: Counter,
+    other_clusters: Counter,
 }
 
-type Verdict = watch::Sender<Option<Refusal>>;
+type Slot = watch::Sender<Option<Refusal>>;
 
-impl Told {
+impl Rejections {
     pub(crate) fn new(metrics: &Metrics) -> Self {
-        let (copies, foreigners) = (metrics.copies_refused.clone(), metrics.foreigners_refused.clone());
-        Self { this_node: Arc::default(), old_disk: Arc::default(), copies, foreigners }
+        let (copies, other_clusters) = (metrics.copies_refused.clone(), metrics.foreigners_refused.clone());
+        Self { fatal: Arc::default(), lost_entries: Arc::default(), copies, other_clusters }
     }
 
     /// Notes a refusal that ends this node's part in its cluster, of which the first one counts; and each of a copy, or of a node of another cluster.
-    pub(super) fn note(&self, error: &HandshakeError) {
+    pub(super) fn record(&self, error: &HandshakeError) {
         match error {
             HandshakeError::Refused(refusal) if refusal.is_final() => {
                 let lacks_entries = matches!(refusal, Refusal::Card(Mismatch::LostEntries(_)));
-                let verdict = if lacks_entries { &self.old_disk } else { &self.this_node };
-                let first = |told: &mut Option<_>| told.is_none() && told.replace(refusal.clone()).is_none();
-                verdict.send_if_modified(first);
+                let slot = if lacks_entries { &self.lost_entries } else { &self.fatal };
+                let first = |rejection: &mut Option<_>| {
+                    rejection.is_none() && rejection.replace(refusal.clone()).is_none()
+                };
+                slot.send_if_modified(first);
             }
             HandshakeError::Refuses(Refusal::Card(
                 Mismatch::Cloned(_)
@@ -42,7 +44,7 @@ impl Told {
                 self.copies.inc();
             }
             HandshakeError::Refuses(Refusal::Card(Mismatch::Cluster { .. } | Mismatch::Lineage { .. })) => {
-                self.foreigners.inc();
+                self.other_clusters.inc();
             }
             HandshakeError::Refused(_)
             | HandshakeError::Refuses(_)
@@ -55,27 +57,27 @@ impl Told {
 
     /// Resolves once this node has no place in the cluster any more.
     pub(crate) async fn refused(&self) -> Refusal {
-        given(&self.this_node).await
+        wait_for_rejection(&self.fatal).await
     }
 
     /// Resolves once a leader says that this node's disk lacks what was on it.
-    pub(crate) async fn has_old_disk(&self) -> Refusal {
-        given(&self.old_disk).await
+    pub(crate) async fn lost_entries(&self) -> Refusal {
+        wait_for_rejection(&self.lost_entries).await
     }
 
     /// That leader was wrong; the next one may be right.
-    pub(crate) fn has_good_disk(&self) {
-        self.old_disk.send_replace(None);
+    pub(crate) fn clear_lost_entries(&self) {
+        self.lost_entries.send_replace(None);
     }
 }
 
-async fn given(verdict: &Verdict) -> Refusal {
-    let mut told = verdict.subscribe();
+async fn wait_for_rejection(slot: &Slot) -> Refusal {
+    let mut rejection = slot.subscribe();
     loop {
-        if let Some(refusal) = told.borrow_and_update().clone() {
+        if let Some(refusal) = rejection.borrow_and_update().clone() {
             return refusal;
         }
-        if told.changed().await.is_err() {
+        if rejection.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
     }

@@ -1,16 +1,16 @@
 //! Who is let in, in which order requests travel, and what a snapshot must look like on arrival.
 
-use super::client::{Caller, Lane, Link, LinkError, Links};
+use super::client::{Dialer, Lane, Link, LinkError, Links};
 use super::frame::{FRAME_MAX, FrameError, Frames};
-use super::handshake::{self, HandshakeError, Local, Peer, Refusal, Verdict};
-use super::inbound_streams::Arrival;
-use super::message::{Piece, Request, Response};
-use super::rejections::Told;
+use super::handshake::{self, Credentials, HandshakeError, Peer, Refusal, Verdict};
+use super::inbound_streams::SnapshotReceiver;
+use super::message::{Chunk, Request, Response};
+use super::rejections::Rejections;
 use crate::codec::{self, CodecError, HEADER_LEN, Kind};
 use crate::host::{Host, Socket, Stream};
 use crate::store::Snapshots;
-use crate::trust::tests::{DAY, Hand, NOW, held, member, root_of};
-use crate::trust::{Held, Stranger};
+use crate::trust::tests::{DAY, ManualClock, NOW, key_material, member, root_of};
+use crate::trust::{JoinCredentials, KeyMaterial};
 use bytes::BytesMut;
 use futures_util::StreamExt as _;
 use quorate_domain::{Clock, ClusterId, NodeId};
@@ -22,47 +22,50 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::task::JoinSet;
 use tokio_util::codec::{Decoder as _, FramedRead};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A member of cluster 9, and where its files are.
 struct Node {
-    local: Local,
+    credentials: Credentials,
     _dir: TempDir,
 }
 
 impl Node {
     fn of(root: &Root, cluster: u64, node: u64) -> Self {
-        Self::by(Hand::at(NOW), held(root, cluster, node), (cluster, node))
+        Self::with_clock(ManualClock::at(NOW), key_material(root, cluster, node), (cluster, node))
     }
 
     /// One that others find again, because it says where it is.
     fn at(address: &str, root: &Root, (cluster, node): (u64, u64)) -> Self {
-        Self::new(Hand::at(NOW), held(root, cluster, node), (cluster, node, address))
+        Self::new(ManualClock::at(NOW), key_material(root, cluster, node), (cluster, node, address))
     }
 
-    fn by(clock: Arc<Hand>, held: Held, (cluster, node): (u64, u64)) -> Self {
-        Self::new(clock, held, (cluster, node, "a:1"))
+    fn with_clock(clock: Arc<ManualClock>, keys: KeyMaterial, (cluster, node): (u64, u64)) -> Self {
+        Self::new(clock, keys, (cluster, node, "a:1"))
     }
 
-    fn new(clock: Arc<Hand>, held: Held, who: (u64, u64, &str)) -> Self {
+    fn new(clock: Arc<ManualClock>, keys: KeyMaterial, who: (u64, u64, &str)) -> Self {
         let dir = TempDir::new().unwrap();
-        let (keyring, register) = member(dir.path(), clock, held, who);
-        Self { local: Local::Member(keyring, register), _dir: dir }
+        let (keyring, registry) = member(dir.path(), clock, keys, who);
+        Self { credentials: Credentials::Member(keyring, registry), _dir: dir }
     }
 
     /// Returns a link to a peer, and the task behind it.
     async fn link_to(&self, node: u64, address: &str) -> (Arc<Link>, JoinSet<()>) {
-        let (local, network) = (self.local.clone(), Host::machine().network);
-        let (links, mut tasks) = Links::new(Caller { local, told: Told::default(), network });
+        let (credentials, network) = (self.credentials.clone(), Host::machine().network);
+        let (links, mut tasks) =
+            Links::new(Dialer { credentials, rejections: Rejections::default(), network });
         let (link, mut running) = (links.to(NodeId::new(node), address), JoinSet::new());
         running.spawn(tasks.recv().await.unwrap().run());
         (link, running)
     }
 
-    async fn answer(&self, socket: &dyn Socket) -> Result<(Stream, Peer), HandshakeError> {
-        let Local::Member(keyring, register) = &self.local else { unreachable!("it is a member") };
+    async fn accept(&self, socket: &dyn Socket) -> Result<(Stream, Peer), HandshakeError> {
+        let Credentials::Member(keyring, registry) = &self.credentials else {
+            unreachable!("it is a member")
+        };
         let stream = socket.accept().await.unwrap();
-        handshake::answer(stream, keyring, register).await
+        handshake::accept(stream, keyring, registry).await
     }
 }
 
@@ -73,53 +76,53 @@ async fn socket() -> (Box<dyn Socket>, String) {
 }
 
 /// Both ends of a handshake.
-async fn meet(
-    caller: &Local,
-    answerer: &Node,
+async fn handshake_between(
+    dialer: &Credentials,
+    server: &Node,
     expects: Option<u64>,
 ) -> (Result<Stream, HandshakeError>, Result<(Stream, Peer), HandshakeError>) {
     let (socket, address) = socket().await;
     let call = async {
         let stream = Host::machine().network.dial(&address).await.unwrap();
-        handshake::call(stream, caller, expects.map(NodeId::new)).await
+        handshake::call(stream, dialer, expects.map(NodeId::new)).await
     };
-    let (called, answered) = tokio::join!(call, answerer.answer(&*socket));
-    (called.map(|(stream, _)| stream), answered)
+    let (called, accepted) = tokio::join!(call, server.accept(&*socket));
+    (called.map(|(stream, _)| stream), accepted)
 }
 
 #[tokio::test]
-async fn members_of_one_cluster_meet_and_know_who_the_other_is() {
+async fn members_of_one_cluster_authenticate_each_other() {
     let root = root_of(9);
     let (one, two) = (Node::of(&root, 9, 1), Node::of(&root, 9, 2));
-    let (called, answered) = meet(&one.local, &two, Some(2)).await;
+    let (called, accepted) = handshake_between(&one.credentials, &two, Some(2)).await;
     called.unwrap();
-    assert!(matches!(answered.unwrap().1, Peer::Member(shown) if shown.node == NodeId::new(1)));
+    assert!(matches!(accepted.unwrap().1, Peer::Member(peer) if peer.node == NodeId::new(1)));
 }
 
 #[tokio::test]
-async fn a_stranger_finds_the_cluster_of_its_token_and_no_other() {
+async fn a_joining_node_accepts_only_the_cluster_of_its_token() {
     let (root, other) = (root_of(9), root_of(8));
     let node = Node::of(&root, 9, 2);
-    let stranger = |root: &Root, cluster| {
-        let clock: Arc<dyn Clock> = Hand::at(NOW);
-        Local::Stranger(Stranger::new(&[root.id()], &clock).unwrap(), ClusterId::new(cluster))
+    let joining = |root: &Root, cluster| {
+        let clock: Arc<dyn Clock> = ManualClock::at(NOW);
+        Credentials::Joining(JoinCredentials::new(&[root.id()], &clock).unwrap(), ClusterId::new(cluster))
     };
-    let (called, answered) = meet(&stranger(&root, 9), &node, None).await;
+    let (called, accepted) = handshake_between(&joining(&root, 9), &node, None).await;
     called.unwrap();
-    assert_eq!(answered.unwrap().1, Peer::Stranger);
-    let (called, _) = meet(&stranger(&other, 8), &node, None).await;
+    assert_eq!(accepted.unwrap().1, Peer::Joining);
+    let (called, _) = handshake_between(&joining(&other, 8), &node, None).await;
     let foreign = Mismatch::Cluster { expected: ClusterId::new(8), actual: ClusterId::new(9) };
-    assert!(matches!(called, Err(HandshakeError::Refuses(Refusal::Card(told))) if told == foreign));
+    assert!(matches!(called, Err(HandshakeError::Refuses(Refusal::Card(refusal))) if refusal == foreign));
 }
 
 #[tokio::test]
 async fn a_token_of_two_roots_is_good_for_nodes_with_a_certificate_of_either() {
     let (old, new, other) = (root_of(9), root_of(9), root_of(9));
-    let clock: Arc<dyn Clock> = Hand::at(NOW);
-    let stranger = Stranger::new(&[old.id(), new.id()], &clock).unwrap();
-    let stranger = Local::Stranger(stranger, ClusterId::new(9));
+    let clock: Arc<dyn Clock> = ManualClock::at(NOW);
+    let joining = JoinCredentials::new(&[old.id(), new.id()], &clock).unwrap();
+    let joining = Credentials::Joining(joining, ClusterId::new(9));
     for (root, is_good) in [(old, true), (new, true), (other, false)] {
-        let (called, _) = meet(&stranger, &Node::of(&root, 9, 2), None).await;
+        let (called, _) = handshake_between(&joining, &Node::of(&root, 9, 2), None).await;
         assert_eq!(called.is_ok(), is_good, "{called:?}");
     }
 }
@@ -128,48 +131,48 @@ async fn a_token_of_two_roots_is_good_for_nodes_with_a_certificate_of_either() {
 async fn another_cluster_node_or_certificate_is_refused_by_name() {
     let (root, other) = (root_of(9), root_of(9));
     let two = Node::of(&root, 9, 2);
-    let (called, answered) = meet(&Node::of(&root, 9, 1).local, &two, Some(3)).await;
+    let (called, accepted) = handshake_between(&Node::of(&root, 9, 1).credentials, &two, Some(3)).await;
     let node = Refusal::Node { expected: NodeId::new(3), actual: NodeId::new(2) };
-    assert!(matches!(called, Err(HandshakeError::Refused(told)) if told == node));
-    assert!(matches!(answered, Err(HandshakeError::Refuses(known)) if known == node));
+    assert!(matches!(called, Err(HandshakeError::Refused(refusal)) if refusal == node));
+    assert!(matches!(accepted, Err(HandshakeError::Refuses(known)) if known == node));
 
-    let (called, _) = meet(&Node::of(&root_of(8), 8, 1).local, &two, Some(2)).await;
+    let (called, _) = handshake_between(&Node::of(&root_of(8), 8, 1).credentials, &two, Some(2)).await;
     let foreign = Mismatch::Cluster { expected: ClusterId::new(8), actual: ClusterId::new(9) };
-    assert!(matches!(called, Err(HandshakeError::Refuses(Refusal::Card(told))) if told == foreign));
+    assert!(matches!(called, Err(HandshakeError::Refuses(Refusal::Card(refusal))) if refusal == foreign));
 
     // It trusts the cluster, but nobody there signed what it shows.
-    let forged = Held { roots: vec![root.certificate.clone()], ..held(&other, 9, 1) };
-    let forger = Node::by(Hand::at(NOW), forged, (9, 1));
-    let (called, answered) = meet(&forger.local, &two, Some(2)).await;
+    let forged = KeyMaterial { roots: vec![root.certificate.clone()], ..key_material(&other, 9, 1) };
+    let forger = Node::with_clock(ManualClock::at(NOW), forged, (9, 1));
+    let (called, accepted) = handshake_between(&forger.credentials, &two, Some(2)).await;
     assert!(matches!(called, Err(HandshakeError::Refused(Refusal::Certificate { .. }))), "{called:?}");
-    assert!(matches!(answered, Err(HandshakeError::Refuses(Refusal::Certificate { .. }))));
+    assert!(matches!(accepted, Err(HandshakeError::Refuses(Refusal::Certificate { .. }))));
 
     // A certificate of node 1 does not make it node 3.
-    let posing = Node::by(Hand::at(NOW), held(&root, 9, 1), (9, 3));
-    let (called, _) = meet(&posing.local, &two, Some(2)).await;
+    let posing = Node::with_clock(ManualClock::at(NOW), key_material(&root, 9, 1), (9, 3));
+    let (called, _) = handshake_between(&posing.credentials, &two, Some(2)).await;
     assert!(matches!(called, Err(HandshakeError::Refused(Refusal::Certificate { .. }))), "{called:?}");
 }
 
 #[tokio::test]
-async fn a_certificate_that_has_run_out_is_refused() {
+async fn an_expired_certificate_is_refused() {
     let root = root_of(9);
-    let clock = Hand::at(NOW);
-    let two = Node::by(clock.clone(), held(&root, 9, 2), (9, 2));
-    let one = Node::by(clock.clone(), held(&root, 9, 1), (9, 1));
-    let (called, _) = meet(&one.local, &two, Some(2)).await;
+    let clock = ManualClock::at(NOW);
+    let two = Node::with_clock(clock.clone(), key_material(&root, 9, 2), (9, 2));
+    let one = Node::with_clock(clock.clone(), key_material(&root, 9, 1), (9, 1));
+    let (called, _) = handshake_between(&one.credentials, &two, Some(2)).await;
     called.unwrap();
     clock.set(NOW + 11 * DAY);
-    let (called, _) = meet(&one.local, &two, Some(2)).await;
+    let (called, _) = handshake_between(&one.credentials, &two, Some(2)).await;
     assert!(matches!(called, Err(HandshakeError::Refuses(Refusal::Certificate { .. }))), "{called:?}");
 }
 
 #[tokio::test]
-async fn a_peer_of_another_version_is_told_which_one_is_spoken_whatever_it_says_next() {
+async fn a_peer_of_another_protocol_version_receives_the_supported_one() {
     let root = root_of(9);
     let (one, two) = (Node::of(&root, 9, 1), Node::of(&root, 9, 2));
     let (socket, address) = socket().await;
     let talk = async {
-        let Local::Member(keyring, _) = &one.local else { unreachable!("it is a member") };
+        let Credentials::Member(keyring, _) = &one.credentials else { unreachable!("it is a member") };
         let stream = tokio::net::TcpStream::connect(&address).await.unwrap();
         let name = rustls::pki_types::ServerName::try_from("quorate.internal").unwrap();
         let mut stream =
@@ -179,32 +182,32 @@ async fn a_peer_of_another_version_is_told_which_one_is_spoken_whatever_it_says_
         {
             stream.write_all(&record).await.unwrap();
         }
-        let mut answer = Vec::new();
+        let mut response = Vec::new();
         // It hangs up afterwards, perhaps without a word.
-        let _ = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut answer).await;
-        codec::decode::<Verdict>(Kind::Handshake, &answer).unwrap()
+        let _ = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut response).await;
+        codec::decode::<Verdict>(Kind::Handshake, &response).unwrap()
     };
-    let (told, answered) = tokio::join!(talk, two.answer(&*socket));
-    assert!(matches!(told, Verdict::Refused(Refusal::Version { supported: 3 })), "{told:?}");
-    assert!(matches!(answered, Err(HandshakeError::Refuses(Refusal::Version { .. }))));
+    let (refusal, accepted) = tokio::join!(talk, two.accept(&*socket));
+    assert!(matches!(refusal, Verdict::Refused(Refusal::Version { supported: 3 })), "{refusal:?}");
+    assert!(matches!(accepted, Err(HandshakeError::Refuses(Refusal::Version { .. }))));
 }
 
 #[tokio::test]
-async fn who_speaks_no_tls_gets_nothing() {
+async fn a_plaintext_client_receives_only_a_tls_alert() {
     let root = root_of(9);
     let node = Node::of(&root, 9, 2);
     let (socket, address) = socket().await;
     let talk = async {
         let mut stream = tokio::net::TcpStream::connect(&address).await.unwrap();
         stream.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
-        let mut answer = Vec::new();
-        tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut answer).await.unwrap();
-        answer
+        let mut response = Vec::new();
+        tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut response).await.unwrap();
+        response
     };
-    let (answer, answered) = tokio::join!(talk, node.answer(&*socket));
-    assert!(answered.is_err());
+    let (response, accepted) = tokio::join!(talk, node.accept(&*socket));
+    assert!(accepted.is_err());
     // A TLS alert, and not a byte more.
-    assert!(answer.len() <= 7, "{answer:?}");
+    assert!(response.len() <= 7, "{response:?}");
 }
 
 #[test]
@@ -232,109 +235,110 @@ async fn a_heartbeat_overtakes_a_snapshot_that_waits_for_the_network() {
     let (one, two) = (Node::of(&root, 9, 1), Node::at(&address, &root, (9, 2)));
     let (link, _running) = one.link_to(2, &address).await;
 
-    let piece = Piece(vec![7; 256 << 10].into());
+    let piece = Chunk(vec![7; 256 << 10].into());
     let chunk = |offset| Request::SnapshotChunk { transfer: 1, offset, piece: piece.clone() };
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for offset in 0..100 {
-        answers.push(link.send(Lane::Snapshot, &chunk(offset)).await.unwrap());
+        responses.push(link.send(Lane::Snapshot, &chunk(offset)).await.unwrap());
     }
-    let (stream, _) = two.answer(&*socket).await.unwrap();
-    answers.push(link.send(Lane::Control, &Request::ReadIndex).await.unwrap());
+    let (stream, _) = two.accept(&*socket).await.unwrap();
+    responses.push(link.send(Lane::Control, &Request::ReadIndex).await.unwrap());
 
     let Stream { read, mut write, peer: _ } = stream;
-    let mut questions = FramedRead::new(read, Frames::<(u64, Request)>::new(Kind::Frame, FRAME_MAX));
+    let mut requests = FramedRead::new(read, Frames::<(u64, Request)>::new(Kind::Frame, FRAME_MAX));
     let mut order = Vec::new();
     while order.len() < 101 {
-        let (id, request) = questions.next().await.unwrap().unwrap();
+        let (id, request) = requests.next().await.unwrap().unwrap();
         order.push(matches!(request, Request::ReadIndex));
         write.write_all(&codec::encode(Kind::Frame, &(id, Response::ReadIndex(id)))).await.unwrap();
     }
     let overtaken = order.iter().position(|is_control| *is_control).unwrap();
     assert!(overtaken < 90, "the heartbeat came as number {overtaken} of 101");
-    for answer in answers {
-        tokio::time::timeout(PATIENCE, answer).await.unwrap().unwrap().unwrap();
+    for response in responses {
+        tokio::time::timeout(TIMEOUT, response).await.unwrap().unwrap().unwrap();
     }
 }
 
 #[tokio::test]
-async fn a_broken_connection_fails_what_waits_and_the_next_question_connects_again() {
+async fn a_broken_connection_fails_pending_requests_and_the_next_one_reconnects() {
     let (socket, address) = socket().await;
     let root = root_of(9);
     let (one, two) = (Node::of(&root, 9, 1), Node::at(&address, &root, (9, 2)));
     let (link, _running) = one.link_to(2, &address).await;
     for _ in 0..2 {
         let hang_up = async {
-            two.answer(&*socket).await.unwrap();
+            two.accept(&*socket).await.unwrap();
         };
-        let asked = link.ask(Lane::Control, &Request::ReadIndex, PATIENCE);
-        let ((), answer) = tokio::join!(hang_up, asked);
-        assert!(matches!(answer, Err(LinkError::Broken { .. })), "{answer:?}");
+        let result = link.request(Lane::Control, &Request::ReadIndex, TIMEOUT);
+        let ((), response) = tokio::join!(hang_up, result);
+        assert!(matches!(response, Err(LinkError::Broken { .. })), "{response:?}");
     }
     drop(socket);
-    let answer = link.ask(Lane::Control, &Request::ReadIndex, PATIENCE).await;
-    assert!(matches!(answer, Err(LinkError::Unreachable { .. })), "{answer:?}");
+    let response = link.request(Lane::Control, &Request::ReadIndex, TIMEOUT).await;
+    assert!(matches!(response, Err(LinkError::Unreachable { .. })), "{response:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_certificate_makes_a_new_connection_and_no_question_is_lost() {
+async fn a_new_certificate_causes_a_reconnect_that_loses_no_request() {
     let (socket, address) = socket().await;
     let root = root_of(9);
     let (one, two) = (Node::of(&root, 9, 1), Node::at(&address, &root, (9, 2)));
     let (link, _running) = one.link_to(2, &address).await;
-    let answerer = async {
+    let server = async {
         let mut connections = 0_u64;
         loop {
-            let (stream, _) = two.answer(&*socket).await.unwrap();
+            let (stream, _) = two.accept(&*socket).await.unwrap();
             connections += 1;
             let Stream { read, mut write, peer: _ } = stream;
-            let mut questions = FramedRead::new(read, Frames::<(u64, Request)>::new(Kind::Frame, FRAME_MAX));
-            while let Some(Ok((id, _))) = questions.next().await {
+            let mut requests = FramedRead::new(read, Frames::<(u64, Request)>::new(Kind::Frame, FRAME_MAX));
+            while let Some(Ok((id, _))) = requests.next().await {
                 tokio::task::yield_now().await;
-                let answer = codec::encode(Kind::Frame, &(id, Response::ReadIndex(connections)));
-                write.write_all(&answer).await.unwrap();
+                let response = codec::encode(Kind::Frame, &(id, Response::ReadIndex(connections)));
+                write.write_all(&response).await.unwrap();
                 write.flush().await.unwrap();
             }
         }
     };
-    let Local::Member(keyring, _) = &one.local else { unreachable!("it is a member") };
-    let asker = async {
+    let Credentials::Member(keyring, _) = &one.credentials else { unreachable!("it is a member") };
+    let client = async {
         let mut connections = 0;
         while connections < 5 {
-            let asked = link.ask(Lane::Control, &Request::ReadIndex, PATIENCE).await;
-            let Ok(Response::ReadIndex(connection)) = asked else { unreachable!("{asked:?}") };
+            let result = link.request(Lane::Control, &Request::ReadIndex, TIMEOUT).await;
+            let Ok(Response::ReadIndex(connection)) = result else { unreachable!("{result:?}") };
             if connection > connections {
                 connections = connection;
-                keyring.replace(held(&root, 9, 1)).unwrap();
+                keyring.replace(key_material(&root, 9, 1)).unwrap();
             }
         }
     };
-    let asked = async {
+    let result = async {
         tokio::select! {
-            () = asker => {}
-            () = answerer => {}
+            () = client => {}
+            () = server => {}
         }
     };
-    tokio::time::timeout(PATIENCE, asked).await.unwrap();
+    tokio::time::timeout(TIMEOUT, result).await.unwrap();
 }
 
 #[test]
 fn a_snapshot_must_arrive_whole_and_in_order() {
     let dir = TempDir::new().unwrap();
-    let mut arrival = Arrival::new(Arc::new(Snapshots::open(Host::machine().disk, dir.path()).unwrap()));
+    let mut receiver =
+        SnapshotReceiver::new(Arc::new(Snapshots::open(Host::machine().disk, dir.path()).unwrap()));
     let accepted = |response| matches!(response, Response::SnapshotProgress);
-    assert!(!accepted(arrival.add(1, 0, b"nothing began")));
-    assert!(accepted(arrival.begin(1, 6)));
-    assert!(accepted(arrival.add(1, 0, b"abc")));
-    assert!(!accepted(arrival.add(1, 0, b"abc")), "a piece twice");
-    assert!(!accepted(arrival.add(2, 3, b"def")), "a piece of another snapshot");
-    assert!(!accepted(arrival.add(1, 3, b"defg")), "more than was announced");
-    assert!(accepted(arrival.add(1, 3, b"def")));
-    assert!(arrival.end(1, crc32fast::hash(b"abcdef")).is_ok());
+    assert!(!accepted(receiver.add(1, 0, b"nothing began")));
+    assert!(accepted(receiver.begin(1, 6)));
+    assert!(accepted(receiver.add(1, 0, b"abc")));
+    assert!(!accepted(receiver.add(1, 0, b"abc")), "a piece twice");
+    assert!(!accepted(receiver.add(2, 3, b"def")), "a piece of another snapshot");
+    assert!(!accepted(receiver.add(1, 3, b"defg")), "more than was announced");
+    assert!(accepted(receiver.add(1, 3, b"def")));
+    assert!(receiver.end(1, crc32fast::hash(b"abcdef")).is_ok());
 
-    assert!(accepted(arrival.begin(3, 6)));
-    assert!(accepted(arrival.add(3, 0, b"abc")));
-    assert!(arrival.end(3, crc32fast::hash(b"abc")).is_err(), "half of it");
-    assert!(accepted(arrival.begin(4, 3)));
-    assert!(accepted(arrival.add(4, 0, b"abc")));
-    assert!(arrival.end(4, crc32fast::hash(b"abd")).is_err(), "damaged on the way");
+    assert!(accepted(receiver.begin(3, 6)));
+    assert!(accepted(receiver.add(3, 0, b"abc")));
+    assert!(receiver.end(3, crc32fast::hash(b"abc")).is_err(), "half of it");
+    assert!(accepted(receiver.begin(4, 3)));
+    assert!(accepted(receiver.add(4, 0, b"abc")));
+    assert!(receiver.end(4, crc32fast::hash(b"abd")).is_err(), "damaged on the way");
 }

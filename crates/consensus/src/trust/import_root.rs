@@ -16,11 +16,11 @@ const TRIAL_KEY: PublicKey = [1; 32];
 const TRIAL_NODE: NodeId = NodeId::new(1);
 
 /// Reads what was brought, and has it sign for a node on trial.
-pub(crate) fn accept(brought: &BroughtRoot, cluster: ClusterId, now: LogTime) -> Result<Root, Unsuitable> {
-    let certificate = CertificateDer::from_pem_slice(brought.certificate.as_bytes());
+pub(crate) fn accept(imported: &BroughtRoot, cluster: ClusterId, now: LogTime) -> Result<Root, Unsuitable> {
+    let certificate = CertificateDer::from_pem_slice(imported.certificate.as_bytes());
     let certificate = certificate.map_err(|_| Unsuitable::Certificate)?;
     let (_, read) = x509_parser::parse_x509_certificate(&certificate).map_err(|_| Unsuitable::Certificate)?;
-    let key = PrivatePkcs8KeyDer::from_pem_slice(brought.key.expose().as_bytes());
+    let key = PrivatePkcs8KeyDer::from_pem_slice(imported.key.expose().as_bytes());
     let key = key.map_err(|_| Unsuitable::Key)?.secret_pkcs8_der().to_vec();
     let pair = issue_certificates::pair(&key).map_err(|_| Unsuitable::Key)?;
     if read.public_key().subject_public_key.data != pair.public_key_raw() {
@@ -40,7 +40,7 @@ pub(crate) fn accept(brought: &BroughtRoot, cluster: ClusterId, now: LogTime) ->
         return Err(Unsuitable::EndsSoon);
     }
     let root = Root { certificate: certificate.to_vec(), key: Secret::new(key), since, until };
-    try_out(&root, cluster, now)?;
+    check_trial_certificate(&root, cluster, now)?;
     Ok(root)
 }
 
@@ -55,9 +55,9 @@ fn time(time: ASN1Time) -> LogTime {
 
 /// Checks a certificate of it as a node does that joins: name constraints are found here, and what else only the one who
 /// verifies knows.
-fn try_out(root: &Root, cluster: ClusterId, now: LogTime) -> Result<(), Unsuitable> {
-    let life = Lifetime { since: now, until: root.until };
-    let signed = issue_certificates::sign(root, (cluster, TRIAL_NODE), TRIAL_KEY, life);
+fn check_trial_certificate(root: &Root, cluster: ClusterId, now: LogTime) -> Result<(), Unsuitable> {
+    let lifetime = Lifetime { since: now, until: root.until };
+    let signed = issue_certificates::sign(root, (cluster, TRIAL_NODE), TRIAL_KEY, lifetime);
     let signed = CertificateDer::from(signed.map_err(|_| Unsuitable::Subject)?);
     let issuer = CertificateDer::from(root.certificate.as_slice());
     let checked = ChainVerifier::new(Trusted::Pinned(vec![root.id()]), &provider()).check(
@@ -111,8 +111,8 @@ mod tests {
         CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
     }
 
-    fn accepted(brought: &BroughtRoot) -> Result<Root, Unsuitable> {
-        accept(brought, CLUSTER, LogTime::from_millis(NOW))
+    fn accepted(imported: &BroughtRoot) -> Result<Root, Unsuitable> {
+        accept(imported, CLUSTER, LogTime::from_millis(NOW))
     }
 
     /// What becomes of an authority that is like a good one but for this.
@@ -126,24 +126,25 @@ mod tests {
     fn an_authority_of_any_kind_of_key_signs_for_nodes_and_its_siblings_do_not() {
         let company = company();
         for algorithm in [&PKCS_ED25519, &PKCS_ECDSA_P256_SHA256, &PKCS_ECDSA_P384_SHA384] {
-            let bring = |name| signed(&params(name), &KeyPair::generate_for(algorithm).unwrap(), &company);
-            let (own, sibling) = (accepted(&bring("quorate")).unwrap(), accepted(&bring("web")).unwrap());
+            let import = |name| signed(&params(name), &KeyPair::generate_for(algorithm).unwrap(), &company);
+            let (own, sibling) = (accepted(&import("quorate")).unwrap(), accepted(&import("web")).unwrap());
             assert_eq!((own.since.millis(), own.until.millis()), (NOW - DAY, NOW + 365 * DAY));
             let mut trusted = RootCertStore::empty();
             trusted.add(CertificateDer::from(own.certificate.as_slice())).unwrap();
             let verifier = ChainVerifier::new(Trusted::Roots(trusted), &provider());
-            let believes = |root: &Root| {
-                let life = Lifetime { since: own.since, until: own.until };
-                let node = issue_certificates::sign(root, (CLUSTER, TRIAL_NODE), TRIAL_KEY, life).unwrap();
+            let trusts = |root: &Root| {
+                let lifetime = Lifetime { since: own.since, until: own.until };
+                let node =
+                    issue_certificates::sign(root, (CLUSTER, TRIAL_NODE), TRIAL_KEY, lifetime).unwrap();
                 let above = [root.certificate.as_slice(), company.der()].map(CertificateDer::from);
                 verifier.check(&node.into(), &above, unix(LogTime::from_millis(NOW))).is_ok()
             };
-            assert!(believes(&own) && !believes(&sibling), "{algorithm:?}");
+            assert!(trusts(&own) && !trusts(&sibling), "{algorithm:?}");
         }
     }
 
     #[test]
-    fn what_would_part_the_nodes_is_refused_before_anybody_trusts_it() {
+    fn a_root_that_would_break_peer_connections_is_rejected() {
         assert_eq!(refused(|params| params.is_ca = IsCa::ExplicitNoCa), Unsuitable::NoAuthority);
         assert_eq!(refused(|params| params.is_ca = IsCa::NoCa), Unsuitable::NoAuthority);
         let only_crls = refused(|params| params.key_usages = vec![KeyUsagePurpose::CrlSign]);
@@ -164,10 +165,10 @@ mod tests {
     }
 
     #[test]
-    fn files_that_are_something_else_or_not_of_each_other_are_refused() {
+    fn malformed_or_mismatched_pem_files_are_rejected() {
         let company = company();
-        let bring = || signed(&params("quorate"), &KeyPair::generate().unwrap(), &company);
-        let (one, other) = (bring(), bring());
+        let import = || signed(&params("quorate"), &KeyPair::generate().unwrap(), &company);
+        let (one, other) = (import(), import());
         let with = |certificate: &str, key: &str| {
             let (certificate, key) = (certificate.to_owned(), Secret::new(key.to_owned()));
             accepted(&BroughtRoot { certificate, key }).unwrap_err()

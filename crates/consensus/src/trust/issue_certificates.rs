@@ -38,7 +38,7 @@ pub(crate) struct Lifetime {
 }
 
 /// Draws a key.
-pub(crate) fn draw() -> Result<KeySeed, getrandom::Error> {
+pub(crate) fn generate_key() -> Result<KeySeed, getrandom::Error> {
     let mut seed = [0; 32];
     host::fill(&mut seed)?;
     Ok(Secret::new(seed))
@@ -62,14 +62,14 @@ pub(crate) fn name(cluster: ClusterId, node: NodeId) -> String {
 
 /// Makes a new root for a cluster.
 pub(crate) fn root(cluster: ClusterId, key: &KeySeed, now: LogTime) -> Result<Root, rcgen::Error> {
-    let life = Lifetime { since: now, until: now.plus(ROOT_LIFETIME) };
+    let lifetime = Lifetime { since: now, until: now.plus(ROOT_LIFETIME) };
     let name = format!("quorate {:016x} {}", cluster.get(), now.millis());
-    let mut params = params(name, life, &public(key)?)?;
+    let mut params = params(name, lifetime, &public(key)?)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     let key = pkcs8(key);
     let certificate = params.self_signed(&pair(&key)?)?.der().to_vec();
-    Ok(Root { certificate, key: Secret::new(key), since: life.since, until: life.until })
+    Ok(Root { certificate, key: Secret::new(key), since: lifetime.since, until: lifetime.until })
 }
 
 /// Signs a node's certificate.
@@ -77,11 +77,11 @@ pub(crate) fn sign(
     root: &Root,
     (cluster, node): (ClusterId, NodeId),
     key: PublicKey,
-    life: Lifetime,
+    lifetime: Lifetime,
 ) -> Result<Vec<u8>, rcgen::Error> {
     let issued_by = CertificateDer::from(root.certificate.as_slice());
     let issuer = Issuer::from_ca_cert_der(&issued_by, pair(root.key.expose())?)?;
-    let mut params = params(format!("quorate node {node}"), life, &key)?;
+    let mut params = params(format!("quorate node {node}"), lifetime, &key)?;
     params.subject_alt_names = vec![rcgen::SanType::DnsName(name(cluster, node).try_into()?)];
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages =
@@ -90,14 +90,14 @@ pub(crate) fn sign(
     Ok(params.signed_by(&Subject(key), &issuer)?.der().to_vec())
 }
 
-fn params(name: String, life: Lifetime, key: &PublicKey) -> Result<CertificateParams, rcgen::Error> {
+fn params(name: String, lifetime: Lifetime, key: &PublicKey) -> Result<CertificateParams, rcgen::Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
-    params.not_before = at(LogTime::from_millis(life.since.millis().saturating_sub(BACKDATED.millis())));
-    params.not_after = at(life.until);
+    params.not_before = at(LogTime::from_millis(lifetime.since.millis().saturating_sub(BACKDATED.millis())));
+    params.not_after = at(lifetime.until);
     // Always as long: a leading byte that is neither zero nor negative.
-    let serial = [&[1][..], &key[..8], &life.since.millis().to_be_bytes()[3..]].concat();
+    let serial = [&[1][..], &key[..8], &lifetime.since.millis().to_be_bytes()[3..]].concat();
     params.serial_number = Some(SerialNumber::from(serial));
     Ok(params)
 }

@@ -26,7 +26,7 @@ const FILE: &str = "certificate";
 
 /// What a node holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Held {
+pub(crate) struct KeyMaterial {
     /// Its key.
     pub(crate) key: KeySeed,
     /// Its certificate.
@@ -43,16 +43,17 @@ pub(crate) struct Held {
     pub(crate) founding: Option<Root>,
 }
 
-impl Held {
+impl KeyMaterial {
     /// Signs a certificate for `key` with `root`, which becomes the only trusted root.
     pub(crate) fn issue(
         root: &Root,
         subject: (ClusterId, NodeId),
         key: KeySeed,
-        life: Lifetime,
+        lifetime: Lifetime,
     ) -> Result<Self, rcgen::Error> {
-        let certificate = issue_certificates::sign(root, subject, issue_certificates::public(&key)?, life)?;
-        let (issuer, Lifetime { since, until }) = (root.certificate.clone(), life);
+        let certificate =
+            issue_certificates::sign(root, subject, issue_certificates::public(&key)?, lifetime)?;
+        let (issuer, Lifetime { since, until }) = (root.certificate.clone(), lifetime);
         Ok(Self { key, certificate, roots: vec![issuer.clone()], issuer, since, until, founding: None })
     }
 
@@ -64,8 +65,8 @@ impl Held {
 
 /// The same, ready for TLS. Cheap to hand out; replaced as a whole.
 #[derive(Debug)]
-struct Armed {
-    held: Held,
+struct TlsConfigs {
+    keys: KeyMaterial,
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
 }
@@ -75,7 +76,7 @@ pub(crate) struct Keyring {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     clock: Arc<dyn Clock>,
-    armed: RwLock<Arc<Armed>>,
+    configs: RwLock<Arc<TlsConfigs>>,
     changes: watch::Sender<u64>,
 }
 
@@ -87,35 +88,35 @@ impl Keyring {
         clock: &Arc<dyn Clock>,
     ) -> Result<Option<Self>, StoreError> {
         let path = dir.join(FILE);
-        let held = match disk.open(&path).and_then(|file| file.read(0, file.size()?)) {
+        let keys = match disk.open(&path).and_then(|file| file.read(0, file.size()?)) {
             Ok(bytes) => codec::decode(Kind::Certificate, &bytes)
                 .map_err(|error| StoreError::from_own(&path, &error))?,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(StoreError::from_io(&path, &error)),
         };
-        let armed = arm(held, clock).map_err(|error| damaged(&path, &error))?;
-        Ok(Some(Self::of(armed, (disk, dir, clock))))
+        let configs = tls_configs(keys, clock).map_err(|error| damaged(&path, &error))?;
+        Ok(Some(Self::of(configs, (disk, dir, clock))))
     }
 
     /// Keeps what a node was given, durably.
     pub(crate) fn create(
-        held: Held,
+        keys: KeyMaterial,
         (disk, dir, clock): (&Arc<dyn Disk>, &Path, &Arc<dyn Clock>),
     ) -> Result<Self, StoreError> {
-        write(&**disk, dir, &held)?;
-        let armed = arm(held, clock).map_err(|error| damaged(&dir.join(FILE), &error))?;
-        Ok(Self::of(armed, (disk, dir, clock)))
+        write(&**disk, dir, &keys)?;
+        let configs = tls_configs(keys, clock).map_err(|error| damaged(&dir.join(FILE), &error))?;
+        Ok(Self::of(configs, (disk, dir, clock)))
     }
 
-    fn of(armed: Armed, (disk, dir, clock): (&Arc<dyn Disk>, &Path, &Arc<dyn Clock>)) -> Self {
+    fn of(configs: TlsConfigs, (disk, dir, clock): (&Arc<dyn Disk>, &Path, &Arc<dyn Clock>)) -> Self {
         let (disk, dir, clock) = (Arc::clone(disk), dir.to_owned(), Arc::clone(clock));
-        let armed = RwLock::new(Arc::new(armed));
-        Self { disk, dir, clock, armed, changes: watch::Sender::new(0) }
+        let configs = RwLock::new(Arc::new(configs));
+        Self { disk, dir, clock, configs, changes: watch::Sender::new(0) }
     }
 
     /// What the node holds now.
-    pub(crate) fn held(&self) -> Held {
-        self.armed.read().held.clone()
+    pub(crate) fn keys(&self) -> KeyMaterial {
+        self.configs.read().keys.clone()
     }
 
     /// Changes whenever the node holds something else.
@@ -124,18 +125,19 @@ impl Keyring {
     }
 
     pub(crate) fn server(&self) -> Arc<ServerConfig> {
-        self.armed.read().server.clone()
+        self.configs.read().server.clone()
     }
 
     pub(crate) fn client(&self) -> Arc<ClientConfig> {
-        self.armed.read().client.clone()
+        self.configs.read().client.clone()
     }
 
     /// Holds something else from now on, once it is on the disk. Blocks.
-    pub(crate) fn replace(&self, held: Held) -> Result<(), StoreError> {
-        let armed = arm(held, &self.clock).map_err(|error| damaged(&self.dir.join(FILE), &error))?;
-        write(&*self.disk, &self.dir, &armed.held)?;
-        *self.armed.write() = Arc::new(armed);
+    pub(crate) fn replace(&self, keys: KeyMaterial) -> Result<(), StoreError> {
+        let configs =
+            tls_configs(keys, &self.clock).map_err(|error| damaged(&self.dir.join(FILE), &error))?;
+        write(&*self.disk, &self.dir, &configs.keys)?;
+        *self.configs.write() = Arc::new(configs);
         self.changes.send_modify(|count| *count += 1);
         Ok(())
     }
@@ -149,11 +151,11 @@ impl fmt::Debug for Keyring {
 
 /// What a node calls with that has no certificate yet: it knows the roots that its token names, and nothing else.
 #[derive(Clone, Debug)]
-pub(crate) struct Stranger {
+pub(crate) struct JoinCredentials {
     pub(crate) client: Arc<ClientConfig>,
 }
 
-impl Stranger {
+impl JoinCredentials {
     pub(crate) fn new(roots: &[RootId], clock: &Arc<dyn Clock>) -> Result<Self, rustls::Error> {
         let provider = provider();
         let verifier = ChainVerifier::new(Trusted::Pinned(roots.to_owned()), &provider);
@@ -167,15 +169,15 @@ impl Stranger {
     }
 }
 
-fn arm(held: Held, clock: &Arc<dyn Clock>) -> Result<Armed, rustls::Error> {
+fn tls_configs(keys: KeyMaterial, clock: &Arc<dyn Clock>) -> Result<TlsConfigs, rustls::Error> {
     let provider = provider();
     let mut roots = RootCertStore::empty();
-    for root in &held.roots {
+    for root in &keys.roots {
         roots.add(CertificateDer::from(root.as_slice()).into_owned())?;
     }
     let chain: Vec<_> =
-        [&held.certificate, &held.issuer].map(|der| CertificateDer::from(der.as_slice()).into_owned()).into();
-    let key = || PrivatePkcs8KeyDer::from(issue_certificates::pkcs8(&held.key)).into();
+        [&keys.certificate, &keys.issuer].map(|der| CertificateDer::from(der.as_slice()).into_owned()).into();
+    let key = || PrivatePkcs8KeyDer::from(issue_certificates::pkcs8(&keys.key)).into();
     let callers = WebPkiClientVerifier::builder_with_provider(Arc::new(roots.clone()), Arc::clone(&provider))
         // Who has no certificate may ask for a place, and nothing else.
         .allow_unauthenticated()
@@ -195,15 +197,15 @@ fn arm(held: Held, clock: &Arc<dyn Clock>) -> Result<Armed, rustls::Error> {
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_client_auth_cert(chain, key())?;
     client.resumption = Resumption::disabled();
-    Ok(Armed { held, server: Arc::new(server), client: Arc::new(client) })
+    Ok(TlsConfigs { keys, server: Arc::new(server), client: Arc::new(client) })
 }
 
 pub(super) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn write(disk: &dyn Disk, dir: &Path, held: &Held) -> Result<(), StoreError> {
-    replace_file(disk, dir, FILE, &codec::encode(Kind::Certificate, held))
+fn write(disk: &dyn Disk, dir: &Path, keys: &KeyMaterial) -> Result<(), StoreError> {
+    replace_file(disk, dir, FILE, &codec::encode(Kind::Certificate, keys))
 }
 
 fn damaged(path: &Path, error: &rustls::Error) -> StoreError {

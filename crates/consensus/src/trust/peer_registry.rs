@@ -15,7 +15,7 @@ use std::sync::{Arc, OnceLock};
 
 /// What is so from the start of a process to its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Myself {
+pub(crate) struct LocalIdentity {
     pub(crate) cluster: ClusterId,
     /// The lineage that its data directory is of.
     pub(crate) lineage: u32,
@@ -28,44 +28,44 @@ pub(crate) struct Myself {
 
 /// A start of a node, as it has shown itself on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Shown {
+pub(crate) struct PeerBoot {
     pub(crate) node: NodeId,
     starts: u64,
     pub(crate) boot: BootId,
     /// As which leader it has sent entries on the connection.
-    pub(crate) leads: Option<LeaderId>,
+    pub(crate) leader_id: Option<LeaderId>,
 }
 
-impl From<&Card> for Shown {
+impl From<&Card> for PeerBoot {
     fn from(card: &Card) -> Self {
-        Self { node: card.node, starts: card.starts, boot: card.boot, leads: None }
+        Self { node: card.node, starts: card.starts, boot: card.boot, leader_id: None }
     }
 }
 
 /// Where a node listens since one of its starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Whereabouts {
+pub(crate) struct PeerAddress {
     pub(crate) node: NodeId,
     pub(crate) starts: u64,
     pub(crate) address: String,
 }
 
 /// Shows the card of this node and judges those of others. Knows where they are, also while nobody leads who could write it down.
-pub(crate) struct Register {
-    pub(crate) myself: Myself,
+pub(crate) struct PeerRegistry {
+    pub(crate) identity: LocalIdentity,
     /// Where peers are told to dial this node.
     address: String,
     /// Where others listen, as they said themselves or as another member heard it.
-    heard: Mutex<BTreeMap<NodeId, Whereabouts>>,
+    addresses: Mutex<BTreeMap<NodeId, PeerAddress>>,
     state: Arc<State>,
     log: LogStore,
     raft: OnceLock<Raft<Types, StateStore>>,
 }
 
-impl Register {
-    /// Raft itself is [attached](Register::attach) when it runs; it needs the way to its peers first.
-    pub(crate) fn new(myself: Myself, address: String, state: Arc<State>, log: LogStore) -> Self {
-        Self { myself, address, heard: Mutex::default(), state, log, raft: OnceLock::new() }
+impl PeerRegistry {
+    /// Raft itself is [attached](PeerRegistry::attach) when it runs; it needs the way to its peers first.
+    pub(crate) fn new(identity: LocalIdentity, address: String, state: Arc<State>, log: LogStore) -> Self {
+        Self { identity, address, addresses: Mutex::default(), state, log, raft: OnceLock::new() }
     }
 
     pub(crate) fn attach(&self, raft: Raft<Types, StateStore>) {
@@ -80,8 +80,8 @@ impl Register {
 
     /// This node's card as it is now.
     pub(crate) fn card(&self) -> Card {
-        let Myself { cluster, lineage: _, node, storage, starts, boot, levels } = self.myself;
-        let applied = self.state.history().map_or(0, |at| at.applied);
+        let LocalIdentity { cluster, lineage: _, node, storage, starts, boot, levels } = self.identity;
+        let applied = self.state.log_digest().map_or(0, |at| at.applied);
         Card {
             cluster,
             lineage: self.lineage(),
@@ -98,59 +98,59 @@ impl Register {
     }
 
     /// Notes where a peer says that it listens itself.
-    pub(crate) fn note(&self, said: Whereabouts) {
-        self.heard.lock().insert(said.node, said);
+    pub(crate) fn record_address(&self, reported: PeerAddress) {
+        self.addresses.lock().insert(reported.node, reported);
     }
 
     /// Notes where another member has heard of others, as far as they are members and that is news. What is known of others is forgotten.
-    pub(crate) fn note_hearsay(&self, said: Vec<Whereabouts>, members: &BTreeSet<NodeId>) {
-        let mut heard = self.heard.lock();
-        for said in said {
-            if heard.get(&said.node).is_none_or(|known| known.starts < said.starts) {
-                heard.insert(said.node, said);
+    pub(crate) fn record_reported_addresses(&self, reported: Vec<PeerAddress>, members: &BTreeSet<NodeId>) {
+        let mut addresses = self.addresses.lock();
+        for peer in reported {
+            if addresses.get(&peer.node).is_none_or(|known| known.starts < peer.starts) {
+                addresses.insert(peer.node, peer);
             }
         }
-        heard.retain(|node, _| members.contains(node));
+        addresses.retain(|node, _| members.contains(node));
     }
 
     /// All that was heard.
-    pub(crate) fn whereabouts(&self) -> Vec<Whereabouts> {
-        self.heard.lock().values().cloned().collect()
+    pub(crate) fn peer_addresses(&self) -> Vec<PeerAddress> {
+        self.addresses.lock().values().cloned().collect()
     }
 
     /// How often each member was started, as the table has it or as it has shown itself since.
     pub(crate) fn starts(&self) -> BTreeMap<NodeId, u64> {
         let mut starts: BTreeMap<_, _> =
             self.state.membership.read().iter().map(|(node, known)| (node, known.starts)).collect();
-        for heard in self.heard.lock().values() {
-            starts.entry(heard.node).and_modify(|starts| *starts = heard.starts.max(*starts));
+        for peer in self.addresses.lock().values() {
+            starts.entry(peer.node).and_modify(|starts| *starts = peer.starts.max(*starts));
         }
         starts
     }
 
     /// Where to look for a node after so many calls in vain: first where it was heard of, unless the table of nodes knows of a later
     /// start; then where the table has it; then where the caller was told. None is given up: each may be out of date, or mistyped.
-    pub(crate) fn find(&self, node: NodeId, told: &str, in_vain: usize) -> String {
-        let written =
+    pub(crate) fn find(&self, node: NodeId, given: &str, failures: usize) -> String {
+        let recorded =
             self.state.membership.read().get(node).map(|own| (own.starts, own.address().to_owned()));
-        let heard = self.heard.lock().get(&node).map(|heard| (heard.starts, heard.address.clone()));
+        let reported = self.addresses.lock().get(&node).map(|peer| (peer.starts, peer.address.clone()));
         // Of equals the last one is the first.
-        let mut known: Vec<_> = written.into_iter().chain(heard).collect();
+        let mut known: Vec<_> = recorded.into_iter().chain(reported).collect();
         known.sort_by_key(|(starts, _)| *starts);
         let mut known: Vec<_> = known.into_iter().rev().map(|(_, address)| address).collect();
-        known.push(told.to_owned());
+        known.push(given.to_owned());
         known.dedup();
-        known.swap_remove(in_vain % known.len())
+        known.swap_remove(failures % known.len())
     }
 
     /// Whether to believe a card that was made after this was noted.
-    pub(crate) fn judge(&self, card: &Card, noted: &OnDisks) -> Result<(), Mismatch> {
-        if card.cluster == self.myself.cluster && card.lineage < self.lineage() {
+    pub(crate) fn check_peer(&self, card: &Card, stored: &StoredIndexes) -> Result<(), Mismatch> {
+        if card.cluster == self.identity.cluster && card.lineage < self.lineage() {
             return Err(Mismatch::Lineage { expected: card.lineage, actual: self.lineage() });
         }
         let (is_gone, lineage) = (self.is_gone(card.node), self.lineage());
         let members = self.state.membership.read();
-        let Myself { cluster, node, boot, .. } = self.myself;
+        let LocalIdentity { cluster, node, boot, .. } = self.identity;
         // Of two with one directory the one that the cluster knows is the original, whichever started last. One that was recovered meanwhile goes on in a
         // lineage of its own, which this node does not belong to.
         let is_known = members.get(node).is_some_and(|own| own.boot == boot);
@@ -158,25 +158,25 @@ impl Register {
         if is_ours && card.boot != boot && is_known {
             return Err(Mismatch::Cloned(node));
         }
-        judge(card, self.myself.cluster, &members, (is_gone, noted.0.get(&card.node).copied()))
+        judge(card, self.identity.cluster, &members, (is_gone, stored.0.get(&card.node).copied()))
     }
 
     /// The newest lineage that this node knows of: a replica comes to it only at the end of an old log.
     fn lineage(&self) -> u32 {
-        self.myself.lineage.max(self.state.membership.read().lineage())
+        self.identity.lineage.max(self.state.membership.read().lineage())
     }
 
     /// Whether the table of nodes or the log knows of another start of the node, which is as late or later: this one stood still while its directory was copied, or
     /// its machine was taken for dead. It may not go on to vote and to ask on connections that it had.
-    pub(crate) fn is_replaced(&self, shown: Shown) -> bool {
-        let takes_its_place = |starts, boot| starts >= shown.starts && boot != shown.boot;
+    pub(crate) fn is_superseded(&self, peer: PeerBoot) -> bool {
+        let supersedes = |starts, boot| starts >= peer.starts && boot != peer.boot;
         let members = self.state.membership.read();
-        let known = members.get(shown.node);
-        let written = self.log.start_of(shown.node, known.map(|known| (known.storage, known.starts)));
+        let known = members.get(peer.node);
+        let recorded = self.log.latest_start(peer.node, known.map(|known| (known.storage, known.starts)));
         // Who was elected since found a majority without the entry, and has to be heard to take it back.
-        let written = written.filter(|written| shown.leads.is_none_or(|leader| leader <= written.by));
-        known.is_some_and(|known| takes_its_place(known.starts, known.boot))
-            || written.is_some_and(|written| takes_its_place(written.starts, written.boot))
+        let recorded = recorded.filter(|recorded| peer.leader_id.is_none_or(|leader| leader <= recorded.by));
+        known.is_some_and(|known| supersedes(known.starts, known.boot))
+            || recorded.is_some_and(|recorded| supersedes(recorded.starts, recorded.boot))
     }
 
     /// Whether the node has left: it is neither in the table nor in Raft's membership.
@@ -196,8 +196,8 @@ impl Register {
 
     /// What this node, if it leads, knows to be on the disks of others, and never to be taken back: what is not committed may
     /// have been replaced by another leader. To be noted before a peer can make its card: meanwhile its log grows.
-    pub(crate) fn on_disks(&self) -> OnDisks {
-        let Some(raft) = self.raft.get() else { return OnDisks::default() };
+    pub(crate) fn stored_indexes(&self) -> StoredIndexes {
+        let Some(raft) = self.raft.get() else { return StoredIndexes::default() };
         let metrics = raft.metrics();
         let metrics = metrics.borrow_watched();
         let committed = metrics.local_committed.as_ref().map_or(0, |id| id.index);
@@ -205,16 +205,16 @@ impl Register {
         let known = matching.filter_map(|(node, matching)| {
             Some((NodeId::new(*node), matching.as_ref()?.index.min(committed)))
         });
-        OnDisks(known.collect())
+        StoredIndexes(known.collect())
     }
 }
 
 /// The last entry on the disk of each node, as a leader knew it at some time.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct OnDisks(BTreeMap<NodeId, u64>);
+pub(crate) struct StoredIndexes(BTreeMap<NodeId, u64>);
 
-impl fmt::Debug for Register {
+impl fmt::Debug for PeerRegistry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Register").field("myself", &self.myself).finish_non_exhaustive()
+        f.debug_struct("Register").field("myself", &self.identity).finish_non_exhaustive()
     }
 }

@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tempfile::TempDir;
 
 /// A clock that shows what it is told to.
-pub(crate) struct Hand(AtomicU64);
+pub(crate) struct ManualClock(AtomicU64);
 
-impl Hand {
+impl ManualClock {
     pub(crate) fn at(millis: u64) -> Arc<Self> {
         Arc::new(Self(AtomicU64::new(millis)))
     }
@@ -28,7 +28,7 @@ impl Hand {
     }
 }
 
-impl Clock for Hand {
+impl Clock for ManualClock {
     fn mono(&self) -> MonoTime {
         MonoTime::default()
     }
@@ -48,28 +48,29 @@ pub(crate) fn profile_at(address: &str) -> Profile {
 }
 
 pub(crate) fn root_of(cluster: u64) -> Root {
-    root(ClusterId::new(cluster), &draw().unwrap(), LogTime::from_millis(NOW)).unwrap()
+    root(ClusterId::new(cluster), &generate_key().unwrap(), LogTime::from_millis(NOW)).unwrap()
 }
 
 /// A certificate of a node that is good for ten days.
-pub(crate) fn held(root: &Root, cluster: u64, node: u64) -> Held {
+pub(crate) fn key_material(root: &Root, cluster: u64, node: u64) -> KeyMaterial {
     let since = LogTime::from_millis(NOW);
-    let life = Lifetime { since, until: since.plus(Span::from_millis(10 * DAY)) };
-    Held::issue(root, (ClusterId::new(cluster), NodeId::new(node)), draw().unwrap(), life).unwrap()
+    let lifetime = Lifetime { since, until: since.plus(Span::from_millis(10 * DAY)) };
+    KeyMaterial::issue(root, (ClusterId::new(cluster), NodeId::new(node)), generate_key().unwrap(), lifetime)
+        .unwrap()
 }
 
 /// What a member has at a handshake.
 pub(crate) fn member(
     dir: &Path,
     clock: Arc<dyn Clock>,
-    held: Held,
+    keys: KeyMaterial,
     (cluster, node, address): (u64, u64, &str),
-) -> (Arc<Keyring>, Arc<Register>) {
+) -> (Arc<Keyring>, Arc<PeerRegistry>) {
     let disk = Host::machine().disk;
-    let keyring = Keyring::create(held, (&disk, dir, &clock)).unwrap();
+    let keyring = Keyring::create(keys, (&disk, dir, &clock)).unwrap();
     let metrics = Metrics::register(&mut Registry::default(), clock);
     let log = LogStore::open(&*disk, &dir.join("raft"), metrics.log).unwrap();
-    let myself = Myself {
+    let identity = LocalIdentity {
         cluster: ClusterId::new(cluster),
         lineage: 1,
         node: NodeId::new(node),
@@ -78,105 +79,108 @@ pub(crate) fn member(
         boot: BootId::new(node),
         levels: Levels::OURS,
     };
-    let register = Register::new(myself, address.to_owned(), Arc::new(State::default()), log);
-    (Arc::new(keyring), Arc::new(register))
+    let registry = PeerRegistry::new(identity, address.to_owned(), Arc::new(State::default()), log);
+    (Arc::new(keyring), Arc::new(registry))
 }
 
 #[test]
-fn a_node_is_looked_for_where_it_says_then_where_others_heard_of_it_then_where_it_was() {
+fn a_peers_own_address_precedes_a_reported_one_and_the_logged_one() {
     let dir = TempDir::new().unwrap();
-    let (_, register) = member(dir.path(), Hand::at(NOW), held(&root_of(9), 9, 3), (9, 3, "a:1"));
-    let said = |node, starts, address: &str| Whereabouts {
+    let (_, registry) =
+        member(dir.path(), ManualClock::at(NOW), key_material(&root_of(9), 9, 3), (9, 3, "a:1"));
+    let reported = |node, starts, address: &str| PeerAddress {
         node: NodeId::new(node),
         starts,
         address: address.to_owned(),
     };
     let members = [1, 2, 3].map(NodeId::new).into();
-    let found = || [0, 1, 2].map(|in_vain| register.find(NodeId::new(2), "logged:1", in_vain));
+    let found = || [0, 1, 2].map(|failures| registry.find(NodeId::new(2), "logged:1", failures));
     assert_eq!(found(), ["logged:1"; 3]);
-    register.note_hearsay(vec![said(2, 9, "heard:1"), said(7, 1, "stranger:1")], &members);
+    registry
+        .record_reported_addresses(vec![reported(2, 9, "heard:1"), reported(7, 1, "stranger:1")], &members);
     assert_eq!(found(), ["heard:1", "logged:1", "heard:1"], "no address is given up");
-    assert_eq!(register.whereabouts(), [said(2, 9, "heard:1")], "who is no member is forgotten");
-    register.note(said(2, 5, "own:1"));
+    assert_eq!(registry.peer_addresses(), [reported(2, 9, "heard:1")], "who is no member is forgotten");
+    registry.record_address(reported(2, 5, "own:1"));
     assert_eq!(found()[0], "own:1", "who listens there knows best");
-    register.note_hearsay(vec![said(2, 5, "late:1")], &members);
+    registry.record_reported_addresses(vec![reported(2, 5, "late:1")], &members);
     assert_eq!(found()[0], "own:1", "it was heard before");
 }
 
 #[tokio::test]
-async fn a_start_is_replaced_as_soon_as_the_log_tells_of_a_later_one() {
+async fn a_start_is_superseded_as_soon_as_the_log_contains_a_later_one() {
     let dir = TempDir::new().unwrap();
-    let (_, register) = member(dir.path(), Hand::at(NOW), held(&root_of(9), 9, 2), (9, 2, "a:1"));
-    let shown = |starts, boot| {
-        let card = Card { node: NodeId::new(3), starts, boot: BootId::new(boot), ..register.card() };
-        register.is_replaced(Shown::from(&card))
+    let (_, registry) =
+        member(dir.path(), ManualClock::at(NOW), key_material(&root_of(9), 9, 2), (9, 2, "a:1"));
+    let superseded = |starts, boot| {
+        let card = Card { node: NodeId::new(3), starts, boot: BootId::new(boot), ..registry.card() };
+        registry.is_superseded(PeerBoot::from(&card))
     };
-    assert!(!shown(5, 50));
-    let mut log = register.log().clone();
+    assert!(!superseded(5, 50));
+    let mut log = registry.log().clone();
     log.blocking_append([started(1, (6, 60))]).await.unwrap();
-    assert!(shown(5, 50), "nobody has said yet that the entry is committed");
-    assert!(shown(6, 61), "another copy");
-    assert!(!shown(6, 60) && !shown(7, 70));
+    assert!(superseded(5, 50), "nobody has said yet that the entry is committed");
+    assert!(superseded(6, 61), "another copy");
+    assert!(!superseded(6, 60) && !superseded(7, 70));
     let leading = |term, node_id| {
-        let mut shown = Shown::from(&Card { node: NodeId::new(3), starts: 5, ..register.card() });
-        shown.leads = Some(crate::raft::LeaderId { term, node_id });
-        register.is_replaced(shown)
+        let mut peer = PeerBoot::from(&Card { node: NodeId::new(3), starts: 5, ..registry.card() });
+        peer.leader_id = Some(crate::raft::LeaderId { term, node_id });
+        registry.is_superseded(peer)
     };
     assert!(leading(0, 3) && leading(1, 1));
     assert!(!leading(2, 3), "it was elected since, by a majority that does not have the entry");
     log.truncate_after(None).await.unwrap();
-    assert!(!shown(5, 50), "it was taken back");
+    assert!(!superseded(5, 50), "it was taken back");
     log.close();
 }
 
 #[test]
 fn a_certificate_is_that_of_one_node_of_one_cluster() {
-    let held = held(&root_of(9), 9, 3);
-    let is = |cluster, node| is_certificate_of(&held.certificate, ClusterId::new(cluster), NodeId::new(node));
+    let keys = key_material(&root_of(9), 9, 3);
+    let is = |cluster, node| is_certificate_of(&keys.certificate, ClusterId::new(cluster), NodeId::new(node));
     assert!(is(9, 3));
     assert!(!is(9, 2) && !is(9, 33) && !is(8, 3));
     assert!(!is_certificate_of(b"", ClusterId::new(9), NodeId::new(3)));
-    assert_eq!(held.issued_by(), RootId::of(&held.issuer));
+    assert_eq!(keys.issued_by(), RootId::of(&keys.issuer));
 }
 
 #[test]
 fn a_keyring_is_read_back_as_it_was_kept() {
     let dir = TempDir::new().unwrap();
-    let (disk, clock) = (Host::machine().disk, Hand::at(NOW) as Arc<dyn Clock>);
+    let (disk, clock) = (Host::machine().disk, ManualClock::at(NOW) as Arc<dyn Clock>);
     assert!(Keyring::load(&disk, dir.path(), &clock).unwrap().is_none());
-    let first = held(&root_of(9), 9, 3);
+    let first = key_material(&root_of(9), 9, 3);
     let keyring = Keyring::create(first.clone(), (&disk, dir.path(), &clock)).unwrap();
-    assert_eq!(keyring.held(), first);
-    let second = held(&root_of(9), 9, 3);
+    assert_eq!(keyring.keys(), first);
+    let second = key_material(&root_of(9), 9, 3);
     let changes = keyring.changes();
     keyring.replace(second.clone()).unwrap();
     assert!(changes.has_changed().unwrap());
     let again = Keyring::load(&disk, dir.path(), &clock).unwrap().unwrap();
-    assert_eq!(again.held(), second);
-    assert!(!format!("{:?}", again.held()).contains(&format!("{:?}", second.key.expose())));
+    assert_eq!(again.keys(), second);
+    assert!(!format!("{:?}", again.keys()).contains(&format!("{:?}", second.key.expose())));
 }
 
 #[test]
 fn a_key_that_does_not_fit_its_certificate_is_found_when_it_is_read() {
     let dir = TempDir::new().unwrap();
-    let (disk, clock) = (Host::machine().disk, Hand::at(NOW) as Arc<dyn Clock>);
-    let wrong = Held { key: draw().unwrap(), ..held(&root_of(9), 9, 3) };
+    let (disk, clock) = (Host::machine().disk, ManualClock::at(NOW) as Arc<dyn Clock>);
+    let wrong = KeyMaterial { key: generate_key().unwrap(), ..key_material(&root_of(9), 9, 3) };
     assert!(Keyring::create(wrong, (&disk, dir.path(), &clock)).is_err());
 }
 
 #[test]
 fn a_node_that_joined_a_recovered_cluster_is_of_its_lineage_before_its_replica_knows() {
     let dir = TempDir::new().unwrap();
-    let clock = Hand::at(NOW) as Arc<dyn Clock>;
-    let (_, register) = member(dir.path(), clock, held(&root_of(9), 9, 3), (9, 3, "a:1"));
-    let older = register.card();
-    let myself = Myself { lineage: 2, ..register.myself };
-    drop(register);
-    let metrics = Metrics::register(&mut Registry::default(), Hand::at(NOW));
+    let clock = ManualClock::at(NOW) as Arc<dyn Clock>;
+    let (_, registry) = member(dir.path(), clock, key_material(&root_of(9), 9, 3), (9, 3, "a:1"));
+    let older = registry.card();
+    let identity = LocalIdentity { lineage: 2, ..registry.identity };
+    drop(registry);
+    let metrics = Metrics::register(&mut Registry::default(), ManualClock::at(NOW));
     let log = LogStore::open(&*Host::machine().disk, &dir.path().join("raft"), metrics.log).unwrap();
-    let register = Register::new(myself, "a:1".to_owned(), Arc::new(State::default()), log);
-    assert_eq!((older.lineage, register.card().lineage), (1, 2));
-    let noted = register.on_disks();
-    assert_eq!(register.judge(&older, &noted), Err(Mismatch::Lineage { expected: 1, actual: 2 }));
-    assert_eq!(register.judge(&register.card(), &noted), Ok(()));
+    let registry = PeerRegistry::new(identity, "a:1".to_owned(), Arc::new(State::default()), log);
+    assert_eq!((older.lineage, registry.card().lineage), (1, 2));
+    let stored = registry.stored_indexes();
+    assert_eq!(registry.check_peer(&older, &stored), Err(Mismatch::Lineage { expected: 1, actual: 2 }));
+    assert_eq!(registry.check_peer(&registry.card(), &stored), Ok(()));
 }

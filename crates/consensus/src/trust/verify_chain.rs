@@ -47,12 +47,12 @@ impl ChainVerifier {
         verify_server_cert_signed_by_trust_anchor(&parsed, &roots, intermediates, now, algorithms)
     }
 
-    fn roots(&self, shown: &[CertificateDer<'_>]) -> Result<RootCertStore, Error> {
+    fn roots(&self, presented: &[CertificateDer<'_>]) -> Result<RootCertStore, Error> {
         let pinned = match &self.trusted {
             Trusted::Roots(roots) => return Ok(roots.clone()),
             Trusted::Pinned(pinned) => pinned,
         };
-        let root = shown.iter().find(|certificate| pinned.contains(&RootId::of(certificate)));
+        let root = presented.iter().find(|certificate| pinned.contains(&RootId::of(certificate)));
         let mut roots = RootCertStore::empty();
         roots.add(root.ok_or(CertificateError::UnknownIssuer)?.clone().into_owned())?;
         Ok(roots)

@@ -21,19 +21,19 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// Long enough for a loaded machine; nothing waits so long when all is well.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The machine's own clock.
-pub(crate) struct Machine(Instant);
+pub(crate) struct SystemClock(Instant);
 
-impl Machine {
+impl SystemClock {
     #[expect(clippy::disallowed_methods, reason = "tests own their clock")]
     pub(crate) fn clock() -> Arc<dyn Clock> {
         Arc::new(Self(Instant::now()))
     }
 }
 
-impl Clock for Machine {
+impl Clock for SystemClock {
     fn mono(&self) -> MonoTime {
         MonoTime::from_micros(self.0.elapsed().as_micros().try_into().unwrap())
     }
@@ -46,24 +46,24 @@ impl Clock for Machine {
 }
 
 /// A clock whose time of day jumps an hour to and fro each time it is looked at.
-pub(crate) struct Jumping {
+pub(crate) struct JumpingClock {
     machine: Arc<dyn Clock>,
-    n_looks: AtomicU64,
+    n_reads: AtomicU64,
 }
 
-impl Jumping {
+impl JumpingClock {
     pub(crate) fn clock() -> Arc<dyn Clock> {
-        Arc::new(Self { machine: Machine::clock(), n_looks: AtomicU64::new(0) })
+        Arc::new(Self { machine: SystemClock::clock(), n_reads: AtomicU64::new(0) })
     }
 }
 
-impl Clock for Jumping {
+impl Clock for JumpingClock {
     fn mono(&self) -> MonoTime {
         self.machine.mono()
     }
 
     fn wall(&self) -> LogTime {
-        let is_back = self.n_looks.fetch_add(1, Ordering::Relaxed) % 2 == 1;
+        let is_back = self.n_reads.fetch_add(1, Ordering::Relaxed) % 2 == 1;
         let away = if is_back { 0 } else { 7_200_000 };
         LogTime::from_millis(self.machine.wall().millis() - 3_600_000 + away)
     }
@@ -102,10 +102,14 @@ pub(crate) struct Running {
 
 impl Running {
     pub(crate) async fn start(settings: Settings, start: Start) -> Result<Self, StartError> {
-        Self::start_by(Machine::clock(), settings, start).await
+        Self::start_with_clock(SystemClock::clock(), settings, start).await
     }
 
-    async fn start_by(clock: Arc<dyn Clock>, settings: Settings, start: Start) -> Result<Self, StartError> {
+    async fn start_with_clock(
+        clock: Arc<dyn Clock>,
+        settings: Settings,
+        start: Start,
+    ) -> Result<Self, StartError> {
         let metrics = Metrics::register(&mut Registry::default(), clock.clone());
         let (replica, runner) = Replica::start(settings, clock.clone(), metrics, start).await?;
         let stop = CancellationToken::new();
@@ -123,7 +127,7 @@ impl Running {
 
     /// Waits until it stops by itself, and says why.
     pub(crate) async fn ended(mut self) -> RunError {
-        let ended = tokio::time::timeout(PATIENCE, self.task.join_next()).await;
+        let ended = tokio::time::timeout(TIMEOUT, self.task.join_next()).await;
         ended.expect("it stops in time").unwrap().unwrap().unwrap_err()
     }
 
@@ -147,27 +151,31 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Founds a cluster and has others join until all vote.
     pub(crate) async fn of(size: usize, policy: SnapshotPolicy) -> Self {
-        Self::by(Machine::clock, size, policy).await
+        Self::with_clock(SystemClock::clock, size, policy).await
     }
 
     /// The same, with clocks of another kind.
-    pub(crate) async fn by(clock: fn() -> Arc<dyn Clock>, size: usize, policy: SnapshotPolicy) -> Self {
-        Self { policy, clock, ..Self::nobody() }.grown_to(size).await
+    pub(crate) async fn with_clock(
+        clock: fn() -> Arc<dyn Clock>,
+        size: usize,
+        policy: SnapshotPolicy,
+    ) -> Self {
+        Self { policy, clock, ..Self::empty() }.grown_to(size).await
     }
 
     /// The same, with leases of another length.
     pub(crate) async fn with_bound(bound: RevocationBound, size: usize) -> Self {
-        Self { bound, ..Self::nobody() }.grown_to(size).await
+        Self { bound, ..Self::empty() }.grown_to(size).await
     }
 
-    fn nobody() -> Self {
+    fn empty() -> Self {
         Self {
             dirs: Vec::new(),
             nodes: Vec::new(),
             addresses: Vec::new(),
             policy: SnapshotPolicy::default(),
             bound: RevocationBound::DEFAULT,
-            clock: Machine::clock,
+            clock: SystemClock::clock,
         }
     }
 
@@ -189,11 +197,11 @@ impl Cluster {
             Some(_) => Start::Join(token(self.running().next().unwrap()).await),
         };
         let settings = self.settings(dir.path());
-        let node = Running::start_by((self.clock)(), settings, start).await.unwrap();
+        let node = Running::start_with_clock((self.clock)(), settings, start).await.unwrap();
         self.addresses.push(node.replica.address().to_owned());
         self.dirs.push(dir);
         self.nodes.push(Some(node));
-        seat_all(self.running().next().unwrap()).await;
+        make_all_voters(self.running().next().unwrap()).await;
         let size = self.nodes.len();
         for node in self.running() {
             wait(node, "all nodes vote", |status| {
@@ -233,18 +241,18 @@ impl Cluster {
 
     /// Starts a stopped node on its old directory and another address.
     pub(crate) async fn restart_on(&mut self, at: usize, listen: SocketAddr) {
-        self.restart_looking(at, listen, &[]).await;
+        self.restart_with_seeds(at, listen, &[]).await;
     }
 
     /// The same, and it looks for others here as well.
-    pub(crate) async fn restart_looking(&mut self, at: usize, listen: SocketAddr, seeds: &[String]) {
+    pub(crate) async fn restart_with_seeds(&mut self, at: usize, listen: SocketAddr, seeds: &[String]) {
         let settings = Settings { listen, seeds: seeds.to_vec(), ..self.settings(self.dirs[at].path()) };
         self.nodes[at] = Some(Running::start(settings, Start::Resume).await.unwrap());
     }
 
     /// Waits until all running nodes have applied the same, and compares their states.
-    pub(crate) async fn agree(&self) {
-        let same = tokio::time::timeout(PATIENCE, async {
+    pub(crate) async fn assert_replicas_agree(&self) {
+        let same = tokio::time::timeout(TIMEOUT, async {
             loop {
                 let furthest = self.running().map(|node| node.status().committed).max().unwrap();
                 for node in self.running() {
@@ -266,20 +274,20 @@ impl Cluster {
 }
 
 /// Gives every member a seat, whatever the autopilot thinks of their number.
-async fn seat_all(node: &Replica) {
+async fn make_all_voters(node: &Replica) {
     change(node, |table| Change::Seat { voters: table.iter().map(|(id, _)| id).collect() }).await;
 }
 
 /// Changes the node table as an operator would, and retries while the table's revision moves.
 pub(crate) async fn change(node: &Replica, change: impl Fn(&Membership) -> Change) {
     loop {
-        node.read_barrier(PATIENCE).await.unwrap();
+        node.read_barrier(TIMEOUT).await.unwrap();
         let order = {
             let (table, by) =
                 (node.state().membership.read(), By { actor: "a test".to_owned(), reason: None });
             membership::Command::Change(Order { expected: table.revision(), by, change: change(&table) })
         };
-        let outcome = node.propose_within(Command::Membership(order), PATIENCE).await.unwrap();
+        let outcome = node.propose_within(Command::Membership(order), TIMEOUT).await.unwrap();
         if outcome == Outcome::Membership(membership::Outcome::Done) {
             return;
         }
@@ -291,7 +299,7 @@ pub(crate) async fn remove(node: &Replica, gone: NodeId) {
     carry_out(node, &Ask::Drain(gone, None)).await;
     let boot = node.state().membership.read().get(gone).unwrap().boot;
     let drained = membership::Command::Report { node: gone, boot, report: Report::Drained };
-    node.propose_within(Command::Membership(drained), PATIENCE).await.unwrap();
+    node.propose_within(Command::Membership(drained), TIMEOUT).await.unwrap();
     carry_out(node, &Ask::Remove(gone)).await;
     wait(node, "the node has left", |status| !ids(status).contains(&gone)).await;
 }
@@ -299,16 +307,16 @@ pub(crate) async fn remove(node: &Replica, gone: NodeId) {
 /// Does what is asked for, once its plan refuses nothing.
 async fn carry_out(node: &Replica, ask: &Ask) {
     let mut refused = Vec::new();
-    let done = tokio::time::timeout(PATIENCE, async {
+    let done = tokio::time::timeout(TIMEOUT, async {
         loop {
-            let sight = node.sight(PATIENCE).await.unwrap();
-            node.read_barrier(PATIENCE).await.unwrap();
-            let plan = Plan::of(&node.state().membership.read(), &sight, ask).unwrap();
+            let view = node.leader_view(TIMEOUT).await.unwrap();
+            node.read_barrier(TIMEOUT).await.unwrap();
+            let plan = Plan::of(&node.state().membership.read(), &view, ask).unwrap();
             refused = plan.refusals().map(str::to_owned).collect();
             let by = By { actor: "a test".to_owned(), reason: None };
             let order = plan.order(by).filter(|_| refused.is_empty());
             let Some(order) = order.map(membership::Command::Change) else { continue };
-            let outcome = node.propose_within(Command::Membership(order), PATIENCE).await.unwrap();
+            let outcome = node.propose_within(Command::Membership(order), TIMEOUT).await.unwrap();
             if outcome == Outcome::Membership(membership::Outcome::Done) {
                 return;
             }
@@ -320,7 +328,7 @@ async fn carry_out(node: &Replica, ask: &Ask) {
 pub(crate) async fn applied(node: &Replica, index: u64) {
     let mut applied = node.applied();
     let reached = applied.wait_for(|applied| *applied >= index);
-    tokio::time::timeout(PATIENCE, reached).await.expect("the node applies in time").unwrap();
+    tokio::time::timeout(TIMEOUT, reached).await.expect("the node applies in time").unwrap();
 }
 
 /// Waits until a node's view of the cluster is as described.
@@ -328,9 +336,9 @@ pub(crate) async fn wait(node: &Replica, what: &str, wanted: impl Fn(&Status) ->
     assert!(eventually(|| wanted(&node.status())).await, "{what}: {:?}", node.status());
 }
 
-/// Polls `condition`, and returns whether it held within [`PATIENCE`].
+/// Polls `condition`, and returns whether it held within [`TIMEOUT`].
 pub(crate) async fn eventually(mut condition: impl FnMut() -> bool) -> bool {
-    let reached = tokio::time::timeout(PATIENCE, async {
+    let reached = tokio::time::timeout(TIMEOUT, async {
         while !condition() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -348,7 +356,7 @@ pub(crate) async fn transfer(node: &Replica, to: Option<NodeId>) -> Result<NodeI
             }
         }
     };
-    tokio::time::timeout(PATIENCE, decided).await.expect("a node leads")
+    tokio::time::timeout(TIMEOUT, decided).await.expect("a node leads")
 }
 
 /// A token that lets one node in.
@@ -374,7 +382,7 @@ pub(crate) fn once(user: u64) -> Command {
 }
 
 pub(crate) async fn create(node: &Replica, user: u64) -> Result<(), ProposeError> {
-    let outcome = node.propose_within(once(user), PATIENCE).await?;
+    let outcome = node.propose_within(once(user), TIMEOUT).await?;
     let stored = matches!(outcome, Outcome::Ledger(quorate_ledger::Outcome::BudgetStored { .. }));
     assert!(stored, "budget of user {user}: {outcome:?}");
     Ok(())

@@ -1,7 +1,7 @@
 //! Who belongs to a cluster, and who is refused.
 
 use crate::harness::{
-    Cluster, PATIENCE, Running, create, eventually, ids, remove, settings, token, transfer, wait,
+    Cluster, Running, TIMEOUT, create, eventually, ids, remove, settings, token, transfer, wait,
 };
 use quorate_consensus::{
     Refusal, Replica, Role, RunError, Settings, SnapshotPolicy, Start, StartError, StoreError,
@@ -27,7 +27,7 @@ fn not_admitted(refused: Option<StartError>) -> Rejection {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_token_that_is_used_up_withdrawn_or_guessed_lets_nobody_in() {
+async fn a_used_withdrawn_or_guessed_token_admits_no_node() {
     let dirs = [0; 3].map(|_| TempDir::new().unwrap());
     let node = founder(&dirs[0]).await;
     let token = token(&node.replica).await;
@@ -86,7 +86,7 @@ async fn the_authority_is_replaced_under_writes_and_none_fails() {
             user += 1;
         }
     }
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
     // Who was away comes back with what it was given, and whoever joins knows the new root.
     cluster.stop(2).await;
     cluster.restart(2).await;
@@ -121,9 +121,9 @@ async fn nodes_join_while_the_authority_is_replaced_and_waits_for_a_dead_node() 
 }
 
 /// Waits until what a node has applied is as described.
-async fn until(node: &Replica, what: &str, is_so: impl Fn(&Replica) -> bool) {
+async fn until(node: &Replica, what: &str, condition: impl Fn(&Replica) -> bool) {
     let mut applied = node.applied();
-    let seen = tokio::time::timeout(PATIENCE, applied.wait_for(|_| is_so(node))).await;
+    let seen = tokio::time::timeout(TIMEOUT, applied.wait_for(|_| condition(node))).await;
     assert!(seen.is_ok(), "{what}");
 }
 
@@ -136,7 +136,7 @@ fn is_rotating(node: &Replica) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn certificates_that_last_for_seconds_are_renewed_and_nobody_notices() {
+async fn short_lived_certificates_are_renewed_without_failed_writes() {
     let dirs = [0; 2].map(|_| TempDir::new().unwrap());
     let short = |dir: &TempDir| Settings { certificates: Span::from_millis(6_000), ..settings(dir.path()) };
     let first = Running::start(short(&dirs[0]), Start::Found).await.unwrap();
@@ -157,7 +157,7 @@ async fn certificates_that_last_for_seconds_are_renewed_and_nobody_notices() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_whose_certificate_has_run_out_comes_back_by_its_key_and_any_token() {
+async fn a_member_with_an_expired_certificate_rejoins_with_its_key_and_any_token() {
     let dirs = [0; 2].map(|_| TempDir::new().unwrap());
     let short = Settings { certificates: Span::from_millis(6_000), ..settings(dirs[0].path()) };
     let first = Running::start(short, Start::Found).await.unwrap();
@@ -179,7 +179,7 @@ async fn a_member_whose_certificate_has_run_out_comes_back_by_its_key_and_any_to
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cluster_of_one_whose_certificate_has_run_out_goes_on_at_another_address_with_its_first_token() {
+async fn a_single_node_with_an_expired_certificate_resumes_at_another_address() {
     let dir = TempDir::new().unwrap();
     let short = || Settings { certificates: Span::from_millis(2_000), ..settings(dir.path()) };
     let node = Running::start(short(), Start::Found).await.unwrap();
@@ -194,7 +194,7 @@ async fn a_cluster_of_one_whose_certificate_has_run_out_goes_on_at_another_addre
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_whose_directory_was_moved_gives_no_vote_before_most_others_know() {
+async fn a_moved_node_does_not_vote_until_a_majority_records_its_start() {
     let mut cluster = Cluster::of(3, SnapshotPolicy::default()).await;
     for node in [2, 1, 0] {
         cluster.stop(node).await;
@@ -212,13 +212,13 @@ async fn a_node_whose_directory_was_moved_gives_no_vote_before_most_others_know(
     let elected = elected.await.is_ok();
     assert!(!elected && !moved.replica.status().takes_part, "{:?}", alone.status());
     cluster.restart(1).await;
-    tokio::time::timeout(PATIENCE, moved.replica.takes_part()).await.expect("the others know");
+    tokio::time::timeout(TIMEOUT, moved.replica.takes_part()).await.expect("the others know");
     create(&moved.replica, 1).await.unwrap();
     moved.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_is_started_at_the_address_of_another_ends_and_one_with_its_name_goes_on() {
+async fn a_taken_address_stops_a_member_but_a_taken_name_does_not() {
     let mut cluster = Cluster::of(3, SnapshotPolicy::default()).await;
     let (other, listen) = (cluster.node(0).node(), cluster.node(2).address().parse().unwrap());
     let taken = cluster.node(0).address().to_owned();
@@ -233,8 +233,8 @@ async fn a_member_that_is_started_at_the_address_of_another_ends_and_one_with_it
     goes_on.stop().await;
     let moved = Settings { advertise: Some(taken), ..own() };
     let ended = Running::start(moved, Start::Resume).await.unwrap().ended().await;
-    let is_told = matches!(&ended, RunError::Misnamed(Rejection::AddressTaken(node)) if *node == other);
-    assert!(is_told, "{ended:?}");
+    let is_expected = matches!(&ended, RunError::Misnamed(Rejection::AddressTaken(node)) if *node == other);
+    assert!(is_expected, "{ended:?}");
     cluster.restart(2).await;
     create(cluster.node(2), 1).await.unwrap();
 }
@@ -249,10 +249,12 @@ async fn a_copy_of_a_directory_is_refused_and_the_node_goes_on() {
     create(cluster.node(2), 1).await.unwrap();
     wait_for_start(cluster.node(0), cluster.node(2).node(), 2).await;
     let clone = Running::start(settings(copy.path()), Start::Resume).await.unwrap();
-    let RunError::Expelled(Refusal::Card(told)) = clone.ended().await else { unreachable!("it is refused") };
-    assert!(matches!(told, Mismatch::Cloned(_) | Mismatch::RolledBack(_)), "{told:?}");
+    let RunError::Expelled(Refusal::Card(mismatch)) = clone.ended().await else {
+        unreachable!("it is refused")
+    };
+    assert!(matches!(mismatch, Mismatch::Cloned(_) | Mismatch::RolledBack(_)), "{mismatch:?}");
     create(cluster.node(2), 2).await.unwrap();
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -266,12 +268,14 @@ async fn a_copy_that_finds_the_cluster_only_by_a_seed_is_refused_as_well() {
     copy_dir(cluster.dirs[2].path(), copy.path());
     cluster.restart_on(0, anywhere).await;
     let seeds = vec![cluster.node(0).address().to_owned()];
-    cluster.restart_looking(1, anywhere, &seeds).await;
-    cluster.restart_looking(2, anywhere, &seeds).await;
+    cluster.restart_with_seeds(1, anywhere, &seeds).await;
+    cluster.restart_with_seeds(2, anywhere, &seeds).await;
     wait_for_start(cluster.node(0), original, 2).await;
     let clone = Running::start(Settings { seeds, ..settings(copy.path()) }, Start::Resume).await.unwrap();
-    let RunError::Expelled(Refusal::Card(told)) = clone.ended().await else { unreachable!("it is refused") };
-    assert!(matches!(told, Mismatch::Cloned(_) | Mismatch::RolledBack(_)), "{told:?}");
+    let RunError::Expelled(Refusal::Card(mismatch)) = clone.ended().await else {
+        unreachable!("it is refused")
+    };
+    assert!(matches!(mismatch, Mismatch::Cloned(_) | Mismatch::RolledBack(_)), "{mismatch:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -282,10 +286,12 @@ async fn a_copy_of_a_node_that_runs_and_leads_by_now_is_refused_by_it() {
     copy_dir(cluster.dirs[at].path(), copy.path());
     assert_eq!(transfer(cluster.node(at), Some(original)).await, Ok(original));
     let clone = Running::start(settings(copy.path()), Start::Resume).await.unwrap();
-    let RunError::Expelled(Refusal::Card(told)) = clone.ended().await else { unreachable!("it is refused") };
-    assert_eq!(told, Mismatch::Cloned(original));
+    let RunError::Expelled(Refusal::Card(mismatch)) = clone.ended().await else {
+        unreachable!("it is refused")
+    };
+    assert_eq!(mismatch, Mismatch::Cloned(original));
     create(cluster.node(at), 1).await.unwrap();
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -301,8 +307,10 @@ async fn an_old_copy_that_was_put_back_is_refused() {
         cluster.stop(2).await;
     }
     let old = Running::start(settings(copy.path()), Start::Resume).await.unwrap();
-    let RunError::Expelled(Refusal::Card(told)) = old.ended().await else { unreachable!("it is refused") };
-    assert!(matches!(told, Mismatch::RolledBack(_)), "{told:?}");
+    let RunError::Expelled(Refusal::Card(mismatch)) = old.ended().await else {
+        unreachable!("it is refused")
+    };
+    assert!(matches!(mismatch, Mismatch::RolledBack(_)), "{mismatch:?}");
 }
 
 /// Waits until a node knows that another one was started so often.
@@ -344,8 +352,9 @@ async fn a_removed_node_leaves_and_its_id_is_not_given_again() {
     let id = cluster.node(gone).node();
     remove(cluster.node(leader), id).await;
     let ended = cluster.nodes[gone].take().unwrap().ended().await;
-    let is_told = matches!(ended, RunError::Expelled(Refusal::Card(Mismatch::Removed(node))) if node == id);
-    assert!(is_told, "{ended:?}");
+    let is_expected =
+        matches!(ended, RunError::Expelled(Refusal::Card(Mismatch::Removed(node))) if node == id);
+    assert!(is_expected, "{ended:?}");
     assert!(!ids(&cluster.node(leader).status()).contains(&id));
 
     let dir = TempDir::new().unwrap();
@@ -356,7 +365,7 @@ async fn a_removed_node_leaves_and_its_id_is_not_given_again() {
         status.peers.iter().filter(|peer| peer.votes).count() == 3
     })
     .await;
-    newcomer.replica.read_barrier(PATIENCE).await.unwrap();
+    newcomer.replica.read_barrier(TIMEOUT).await.unwrap();
     newcomer.stop().await;
 }
 

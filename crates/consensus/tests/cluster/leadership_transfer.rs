@@ -9,20 +9,20 @@ use quorate_membership::{Change, Objection};
 async fn leadership_goes_to_the_node_that_is_named_from_wherever_it_is_asked_for() {
     let cluster = Cluster::of(3, SnapshotPolicy::default()).await;
     for at in [0, 1, 2, 0] {
-        let heir = cluster.node(at).node();
+        let target = cluster.node(at).node();
         for asked in cluster.running() {
             wait(asked, "a leader is known", |status| status.leader.is_some()).await;
         }
-        let leader = transfer(cluster.node((at + 1) % 3), Some(heir)).await;
-        assert_eq!(leader, Ok(heir));
+        let leader = transfer(cluster.node((at + 1) % 3), Some(target)).await;
+        assert_eq!(leader, Ok(target));
         for node in cluster.running() {
-            wait(node, "all follow it", |status| status.leader == Some(heir)).await;
+            wait(node, "all follow it", |status| status.leader == Some(target)).await;
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_to_drain_leaves_the_lead_and_gets_it_from_nobody() {
+async fn a_draining_leader_steps_down_and_cannot_be_made_leader() {
     let cluster = Cluster::of(3, SnapshotPolicy::default()).await;
     let first = cluster.node(cluster.leader().await).node();
     change(cluster.node(0), |_| Change::Drain { node: first, within: None }).await;

@@ -1,6 +1,6 @@
 //! Who is fresh, and when what one node withdrew is withdrawn on all.
 
-use crate::harness::{Cluster, Jumping, PATIENCE, Running, create, eventually, remove};
+use crate::harness::{Cluster, JumpingClock, Running, TIMEOUT, create, eventually, remove};
 use quorate_consensus::{Replica, SnapshotPolicy};
 use quorate_domain::{Clock, Span};
 use quorate_lease::{RevocationBound, Standing};
@@ -17,35 +17,35 @@ async fn all_fresh(cluster: &Cluster) {
 }
 
 /// Changes something and waits until all know; says how that came about, and how long it took.
-async fn withdraw(node: &Running) -> (Standing, Duration) {
+async fn write_and_wait(node: &Running) -> (Standing, Duration) {
     create(&node.replica, node.replica.node().get()).await.unwrap();
     let committed = node.clock.mono();
-    node.replica.read_barrier(PATIENCE).await.unwrap();
-    let standing = node.replica.everywhere(committed).await;
-    (standing, node.clock.mono().since(committed))
+    node.replica.read_barrier(TIMEOUT).await.unwrap();
+    let status = node.replica.revocation_barrier(committed).await;
+    (status, node.clock.mono().since(committed))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "campaign: a slow machine misses lease renewals"]
-async fn leases_are_kept_whatever_the_time_of_day_and_a_withdrawal_waits_for_none_of_them() {
-    let cluster = Cluster::by(Jumping::clock, 3, SnapshotPolicy::default()).await;
+async fn leases_survive_clock_jumps_and_the_barrier_waits_for_none() {
+    let cluster = Cluster::with_clock(JumpingClock::clock, 3, SnapshotPolicy::default()).await;
     all_fresh(&cluster).await;
-    let begun = cluster.nodes[0].as_ref().unwrap().clock.mono();
-    while cluster.nodes[0].as_ref().unwrap().clock.mono().since(begun) < Duration::from_secs(5) {
+    let started = cluster.nodes[0].as_ref().unwrap().clock.mono();
+    while cluster.nodes[0].as_ref().unwrap().clock.mono().since(started) < Duration::from_secs(5) {
         for node in cluster.nodes.iter().flatten() {
             assert!(is_fresh(&node.replica, &*node.clock), "node {}", node.replica.node());
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     for node in cluster.nodes.iter().flatten() {
-        let (standing, _) = withdraw(node).await;
-        assert_eq!(standing, Standing::Acknowledged);
+        let (status, _) = write_and_wait(node).await;
+        assert_eq!(status, Standing::Acknowledged);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "campaign: an election must finish within one lease"]
-async fn a_node_that_is_cut_off_is_fresh_no_more_when_a_withdrawal_returns_not_even_the_old_leader() {
+async fn a_partitioned_leader_holds_no_lease_when_the_barrier_returns() {
     let mut cluster = Cluster::of(3, SnapshotPolicy::default()).await;
     all_fresh(&cluster).await;
     let leader = cluster.leader().await;
@@ -53,9 +53,9 @@ async fn a_node_that_is_cut_off_is_fresh_no_more_when_a_withdrawal_returns_not_e
     let clock = running.clock.clone();
     let old = running.cut_off();
     let others = cluster.nodes.iter().flatten().next().unwrap();
-    let (standing, took) = withdraw(others).await;
+    let (status, took) = write_and_wait(others).await;
     assert!(!is_fresh(&old, &*clock), "G3: the old leader is fresh after a withdrawal returned");
-    assert_eq!(standing, Standing::WaitedOut(BTreeSet::from([old.node()])));
+    assert_eq!(status, Standing::WaitedOut(BTreeSet::from([old.node()])));
     assert!(took >= Duration::from(RevocationBound::DEFAULT.span()), "{took:?}");
     for node in cluster.nodes.iter().flatten() {
         assert!(is_fresh(&node.replica, &*node.clock), "one election must not end a lease");
@@ -63,7 +63,7 @@ async fn a_node_that_is_cut_off_is_fresh_no_more_when_a_withdrawal_returns_not_e
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_was_removed_is_waited_for_like_one_that_is_cut_off() {
+async fn the_barrier_waits_out_the_lease_of_a_removed_node() {
     let mut cluster = Cluster::of(3, SnapshotPolicy::default()).await;
     all_fresh(&cluster).await;
     let leader = cluster.leader().await;
@@ -72,13 +72,13 @@ async fn a_node_that_was_removed_is_waited_for_like_one_that_is_cut_off() {
     let clock = running.clock.clone();
     let removed = running.cut_off();
     remove(cluster.node(leader), removed.node()).await;
-    let (standing, _) = withdraw(cluster.nodes[leader].as_ref().unwrap()).await;
-    assert_eq!(standing, Standing::WaitedOut(BTreeSet::from([removed.node()])));
+    let (status, _) = write_and_wait(cluster.nodes[leader].as_ref().unwrap()).await;
+    assert_eq!(status, Standing::WaitedOut(BTreeSet::from([removed.node()])));
     assert!(!is_fresh(&removed, &*clock), "G3: a removed node is fresh after a withdrawal returned");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_was_removed_is_waited_for_also_by_one_that_has_started_anew_since() {
+async fn the_barrier_waits_for_a_removed_node_even_after_a_restart() {
     // Long enough for a start on a busy machine.
     let bound = RevocationBound::new(Span::from_millis(8_000)).unwrap();
     let mut cluster = Cluster::with_bound(bound, 3).await;
@@ -91,7 +91,7 @@ async fn a_node_that_was_removed_is_waited_for_also_by_one_that_has_started_anew
     remove(cluster.node(leader), removed.node()).await;
     cluster.stop(other).await;
     cluster.restart(other).await;
-    let (standing, _) = withdraw(cluster.nodes[other].as_ref().unwrap()).await;
+    let (status, _) = write_and_wait(cluster.nodes[other].as_ref().unwrap()).await;
     assert!(!is_fresh(&removed, &*clock), "G3: a removed node is fresh after a withdrawal returned");
-    assert_eq!(standing, Standing::WaitedOut(BTreeSet::from([removed.node()])));
+    assert_eq!(status, Standing::WaitedOut(BTreeSet::from([removed.node()])));
 }

@@ -30,18 +30,18 @@ async fn a_replica_that_differs_from_most_others_stops_and_is_right_again_after_
 
     cluster.restart(wrong).await;
     applied(cluster.node(wrong), cluster.node(leader).status().committed).await;
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
     for node in cluster.running() {
         wait(node, "I9: all are equal again", |status| status.differs_from.is_empty()).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_two_replicas_that_differ_each_says_so_and_both_go_on() {
+async fn two_differing_replicas_both_report_it_and_keep_running() {
     let cluster = Cluster::of(2, SnapshotPolicy::default()).await;
     let leader = cluster.leader().await;
     create(cluster.node(leader), 1).await.unwrap();
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
     let applied = cluster.node(0).status().applied;
     for at in [0, 1] {
         let (node, other) = (cluster.node(at), cluster.node(1 - at).node());

@@ -1,6 +1,6 @@
 //! What is there again after a restart, and how a node that was away catches up.
 
-use crate::harness::{Cluster, PATIENCE, Running, applied, count, create, once, settings, wait};
+use crate::harness::{Cluster, Running, TIMEOUT, applied, count, create, once, settings, wait};
 use quorate_consensus::{Replica, SnapshotPolicy, Start};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
@@ -25,7 +25,7 @@ async fn everything_acknowledged_is_there_after_restarts_with_and_without_a_snap
         let hash = node.replica.state().hash();
         node.stop().await;
         node = Running::start(settings(), Start::Found).await.unwrap();
-        node.replica.read_barrier(PATIENCE).await.unwrap();
+        node.replica.read_barrier(TIMEOUT).await.unwrap();
         assert_eq!(count(&node.replica), usize::try_from(written).unwrap());
         assert_eq!(node.replica.cluster(), cluster);
         assert!(node.replica.state().hash().applied >= hash.applied);
@@ -72,7 +72,7 @@ async fn a_node_that_was_away_past_the_purge_is_brought_back_by_a_snapshot() {
     applied(cluster.node(away), index).await;
     wait(cluster.node(away), "a snapshot was installed", |status| status.snapshot.is_some()).await;
     assert_eq!(count(cluster.node(away)), 4_101);
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -88,10 +88,10 @@ async fn all_nodes_stopped_and_started_again_remember_what_was_acknowledged() {
         cluster.restart(at).await;
     }
     for node in cluster.running() {
-        node.read_barrier(PATIENCE).await.unwrap();
+        node.read_barrier(TIMEOUT).await.unwrap();
         assert_eq!(count(node), 50);
     }
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -110,7 +110,7 @@ async fn a_node_that_comes_back_at_another_address_is_found_again() {
         .await;
     }
     create(cluster.node(moved), 2).await.unwrap();
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 }
 
 const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
@@ -125,7 +125,7 @@ async fn all_are_found(cluster: &Cluster) {
             .await;
         }
     }
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -155,14 +155,14 @@ async fn nodes_that_have_all_moved_find_each_other_by_one_seed() {
     cluster.restart_on(0, ANYWHERE).await;
     let seeds = [cluster.node(0).address().to_owned()];
     for at in 1..3 {
-        cluster.restart_looking(at, ANYWHERE, &seeds).await;
+        cluster.restart_with_seeds(at, ANYWHERE, &seeds).await;
     }
     create(cluster.node(2), 1).await.unwrap();
     all_are_found(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn two_that_moved_at_the_same_time_hear_of_each_other_from_those_who_stayed() {
+async fn two_moved_nodes_learn_each_others_address_from_the_others() {
     let mut cluster = Cluster::of(4, SnapshotPolicy::default()).await;
     for at in [0, 3] {
         cluster.stop(at).await;

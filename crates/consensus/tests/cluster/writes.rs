@@ -1,6 +1,6 @@
 //! Writes and reads on any node, also while the leader goes.
 
-use crate::harness::{Cluster, PATIENCE, Running, count, create, settings, transfer, wait};
+use crate::harness::{Cluster, Running, TIMEOUT, count, create, settings, transfer, wait};
 use quorate_consensus::{ProposeError, Role, SnapshotPolicy, Start};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -12,21 +12,21 @@ async fn one_node_is_a_cluster() {
     let node = Running::start(settings(dir.path()), Start::Found).await.unwrap();
     create(&node.replica, 1).await.unwrap();
     assert_eq!(count(&node.replica), 1);
-    node.replica.read_barrier(PATIENCE).await.unwrap();
+    node.replica.read_barrier(TIMEOUT).await.unwrap();
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_written_through_one_node_is_read_on_every_other() {
+async fn a_write_through_one_node_is_readable_on_every_other() {
     let cluster = Cluster::of(3, SnapshotPolicy::default()).await;
     for (user, node) in (0..).zip(cluster.running()) {
         create(node, user).await.unwrap();
         for reader in cluster.running() {
-            reader.read_barrier(PATIENCE).await.unwrap();
+            reader.read_barrier(TIMEOUT).await.unwrap();
             assert_eq!(count(reader), usize::try_from(user).unwrap() + 1);
         }
     }
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 }
 
 /// Writes from all nodes at once; returns how many were made.
@@ -57,7 +57,7 @@ async fn every_write_happens_once_while_leadership_moves() {
     }
     writers.join_all().await;
     assert_eq!(count(cluster.node(cluster.leader().await)), 960);
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -73,7 +73,7 @@ async fn every_write_happens_once_when_the_leader_falls_silent() {
     let leader = cluster.node(cluster.leader().await);
     assert_ne!(leader.node(), old.node());
     assert_eq!(count(leader), 960);
-    cluster.agree().await;
+    cluster.assert_replicas_agree().await;
 
     // The old leader cannot confirm anything any more, and says so.
     let read = old.read_barrier(Duration::from_secs(2)).await;
@@ -82,7 +82,7 @@ async fn every_write_happens_once_when_the_leader_falls_silent() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn without_a_majority_nothing_is_written_and_the_caller_is_told() {
+async fn without_a_majority_writes_and_reads_fail() {
     let mut cluster = Cluster::of(3, SnapshotPolicy::default()).await;
     let leader = cluster.leader().await;
     for at in (0..3).filter(|at| *at != leader) {

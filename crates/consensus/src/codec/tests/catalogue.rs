@@ -44,7 +44,7 @@ fn command(actor: Actor, change: Change) -> Command {
 }
 
 /// One object of each kind, and keys in each state: 17 is active, 18 is rotating, 19 is revoked.
-pub(super) fn furnish() -> Command {
+pub(super) fn populate() -> Command {
     let (expected, first, second) = (Expected::Any, digest("the text of a key"), digest("its next text"));
     let create = |id| {
         let (id, spec) = (KeyId::new(id), key_spec());

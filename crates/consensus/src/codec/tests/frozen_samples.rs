@@ -1,6 +1,6 @@
 //! Frozen samples: files that are added and never edited.
 
-use super::reference_decoder::Met;
+use super::reference_decoder::VariantCoverage;
 use crate::codec::{Kind, decode, encode, open};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 pub(super) struct Samples {
     names: BTreeSet<String>,
     written: Vec<PathBuf>,
-    met: Met,
+    coverage: VariantCoverage,
 }
 
 impl Samples {
@@ -35,7 +35,7 @@ impl Samples {
         let frozen = self.bytes(name, fresh);
         let value: T = decode(kind, &frozen).unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!(encode(kind, &value), frozen, "{name} is written as it always was");
-        let read: T = self.met.read(open(kind, &frozen).unwrap()).unwrap();
+        let read: T = self.coverage.read(open(kind, &frozen).unwrap()).unwrap();
         assert_eq!(read, value, "{name} is read the same without the library");
         assert!(self.names.insert(name.to_owned()), "two samples are called {name}");
         value
@@ -43,7 +43,7 @@ impl Samples {
 
     /// Every variant that a sample could hold is in one, and every file was compared.
     pub(super) fn check_that_none_is_missing(&self) {
-        let missing = self.met.missing();
+        let missing = self.coverage.missing();
         assert!(missing.is_empty(), "no frozen sample holds {missing:?}: add one (docs/adr/0004-codec.md)");
         let written = &self.written;
         assert!(written.is_empty(), "these were not there: look at them and commit them: {written:?}");
@@ -66,8 +66,8 @@ impl Samples {
 }
 
 /// All frozen samples whose names begin with one of these, in their envelopes.
-pub(crate) fn frozen(beginnings: &[&str]) -> Vec<Vec<u8>> {
-    let is_meant = |name: &String| beginnings.iter().any(|beginning| name.starts_with(beginning));
+pub(crate) fn frozen(prefixes: &[&str]) -> Vec<Vec<u8>> {
+    let is_meant = |name: &String| prefixes.iter().any(|beginning| name.starts_with(beginning));
     let read = |name: String| Samples::default().bytes(&name, || unreachable!("{name} was in the directory"));
     names().into_iter().filter(is_meant).map(read).collect()
 }

@@ -14,20 +14,20 @@ type Enum = (&'static str, &'static [&'static str]);
 
 /// Which variants were met of every enum that was met at all.
 #[derive(Debug, Default)]
-pub(super) struct Met(BTreeMap<Enum, BTreeSet<usize>>);
+pub(super) struct VariantCoverage(BTreeMap<Enum, BTreeSet<usize>>);
 
-impl Met {
+impl VariantCoverage {
     /// Reads a value that takes all of `bytes`.
     pub(super) fn read<T: DeserializeOwned>(&mut self, bytes: &[u8]) -> Result<T, Error> {
-        let mut reader = Reader { bytes, met: self };
+        let mut reader = Reader { bytes, coverage: self };
         let value = T::deserialize(&mut reader)?;
         if reader.bytes.is_empty() { Ok(value) } else { Err(Error::custom("bytes are left over")) }
     }
 
     /// Variants that stand in no sample.
     pub(super) fn missing(&self) -> Vec<String> {
-        let missing_of = |((name, variants), met): (&Enum, &BTreeSet<usize>)| {
-            let missing = (0..variants.len()).filter(|at| !met.contains(at));
+        let missing_of = |((name, variants), coverage): (&Enum, &BTreeSet<usize>)| {
+            let missing = (0..variants.len()).filter(|at| !coverage.contains(at));
             missing.map(|at| format!("{name}::{}", variants[at])).collect::<Vec<_>>()
         };
         self.0.iter().flat_map(missing_of).collect()
@@ -36,7 +36,7 @@ impl Met {
 
 struct Reader<'a> {
     bytes: &'a [u8],
-    met: &'a mut Met,
+    coverage: &'a mut VariantCoverage,
 }
 
 impl Reader<'_> {
@@ -191,7 +191,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'_> {
     ) -> Result<V::Value, Error> {
         let variant = u32::from_le_bytes(self.take()?);
         let at = usize::try_from(variant).map_err(Error::custom)?;
-        self.met.0.entry((name, variants)).or_default().insert(at);
+        self.coverage.0.entry((name, variants)).or_default().insert(at);
         visitor.visit_enum(Variant { reader: self, variant })
     }
 }
@@ -266,12 +266,12 @@ impl<'de> VariantAccess<'de> for Variant<'_, '_> {
 #[test]
 fn a_variant_that_no_sample_holds_is_named() {
     use quorate_ledger::{Expected, Urgency};
-    let mut met = Met::default();
-    assert!(met.read::<Vec<Expected>>(&[1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0]).is_ok());
-    assert!(met.read::<Urgency>(&[2, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0]).is_ok());
+    let mut coverage = VariantCoverage::default();
+    assert!(coverage.read::<Vec<Expected>>(&[1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0]).is_ok());
+    assert!(coverage.read::<Urgency>(&[2, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0]).is_ok());
     assert_eq!(
-        met.missing(),
+        coverage.missing(),
         ["Expected::absent", "Expected::revision", "Urgency::CanWait", "Urgency::Proof"]
     );
-    assert!(met.read::<u16>(&[1]).is_err() && met.read::<u16>(&[1, 0, 0]).is_err());
+    assert!(coverage.read::<u16>(&[1]).is_err() && coverage.read::<u16>(&[1, 0, 0]).is_err());
 }

@@ -4,7 +4,7 @@ use super::frozen_samples::Samples;
 use super::{catalogue, idempotency, ledger, membership};
 use crate::codec::{Kind, encode};
 use crate::command::{Command, OpId, Proposal};
-use crate::state_machine::{Fingerprint, Frozen, State};
+use crate::state_machine::{Fingerprint, SnapshotState, State};
 use crate::{Batch, raft};
 use bytes::Bytes;
 use quorate_catalog::KeyState;
@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 /// What is read is known by what it shows: how it came to be may change, its bytes may not.
 pub(super) fn check(samples: &mut Samples) {
-    let frozen: Frozen = samples.read("v1_state", Kind::State, || small().freeze().1.encode());
+    let frozen: SnapshotState = samples.read("v1_state", Kind::State, || small().freeze().1.encode());
     let state = restored(28, &frozen);
     check_what_nodes_need(&state, 28);
     check_the_ledger(&state);
@@ -31,7 +31,7 @@ pub(super) fn check(samples: &mut Samples) {
 }
 
 /// The same state in a cluster at level 3.
-fn check_sections(samples: &mut Samples, mut frozen: Frozen) {
+fn check_sections(samples: &mut Samples, mut frozen: SnapshotState) {
     let Command::Membership(quorate_membership::Command::Found(mut founding)) = script().remove(0) else {
         panic!("the script begins with the founding")
     };
@@ -41,13 +41,13 @@ fn check_sections(samples: &mut Samples, mut frozen: Frozen) {
     let sections: BTreeMap<String, Bytes> = samples.read("v3_state", Kind::StateV2, || frozen.encode());
     let stored = encode(Kind::StateV2, &sections);
     assert_eq!(frozen.encode(), stored);
-    assert_eq!(Frozen::decode(&stored).unwrap(), frozen);
+    assert_eq!(SnapshotState::decode(&stored).unwrap(), frozen);
 }
 
-pub(super) fn restored(index: u64, frozen: &Frozen) -> State {
+pub(super) fn restored(index: u64, frozen: &SnapshotState) -> State {
     let state = State::default();
     let meta = raft::SnapshotMeta { last_log_id: Some(log_id(index)), ..raft::SnapshotMeta::default() };
-    state.restore(&meta, Frozen::decode(&frozen.encode()).unwrap());
+    state.restore(&meta, SnapshotState::decode(&frozen.encode()).unwrap());
     state
 }
 
@@ -61,7 +61,7 @@ fn check_the_records(state: &State) {
 
 fn check_what_nodes_need(state: &State, index: u64) {
     assert_eq!(state.time(), LogTime::from_millis(2_500 * index));
-    let history = state.history().unwrap();
+    let history = state.log_digest().unwrap();
     assert_eq!(history.applied, index);
     assert_ne!(history, Fingerprint { applied: index, ..Fingerprint::default() });
     let members = state.membership.read();
@@ -75,9 +75,9 @@ fn check_what_nodes_need(state: &State, index: u64) {
     let tenants = [catalog.organisations().len(), catalog.teams().len(), catalog.users().len()];
     assert_eq!((counts, tenants), ([1; 3], [1; 3]));
     let states = [17, 18, 19].map(|id| catalog.key(KeyId::new(id)).unwrap().state);
-    let is_as_furnished =
+    let is_as_populated =
         matches!(states, [KeyState::Active, KeyState::Rotating { .. }, KeyState::Revoked { .. }]);
-    assert!(is_as_furnished, "{states:?}");
+    assert!(is_as_populated, "{states:?}");
 }
 
 fn check_the_ledger(state: &State) {
@@ -131,7 +131,7 @@ fn script() -> Vec<Command> {
     let before = [
         Command::Membership(membership::founding()),
         Command::Catalog(quorate_catalog::Command::Found(catalogue::founding())),
-        Command::Catalog(catalogue::furnish()),
+        Command::Catalog(catalogue::populate()),
     ];
     let ledger = [puts(), openings(), spending()].concat();
     before.into_iter().chain(ledger.into_iter().map(Command::Ledger)).chain(idempotency::script()).collect()
@@ -170,7 +170,7 @@ pub(super) fn openings() -> Vec<Ledger> {
 /// The first session dies and part of its doubt ends, the second reports the impossible, and the third needs more than is left, has overspent, and needs something
 /// of the next minute.
 fn spending() -> Vec<Ledger> {
-    let say = |session, sequence, reports, asks| {
+    let sync = |session, sequence, reports, asks| {
         Ledger::Sync(Sync {
             session: SessionId::new(session),
             sequence,
@@ -181,8 +181,8 @@ fn spending() -> Vec<Ledger> {
         })
     };
     vec![
-        say(1, 1, vec![], vec![ask(50), Ask { budget: BY_THE_MINUTE, ..ask(5) }]),
-        say(1, 2, vec![spent(20, 3)], vec![]),
+        sync(1, 1, vec![], vec![ask(50), Ask { budget: BY_THE_MINUTE, ..ask(5) }]),
+        sync(1, 2, vec![spent(20, 3)], vec![]),
         Ledger::ExpireSession { session: SessionId::new(1) },
         Ledger::Resolve(Resolve {
             session: SessionId::new(1),
@@ -192,10 +192,10 @@ fn spending() -> Vec<Ledger> {
             actor: "key 1".to_owned(),
             reason: "the invoice says so".to_owned(),
         }),
-        say(2, 1, vec![], vec![ask(50)]),
-        say(2, 2, vec![spent(10_000, 0)], vec![]),
-        say(3, 1, vec![], vec![ask(950)]),
-        say(3, 2, vec![], vec![ahead(64)]),
+        sync(2, 1, vec![], vec![ask(50)]),
+        sync(2, 2, vec![spent(10_000, 0)], vec![]),
+        sync(3, 1, vec![], vec![ask(950)]),
+        sync(3, 2, vec![], vec![ahead(64)]),
     ]
 }
 

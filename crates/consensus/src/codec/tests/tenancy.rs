@@ -5,7 +5,7 @@ use super::guardrails_and_prompts::{NOW, apply, founded, name, read};
 use super::{catalogue, idempotency, ledger, membership, snapshot_state};
 use crate::codec::{Kind, encode};
 use crate::command::Command;
-use crate::state_machine::{Frozen, State};
+use crate::state_machine::{SnapshotState, State};
 use bytes::Bytes;
 use quorate_catalog::{AccessChange, Change, Creator, CreatorId, Expected, Link, NewKey, Person, Role};
 use quorate_domain::{EndUserId, KeyId, Subject};
@@ -64,7 +64,7 @@ fn at_level_4() -> State {
     let before = [
         Command::Catalog(quorate_catalog::Command::Found(catalogue::founding())),
         Command::Membership(quorate_membership::Command::Found(founding)),
-        Command::Catalog(catalogue::furnish()),
+        Command::Catalog(catalogue::populate()),
         Command::Ledger(Ledger::PutBudget(ledger::default())),
     ];
     let sessions = snapshot_state::openings().into_iter().map(Command::Ledger);
@@ -79,7 +79,7 @@ pub(super) fn check(samples: &mut Samples) {
         assert!(sections.contains_key(section), "{section} is missing");
     }
     let stored = encode(Kind::StateV3, &sections);
-    let frozen = Frozen::decode(&stored).unwrap();
+    let frozen = SnapshotState::decode(&stored).unwrap();
     assert_eq!(frozen.encode(), stored);
 
     let state = snapshot_state::restored(1, &frozen);

@@ -109,26 +109,26 @@ impl Health {
     /// Returns this node's view of the cluster.
     pub(crate) fn status(&self, takes_part: bool) -> Status {
         let metrics = self.local.raft.metrics();
-        let seen = metrics.borrow_watched();
-        let (peers, differs_from) = (self.peers_in(&seen), self.compared.borrow().differing());
-        let (now, vitals) = (self.local.clock.mono(), self.vitals.lock());
+        let raft = metrics.borrow_watched();
+        let (peers, differs_from) = (self.peers_in(&raft), self.digests.borrow().differing());
+        let (now, stats) = (self.local.clock.mono(), self.stats.lock());
         Status {
             node: self.local.id,
             cluster: self.local.cluster,
-            role: seen.state.into(),
-            leader: seen.current_leader.map(NodeId::new),
-            term: seen.current_term,
-            last_log: seen.last_log_index.unwrap_or(0),
-            committed: seen.local_committed.map_or(0, |id| id.index),
-            applied: seen.last_applied.map_or(0, |id| id.index),
-            snapshot: seen.snapshot.map(|id| id.index),
-            purged: seen.purged.map(|id| id.index),
-            history: self.local.state.history(),
+            role: raft.state.into(),
+            leader: raft.current_leader.map(NodeId::new),
+            term: raft.current_term,
+            last_log: raft.last_log_index.unwrap_or(0),
+            committed: raft.local_committed.map_or(0, |id| id.index),
+            applied: raft.last_applied.map_or(0, |id| id.index),
+            snapshot: raft.snapshot.map(|id| id.index),
+            purged: raft.purged.map(|id| id.index),
+            history: self.local.state.log_digest(),
             differs_from,
             takes_part,
-            unfit: vitals.unfit(now, &self.limits),
-            disk: vitals.disk,
-            clock_skew_ms: vitals.skew_ms,
+            unfit: stats.unfit(now, &self.limits),
+            disk: stats.disk,
+            clock_skew_ms: stats.skew_ms,
             peers,
         }
     }
@@ -138,34 +138,34 @@ impl Health {
         self.peers_in(&self.local.raft.metrics().borrow_watched())
     }
 
-    /// Returns the status of each member as of `seen`.
-    pub(crate) fn peers_in(&self, seen: &RaftMetrics<Types>) -> Vec<PeerStatus> {
-        let last_log = seen.last_log_index.unwrap_or(0);
-        let membership = &seen.membership_config;
+    /// Returns the status of each member as of `raft`.
+    pub(crate) fn peers_in(&self, raft: &RaftMetrics<Types>) -> Vec<PeerStatus> {
+        let last_log = raft.last_log_index.unwrap_or(0);
+        let membership = &raft.membership_config;
         // A change counts once it is committed: until then, the old voters decide whether it comes about.
-        let committed = seen.committed_membership_config.get_joint_config();
+        let committed = raft.committed_membership_config.get_joint_config();
         let votes = |id: &u64| !committed.is_empty() && committed.iter().all(|voters| voters.contains(id));
         let lag = |id: &u64| {
-            let matching = seen.replication.as_ref()?.get(id)?.as_ref()?;
+            let matching = raft.replication.as_ref()?.get(id)?.as_ref()?;
             Some(last_log.saturating_sub(matching.index))
         };
-        let compared = self.compared.borrow().clone();
-        let (now, vitals) = (self.local.clock.mono(), self.vitals.lock());
+        let digests = self.digests.borrow().clone();
+        let (now, stats) = (self.local.clock.mono(), self.stats.lock());
         let peers = membership.nodes().map(|(id, peer)| {
-            let heard = vitals.last(NodeId::new(*id));
+            let sample = stats.last(NodeId::new(*id));
             PeerStatus {
                 node: NodeId::new(*id),
                 address: peer.address.clone(),
                 votes: votes(id),
                 lag: lag(id),
-                equal_at: compared.equal_at(NodeId::new(*id)),
-                silent: heard.map(|heard| Span::of(now.since(heard.at))),
-                clock_ahead_ms: heard.map(|heard| heard.ahead_ms),
-                unfit: heard.and_then(|heard| heard.pulse.unfit),
-                disk: heard.and_then(|heard| heard.pulse.disk),
-                requests: match heard {
-                    Some(heard) => heard.pulse.requests,
-                    None => vitals.requests().filter(|_| *id == self.local.id.get()),
+                equal_at: digests.equal_at(NodeId::new(*id)),
+                silent: sample.map(|sample| Span::of(now.since(sample.at))),
+                clock_ahead_ms: sample.map(|sample| sample.ahead_ms),
+                unfit: sample.and_then(|sample| sample.pulse.unfit),
+                disk: sample.and_then(|sample| sample.pulse.disk),
+                requests: match sample {
+                    Some(sample) => sample.pulse.requests,
+                    None => stats.requests().filter(|_| *id == self.local.id.get()),
                 },
             }
         });

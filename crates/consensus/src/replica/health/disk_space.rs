@@ -2,64 +2,64 @@
 //! (docs/adr/0027-machine-faults.md).
 
 use super::node_health::Health;
-use crate::host::{Room, run_blocking};
+use crate::host::{DiskSpace, run_blocking};
 use crate::replica::local_node::LocalNode;
 use crate::replica::storage_handles::Storage;
-use crate::store::takes_a_snapshot;
+use crate::store::snapshot_fits;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_membership::{DiskUse, Fill};
 use std::sync::Arc;
 use std::time::Duration;
 
-const EVERY: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 /// Between two attempts to make room: a snapshot of a large state takes a while.
-const MAKE_ROOM_EVERY: u32 = 60;
+const TRUNCATE_EVERY_ROUNDS: u32 = 60;
 /// For the snapshot, before what it holds goes from the log.
-const SNAPSHOT_PATIENCE: Duration = Duration::from_secs(30);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs until the replica stops.
 pub(crate) async fn run(health: Arc<Health>, storage: Arc<Storage>) {
-    let mut rounds_since_made = MAKE_ROOM_EVERY;
+    let mut rounds_since_truncation = TRUNCATE_EVERY_ROUNDS;
     loop {
-        match look(&health, &storage).await {
+        match measure(&health, &storage).await {
             Some((fill, left))
                 if fill >= Fill::Scarce
-                    && takes_a_snapshot(left, &health.local.metrics.snapshot)
-                    && rounds_since_made >= MAKE_ROOM_EVERY =>
+                    && snapshot_fits(left, &health.local.metrics.snapshot)
+                    && rounds_since_truncation >= TRUNCATE_EVERY_ROUNDS =>
             {
-                rounds_since_made = 0;
-                make_room(&health.local, &storage).await;
+                rounds_since_truncation = 0;
+                truncate_log(&health.local, &storage).await;
             }
-            Some(_) | None => rounds_since_made = rounds_since_made.saturating_add(1),
+            Some(_) | None => rounds_since_truncation = rounds_since_truncation.saturating_add(1),
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(INTERVAL).await;
     }
 }
 
 /// How full the disk is, and how many bytes are left.
-async fn look(health: &Health, storage: &Storage) -> Option<(Fill, u64)> {
+async fn measure(health: &Health, storage: &Storage) -> Option<(Fill, u64)> {
     let (disk, dir) = (storage.disk.clone(), storage.dir.clone());
-    let room = run_blocking(&*storage.disk, move || disk.room(&dir)).await.and_then(|room| room);
-    let (used_permille, left) = match room {
-        Ok(room) => (room.used_permille(), room.left),
+    let space = run_blocking(&*storage.disk, move || disk.room(&dir)).await.and_then(|space| space);
+    let (used_permille, left) = match space {
+        Ok(space) => (space.used_permille(), space.left),
         Err(error) => {
             tracing::debug!(%error, "cannot read the disk's free space");
             return None;
         }
     };
     health.local.metrics.machine.disk_used.set(f64::from(used_permille) / 1_000.0);
-    let mut vitals = health.vitals.lock();
-    let before = vitals.disk.map_or(Fill::Ample, |disk| disk.fill);
+    let mut stats = health.stats.lock();
+    let before = stats.disk.map_or(Fill::Ample, |disk| disk.fill);
     let fill = health.limits.fill(used_permille, left, before);
-    vitals.disk = Some(DiskUse { used_permille, fill });
-    drop(vitals);
+    stats.disk = Some(DiskUse { used_permille, fill });
+    drop(stats);
     if fill != before {
-        tell(fill, used_permille / 10);
+        log_level_change(fill, used_permille / 10);
     }
     Some((fill, left))
 }
 
-fn tell(fill: Fill, used_percent: u16) {
+fn log_level_change(fill: Fill, used_percent: u16) {
     match fill {
         Fill::Ample => tracing::info!(used_percent, "the disk has enough free space again"),
         Fill::Filling => tracing::warn!(used_percent, "the disk is filling up; free some space"),
@@ -76,12 +76,12 @@ fn tell(fill: Fill, used_percent: u16) {
 }
 
 /// Takes a snapshot and gives back what the log took until then. Returns whether all of it is gone.
-pub(crate) async fn make_room(local: &LocalNode, storage: &Storage) -> bool {
+pub(crate) async fn truncate_log(local: &LocalNode, storage: &Storage) -> bool {
     let applied = local.raft.metrics().borrow_watched().last_applied.map_or(0, |id| id.index);
     if local.raft.trigger().snapshot().await.is_err() {
         return false;
     }
-    let wait = local.raft.wait(Some(SNAPSHOT_PATIENCE));
+    let wait = local.raft.wait(Some(SNAPSHOT_TIMEOUT));
     let taken = wait.metrics(
         |metrics| metrics.snapshot.is_some_and(|snapshot| snapshot.index >= applied),
         "a snapshot to free space",
@@ -111,7 +111,7 @@ pub(crate) async fn make_room(local: &LocalNode, storage: &Storage) -> bool {
     false
 }
 
-impl Room {
+impl DiskSpace {
     /// How much is used of what this process could use, in thousandths, rounded up.
     fn used_permille(self) -> u16 {
         let usable = self.used.saturating_add(self.left);

@@ -1,7 +1,7 @@
 //! What a node knows of its machine and of its peers': the room on its disk, how long a write takes, how far its clock is off
 //! (docs/adr/0027-machine-faults.md). Told and asked, it does nothing by itself.
 
-use super::peer_digests::Compared;
+use super::peer_digests::PeerDigests;
 use crate::replica::local_node::LocalNode;
 use crate::replica::settings::MachineLimits;
 use crate::transport::Pulse;
@@ -13,13 +13,13 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 /// A disk that took seconds for one write is not trusted with the lead again before it was well for so long.
-const STALL_COOLS: Span = Span::from_millis(30_000);
+const STALL_COOLDOWN: Span = Span::from_millis(30_000);
 /// A clock that is off by more is worth a warning.
 pub(crate) const SKEW_WARN_MS: u64 = 250;
 
 /// What was heard of a peer last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Heard {
+pub(crate) struct PeerSample {
     pub(crate) at: MonoTime,
     /// By how many milliseconds its clock is ahead of this node's.
     pub(crate) ahead_ms: i64,
@@ -27,57 +27,57 @@ pub(crate) struct Heard {
 }
 
 /// Something that can be counted at any time.
-type Count = Box<dyn Fn() -> usize + Send + Sync>;
+type RequestCounter = Box<dyn Fn() -> usize + Send + Sync>;
 
 /// What a node knows of its machine and of its peers'.
 #[derive(Default)]
-pub(crate) struct Vitals {
+pub(crate) struct HealthStats {
     pub(crate) disk: Option<DiskUse>,
     stalled_at: Option<MonoTime>,
     /// By how many milliseconds this node's clock is ahead of most others'. `None` without a majority.
     pub(crate) skew_ms: Option<i64>,
-    peers: BTreeMap<NodeId, Heard>,
+    peers: BTreeMap<NodeId, PeerSample>,
     /// Counts the requests under way on this node, once it serves any.
-    pub(crate) count: Option<Count>,
+    pub(crate) count: Option<RequestCounter>,
 }
 
 /// The health of this node and of its peers, as the polling tasks last found it.
 pub(crate) struct Health {
     pub(crate) local: Arc<LocalNode>,
     pub(crate) limits: MachineLimits,
-    pub(crate) vitals: Mutex<Vitals>,
+    pub(crate) stats: Mutex<HealthStats>,
     /// The result of comparing each voter's applied-log digest with this node's.
-    pub(crate) compared: watch::Sender<Compared>,
+    pub(crate) digests: watch::Sender<PeerDigests>,
 }
 
 impl Health {
     pub(crate) fn new(local: Arc<LocalNode>, limits: MachineLimits) -> Self {
-        Self { local, limits, vitals: Mutex::default(), compared: watch::Sender::default() }
+        Self { local, limits, stats: Mutex::default(), digests: watch::Sender::default() }
     }
 
     /// Returns the status that this node reports to a polling peer.
-    pub(crate) fn pulse(&self) -> Pulse {
-        let vitals = self.vitals.lock();
-        let unfit = vitals.unfit(self.local.clock.mono(), &self.limits);
-        Pulse { wall: self.local.clock.wall(), unfit, disk: vitals.disk, requests: vitals.requests() }
+    pub(crate) fn own_status(&self) -> Pulse {
+        let stats = self.stats.lock();
+        let unfit = stats.unfit(self.local.clock.mono(), &self.limits);
+        Pulse { wall: self.local.clock.wall(), unfit, disk: stats.disk, requests: stats.requests() }
     }
 }
 
-impl Vitals {
+impl HealthStats {
     /// Notes an answer of a peer's.
-    pub(crate) fn heard(&mut self, peer: NodeId, heard: Heard) {
-        self.peers.insert(peer, heard);
+    pub(crate) fn record_peer_status(&mut self, peer: NodeId, sample: PeerSample) {
+        self.peers.insert(peer, sample);
     }
 
     /// Notes that a write took seconds.
-    pub(crate) fn stalled(&mut self, now: MonoTime) {
+    pub(crate) fn record_stall(&mut self, now: MonoTime) {
         self.stalled_at = Some(now);
     }
 
     /// Forgets who has left, and looks at the clocks again.
-    pub(crate) fn look(&mut self, now: MonoTime, members: &BTreeSet<NodeId>) {
+    pub(crate) fn refresh(&mut self, now: MonoTime, members: &BTreeSet<NodeId>) {
         self.peers.retain(|peer, _| members.contains(peer));
-        let clocks: Vec<i64> = self.recent(now).map(|(_, heard)| heard.ahead_ms).collect();
+        let clocks: Vec<i64> = self.recent(now).map(|(_, sample)| sample.ahead_ms).collect();
         self.skew_ms = skew(clocks, members.len());
     }
 
@@ -87,14 +87,14 @@ impl Vitals {
     }
 
     /// What was heard of a peer last.
-    pub(crate) fn last(&self, peer: NodeId) -> Option<&Heard> {
+    pub(crate) fn last(&self, peer: NodeId) -> Option<&PeerSample> {
         self.peers.get(&peer)
     }
 
     /// Why this node should not lead while another one can.
     pub(crate) fn unfit(&self, now: MonoTime, limits: &MachineLimits) -> Option<Unfit> {
         let is_skewed = self.skew_ms.is_some_and(|ms| ms.unsigned_abs() > limits.clock_skew_max.millis());
-        let cooled = |at: MonoTime| now >= at.plus(STALL_COOLS);
+        let cooled = |at: MonoTime| now >= at.plus(STALL_COOLDOWN);
         match self.disk {
             Some(DiskUse { fill: Fill::ReadOnly, .. }) => Some(Unfit::Disk),
             Some(_) | None if self.stalled_at.is_some_and(|at| !cooled(at)) => Some(Unfit::Stall),
@@ -104,12 +104,12 @@ impl Vitals {
 
     /// Peers that said they should not lead when they were heard last.
     pub(crate) fn unfit_peers(&self) -> impl Iterator<Item = (NodeId, Unfit)> {
-        self.peers.iter().filter_map(|(peer, heard)| Some((*peer, heard.pulse.unfit?)))
+        self.peers.iter().filter_map(|(peer, sample)| Some((*peer, sample.pulse.unfit?)))
     }
 
-    fn recent(&self, now: MonoTime) -> impl Iterator<Item = (NodeId, &Heard)> {
-        let is_recent = move |heard: &Heard| now < heard.at.plus(SILENT);
-        self.peers.iter().filter(move |(_, heard)| is_recent(heard)).map(|(peer, heard)| (*peer, heard))
+    fn recent(&self, now: MonoTime) -> impl Iterator<Item = (NodeId, &PeerSample)> {
+        let is_recent = move |sample: &PeerSample| now < sample.at.plus(SILENT);
+        self.peers.iter().filter(move |(_, sample)| is_recent(sample)).map(|(peer, sample)| (*peer, sample))
     }
 }
 
@@ -156,8 +156,8 @@ mod tests {
         MonoTime::from_micros(millis * 1_000)
     }
 
-    fn heard(at: MonoTime, ahead_ms: i64, unfit: Option<Unfit>) -> Heard {
-        Heard {
+    fn sample(at: MonoTime, ahead_ms: i64, unfit: Option<Unfit>) -> PeerSample {
+        PeerSample {
             at,
             ahead_ms,
             pulse: Pulse { wall: LogTime::from_millis(0), unfit, disk: None, requests: None },
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_is_judged_by_most_of_the_others() {
+    fn skew_is_measured_against_the_median_clock() {
         assert_eq!(skew(vec![3_000, 3_010], 3), Some(-3_000), "this one is behind both");
         assert_eq!(skew(vec![3_000, 10], 3), Some(-10), "another one is wrong");
         assert_eq!(skew(vec![3_000], 2), None, "of two nobody knows which");
@@ -178,26 +178,26 @@ mod tests {
     }
 
     #[test]
-    fn a_node_whose_clock_is_off_is_unfit_until_it_is_right_or_nobody_can_tell() {
-        let (mut vitals, members) = (Vitals::default(), nodes(&[1, 2, 3]));
-        vitals.heard(NodeId::new(2), heard(at(1_000), -2_500, None));
-        vitals.heard(NodeId::new(3), heard(at(1_000), -2_400, None));
-        vitals.look(at(1_100), &members);
-        assert_eq!((vitals.skew_ms, vitals.unfit(at(1_100), &LIMITS)), (Some(2_400), Some(Unfit::Clock)));
-        vitals.look(at(7_000), &members);
-        assert_eq!((vitals.skew_ms, vitals.unfit(at(7_000), &LIMITS)), (None, None), "all are silent");
+    fn a_skewed_node_is_unfit_only_while_the_skew_is_measurable() {
+        let (mut stats, members) = (HealthStats::default(), nodes(&[1, 2, 3]));
+        stats.record_peer_status(NodeId::new(2), sample(at(1_000), -2_500, None));
+        stats.record_peer_status(NodeId::new(3), sample(at(1_000), -2_400, None));
+        stats.refresh(at(1_100), &members);
+        assert_eq!((stats.skew_ms, stats.unfit(at(1_100), &LIMITS)), (Some(2_400), Some(Unfit::Clock)));
+        stats.refresh(at(7_000), &members);
+        assert_eq!((stats.skew_ms, stats.unfit(at(7_000), &LIMITS)), (None, None), "all are silent");
     }
 
     #[test]
     fn a_disk_that_stalled_is_fit_again_after_a_while() {
-        let mut vitals = Vitals::default();
-        vitals.stalled(at(1_000));
-        let unfit = |now| vitals.unfit(at(now), &LIMITS);
+        let mut stats = HealthStats::default();
+        stats.record_stall(at(1_000));
+        let unfit = |now| stats.unfit(at(now), &LIMITS);
         assert_eq!([2_000, 30_999, 31_000].map(unfit), [Some(Unfit::Stall), Some(Unfit::Stall), None]);
     }
 
     #[test]
-    fn a_disk_goes_through_its_levels_and_leaves_each_a_hundredth_below_its_beginning() {
+    fn a_fill_level_ends_one_percent_below_its_threshold() {
         use Fill::{Ample, Filling, ReadOnly, Scarce};
         let (mut fill, mut seen) = (Ample, Vec::new());
         for used in [849, 850, 845, 920, 970, 961, 959, 839] {
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_disk_has_room_left_when_little_of_it_is() {
+    fn a_disk_with_headroom_is_ample_at_any_percentage() {
         assert_eq!(LIMITS.fill(990, LIMITS.headroom_bytes + 1, Fill::Ample), Fill::Ample);
         assert_eq!(LIMITS.fill(990, LIMITS.headroom_bytes, Fill::Ample), Fill::ReadOnly);
     }

@@ -4,7 +4,7 @@
 
 use super::leader_view::Leadership;
 use crate::replica::copy_quarantine::Quarantine;
-use crate::replica::health::node_health::{Health, Heard, SKEW_WARN_MS};
+use crate::replica::health::node_health::{Health, PeerSample, SKEW_WARN_MS};
 use crate::replica::local_node::LocalNode;
 use crate::transport::{Lane, Request, Response};
 use futures_util::future::join_all;
@@ -16,15 +16,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Between two rounds: a small question to each member.
-const EVERY: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 /// Whoever is slower says nothing exact about its clock.
-const PATIENCE: Duration = Duration::from_millis(900);
+const TIMEOUT: Duration = Duration::from_millis(900);
 /// Without a leader for so many elections, who is unfit stands too: those that are fit may lack entries.
-const ELECTIONS: u32 = 8;
+const LEADERLESS_ELECTIONS_MAX: u32 = 8;
 
 /// What is remembered from round to round.
 #[derive(Default)]
-struct Watch {
+struct PollState {
     leaderless_since: Option<MonoTime>,
     unfit: Option<Unfit>,
     is_skewed: bool,
@@ -33,40 +33,42 @@ struct Watch {
 /// Runs until the replica stops.
 pub(crate) async fn run(leadership: Arc<Leadership>, quarantine: Arc<Quarantine>, lease: Arc<Lease>) {
     let (local, health) = (&*leadership.local, &*leadership.health);
-    let mut watch = Watch::default();
+    let mut state = PollState::default();
     loop {
-        tokio::time::sleep(EVERY).await;
-        let members: BTreeSet<NodeId> = local.logged_addresses().into_keys().collect();
-        join_all(members.iter().filter(|peer| **peer != local.id).map(|peer| ask(health, *peer, &members)))
-            .await;
+        tokio::time::sleep(INTERVAL).await;
+        let members: BTreeSet<NodeId> = local.raft_addresses().into_keys().collect();
+        join_all(
+            members.iter().filter(|peer| **peer != local.id).map(|peer| poll_peer(health, *peer, &members)),
+        )
+        .await;
         let now = local.clock.mono();
-        health.vitals.lock().look(now, &members);
-        watch.warn_of_clock(health);
-        watch.stand_or_stand_back(&leadership, &quarantine, &lease, now).await;
+        health.stats.lock().refresh(now, &members);
+        state.report_skew(health);
+        state.update_candidacy(&leadership, &quarantine, &lease, now).await;
     }
 }
 
-async fn ask(health: &Health, peer: NodeId, members: &BTreeSet<NodeId>) {
+async fn poll_peer(health: &Health, peer: NodeId, members: &BTreeSet<NodeId>) {
     let local = &health.local;
     let Some(link) = local.link(peer) else { return };
-    let asked = local.clock.mono();
-    let answer = link.ask(Lane::Control, &Request::Pulse, PATIENCE).await;
-    let Ok(Response::Pulse(pulse, whereabouts)) = answer else { return };
+    let sent = local.clock.mono();
+    let response = link.request(Lane::Control, &Request::Pulse, TIMEOUT).await;
+    let Ok(Response::Pulse(pulse, peer_addresses)) = response else { return };
     let at = local.clock.mono();
     // The answer was written half a round trip ago, give or take as much.
-    let halfway = Span::of(at.since(asked) / 2);
+    let halfway = Span::of(at.since(sent) / 2);
     let ahead_ms = signed(pulse.wall.plus(halfway).millis()) - signed(local.clock.wall().millis());
-    health.vitals.lock().heard(peer, Heard { at, ahead_ms, pulse });
-    local.register.note_hearsay(whereabouts, members);
+    health.stats.lock().record_peer_status(peer, PeerSample { at, ahead_ms, pulse });
+    local.registry.record_reported_addresses(peer_addresses, members);
 }
 
 fn signed(millis: u64) -> i64 {
     i64::try_from(millis).unwrap_or(i64::MAX)
 }
 
-impl Watch {
-    fn warn_of_clock(&mut self, health: &Health) {
-        let skew_ms = health.vitals.lock().skew_ms;
+impl PollState {
+    fn report_skew(&mut self, health: &Health) {
+        let skew_ms = health.stats.lock().skew_ms;
         // Seconds with a fraction, for people who look at graphs.
         health.local.metrics.machine.skew.set(skew_ms.unwrap_or(0) as f64 / 1_000.0);
         let is_skewed = skew_ms.is_some_and(|ms| ms.unsigned_abs() > SKEW_WARN_MS);
@@ -78,7 +80,7 @@ impl Watch {
 
     /// Leaves the lead to a node that is better suited, and does not stand for election while there is one: as long as this machine is not
     /// fit, or the node is drained. If nobody is elected all the same, it stands.
-    async fn stand_or_stand_back(
+    async fn update_candidacy(
         &mut self,
         leadership: &Leadership,
         quarantine: &Quarantine,
@@ -87,12 +89,12 @@ impl Watch {
     ) {
         let local = &leadership.local;
         // Whoever followed a leader that died goes on to name it, also when it is back and lacks what it needs to lead again.
-        let is_led = local.leader().is_some() && lease.is_fresh(now);
-        self.leaderless_since = if is_led { None } else { self.leaderless_since.or(Some(now)) };
-        let patience = Span::of(local.timings.election_max * ELECTIONS);
-        let is_stuck = self.leaderless_since.is_some_and(|since| now >= since.plus(patience));
+        let has_leader = local.leader().is_some() && lease.is_fresh(now);
+        self.leaderless_since = if has_leader { None } else { self.leaderless_since.or(Some(now)) };
+        let limit = Span::of(local.timings.election_max * LEADERLESS_ELECTIONS_MAX);
+        let is_stuck = self.leaderless_since.is_some_and(|since| now >= since.plus(limit));
         let view = leadership.view();
-        self.tell(local, view.unfit.get(&local.id).copied());
+        self.report_fitness(local, view.unfit.get(&local.id).copied());
         let better = {
             let table = local.state.membership.read();
             let objection = membership::objection(&table, &view, local.id);
@@ -102,14 +104,14 @@ impl Watch {
         };
         local.raft.runtime_config().elect(quarantine.takes_part() && (better.is_none() || is_stuck));
         if let Some(reason) = better
-            && local.leads()
-            && let Err(error) = leadership.hand_over(reason).await
+            && local.is_leader()
+            && let Err(error) = leadership.step_down(reason).await
         {
             tracing::warn!(%error, "leadership transfer failed");
         }
     }
 
-    fn tell(&mut self, local: &LocalNode, unfit: Option<Unfit>) {
+    fn report_fitness(&mut self, local: &LocalNode, unfit: Option<Unfit>) {
         local.metrics.machine.unfit.set(i64::from(unfit.is_some()));
         match (self.unfit, unfit) {
             (before, Some(reason)) if before != unfit => {

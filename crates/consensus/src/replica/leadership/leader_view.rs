@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// What a leader remembers of the members.
 #[derive(Debug, Default)]
-pub(crate) struct Outlook {
+pub(crate) struct FollowerProgress {
     term: u64,
     /// Since when this node leads.
     since: MonoTime,
@@ -24,28 +24,28 @@ pub(crate) struct Outlook {
     caught_up: BTreeMap<u64, MonoTime>,
 }
 
-impl Outlook {
+impl FollowerProgress {
     /// Looks again. Called by the steward, a few times a second.
-    fn look(&mut self, now: MonoTime, metrics: &RaftMetrics<Types>) {
+    fn update(&mut self, now: MonoTime, metrics: &RaftMetrics<Types>) {
         if self.term != metrics.current_term {
             *self = Self { term: metrics.current_term, since: now, caught_up: BTreeMap::new() };
         }
         // Who is gone lacks little while nothing is written, and has to be there for a while again when it comes back.
-        let is_there = |id: &u64| {
+        let is_caught_up = |id: &u64| {
             lag(metrics, *id).is_some_and(|lag| lag < CAUGHT_UP) && self.silent(now, metrics, *id) < SILENT
         };
-        let there: BTreeSet<u64> =
-            metrics.membership_config.nodes().map(|(id, _)| *id).filter(is_there).collect();
-        self.caught_up.retain(|id, _| there.contains(id));
-        for id in there {
+        let current: BTreeSet<u64> =
+            metrics.membership_config.nodes().map(|(id, _)| *id).filter(is_caught_up).collect();
+        self.caught_up.retain(|id, _| current.contains(id));
+        for id in current {
             self.caught_up.entry(id).or_insert(now);
         }
     }
 
-    fn seen(&self, now: MonoTime, metrics: &RaftMetrics<Types>, id: u64) -> Seen {
+    fn node_view(&self, now: MonoTime, metrics: &RaftMetrics<Types>, id: u64) -> Seen {
         if id == metrics.id {
-            let leads = Span::of(now.since(self.since));
-            return Seen { lag: Some(0), silent: Span::default(), caught_up: Some(leads) };
+            let tenure = Span::of(now.since(self.since));
+            return Seen { lag: Some(0), silent: Span::default(), caught_up: Some(tenure) };
         }
         let caught_up = self.caught_up.get(&id).map(|since| Span::of(now.since(*since)));
         Seen { lag: lag(metrics, id), silent: self.silent(now, metrics, id), caught_up }
@@ -53,8 +53,8 @@ impl Outlook {
 
     /// For how long nothing was heard of another member; since this node leads at most.
     fn silent(&self, now: MonoTime, metrics: &RaftMetrics<Types>, id: u64) -> Span {
-        let heard = metrics.heartbeat.as_ref().and_then(|heard| heard.get(&id).copied().flatten());
-        heard.map_or_else(|| Span::of(now.since(self.since)), |at| Span::of(at.elapsed()))
+        let sample = metrics.heartbeat.as_ref().and_then(|sample| sample.get(&id).copied().flatten());
+        sample.map_or_else(|| Span::of(now.since(self.since)), |at| Span::of(at.elapsed()))
     }
 }
 
@@ -69,41 +69,41 @@ fn lag(metrics: &RaftMetrics<Types>, id: u64) -> Option<u64> {
 pub(crate) struct Leadership {
     pub(crate) local: Arc<LocalNode>,
     pub(super) health: Arc<Health>,
-    outlook: Mutex<Outlook>,
+    progress: Mutex<FollowerProgress>,
     /// Held during a leadership transfer, because two targets at once would split the vote.
-    pub(super) handing_over: tokio::sync::Mutex<()>,
+    pub(super) transfer_lock: tokio::sync::Mutex<()>,
 }
 
 impl Leadership {
     pub(crate) fn new(local: Arc<LocalNode>, health: Arc<Health>) -> Self {
-        Self { local, health, outlook: Mutex::default(), handing_over: tokio::sync::Mutex::default() }
+        Self { local, health, progress: Mutex::default(), transfer_lock: tokio::sync::Mutex::default() }
     }
 
     /// What this node sees, if it leads.
-    pub(crate) fn sight(&self) -> Option<Sight> {
-        if !self.local.leads() {
+    pub(crate) fn leader_view(&self) -> Option<Sight> {
+        if !self.local.is_leader() {
             return None;
         }
         let metrics = self.local.raft.metrics();
         let metrics = metrics.borrow_watched();
         let now = self.local.clock.mono();
-        let mut outlook = self.outlook.lock();
-        outlook.look(now, &metrics);
+        let mut progress = self.progress.lock();
+        progress.update(now, &metrics);
         let members = metrics.membership_config.nodes().map(|(id, _)| *id);
-        let nodes = members.map(|id| (NodeId::new(id), outlook.seen(now, &metrics, id))).collect();
+        let nodes = members.map(|id| (NodeId::new(id), progress.node_view(now, &metrics, id))).collect();
         let voters = metrics.membership_config.voter_ids().map(NodeId::new).collect();
         Some(Sight { leader: self.local.id, voters, nodes, unfit: self.unfit() })
     }
 
     /// Who should lead instead of this node, against which this speaks.
-    pub(crate) fn heir(&self, reason: Objection) -> Option<NodeId> {
+    pub(crate) fn successor(&self, reason: Objection) -> Option<NodeId> {
         let view = self.view();
         membership::heir(&self.local.state.membership.read(), &view, self.local.id, reason)
     }
 
     /// What this node sees: as the leader does if it leads, and else by the pulses of the others.
     pub(crate) fn view(&self) -> Sight {
-        self.sight().unwrap_or_else(|| {
+        self.leader_view().unwrap_or_else(|| {
             let metrics = self.local.raft.metrics();
             let metrics = metrics.borrow_watched();
             let peers = self.health.peers_in(&metrics);
@@ -112,11 +112,11 @@ impl Leadership {
                 None if peer.node == self.local.id => Span::default(),
                 None => Span::from_millis(u64::MAX),
             };
-            let seen = |peer: &PeerStatus| Seen { lag: peer.lag, silent: silent(peer), caught_up: None };
+            let node_view = |peer: &PeerStatus| Seen { lag: peer.lag, silent: silent(peer), caught_up: None };
             Sight {
                 leader: metrics.current_leader.map_or(self.local.id, NodeId::new),
                 voters: peers.iter().filter(|peer| peer.votes).map(|peer| peer.node).collect(),
-                nodes: peers.iter().map(|peer| (peer.node, seen(peer))).collect(),
+                nodes: peers.iter().map(|peer| (peer.node, node_view(peer))).collect(),
                 unfit: self.unfit(),
             }
         })
@@ -124,10 +124,10 @@ impl Leadership {
 
     /// Who says that it should not lead, this node included.
     fn unfit(&self) -> BTreeMap<NodeId, Unfit> {
-        let vitals = self.health.vitals.lock();
+        let stats = self.health.stats.lock();
         let own =
-            vitals.unfit(self.local.clock.mono(), &self.health.limits).map(|reason| (self.local.id, reason));
-        vitals.unfit_peers().chain(own).collect()
+            stats.unfit(self.local.clock.mono(), &self.health.limits).map(|reason| (self.local.id, reason));
+        stats.unfit_peers().chain(own).collect()
     }
 }
 
@@ -137,18 +137,18 @@ mod tests {
     use crate::raft::{LeaderId, LogId, Membership, StoredMembership};
 
     #[test]
-    fn who_is_gone_is_not_caught_up_though_nothing_was_written_since() {
+    fn a_silent_member_is_not_caught_up_even_if_the_log_is_idle() {
         let mut metrics = RaftMetrics::new_initial(1);
         let members = Membership::new_with_defaults(vec![BTreeSet::from([1, 2])], []);
         metrics.membership_config = Arc::new(StoredMembership::new(None, members));
         let matching = LogId::new(LeaderId { term: 0, node_id: 1 }, 9);
         (metrics.last_log_index, metrics.replication) =
             (Some(9), Some(BTreeMap::from([(2, Some(matching))])));
-        let mut outlook = Outlook::default();
+        let mut progress = FollowerProgress::default();
         let mut caught_up = |millis: u64| {
             let now = MonoTime::from_micros(millis * 1_000);
-            outlook.look(now, &metrics);
-            outlook.seen(now, &metrics, 2).caught_up.map(Span::millis)
+            progress.update(now, &metrics);
+            progress.node_view(now, &metrics, 2).caught_up.map(Span::millis)
         };
         assert_eq!([0, 4_999, 5_000].map(&mut caught_up), [Some(0), Some(4_999), None]);
     }

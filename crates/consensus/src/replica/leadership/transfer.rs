@@ -9,14 +9,14 @@ use std::time::Duration;
 impl Leadership {
     /// Hands leadership to this node and to no other; or, if it is not said to whom, to one against which less speaks than against this
     /// one. Says who leads then.
-    pub(crate) async fn hand_over_as_told(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
+    pub(crate) async fn transfer_on_request(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
         let view = self.view();
         let objection =
             membership::objection(&self.local.state.membership.read(), &view, to.unwrap_or(self.local.id));
         match (to, objection) {
-            (None, reason) => self.hand_over(reason.unwrap_or(Objection::Unwanted)).await,
+            (None, reason) => self.step_down(reason.unwrap_or(Objection::Unwanted)).await,
             (Some(node), Some(objection)) => Err(ChangeError::Unsuited(node, objection)),
-            (Some(node), None) => match self.hand_over_to(node).await? {
+            (Some(node), None) => match self.transfer_to(node).await? {
                 leader if leader == node => Ok(leader),
                 other => Err(ChangeError::OtherLeader(other)),
             },
@@ -24,20 +24,20 @@ impl Leadership {
     }
 
     /// Leaves the lead, for this reason, to the node that should have it instead. Says who leads then.
-    pub(crate) async fn hand_over(&self, reason: Objection) -> Result<NodeId, ChangeError> {
-        let heir = self.heir(reason).ok_or(ChangeError::NoHeir(self.local.id))?;
-        self.hand_over_to(heir).await
+    pub(crate) async fn step_down(&self, reason: Objection) -> Result<NodeId, ChangeError> {
+        let target = self.successor(reason).ok_or(ChangeError::NoHeir(self.local.id))?;
+        self.transfer_to(target).await
     }
 
     /// How long a hand-over may take: if the other one does not take the lead, somebody is elected within two elections.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn transfer_timeout(&self) -> Duration {
         self.local.timings.election_max * 3
     }
 
     /// Hands leadership to a node and waits until another one than this leads. Says which: it may have been elected instead.
-    async fn hand_over_to(&self, node: NodeId) -> Result<NodeId, ChangeError> {
-        let _one_at_a_time = self.handing_over.lock().await;
-        if !self.local.leads() {
+    async fn transfer_to(&self, node: NodeId) -> Result<NodeId, ChangeError> {
+        let _guard = self.transfer_lock.lock().await;
+        if !self.local.is_leader() {
             return Err(ChangeError::NotLeader(self.local.leader()));
         }
         if node == self.local.id {
@@ -46,8 +46,8 @@ impl Leadership {
         tracing::info!(to = node.get(), "transferring leadership to another node");
         let mut leader = self.local.leader.subscribe();
         self.local.raft.trigger().transfer_leader(node.get()).await.map_err(|_| ChangeError::TimedOut)?;
-        let handed = leader.wait_for(|leader| leader.is_some_and(|leader| leader != self.local.id));
-        match tokio::time::timeout(self.patience(), handed).await {
+        let transferred = leader.wait_for(|leader| leader.is_some_and(|leader| leader != self.local.id));
+        match tokio::time::timeout(self.transfer_timeout(), transferred).await {
             Ok(Ok(leader)) => leader.ok_or(ChangeError::TimedOut),
             Ok(Err(_)) | Err(_) => Err(ChangeError::TimedOut),
         }

@@ -1,6 +1,6 @@
 //! This node's lease, and the facts that bound how long the leases of other nodes may last (G3).
 
-use super::read_index::Asker;
+use super::read_index::IndexReply;
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, NodeId, Span};
 use quorate_lease::{Departures, Lease, RevocationBound};
@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 
 /// What a node knows of leases: its own, and how long those of others may last.
 #[derive(Debug)]
-pub(crate) struct Freshness {
+pub(crate) struct LeaseState {
     pub(crate) bound: RevocationBound,
     pub(crate) lease: Arc<Lease>,
     /// Milliseconds of the longest bound that any node was heard to keep to.
@@ -20,14 +20,14 @@ pub(crate) struct Freshness {
     departures: Mutex<Departures>,
     /// How often each node was started, and since when this one knows that the last start took the place of another.
     starts: Mutex<BTreeMap<NodeId, (u64, Option<MonoTime>)>>,
-    rounds: mpsc::Sender<Asker>,
+    read_index: mpsc::Sender<IndexReply>,
 }
 
-impl Freshness {
-    pub(crate) fn new(bound: RevocationBound, rounds: mpsc::Sender<Asker>) -> Self {
+impl LeaseState {
+    pub(crate) fn new(bound: RevocationBound, read_index: mpsc::Sender<IndexReply>) -> Self {
         let longest = AtomicU64::new(bound.span().millis());
         let (lease, departures) = (Arc::new(Lease::default()), Mutex::default());
-        Self { bound, lease, longest, departures, starts: Mutex::default(), rounds }
+        Self { bound, lease, longest, departures, starts: Mutex::default(), read_index }
     }
 
     /// The bound after which no node is fresh that hears nothing: the longest of all nodes', if they differ.
@@ -36,7 +36,7 @@ impl Freshness {
     }
 
     /// Notes the bound another node keeps to. All should keep to the same.
-    pub(crate) fn heard(&self, node: NodeId, bound: Span) {
+    pub(crate) fn record_bound(&self, node: NodeId, bound: Span) {
         if bound == self.bound.span() {
             return;
         }
@@ -53,14 +53,14 @@ impl Freshness {
     }
 
     /// Notes who is gone, and says who of them may be fresh still.
-    pub(crate) fn departed(&self, gone: &BTreeSet<NodeId>, now: MonoTime) -> BTreeSet<NodeId> {
+    pub(crate) fn record_departed(&self, gone: &BTreeSet<NodeId>, now: MonoTime) -> BTreeSet<NodeId> {
         let mut departures = self.departures.lock();
         departures.note(gone, now);
         departures.maybe_fresh(self.longest(), now).collect()
     }
 
     /// Notes how often each node was started. One that was started again before this node heard of it may have been so just now.
-    pub(crate) fn note_starts(&self, latest: impl IntoIterator<Item = (NodeId, u64)>, now: MonoTime) {
+    pub(crate) fn record_starts(&self, latest: impl IntoIterator<Item = (NodeId, u64)>, now: MonoTime) {
         let mut starts = self.starts.lock();
         for (node, count) in latest {
             let known = starts.entry(node).or_insert((count, (count > 1).then_some(now)));
@@ -72,7 +72,7 @@ impl Freshness {
     }
 
     /// Whether a start may be fresh still that another one has taken the place of. Most have ended; one that stood still while its machine was copied has not.
-    pub(crate) fn may_be_replaced(&self, now: MonoTime) -> bool {
+    pub(crate) fn superseded_may_hold_lease(&self, now: MonoTime) -> bool {
         let longest = self.longest();
         self.starts
             .lock()
@@ -83,26 +83,26 @@ impl Freshness {
 
     /// The index of the log up to which everything was committed when this was called, or later; `None` unless a majority
     /// confirms that this node leads.
-    pub(crate) async fn confirmed(&self) -> Option<u64> {
-        let (asker, answer) = oneshot::channel();
-        self.rounds.send(asker).await.ok()?;
-        answer.await.ok()
+    pub(crate) async fn confirmed_index(&self) -> Option<u64> {
+        let (reply, index) = oneshot::channel();
+        self.read_index.send(reply).await.ok()?;
+        index.await.ok()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    fn freshness() -> Freshness {
-        Freshness::new(RevocationBound::DEFAULT, mpsc::channel(1).0)
+    fn leases() -> LeaseState {
+        LeaseState::new(RevocationBound::DEFAULT, mpsc::channel(1).0)
     }
 
     #[test]
-    fn the_longest_bound_that_was_heard_of_is_waited_for_and_a_shorter_one_changes_nothing() {
-        let (freshness, node) = (freshness(), NodeId::new(2));
+    fn the_longest_reported_bound_applies() {
+        let (leases, node) = (leases(), NodeId::new(2));
         let longest_after = |millis| {
-            freshness.heard(node, Span::from_millis(millis));
-            freshness.longest().span().millis()
+            leases.record_bound(node, Span::from_millis(millis));
+            leases.longest().span().millis()
         };
         assert_eq!([1_500, 3_000, 2_500, u64::MAX].map(longest_after), [2_000, 3_000, 3_000, 20_000]);
     }

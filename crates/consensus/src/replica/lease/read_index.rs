@@ -13,28 +13,32 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
 /// Who wants to know up to which entry everything was committed. Dropped unanswered if this node does not lead.
-pub(crate) type Asker = oneshot::Sender<u64>;
+pub(crate) type IndexReply = oneshot::Sender<u64>;
 
 /// Askers that may wait: a few from every node of a large cluster.
-pub(crate) const ASKERS_MAX: usize = 1_024;
+pub(crate) const REQUESTS_MAX: usize = 1_024;
 
 /// Runs until the replica stops.
-pub(crate) async fn run(local: Arc<LocalNode>, bound: RevocationBound, mut askers: mpsc::Receiver<Asker>) {
+pub(crate) async fn run(
+    local: Arc<LocalNode>,
+    bound: RevocationBound,
+    mut requests: mpsc::Receiver<IndexReply>,
+) {
     let pace = Duration::from(bound.pace());
-    let mut begun: Option<MonoTime> = None;
-    while let Some(first) = askers.recv().await {
-        if let Some(begun) = begun {
-            tokio::time::sleep(pace.saturating_sub(local.clock.mono().since(begun))).await;
+    let mut started: Option<MonoTime> = None;
+    while let Some(first) = requests.recv().await {
+        if let Some(started) = started {
+            tokio::time::sleep(pace.saturating_sub(local.clock.mono().since(started))).await;
         }
-        begun = Some(local.clock.mono());
+        started = Some(local.clock.mono());
         let mut waiting = vec![first];
-        while let Ok(asker) = askers.try_recv() {
-            waiting.push(asker);
+        while let Ok(reply) = requests.try_recv() {
+            waiting.push(reply);
         }
         let Some(index) = confirm(&local).await else { continue };
-        for asker in waiting {
+        for reply in waiting {
             // Whoever has given up asks again.
-            let _ = asker.send(index);
+            let _ = reply.send(index);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! How this node keeps its lease, and how it helps others to keep theirs (docs/adr/0010-freshness-lease.md).
 
-use super::lease_state::Freshness;
+use super::lease_state::LeaseState;
 use super::revocation_barrier;
 use crate::replica::local_node::LocalNode;
 use crate::transport::{Lane, Request, Response};
@@ -11,20 +11,20 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// After a renewal that came to nothing, unless the leader changes before.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Runs until the replica stops.
-pub(crate) async fn run(local: Arc<LocalNode>, freshness: Arc<Freshness>) {
-    let beat = Duration::from(freshness.bound.beat());
-    let mut renewals = Renewals::new(freshness.bound, Arc::clone(&freshness.lease));
+pub(crate) async fn run(local: Arc<LocalNode>, leases: Arc<LeaseState>) {
+    let beat = Duration::from(leases.bound.beat());
+    let mut renewals = Renewals::new(leases.bound, Arc::clone(&leases.lease));
     let mut leader = local.leader.subscribe();
     loop {
-        revocation_barrier::note_departures(&local, &freshness);
+        revocation_barrier::record_departures(&local, &leases);
         leader.mark_unchanged();
-        let begun = local.clock.mono();
-        let asked = renewals.ask(begun);
+        let started = local.clock.mono();
+        let renewal = renewals.ask(started);
         let confirmed = tokio::select! {
-            confirmed = ask(&local, &freshness) => confirmed,
+            confirmed = request_renewal(&local, &leases) => confirmed,
             () = tokio::time::sleep(beat) => None,
             // Nobody waits for a leader that is paused when there is another one.
             _ = leader.changed() => None,
@@ -32,37 +32,37 @@ pub(crate) async fn run(local: Arc<LocalNode>, freshness: Arc<Freshness>) {
         let pause = match confirmed {
             Some(confirmed) => {
                 local.metrics.lease.renewed.inc();
-                renewals.answered(asked, confirmed);
-                note_log_time(&local, &freshness);
-                beat.saturating_sub(local.clock.mono().since(begun))
+                renewals.answered(renewal, confirmed);
+                record_log_time(&local, &leases);
+                beat.saturating_sub(local.clock.mono().since(started))
             }
             None => {
                 local.metrics.lease.failed.inc();
-                PAUSE
+                RETRY_DELAY
             }
         };
-        follow(&local, &freshness, &mut renewals, (&mut leader, pause)).await;
+        track_applied(&local, &leases, &mut renewals, (&mut leader, pause)).await;
     }
 }
 
 /// Asks whoever leads.
-async fn ask(local: &LocalNode, freshness: &Freshness) -> Option<Confirmed> {
-    let (leader, bound) = (local.leader()?, freshness.bound.span());
+async fn request_renewal(local: &LocalNode, leases: &LeaseState) -> Option<Confirmed> {
+    let (leader, bound) = (local.leader()?, leases.bound.span());
     if leader == local.id {
-        return Some(Confirmed { index: freshness.confirmed().await?, bound });
+        return Some(Confirmed { index: leases.confirmed_index().await?, bound });
     }
-    let question = Request::Renew { node: local.id, bound };
-    let within = Duration::from(freshness.bound.beat());
-    let answer = local.link(leader)?.ask(Lane::Control, &question, within).await.ok()?;
-    let Response::Renewed { index, bound } = answer else { return None };
-    freshness.heard(leader, bound);
+    let request = Request::Renew { node: local.id, bound };
+    let within = Duration::from(leases.bound.beat());
+    let response = local.link(leader)?.request(Lane::Control, &request, within).await.ok()?;
+    let Response::Renewed { index, bound } = response else { return None };
+    leases.record_bound(leader, bound);
     Some(Confirmed { index, bound })
 }
 
 /// Applies what is awaited, until the next renewal is due or another leader may be asked.
-async fn follow(
+async fn track_applied(
     local: &LocalNode,
-    freshness: &Freshness,
+    leases: &LeaseState,
     renewals: &mut Renewals,
     (leader, pause): (&mut watch::Receiver<Option<NodeId>>, Duration),
 ) {
@@ -76,14 +76,14 @@ async fn follow(
             _ = leader.changed() => return,
             Ok(()) = applied.changed(), if renewals.awaits_entries() => {
                 renewals.applied(*applied.borrow_and_update());
-                note_log_time(local, freshness);
+                record_log_time(local, leases);
             }
         }
     }
 }
 
 /// Notes what log time was at a renewal: should it be the last one, time goes on from there by this node's own clock.
-fn note_log_time(local: &LocalNode, freshness: &Freshness) {
+fn record_log_time(local: &LocalNode, leases: &LeaseState) {
     let log = local.state.time();
-    freshness.lease.saw(log, local.clock.mono());
+    leases.lease.saw(log, local.clock.mono());
 }

@@ -6,15 +6,15 @@ use crate::host::{Disk, run_blocking};
 use crate::replica::local_node::LocalNode;
 use crate::replica::propose::proposer::Proposer;
 use crate::transport::{Certified, Lane, Request, Response};
-use crate::trust::{self, Held, Keyring, Lifetime, PublicKey};
+use crate::trust::{self, KeyMaterial, Keyring, Lifetime, PublicKey};
 use quorate_domain::{LogTime, NodeId, Span};
 use quorate_membership::{self as membership, Certificate, Root, RootId};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the two are compared.
-const EVERY: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The task that renews this node's certificate. On the leader it also signs those of other nodes.
 pub(crate) struct Certificates {
@@ -30,41 +30,41 @@ impl Certificates {
     /// Runs until the replica stops.
     pub(crate) async fn run(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(EVERY).await;
-            if let Err(cause) = self.follow().await {
+            tokio::time::sleep(INTERVAL).await;
+            if let Err(cause) = self.reconcile().await {
                 tracing::debug!(cause, "cannot update this node's certificate yet");
             }
         }
     }
 
-    async fn follow(&self) -> Result<(), String> {
-        let held = self.keyring.held();
-        let Some(wanted) = self.wanted() else { return Ok(()) };
-        if held.roots != wanted.roots || held.founding.is_some() {
-            let trusting = Held { roots: wanted.roots, founding: None, ..held.clone() };
-            self.hold(trusting).await?;
+    async fn reconcile(&self) -> Result<(), String> {
+        let keys = self.keyring.keys();
+        let Some(wanted) = self.authority_view() else { return Ok(()) };
+        if keys.roots != wanted.roots || keys.founding.is_some() {
+            let trusting = KeyMaterial { roots: wanted.roots, founding: None, ..keys.clone() };
+            self.store_keys(trusting).await?;
             tracing::info!(newest = %wanted.newest, "updated this node's trusted root certificates");
         }
         if !wanted.is_trust_known {
             let command = membership::Command::Trust { node: self.local.id, root: wanted.newest };
             self.propose(command).await?;
         }
-        if held.issued_by() != wanted.signer || is_due(&held, self.local.clock.wall(), wanted.end) {
+        if keys.issued_by() != wanted.signer || is_due(&keys, self.local.clock.wall(), wanted.end) {
             self.renew().await?;
         }
         // Said by who holds it, once it is on its disk: the old root is trusted until then, whenever this node dies.
-        let certificate = shown(&self.keyring.held())?;
+        let certificate = public_record(&self.keyring.keys())?;
         if wanted.known != Some(certificate) {
             self.propose(membership::Command::Certify { node: self.local.id, certificate }).await?;
         }
         Ok(())
     }
 
-    fn wanted(&self) -> Option<Wanted> {
+    fn authority_view(&self) -> Option<AuthorityView> {
         let members = self.local.state.membership.read();
         let (authority, own) = (members.authority()?, members.get(self.local.id)?);
         let newest = authority.newest().id();
-        Some(Wanted {
+        Some(AuthorityView {
             roots: authority.trusted().map(|root| root.certificate.clone()).collect(),
             newest,
             signer: authority.signer().id(),
@@ -76,22 +76,22 @@ impl Certificates {
 
     /// Has a certificate made for a fresh key.
     async fn renew(&self) -> Result<(), String> {
-        let key = trust::draw().map_err(|error| error.to_string())?;
+        let key = trust::generate_key().map_err(|error| error.to_string())?;
         let public = trust::public(&key).map_err(|error| error.to_string())?;
-        let Certified { certificate, issuer, since, until } = self.ask(public).await?;
-        let held = Held { key, certificate, issuer, since, until, ..self.keyring.held() };
-        self.hold(held).await?;
+        let Certified { certificate, issuer, since, until } = self.request_certificate(public).await?;
+        let keys = KeyMaterial { key, certificate, issuer, since, until, ..self.keyring.keys() };
+        self.store_keys(keys).await?;
         tracing::info!(until = until.millis(), "this node has a new certificate");
         Ok(())
     }
 
-    async fn ask(&self, key: PublicKey) -> Result<Certified, String> {
+    async fn request_certificate(&self, key: PublicKey) -> Result<Certified, String> {
         let leader = self.local.leader().ok_or("there is no leader")?;
         if leader == self.local.id {
             return self.certify(self.local.id, key);
         }
         let link = self.local.link(leader).ok_or("the leader's address is not known")?;
-        match link.ask(Lane::Control, &Request::Certify { key }, PATIENCE).await {
+        match link.request(Lane::Control, &Request::Certify { key }, TIMEOUT).await {
             Ok(Response::Certified(certified)) => Ok(certified),
             Ok(other) => Err(format!("{other:?}")),
             Err(error) => Err(error.to_string()),
@@ -102,24 +102,29 @@ impl Certificates {
     pub(crate) fn certify(&self, node: NodeId, key: PublicKey) -> Result<Certified, String> {
         let signer = self.signer().ok_or("the cluster has no certificate authority yet")?;
         let now = self.local.clock.wall();
-        let life = Lifetime { since: now, until: lifetime_end(&signer, now, self.lifetime) };
-        let certificate =
-            trust::sign(&signer, (self.local.cluster, node), key, life).map_err(|error| error.to_string())?;
-        Ok(Certified { certificate, issuer: signer.certificate, since: life.since, until: life.until })
+        let lifetime = Lifetime { since: now, until: lifetime_end(&signer, now, self.lifetime) };
+        let certificate = trust::sign(&signer, (self.local.cluster, node), key, lifetime)
+            .map_err(|error| error.to_string())?;
+        Ok(Certified {
+            certificate,
+            issuer: signer.certificate,
+            since: lifetime.since,
+            until: lifetime.until,
+        })
     }
 
     fn signer(&self) -> Option<Root> {
         Some(self.local.state.membership.read().authority()?.signer().clone())
     }
 
-    async fn hold(&self, held: Held) -> Result<(), String> {
+    async fn store_keys(&self, keys: KeyMaterial) -> Result<(), String> {
         let keyring = Arc::clone(&self.keyring);
-        let kept = run_blocking(&*self.disk, move || keyring.replace(held)).await;
-        kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+        let stored = run_blocking(&*self.disk, move || keyring.replace(keys)).await;
+        stored.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 
     async fn propose(&self, command: membership::Command) -> Result<(), String> {
-        match self.proposer.propose(Command::Membership(command), PATIENCE).await {
+        match self.proposer.propose(Command::Membership(command), TIMEOUT).await {
             Ok(Outcome::Membership(membership::Outcome::Done)) => Ok(()),
             Ok(other) => Err(format!("{other:?}")),
             Err(error) => Err(error.to_string()),
@@ -128,7 +133,7 @@ impl Certificates {
 }
 
 /// What the authority has, copied out of the table.
-struct Wanted {
+struct AuthorityView {
     roots: Vec<Vec<u8>>,
     newest: RootId,
     signer: RootId,
@@ -140,15 +145,15 @@ struct Wanted {
 }
 
 /// What the cluster is to know of what a node holds.
-fn shown(held: &Held) -> Result<Certificate, String> {
-    let key = trust::public(&held.key).map_err(|error| error.to_string())?;
-    Ok(Certificate { root: held.issued_by(), since: held.since, until: held.until, key })
+fn public_record(keys: &KeyMaterial) -> Result<Certificate, String> {
+    let key = trust::public(&keys.key).map_err(|error| error.to_string())?;
+    Ok(Certificate { root: keys.issued_by(), since: keys.since, until: keys.until, key })
 }
 
 /// Whether less than a third of its time is left, and another one would last longer: none outlives the root that signs.
-fn is_due(held: &Held, now: LogTime, end: LogTime) -> bool {
-    let is_old = now.since(held.since).millis() / 2 >= held.until.since(held.since).millis() / 3;
-    is_old && held.until < end
+fn is_due(keys: &KeyMaterial, now: LogTime, end: LogTime) -> bool {
+    let is_old = now.since(keys.since).millis() / 2 >= keys.until.since(keys.since).millis() / 3;
+    is_old && keys.until < end
 }
 
 /// A certificate that outlives its root is not valid.
@@ -159,14 +164,14 @@ fn lifetime_end(root: &Root, now: LogTime, lifetime: Span) -> LogTime {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trust::tests::{DAY, NOW, held, root_of};
+    use crate::trust::tests::{DAY, NOW, key_material, root_of};
 
     #[test]
     fn a_certificate_is_renewed_when_two_thirds_are_over_unless_its_root_ends_with_it() {
         // It is good for ten days.
-        let held = held(&root_of(9), 9, 3);
+        let keys = key_material(&root_of(9), 9, 3);
         let due = |day: u64, end: u64| {
-            is_due(&held, LogTime::from_millis(NOW + day * DAY), LogTime::from_millis(NOW + end * DAY))
+            is_due(&keys, LogTime::from_millis(NOW + day * DAY), LogTime::from_millis(NOW + end * DAY))
         };
         assert!(!due(6, 100) && due(7, 100) && due(11, 100));
         assert!(!due(7, 10) && !due(11, 10));

@@ -11,31 +11,31 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How long two of them could serve before they are found. Where nobody listens, a look costs one packet.
-const EVERY: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_secs(3);
+const INTERVAL: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs until the replica stops.
 pub(crate) async fn run(local: Arc<LocalNode>) {
     loop {
-        tokio::time::sleep(EVERY).await;
-        if local.leads() {
-            look(&local).await;
+        tokio::time::sleep(INTERVAL).await;
+        if local.is_leader() {
+            probe_fenced(&local).await;
         }
     }
 }
 
-async fn look(local: &LocalNode) {
-    let wanted = wanted(&local.state.membership.read());
-    let looks = wanted.into_iter().map(|(node, address)| async move {
+async fn probe_fenced(local: &LocalNode) {
+    let fenced = targets(&local.state.membership.read());
+    let probes = fenced.into_iter().map(|(node, address)| async move {
         let link = local.links.to(node, &address);
         // What they answer does not matter: who gets so far as to answer is told who asks.
-        let _ = link.ask(Lane::Control, &Request::ReadIndex, PATIENCE).await;
+        let _ = link.request(Lane::Control, &Request::ReadIndex, TIMEOUT).await;
     });
-    join_all(looks).await;
+    join_all(probes).await;
 }
 
 /// Who is looked for, and where; not where a member listens now.
-fn wanted(members: &Membership) -> Vec<(NodeId, String)> {
+fn targets(members: &Membership) -> Vec<(NodeId, String)> {
     let taken: BTreeSet<&str> = members.iter().map(|(_, record)| record.address()).collect();
     let fenced =
         members.fence().nodes().iter().filter(|(_, fenced)| !taken.contains(fenced.address.as_str()));
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_left_behind_is_looked_for_until_a_member_listens_there() {
+    fn a_fenced_node_is_probed_until_a_member_takes_its_address() {
         let (certificate, key) = (vec![1], Secret::new(vec![1; 32]));
         let root = Root { certificate, key, since: NOW, until: LogTime::from_millis(9) };
         let (cluster, storage, boot) = (ClusterId::new(1), StorageId::new(1), BootId::default());
@@ -73,13 +73,13 @@ mod tests {
         for command in [Command::Found(founding), token(1), admit(1, 2, "b:1"), admit(1, 3, "c:1")] {
             members.apply(NOW, command);
         }
-        assert_eq!(wanted(&members), []);
+        assert_eq!(targets(&members), []);
         let recovery = Recovery { keeper: NodeId::new(1), plan: PlanId::new(5) };
         members.apply(NOW, Command::Recover(recovery));
         let at = |node, address: &str| (NodeId::new(node), address.to_owned());
-        assert_eq!(wanted(&members), [at(2, "b:1"), at(3, "c:1")]);
+        assert_eq!(targets(&members), [at(2, "b:1"), at(3, "c:1")]);
         members.apply(NOW, token(2));
         members.apply(NOW, admit(2, 4, "b:1"));
-        assert_eq!(wanted(&members), [at(3, "c:1")]);
+        assert_eq!(targets(&members), [at(3, "c:1")]);
     }
 }

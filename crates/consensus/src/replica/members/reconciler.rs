@@ -16,8 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the two are compared. A newcomer waits for it a few times.
-const EVERY: Duration = Duration::from_millis(200);
-const PATIENCE: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_millis(200);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// Who changes the table when the autopilot wishes for it.
 const AUTOPILOT: &str = "autopilot";
 
@@ -44,40 +44,40 @@ impl Reconciler {
     /// Runs until the replica stops.
     pub(crate) async fn run(self) {
         loop {
-            tokio::time::sleep(EVERY).await;
-            if !self.local.leads() {
+            tokio::time::sleep(INTERVAL).await;
+            if !self.local.is_leader() {
                 continue;
             }
-            if let Err(cause) = self.lead().await {
+            if let Err(cause) = self.reconcile().await {
                 tracing::debug!(cause, "cannot reconcile the membership yet");
             }
         }
     }
 
     /// Corrects what is due; if nothing is, changes the table as the autopilot wishes.
-    async fn lead(&self) -> Result<(), String> {
-        let Some(sight) = self.leadership.sight() else { return Ok(()) };
-        if self.plan(&sight).is_some() {
-            return self.correct(&sight).await;
+    async fn reconcile(&self) -> Result<(), String> {
+        let Some(view) = self.leadership.leader_view() else { return Ok(()) };
+        if self.plan(&view).is_some() {
+            return self.align_raft(&view).await;
         }
-        let wished = {
+        let proposed = {
             let table = self.local.state.membership.read();
-            membership::wish(&table, &sight, self.local.state.time()).map(|wish| (wish, table.revision()))
+            membership::wish(&table, &view, self.local.state.time()).map(|action| (action, table.revision()))
         };
-        let Some((Wish { change, why }, expected)) = wished else { return Ok(()) };
+        let Some((Wish { change, why }, expected)) = proposed else { return Ok(()) };
         let by = By { actor: AUTOPILOT.to_owned(), reason: Some(why) };
         tracing::info!(?change, %by, "the autopilot is changing the membership");
         let order = membership::Command::Change(Order { expected, by, change });
         // Refused if somebody was faster: then it looks again.
         self.proposer
-            .propose(Command::Membership(order), PATIENCE)
+            .propose(Command::Membership(order), TIMEOUT)
             .await
             .map(drop)
             .map_err(|error| error.to_string())
     }
 
     /// Takes the first correction that is due.
-    async fn correct(&self, sight: &Sight) -> Result<(), String> {
+    async fn align_raft(&self, view: &Sight) -> Result<(), String> {
         // The membership comes into force when it is written, the table when it is applied: without this, a new leader
         // could remove nodes whose admission it has not applied yet.
         self.local
@@ -85,28 +85,28 @@ impl Reconciler {
             .ensure_linearizable(ReadPolicy::ReadIndex)
             .await
             .map_err(|error| error.to_string())?;
-        let Some(step) = self.plan(sight) else { return Ok(()) };
+        let Some(step) = self.plan(view) else { return Ok(()) };
         tracing::info!(?step, "aligning the Raft membership with the node table");
-        self.take(step).await
+        self.apply_step(step).await
     }
 
-    fn plan(&self, sight: &Sight) -> Option<Step> {
+    fn plan(&self, view: &Sight) -> Option<Step> {
         let members = self.local.state.membership.read();
         members.cluster()?;
         let table: BTreeMap<u64, Peer> = members
             .iter()
             .map(|(id, record)| (id.get(), Peer { address: record.address().to_owned() }))
             .collect();
-        let seats: BTreeSet<u64> = members.voters().iter().map(|voter| voter.get()).collect();
+        let voters: BTreeSet<u64> = members.voters().iter().map(|voter| voter.get()).collect();
         drop(members);
-        let step = next_step(&table, &seats, &self.local.raft.metrics().borrow_watched());
+        let step = next_step(&table, &voters, &self.local.raft.metrics().borrow_watched());
         match step {
             // If nobody is there who keeps a seat, this node makes the change and steps down.
             Some(Step::Seat(_))
-                if !seats.contains(&self.local.id.get())
+                if !voters.contains(&self.local.id.get())
                     && membership::heir(
                         &self.local.state.membership.read(),
-                        sight,
+                        view,
                         self.local.id,
                         Objection::Unseated,
                     )
@@ -118,15 +118,15 @@ impl Reconciler {
         }
     }
 
-    async fn take(&self, step: Step) -> Result<(), String> {
+    async fn apply_step(&self, step: Step) -> Result<(), String> {
         let raft = &self.local.raft;
         let (change, retain) = match step {
             Step::AddLearner(id, peer) => {
                 return raft.add_learner(id, peer, false).await.map(drop).map_err(|error| error.to_string());
             }
             Step::HandOver => {
-                let handed = self.leadership.hand_over(Objection::Unseated).await;
-                return handed.map(drop).map_err(|error| error.to_string());
+                let transferred = self.leadership.step_down(Objection::Unseated).await;
+                return transferred.map(drop).map_err(|error| error.to_string());
             }
             Step::Readdress(id, peer) => (ChangeMembers::SetNodes(BTreeMap::from([(id, peer)])), true),
             Step::Seat(voters) => (ChangeMembers::ReplaceAllVoters(voters), true),
@@ -138,7 +138,7 @@ impl Reconciler {
 
 fn next_step(
     table: &BTreeMap<u64, Peer>,
-    seats: &BTreeSet<u64>,
+    voters: &BTreeSet<u64>,
     metrics: &RaftMetrics<Types>,
 ) -> Option<Step> {
     let membership = &metrics.membership_config;
@@ -151,8 +151,8 @@ fn next_step(
     if let Some((id, peer)) = moved {
         return Some(Step::Readdress(*id, peer.clone()));
     }
-    if membership.get_joint_config().as_slice() != std::slice::from_ref(seats) {
-        return Some(Step::Seat(seats.clone()));
+    if membership.get_joint_config().as_slice() != std::slice::from_ref(voters) {
+        return Some(Step::Seat(voters.clone()));
     }
     let gone = members.keys().find(|id| !table.contains_key(id)).copied();
     gone.map(Step::RemoveLearner)

@@ -9,21 +9,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-const EVERY: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until the replica stops.
 pub(crate) async fn run(health: Arc<Health>, quarantine: Arc<Quarantine>, seeds: Vec<String>) {
     let mut failing = BTreeSet::new();
     loop {
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(INTERVAL).await;
         // The log of one that takes no part yet may be so old that it names nobody who is left.
-        if quarantine.takes_part() && hears_most(&health) {
+        if quarantine.takes_part() && majority_is_reachable(&health) {
             failing.clear();
             continue;
         }
-        let calls = seeds.iter().map(async |seed| (seed, health.local.links.meet(seed, None).await));
-        for (seed, met) in join_all(calls).await {
-            match met {
+        let probes = seeds.iter().map(async |seed| (seed, health.local.links.probe(seed, None).await));
+        for (seed, probed) in join_all(probes).await {
+            match probed {
                 Ok(_) => drop(failing.remove(seed)),
                 // Told once each time, not at every attempt.
                 Err(error) if failing.insert(seed) => {
@@ -36,10 +36,10 @@ pub(crate) async fn run(health: Arc<Health>, quarantine: Arc<Quarantine>, seeds:
 }
 
 /// Whether a majority of the voters is heard. After a start the log still names the leader of before, who may lead no more.
-fn hears_most(health: &Health) -> bool {
+fn majority_is_reachable(health: &Health) -> bool {
     let voters: Vec<_> = health.peers().into_iter().filter(|peer| peer.votes).collect();
-    let is_heard = |silent| silent < SILENT;
-    let heard =
-        voters.iter().filter(|voter| voter.node == health.local.id || voter.silent.is_some_and(is_heard));
-    2 * heard.count() > voters.len()
+    let is_recent = |silent| silent < SILENT;
+    let reachable =
+        voters.iter().filter(|voter| voter.node == health.local.id || voter.silent.is_some_and(is_recent));
+    2 * reachable.count() > voters.len()
 }

@@ -7,7 +7,7 @@ use crate::replica::error::RunError;
 use crate::replica::local_node::LocalNode;
 use crate::replica::propose::proposer::Proposer;
 use crate::transport::{HandshakeError, Lane, Refusal, Request, Response};
-use crate::trust::{Keyring, Myself, Shown};
+use crate::trust::{Keyring, LocalIdentity, PeerBoot};
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -20,12 +20,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How often what the cluster knows is compared with what is so. A newcomer waits for it.
-const EVERY: Duration = Duration::from_millis(200);
+const INTERVAL: Duration = Duration::from_millis(200);
 /// The same for the founder of a cluster that has no members yet, whose start waits for its first entry.
-const EVERY_WHILE_FOUNDING: Duration = Duration::from_millis(10);
-const PATIENCE: Duration = Duration::from_secs(5);
+const FOUNDING_INTERVAL: Duration = Duration::from_millis(10);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// Long enough for a leader that looks first whether there is a majority.
-const ASK_PATIENCE: Duration = Duration::from_secs(2);
+const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The task that records this start of the node in the node table.
 pub(crate) struct Registration {
@@ -44,35 +44,35 @@ impl Registration {
         let mut called = None;
         loop {
             let has_no_members = self.local.state.membership.read().cluster().is_none();
-            let is_founding = has_no_members && self.keyring.held().founding.is_some();
-            tokio::time::sleep(if is_founding { EVERY_WHILE_FOUNDING } else { EVERY }).await;
+            let is_founding = has_no_members && self.keyring.keys().founding.is_some();
+            tokio::time::sleep(if is_founding { FOUNDING_INTERVAL } else { INTERVAL }).await;
             if !self.quarantine.takes_part() && self.is_alone().await && !self.original_runs().await {
                 self.quarantine.take_part();
             }
-            let name = self.name_in_the_table();
+            let name = self.registered_name();
             if name.is_some() {
                 self.quarantine.mark_start_recorded();
             }
             if name != called {
-                self.tell_of_other_name(name.as_ref());
+                self.log_name_conflict(name.as_ref());
                 called = name;
             }
-            let Err(rejection) = self.introduce().await else { continue };
+            let Err(rejection) = self.register_start().await else { continue };
             tracing::debug!(%rejection, "the cluster rejected this node's identity");
-            if let Some(end) = end(self.local.id, rejection) {
-                return end;
+            if let Some(error) = fatal_error(self.local.id, rejection) {
+                return error;
             }
         }
     }
 
     /// What this start of the node is called.
-    fn name_in_the_table(&self) -> Option<Name> {
+    fn registered_name(&self) -> Option<Name> {
         let members = self.local.state.membership.read();
         let own = members.get(self.local.id).filter(|own| own.boot == self.local.boot)?;
         Some(own.name.clone())
     }
 
-    fn tell_of_other_name(&self, called: Option<&Name>) {
+    fn log_name_conflict(&self, called: Option<&Name>) {
         if let (Some(wanted), Some(called)) = (&self.profile.name, called)
             && wanted != called
         {
@@ -80,18 +80,18 @@ impl Registration {
         }
     }
 
-    async fn introduce(&self) -> Result<(), Rejection> {
-        let Some(command) = self.introduction() else { return Ok(()) };
+    async fn register_start(&self) -> Result<(), Rejection> {
+        let Some(command) = self.start_command() else { return Ok(()) };
         // Once the others have let this start in, an original that wakes up is the one that ends, though this table does not say so yet.
         if !self.quarantine.is_start_recorded() && self.original_runs().await {
             return Err(Rejection::Cloned);
         }
-        if let Some(other) = self.who_is_at_my_address().await {
+        if let Some(other) = self.address_owner().await {
             return Err(Rejection::AddressTaken(other));
         }
         let outcome = match self.local.leader() {
             Some(_) if self.quarantine.takes_part() => {
-                self.proposer.propose(Command::Membership(command), PATIENCE).await.ok()
+                self.proposer.propose(Command::Membership(command), TIMEOUT).await.ok()
             }
             // Who takes no part knows at most who led before.
             Some(_) | None => self.announce(command).await,
@@ -109,10 +109,10 @@ impl Registration {
     }
 
     /// What is to be said: nothing, if the cluster knows.
-    fn introduction(&self) -> Option<membership::Command> {
+    fn start_command(&self) -> Option<membership::Command> {
         let members = self.local.state.membership.read();
-        let Myself { cluster, lineage: _, node, storage, starts, boot, levels: _ } =
-            self.local.register.myself;
+        let LocalIdentity { cluster, lineage: _, node, storage, starts, boot, levels: _ } =
+            self.local.registry.identity;
         let profile = self.profile.clone();
         let introduce = |profile| {
             Some(membership::Command::Introduce(Introduction { node, storage, starts, boot, profile }))
@@ -120,8 +120,8 @@ impl Registration {
         match (members.cluster(), members.get(node)) {
             // Its own table is of before.
             _ if !self.quarantine.takes_part() => introduce(profile),
-            (None, _) if self.local.leads() => {
-                let root = self.keyring.held().founding?;
+            (None, _) if self.local.is_leader() => {
+                let root = self.keyring.keys().founding?;
                 let founding = Founding { cluster, storage, profile, root, starts, boot };
                 Some(membership::Command::Found(founding))
             }
@@ -135,17 +135,17 @@ impl Registration {
     async fn original_runs(&self) -> bool {
         let known = self.local.state.membership.read().get(self.local.id).map(|own| own.address().to_owned());
         let Some(before) = known else { return false };
-        let met = self.local.links.meet(&before, Some(self.local.id)).await;
-        matches!(met, Err(HandshakeError::Refused(Refusal::Card(Mismatch::Cloned(_)))))
+        let probed = self.local.links.probe(&before, Some(self.local.id)).await;
+        matches!(probed, Err(HandshakeError::Refused(Refusal::Card(Mismatch::Cloned(_)))))
     }
 
     /// The other member that answers at the address which this node is to have from now on: peers would look for this one in vain. One that
     /// does not answer there has left the address to this machine, or is off.
-    async fn who_is_at_my_address(&self) -> Option<NodeId> {
+    async fn address_owner(&self) -> Option<NodeId> {
         let address = &self.profile.peer_address;
-        let others = neighbours(&self.local.state.membership.read(), self.local.id, address);
+        let others = members_at(&self.local.state.membership.read(), self.local.id, address);
         for other in others {
-            if self.local.links.meet(address, Some(other)).await.is_ok() {
+            if self.local.links.probe(address, Some(other)).await.is_ok() {
                 return Some(other);
             }
         }
@@ -154,30 +154,41 @@ impl Registration {
 
     /// The leader looks for this node at its old address, so that this node hears of no leader. Its peers know.
     async fn announce(&self, command: membership::Command) -> Option<Outcome> {
-        let request = if let membership::Command::Introduce(told) = &command
+        let request = if let membership::Command::Introduce(start) = &command
             && !self.quarantine.takes_part()
         {
-            Request::Recognise(told.clone())
+            Request::Recognise(start.clone())
         } else {
             Request::Propose(vec![Proposal { origin: None, command: Command::Membership(command) }])
         };
-        let logged = self.local.logged_addresses();
+        let in_raft = self.local.raft_addresses();
         // All that are in an old log may be gone.
-        let heard = self.local.register.whereabouts().into_iter().map(|heard| (heard.node, heard.address));
-        let others: BTreeMap<_, _> = heard.chain(logged).filter(|(node, _)| *node != self.local.id).collect();
+        let reported = self
+            .local
+            .registry
+            .peer_addresses()
+            .into_iter()
+            .map(|reported| (reported.node, reported.address));
+        let others: BTreeMap<_, _> =
+            reported.chain(in_raft).filter(|(node, _)| *node != self.local.id).collect();
         // All at once, as some may be silent. Whoever is told twice believes the first.
-        let asked = others.iter().map(|(node, address)| self.ask((*node, address), &request));
-        asked.collect::<FuturesUnordered<_>>().filter_map(std::future::ready).next().await
+        let attempts = others.iter().map(|(node, address)| self.send_via((*node, address), &request));
+        attempts.collect::<FuturesUnordered<_>>().filter_map(std::future::ready).next().await
     }
 
     /// Asks a member, and the leader if that is another one.
-    async fn ask(&self, (node, address): (NodeId, &str), request: &Request) -> Option<Outcome> {
-        let mut answer = self.local.links.to(node, address).ask(Lane::Control, request, ASK_PATIENCE).await;
-        if let Ok(Response::NotLeader(Some(hint))) = answer {
-            answer =
-                self.local.links.to(hint.node, &hint.address).ask(Lane::Control, request, ASK_PATIENCE).await;
+    async fn send_via(&self, (node, address): (NodeId, &str), request: &Request) -> Option<Outcome> {
+        let mut response =
+            self.local.links.to(node, address).request(Lane::Control, request, ANNOUNCE_TIMEOUT).await;
+        if let Ok(Response::NotLeader(Some(hint))) = response {
+            response = self
+                .local
+                .links
+                .to(hint.node, &hint.address)
+                .request(Lane::Control, request, ANNOUNCE_TIMEOUT)
+                .await;
         }
-        match answer {
+        match response {
             Ok(Response::Proposed(outcomes)) => outcomes.into_iter().next(),
             Ok(_) | Err(_) => None,
         }
@@ -187,18 +198,18 @@ impl Registration {
     async fn is_alone(&self) -> bool {
         // A file that was written for all nodes names this one, too.
         let others = self.seeds.iter().filter(|seed| **seed != self.profile.peer_address);
-        let calls = others.map(|seed| self.local.links.meet(seed, None));
-        let is_nobody = |met: &Result<Option<Shown>, HandshakeError>| match met {
-            Ok(shown) => shown.is_some_and(|shown| shown.boot == self.local.boot),
+        let probes = others.map(|seed| self.local.links.probe(seed, None));
+        let is_no_peer = |probed: &Result<Option<PeerBoot>, HandshakeError>| match probed {
+            Ok(peer) => peer.is_some_and(|peer| peer.boot == self.local.boot),
             // Also whoever does not take this node's certificate, which may be as old as its log.
-            Err(error) => !error.is_from_somebody(),
+            Err(error) => !error.peer_responded(),
         };
-        self.quarantine.votes_alone() && join_all(calls).await.iter().all(is_nobody)
+        self.quarantine.votes_alone() && join_all(probes).await.iter().all(is_no_peer)
     }
 }
 
 /// The others that are to be found at this address, if this node was not before.
-fn neighbours(members: &Membership, own: NodeId, address: &str) -> Vec<NodeId> {
+fn members_at(members: &Membership, own: NodeId, address: &str) -> Vec<NodeId> {
     if members.get(own).is_none_or(|known| known.address() == address) {
         return Vec::new();
     }
@@ -206,7 +217,7 @@ fn neighbours(members: &Membership, own: NodeId, address: &str) -> Vec<NodeId> {
 }
 
 /// Why the node ends, if it must.
-fn end(node: NodeId, rejection: Rejection) -> Option<RunError> {
+fn fatal_error(node: NodeId, rejection: Rejection) -> Option<RunError> {
     let mismatch = match rejection {
         Rejection::Cloned => Mismatch::Cloned(node),
         Rejection::RolledBack { .. } => Mismatch::RolledBack(node),

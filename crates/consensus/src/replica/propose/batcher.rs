@@ -38,12 +38,12 @@ pub(crate) enum NotWritten {
 
 /// Runs until the replica stops.
 pub(crate) async fn run(local: Arc<LocalNode>, mut groups: mpsc::Receiver<Group>) {
-    let mut under_way = FuturesUnordered::new();
+    let mut in_flight = FuturesUnordered::new();
     loop {
         tokio::select! {
-            Some(()) = under_way.next(), if !under_way.is_empty() => {}
-            group = groups.recv(), if under_way.len() < ENTRIES_MAX => match group {
-                Some(group) => under_way.push(write(local.clone(), fill(group, &mut groups))),
+            Some(()) = in_flight.next(), if !in_flight.is_empty() => {}
+            group = groups.recv(), if in_flight.len() < ENTRIES_MAX => match group {
+                Some(group) => in_flight.push(write(local.clone(), fill(group, &mut groups))),
                 None => return,
             },
         }
@@ -81,9 +81,9 @@ async fn write(local: Arc<LocalNode>, groups: Vec<Group>) {
             }
         }
         Err(error) => {
-            let why = not_written(error);
+            let reason = not_written(error);
             for (_, reply) in waiting {
-                let _ = reply.send(Err(why.clone()));
+                let _ = reply.send(Err(reason.clone()));
             }
         }
     }

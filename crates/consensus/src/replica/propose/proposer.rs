@@ -22,13 +22,13 @@ pub(crate) const PENDING_MAX: usize = 16_384;
 /// Operations with an id under way: fewer than the state remembers, so that none is forgotten while it is.
 const OPERATIONS_MAX: usize = 512;
 /// Groups of this node under way.
-const ROUNDS_MAX: usize = 4;
+const GROUPS_IN_FLIGHT_MAX: usize = 4;
 /// A command must fit into an append with others.
 const COMMAND_BYTES: usize = 1 << 20;
 /// One attempt: a leader that says nothing for so long has lost its majority, and another may have it.
-const ATTEMPT: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Between attempts, unless the leader changes before.
-const PAUSE: Duration = Duration::from_millis(25);
+const RETRY_DELAY: Duration = Duration::from_millis(25);
 
 /// A proposal and the one who waits for its outcome.
 #[derive(Debug)]
@@ -87,12 +87,12 @@ impl Proposer {
         }
         let may_be_written = Arc::new(AtomicBool::new(false));
         self.local.metrics.proposals.pending.inc();
-        let answered =
+        let outcome =
             tokio::time::timeout(within, self.enqueue(command, bytes, may_be_written.clone())).await;
         self.local.metrics.proposals.pending.dec();
-        let result = match answered {
+        let result = match outcome {
             Ok(Ok(Outcome::Forgotten)) => Err(ProposeError::TimedOut),
-            Ok(answered) => answered,
+            Ok(outcome) => outcome,
             Err(_) if may_be_written.load(Ordering::Acquire) => Err(ProposeError::TimedOut),
             Err(_) => Err(ProposeError::Unavailable),
         };
@@ -124,12 +124,12 @@ impl Proposer {
 
     /// Runs until the replica stops.
     pub(crate) async fn run(self: Arc<Self>, mut queue: mpsc::Receiver<Pending>) {
-        let mut rounds = FuturesUnordered::new();
+        let mut in_flight = FuturesUnordered::new();
         loop {
             tokio::select! {
-                Some(()) = rounds.next(), if !rounds.is_empty() => {}
-                pending = queue.recv(), if rounds.len() < ROUNDS_MAX => match pending {
-                    Some(pending) => rounds.push(self.bring(fill(pending, &mut queue))),
+                Some(()) = in_flight.next(), if !in_flight.is_empty() => {}
+                pending = queue.recv(), if in_flight.len() < GROUPS_IN_FLIGHT_MAX => match pending {
+                    Some(pending) => in_flight.push(self.deliver(fill(pending, &mut queue))),
                     None => return,
                 },
             }
@@ -137,7 +137,7 @@ impl Proposer {
     }
 
     /// Brings a group to the leader, again and again until it is answered or nobody waits.
-    async fn bring(&self, mut group: Vec<Pending>) {
+    async fn deliver(&self, mut group: Vec<Pending>) {
         let mut leader = self.local.leader.subscribe();
         let mut hint = None;
         loop {
@@ -148,7 +148,7 @@ impl Proposer {
             leader.mark_unchanged();
             let written_before: Vec<bool> = group.iter().map(Pending::mark_sent).collect();
             match self.attempt(&group, hint.take()).await {
-                Ok(outcomes) => return answer(group, outcomes),
+                Ok(outcomes) => return reply_to(group, outcomes),
                 Err(NotWritten::NotLeader(next)) => {
                     for (pending, before) in group.iter().zip(written_before) {
                         pending.may_be_written.store(before, Ordering::Release);
@@ -159,7 +159,7 @@ impl Proposer {
             }
             self.local.metrics.proposals.retried.inc();
             if hint.is_none() {
-                let _ = tokio::time::timeout(PAUSE, leader.changed()).await;
+                let _ = tokio::time::timeout(RETRY_DELAY, leader.changed()).await;
             }
         }
     }
@@ -171,15 +171,15 @@ impl Proposer {
         let leader = hint.as_ref().map(|hint| hint.node).or_else(|| self.local.leader());
         let outcomes = match leader {
             None => return Err(NotWritten::NotLeader(None)),
-            Some(leader) if leader == self.local.id => self.write_here(proposals, bytes).await?,
-            Some(leader) => self.send_to(leader, hint, proposals).await?,
+            Some(leader) if leader == self.local.id => self.write_locally(proposals, bytes).await?,
+            Some(leader) => self.forward_to(leader, hint, proposals).await?,
         };
         // An answer of another length would pair outcomes with the wrong callers.
         if outcomes.len() == count { Ok(outcomes) } else { Err(NotWritten::Unknown) }
     }
 
     /// Writes through this node, if it leads.
-    pub(crate) async fn write_here(
+    pub(crate) async fn write_locally(
         &self,
         proposals: Vec<Proposal>,
         bytes: usize,
@@ -187,13 +187,13 @@ impl Proposer {
         let (reply, outcomes) = oneshot::channel();
         let sent = self.groups.send(Group { proposals, bytes, reply }).await;
         sent.map_err(|_| NotWritten::NotLeader(None))?;
-        match tokio::time::timeout(ATTEMPT, outcomes).await {
+        match tokio::time::timeout(ATTEMPT_TIMEOUT, outcomes).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(NotWritten::Unknown),
         }
     }
 
-    async fn send_to(
+    async fn forward_to(
         &self,
         leader: NodeId,
         hint: Option<LeaderHint>,
@@ -204,7 +204,7 @@ impl Proposer {
             None => self.local.link(leader),
         };
         let link = link.ok_or(NotWritten::NotLeader(None))?;
-        match link.ask(Lane::Bulk, &Request::Propose(proposals), ATTEMPT).await {
+        match link.request(Lane::Bulk, &Request::Propose(proposals), ATTEMPT_TIMEOUT).await {
             Ok(Response::Proposed(outcomes)) => Ok(outcomes),
             Ok(Response::NotLeader(hint)) => Err(NotWritten::NotLeader(hint)),
             Err(LinkError::Unreachable { .. }) => Err(NotWritten::NotLeader(None)),
@@ -226,7 +226,7 @@ fn fill(first: Pending, queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
     filled
 }
 
-fn answer(group: Vec<Pending>, outcomes: Vec<Outcome>) {
+fn reply_to(group: Vec<Pending>, outcomes: Vec<Outcome>) {
     for (pending, outcome) in group.into_iter().zip(outcomes) {
         let _ = pending.reply.send(outcome);
     }

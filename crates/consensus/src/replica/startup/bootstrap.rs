@@ -1,13 +1,13 @@
 //! The node's place in a cluster: found again on its disk, made, or asked for.
 
-use super::join_cluster::{self, Newcomer};
+use super::join_cluster::{self, JoiningNode};
 use crate::host::{self, Host};
 use crate::replica::error::StartError;
 use crate::replica::settings::{Settings, Start};
-use crate::store::{Identity, LogStore, Place, UNFINISHED};
+use crate::store::{ClusterIdentity, Identity, LogStore, RESTORE_MARKER};
 use crate::store_error::StoreError;
 use crate::transport::{Certified, Joined};
-use crate::trust::{self, Held, Keyring, Lifetime};
+use crate::trust::{self, KeyMaterial, Keyring, Lifetime};
 use quorate_domain::{Clock, ClusterId, NodeId};
 use quorate_membership::{FIRST_LINEAGE, JoinToken, MOVED, Profile, StorageId};
 use std::sync::Arc;
@@ -16,15 +16,15 @@ use std::sync::Arc;
 const FOUNDER: NodeId = NodeId::new(1);
 
 /// Where a node belongs, and what proves it.
-pub(crate) struct Settled {
+pub(crate) struct Bootstrapped {
     pub(crate) storage: StorageId,
     pub(crate) starts: u64,
-    pub(crate) place: Place,
+    pub(crate) place: ClusterIdentity,
     pub(crate) keyring: Arc<Keyring>,
 }
 
 /// Who enters.
-pub(crate) struct Entrant<'a> {
+pub(crate) struct Bootstrap<'a> {
     pub(crate) host: &'a Host,
     pub(crate) settings: &'a Settings,
     pub(crate) clock: &'a Arc<dyn Clock>,
@@ -32,10 +32,10 @@ pub(crate) struct Entrant<'a> {
     pub(crate) log: &'a LogStore,
 }
 
-impl Entrant<'_> {
+impl Bootstrap<'_> {
     /// Finds or makes the node's place in a cluster, and counts this start.
-    pub(crate) async fn settle(self, start: Start) -> Result<Settled, StartError> {
-        let identity = self.begin()?;
+    pub(crate) async fn run(self, start: Start) -> Result<Bootstrapped, StartError> {
+        let identity = self.count_start()?;
         let Identity { storage, place, starts } = identity;
         let (place, keyring) = match (place, start) {
             (Some(place), Start::Join(token)) if token.cluster != place.cluster => {
@@ -46,41 +46,41 @@ impl Entrant<'_> {
             (Some(place), Start::Found | Start::Resume) => (place, self.keyring()?),
             (None, Start::Resume) => return Err(StartError::NoIdentity),
             (None, Start::Found) => self.found()?,
-            (None, Start::Join(token)) => self.join(storage, draw()?, &token).await?,
+            (None, Start::Join(token)) => self.join(storage, generate_key()?, &token).await?,
         };
-        self.keep(&Identity { storage, place: Some(place), starts })?;
-        Ok(Settled { storage, starts, place, keyring: Arc::new(keyring) })
+        self.store_identity(&Identity { storage, place: Some(place), starts })?;
+        Ok(Bootstrapped { storage, starts, place, keyring: Arc::new(keyring) })
     }
 
     /// Counts the start of a directory, also of one that is used for the first time.
-    fn begin(&self) -> Result<Identity, StartError> {
+    fn count_start(&self) -> Result<Identity, StartError> {
         let known = Identity::load_from(&*self.host.disk, &self.settings.dir)?;
         let mut identity = match known {
             Some(identity) => {
-                self.log.must_be_old()?;
+                self.log.require_existing()?;
                 identity
             }
             None => {
-                self.must_be_new()?;
+                self.require_new()?;
                 Identity { storage: StorageId::new(random()?), place: None, starts: 0 }
             }
         };
         identity.starts += if self.settings.from_elsewhere { MOVED } else { 1 };
-        self.keep(&identity)?;
+        self.store_identity(&identity)?;
         Ok(identity)
     }
 
     /// Without an identity, a directory is that of a new node only if nothing is in it.
-    fn must_be_new(&self) -> Result<(), StoreError> {
+    fn require_new(&self) -> Result<(), StoreError> {
         let dir = &self.settings.dir;
-        if self.host.disk.open(&dir.join(UNFINISHED)).is_ok() {
+        if self.host.disk.open(&dir.join(RESTORE_MARKER)).is_ok() {
             let cause = "`quorate snapshot restore` did not finish: run it again".to_owned();
             return Err(StoreError::Corrupt { dir: dir.clone(), cause });
         }
-        self.log.must_be_empty()
+        self.log.require_empty()
     }
 
-    fn keep(&self, identity: &Identity) -> Result<(), StartError> {
+    fn store_identity(&self, identity: &Identity) -> Result<(), StartError> {
         Ok(identity.store(&*self.host.disk, &self.settings.dir)?)
     }
 
@@ -95,14 +95,14 @@ impl Entrant<'_> {
     /// the key that it has, by which the cluster knows that it is this node.
     async fn resume_with(
         &self,
-        place: Place,
+        place: ClusterIdentity,
         storage: StorageId,
         token: &JoinToken,
-    ) -> Result<(Place, Keyring), StartError> {
+    ) -> Result<(ClusterIdentity, Keyring), StartError> {
         let keyring = self.keyring()?;
-        let held = keyring.held();
+        let keys = keyring.keys();
         // The token stays where it was at the first start, and may name a root that was replaced since.
-        if held.until > self.clock.wall() {
+        if keys.until > self.clock.wall() {
             return Ok((place, keyring));
         }
         // The founder was a cluster by itself when the token was made that names one seed. If it still is, it signs for itself once it leads.
@@ -113,19 +113,22 @@ impl Entrant<'_> {
             );
             return Ok((place, keyring));
         }
-        let (joined, keyring) = self.join(storage, held.key, token).await?;
-        Ok((Place { founder: place.founder, ..joined }, keyring))
+        let (joined, keyring) = self.join(storage, keys.key, token).await?;
+        Ok((ClusterIdentity { founder: place.founder, ..joined }, keyring))
     }
 
-    fn found(&self) -> Result<(Place, Keyring), StartError> {
+    fn found(&self) -> Result<(ClusterIdentity, Keyring), StartError> {
         let now = self.clock.wall();
         let cluster = ClusterId::new(random()?);
-        let root = trust::root(cluster, &draw()?, now)?;
-        let key = draw()?;
-        let life = Lifetime { since: now, until: now.plus(self.settings.certificates) };
-        let held = Held::issue(&root, (cluster, FOUNDER), key, life)?;
-        let held = Held { founding: Some(root), ..held };
-        Ok((Place { cluster, node: FOUNDER, founder: true, lineage: FIRST_LINEAGE }, self.hold(held)?))
+        let root = trust::root(cluster, &generate_key()?, now)?;
+        let key = generate_key()?;
+        let lifetime = Lifetime { since: now, until: now.plus(self.settings.certificates) };
+        let keys = KeyMaterial::issue(&root, (cluster, FOUNDER), key, lifetime)?;
+        let keys = KeyMaterial { founding: Some(root), ..keys };
+        Ok((
+            ClusterIdentity { cluster, node: FOUNDER, founder: true, lineage: FIRST_LINEAGE },
+            self.store_keys(keys)?,
+        ))
     }
 
     async fn join(
@@ -133,19 +136,22 @@ impl Entrant<'_> {
         storage: StorageId,
         key: trust::KeySeed,
         token: &JoinToken,
-    ) -> Result<(Place, Keyring), StartError> {
-        let newcomer = Newcomer { storage, profile: self.profile.clone(), key: trust::public(&key)? };
+    ) -> Result<(ClusterIdentity, Keyring), StartError> {
+        let joining = JoiningNode { storage, profile: self.profile.clone(), key: trust::public(&key)? };
         let network = Arc::clone(&self.host.network);
         let (clock, max) = (self.clock, self.settings.machine.clock_skew_max);
-        let joined = join_cluster::join(network, token, newcomer, (clock, max)).await?;
+        let joined = join_cluster::join(network, token, joining, (clock, max)).await?;
         let Joined { node, certified, roots, wall: _, lineage } = joined;
         let Certified { certificate, issuer, since, until } = certified;
-        let held = Held { key, certificate, issuer, since, until, roots, founding: None };
-        Ok((Place { cluster: token.cluster, node, founder: false, lineage }, self.hold(held)?))
+        let keys = KeyMaterial { key, certificate, issuer, since, until, roots, founding: None };
+        Ok((
+            ClusterIdentity { cluster: token.cluster, node, founder: false, lineage },
+            self.store_keys(keys)?,
+        ))
     }
 
-    fn hold(&self, held: Held) -> Result<Keyring, StartError> {
-        Ok(Keyring::create(held, (&self.host.disk, &self.settings.dir, self.clock))?)
+    fn store_keys(&self, keys: KeyMaterial) -> Result<Keyring, StartError> {
+        Ok(Keyring::create(keys, (&self.host.disk, &self.settings.dir, self.clock))?)
     }
 }
 
@@ -161,8 +167,8 @@ pub(crate) fn profile(settings: &Settings, address: String) -> Profile {
     }
 }
 
-fn draw() -> Result<trust::KeySeed, StartError> {
-    trust::draw().map_err(|error| StartError::Random(error.to_string()))
+fn generate_key() -> Result<trust::KeySeed, StartError> {
+    trust::generate_key().map_err(|error| StartError::Random(error.to_string()))
 }
 
 fn random() -> Result<u64, StartError> {

@@ -2,8 +2,10 @@
 
 use crate::host::Network;
 use crate::replica::error::StartError;
-use crate::transport::{AskError, Caller, HandshakeError, Joined, Local, Request, Response, Told, ask_once};
-use crate::trust::{PublicKey, Stranger};
+use crate::transport::{
+    Credentials, Dialer, HandshakeError, Joined, OneShotError, Rejections, Request, Response, request_once,
+};
+use crate::trust::{JoinCredentials, PublicKey};
 use quorate_domain::{Clock, LogTime, Span};
 use quorate_membership::{JoinToken, Profile, StorageId};
 use std::collections::VecDeque;
@@ -11,12 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How long all seeds together are tried: a cluster that starts at the same time must first elect a leader.
-const PATIENCE: Duration = Duration::from_secs(30);
-const ONE_QUESTION: Duration = Duration::from_secs(5);
-const PAUSE: Duration = Duration::from_millis(200);
+const TIMEOUT: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// What a fresh node says of itself.
-pub(crate) struct Newcomer {
+pub(crate) struct JoiningNode {
     pub(crate) storage: StorageId,
     pub(crate) profile: Profile,
     pub(crate) key: PublicKey,
@@ -27,26 +29,27 @@ pub(crate) struct Newcomer {
 pub(crate) async fn join(
     network: Arc<dyn Network>,
     token: &JoinToken,
-    newcomer: Newcomer,
+    joining: JoiningNode,
     (clock, skew_max): (&Arc<dyn Clock>, Span),
 ) -> Result<Joined, StartError> {
-    let stranger = Stranger::new(&token.roots, clock).map_err(|error| StartError::Tls(error.to_string()))?;
-    let local = Local::Stranger(stranger, token.cluster);
-    let caller = Caller { local, told: Told::default(), network };
-    let Newcomer { storage, profile, key } = newcomer;
+    let tls =
+        JoinCredentials::new(&token.roots, clock).map_err(|error| StartError::Tls(error.to_string()))?;
+    let credentials = Credentials::Joining(tls, token.cluster);
+    let dialer = Dialer { credentials, rejections: Rejections::default(), network };
+    let JoiningNode { storage, profile, key } = joining;
     let request = Request::Join { token: token.id, secret: token.secret.clone(), storage, profile, key };
-    let deadline = clock.mono().plus(Span::of(PATIENCE));
-    let (mut cause, mut refused) = ("no seed was given".to_owned(), String::new());
+    let deadline = clock.mono().plus(Span::of(TIMEOUT));
+    let (mut cause, mut rejected_by) = ("no seed was given".to_owned(), String::new());
     let mut seeds = VecDeque::from(token.seeds.clone());
     let mut hint = None;
-    let mut asked = String::new();
+    let mut last_seed = String::new();
     while let Some(seed) = hint.take().or_else(|| seeds.front().cloned()) {
         seeds.rotate_left(1);
         let sent = clock.mono();
-        match ask_once(&caller, &seed, &request, ONE_QUESTION).await {
+        match request_once(&dialer, &seed, &request, REQUEST_TIMEOUT).await {
             Ok(Response::Joined(joined)) => {
                 let took = Span::of(clock.mono().since(sent));
-                let off = off_by(clock.wall(), joined.wall, took);
+                let off = min_skew(clock.wall(), joined.wall, took);
                 if off > skew_max {
                     return Err(StartError::ClockOff { seed, off, max: skew_max });
                 }
@@ -58,30 +61,32 @@ pub(crate) async fn join(
                 hint = leader.map(|leader| leader.address);
             }
             Ok(other) => cause = format!("{other:?}"),
-            Err(AskError::Handshake(HandshakeError::Refused(refusal) | HandshakeError::Refuses(refusal))) => {
+            Err(OneShotError::Handshake(
+                HandshakeError::Refused(refusal) | HandshakeError::Refuses(refusal),
+            )) => {
                 seeds.retain(|other| *other != seed);
                 if seeds.is_empty() {
                     return Err(StartError::Refused { seed, refusal });
                 }
                 tracing::warn!(seed, %refusal, "a seed rejected this node; trying the other seeds");
-                refused.push_str(&format!("; {seed} refuses: {refusal}"));
+                rejected_by.push_str(&format!("; {seed} refuses: {refusal}"));
             }
             Err(error) => cause = error.to_string(),
         }
-        asked = seed;
+        last_seed = seed;
         if clock.mono() >= deadline {
             break;
         }
         if hint.is_none() {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
     // Whoever comes back later may let it in: what the others said is told, and ends nothing for good.
-    Err(StartError::NotJoined { within: PATIENCE, seed: asked, cause: cause + &refused })
+    Err(StartError::NotJoined { within: TIMEOUT, seed: last_seed, cause: cause + &rejected_by })
 }
 
 /// By how much two clocks differ at the least. The other was read at some moment of the time that it took to ask.
-fn off_by(own: LogTime, other: LogTime, took: Span) -> Span {
+fn min_skew(own: LogTime, other: LogTime, took: Span) -> Span {
     let ahead = own.since(other).millis().saturating_sub(took.millis());
     Span::from_millis(ahead.max(other.since(own).millis()))
 }
@@ -91,10 +96,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slow_answer_does_not_make_a_clock_wrong() {
+    fn a_slow_response_is_not_mistaken_for_clock_skew() {
         let off = |own, other, took| {
             let at = LogTime::from_millis;
-            off_by(at(own), at(other), Span::from_millis(took)).millis()
+            min_skew(at(own), at(other), Span::from_millis(took)).millis()
         };
         assert_eq!(off(10_000, 10_000, 0), 0);
         assert_eq!(off(14_000, 10_000, 4_000), 0, "it may have been read four seconds ago");

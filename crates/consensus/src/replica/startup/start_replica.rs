@@ -1,6 +1,6 @@
 //! How a replica comes to life: identity, files, Raft, in this order.
 
-use super::bootstrap::{self, Entrant, Settled};
+use super::bootstrap::{self, Bootstrap, Bootstrapped};
 use crate::host::{self, Host, Socket};
 use crate::metrics::Metrics;
 use crate::raft::{Peer, Types};
@@ -10,22 +10,22 @@ use crate::replica::error::StartError;
 use crate::replica::handle::Replica;
 use crate::replica::health::node_health::Health;
 use crate::replica::leadership::leader_view::Leadership;
-use crate::replica::lease::lease_state::Freshness;
-use crate::replica::lease::read_index::ASKERS_MAX;
+use crate::replica::lease::lease_state::LeaseState;
+use crate::replica::lease::read_index::REQUESTS_MAX;
 use crate::replica::local_node::LocalNode;
 use crate::replica::members::certificate_renewal::Certificates;
 use crate::replica::members::register_start::Registration;
-use crate::replica::peer_handler::Service;
+use crate::replica::peer_handler::PeerHandler;
 use crate::replica::propose::batcher::GROUPS_MAX;
 use crate::replica::propose::proposer::{PENDING_MAX, Proposer};
 use crate::replica::runner::{Queues, Runner};
 use crate::replica::settings::{Settings, Start};
 use crate::replica::storage_handles::Storage;
 use crate::state_machine::State;
-use crate::store::{LogStore, Place, Snapshots, StateStore};
+use crate::store::{ClusterIdentity, LogStore, Snapshots, StateStore};
 use crate::store_error::StoreError;
-use crate::transport::{Caller, Links, Listener, Local, Network, Told};
-use crate::trust::{Myself, Register};
+use crate::transport::{Credentials, Dialer, Links, Listener, Network, Rejections};
+use crate::trust::{LocalIdentity, PeerRegistry};
 use openraft::{Config, Raft};
 use quorate_domain::{BootId, Clock, ClusterId};
 use quorate_membership::Profile;
@@ -35,7 +35,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 
 /// As long as the largest state may take over a slow link.
-const SNAPSHOT_PATIENCE_MS: u64 = 60_000;
+const SNAPSHOT_TIMEOUT_MS: u64 = 60_000;
 
 impl Replica {
     /// Binds the peer address, opens the data directory and starts Raft. Nothing is answered before
@@ -67,10 +67,10 @@ impl Replica {
         host.disk.create_dir(&settings.dir).map_err(|error| StoreError::from_io(&settings.dir, &error))?;
         let log = LogStore::open(&*host.disk, &settings.dir.join("raft"), metrics.log.clone())?;
         let profile = bootstrap::profile(&settings, address);
-        let entrant =
-            Entrant { host: &host, settings: &settings, clock: &clock, profile: &profile, log: &log };
-        let settled = entrant.settle(start).await?;
-        Opened { host, settings, clock, metrics, socket, profile, log, settled }.run().await
+        let bootstrapper =
+            Bootstrap { host: &host, settings: &settings, clock: &clock, profile: &profile, log: &log };
+        let bootstrapped = bootstrapper.run(start).await?;
+        OpenedNode { host, settings, clock, metrics, socket, profile, log, bootstrapped }.run().await
     }
 }
 
@@ -89,12 +89,12 @@ async fn listen(host: &Host, settings: &Settings) -> Result<(Box<dyn Socket>, St
     Ok((socket, address))
 }
 
-fn draw_boot() -> Result<BootId, StartError> {
+fn new_boot_id() -> Result<BootId, StartError> {
     host::random().map(BootId::new).map_err(|error| StartError::Random(error.to_string()))
 }
 
 /// Everything but Raft.
-struct Opened {
+struct OpenedNode {
     host: Host,
     settings: Settings,
     clock: Arc<dyn Clock>,
@@ -102,27 +102,27 @@ struct Opened {
     socket: Box<dyn Socket>,
     profile: Profile,
     log: LogStore,
-    settled: Settled,
+    bootstrapped: Bootstrapped,
 }
 
-impl Opened {
+impl OpenedNode {
     /// Opens the snapshots, which must reach as far as the log begins.
     fn snapshots(&self) -> Result<Arc<Snapshots>, StartError> {
         let snapshots = Snapshots::open(self.host.disk.clone(), &self.settings.dir.join("snapshots"))?;
-        snapshots.reach(self.log.purged())?;
+        snapshots.check_covers(self.log.purged())?;
         Ok(Arc::new(snapshots))
     }
 
     /// Who this node is until its process ends.
-    fn myself(&self, boot: BootId) -> Myself {
-        let Place { cluster, lineage, node, founder: _ } = self.settled.place;
-        let (storage, starts) = (self.settled.storage, self.settled.starts);
-        Myself { cluster, lineage, node, storage, starts, boot, levels: self.settings.levels }
+    fn identity(&self, boot: BootId) -> LocalIdentity {
+        let ClusterIdentity { cluster, lineage, node, founder: _ } = self.bootstrapped.place;
+        let (storage, starts) = (self.bootstrapped.storage, self.bootstrapped.starts);
+        LocalIdentity { cluster, lineage, node, storage, starts, boot, levels: self.settings.levels }
     }
 
-    fn register(&self, boot: BootId, state: &Arc<State>) -> Register {
+    fn register(&self, boot: BootId, state: &Arc<State>) -> PeerRegistry {
         let address = self.profile.peer_address.clone();
-        Register::new(self.myself(boot), address, state.clone(), self.log.clone())
+        PeerRegistry::new(self.identity(boot), address, state.clone(), self.log.clone())
     }
 
     /// An empty state, and how far it is.
@@ -134,40 +134,47 @@ impl Opened {
 
     /// Starts the transport and Raft, and builds the handle and the runner around them.
     async fn run(self) -> Result<(Replica, Runner), StartError> {
-        let (boot, snapshots) = (draw_boot()?, self.snapshots()?);
+        let (boot, snapshots) = (new_boot_id()?, self.snapshots()?);
         let (store, applied) = self.state_store(&snapshots);
         let (state, storage) = (store.state().clone(), self.storage(&store));
-        let register = Arc::new(self.register(boot, &state));
-        let (keyring, told) = (self.settled.keyring.clone(), Told::new(&self.metrics));
-        let (local, network) = (Local::Member(keyring.clone(), register.clone()), self.host.network.clone());
-        let (links, link_tasks) = Links::new(Caller { local, told: told.clone(), network });
+        let registry = Arc::new(self.register(boot, &state));
+        let (keyring, rejections) = (self.bootstrapped.keyring.clone(), Rejections::new(&self.metrics));
+        let (credentials, network) =
+            (Credentials::Member(keyring.clone(), registry.clone()), self.host.network.clone());
+        let (links, link_tasks) = Links::new(Dialer { credentials, rejections: rejections.clone(), network });
         let takes_part = watch::Sender::new(!self.settings.from_elsewhere);
         let network = Network::new(&links, takes_part.subscribe());
-        let raft = self.start_raft(network, store, &register, &snapshots).await?;
+        let raft = self.start_raft(network, store, &registry, &snapshots).await?;
         let local = LocalNode {
-            id: register.myself.node,
-            cluster: register.myself.cluster,
+            id: registry.identity.node,
+            cluster: registry.identity.cluster,
             boot,
             raft: raft.clone(),
             state,
             applied,
             leader: watch::Sender::new(None),
             links,
-            register: register.clone(),
+            registry: registry.clone(),
             clock: self.clock.clone(),
             timings: self.settings.timings,
             metrics: self.metrics.clone(),
         };
         let (components, queues) = self.components(Arc::new(local), storage, takes_part);
-        let listener =
-            Listener { keyring, register, told, raft, snapshots, service: Service(components.clone()) };
+        let listener = Listener {
+            keyring,
+            registry,
+            rejections,
+            raft,
+            snapshots,
+            handler: PeerHandler(components.clone()),
+        };
         let replica = Replica(components.clone());
         Ok((replica, Runner { components, socket: self.socket, listener, links: link_tasks, queues }))
     }
 
     fn storage(&self, store: &StateStore) -> Storage {
         let (disk, dir, log) = (self.host.disk.clone(), self.settings.dir.clone(), self.log.clone());
-        Storage { disk, dir, log, refused: store.refused(), overruled: store.overruled() }
+        Storage { disk, dir, log, apply_error: store.apply_error(), overruled: store.overruled() }
     }
 
     /// Starts Raft. A founder's first start also initialises the membership.
@@ -175,15 +182,15 @@ impl Opened {
         &self,
         network: Network,
         store: StateStore,
-        register: &Register,
+        registry: &PeerRegistry,
         snapshots: &Snapshots,
     ) -> Result<Raft<Types, StateStore>, StartError> {
-        let (place, refused) = (self.settled.place, store.refused());
+        let (place, apply_error) = (self.bootstrapped.place, store.apply_error());
         let config = Arc::new(raft_config(&self.settings, place.cluster)?);
         let raft = Raft::new(place.node.get(), config, network, self.log.clone(), store).await;
-        let raft = raft.map_err(|fatal| not_started(refused.get(), snapshots, &fatal))?;
-        register.attach(raft.clone());
-        found(&raft, place, &self.profile.peer_address).await?;
+        let raft = raft.map_err(|fatal| start_error(apply_error.get(), snapshots, &fatal))?;
+        registry.attach(raft.clone());
+        initialize_founder(&raft, place, &self.profile.peer_address).await?;
         Ok(raft)
     }
 
@@ -196,17 +203,17 @@ impl Opened {
     ) -> (Arc<Components>, Queues) {
         let (pending, pending_queue) = mpsc::channel(PENDING_MAX);
         let (groups, group_queue) = mpsc::channel(GROUPS_MAX);
-        let (askers, asker_queue) = mpsc::channel(ASKERS_MAX);
+        let (index_requests, index_queue) = mpsc::channel(REQUESTS_MAX);
         let quarantine = Arc::new(Quarantine::new(local.clone(), takes_part));
         let proposer = Arc::new(Proposer::new(local.clone(), pending, groups));
         let health = Arc::new(Health::new(local.clone(), self.settings.machine));
         let components = Components {
-            leases: Arc::new(Freshness::new(self.settings.revocation_bound, askers)),
+            leases: Arc::new(LeaseState::new(self.settings.revocation_bound, index_requests)),
             leadership: Arc::new(Leadership::new(local.clone(), health.clone())),
             certificates: Arc::new(Certificates {
                 local: local.clone(),
                 proposer: proposer.clone(),
-                keyring: self.settled.keyring.clone(),
+                keyring: self.bootstrapped.keyring.clone(),
                 disk: storage.disk.clone(),
                 lifetime: self.settings.certificates,
             }),
@@ -214,7 +221,7 @@ impl Opened {
                 local: local.clone(),
                 quarantine: quarantine.clone(),
                 proposer: proposer.clone(),
-                keyring: self.settled.keyring.clone(),
+                keyring: self.bootstrapped.keyring.clone(),
                 profile: self.profile.clone(),
                 seeds: self.settings.seeds.clone(),
             }),
@@ -226,23 +233,30 @@ impl Opened {
             proposer,
             health,
         };
-        (Arc::new(components), Queues { pending: pending_queue, groups: group_queue, rounds: asker_queue })
+        (
+            Arc::new(components),
+            Queues { pending: pending_queue, groups: group_queue, read_index: index_queue },
+        )
     }
 }
 
 /// openraft says that it could not read, but not what.
-fn not_started(
-    refused: Option<&StoreError>,
+fn start_error(
+    apply_error: Option<&StoreError>,
     snapshots: &Snapshots,
     fatal: &dyn std::fmt::Display,
 ) -> StartError {
     let unreadable = || snapshots.verify().err();
-    let cause = refused.cloned().or_else(unreadable);
+    let cause = apply_error.cloned().or_else(unreadable);
     cause.map_or_else(|| StartError::Raft(fatal.to_string()), StartError::Store)
 }
 
 /// Makes a founder the only member, unless it was done before.
-async fn found(raft: &Raft<Types, StateStore>, place: Place, address: &str) -> Result<(), StartError> {
+async fn initialize_founder(
+    raft: &Raft<Types, StateStore>,
+    place: ClusterIdentity,
+    address: &str,
+) -> Result<(), StartError> {
     let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
     if !place.founder || raft.is_initialized().await.map_err(|error| failed(&error))? {
         return Ok(());
@@ -266,7 +280,7 @@ fn raft_config(settings: &Settings, cluster: ClusterId) -> Result<Config, StartE
         // A leader may have agreed with a quorum of the others on what its own disk did not hold yet when it died. If it went
         // on in its old term, it would put other entries in their place.
         enable_leader_restore: Some(false),
-        install_snapshot_timeout: SNAPSHOT_PATIENCE_MS,
+        install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
         snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(settings.snapshots.every),
         max_in_snapshot_log_to_keep: settings.snapshots.keep,
         replication_lag_threshold: settings.snapshots.keep.max(1),

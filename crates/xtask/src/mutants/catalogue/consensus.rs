@@ -22,8 +22,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         why: "a node that forgets its vote helps two nodes to lead, the latter of which the former does not know of",
         edits: &[Edit {
             file: LOG,
-            right: "self.0.writer.write(vec![self.put_mark(VOTE, Kind::Vote, &VoteV1::from(vote))]).await?;",
-            wrong: "let writes = vec![self.put_mark(VOTE, Kind::Vote, &VoteV1::from(vote))];
+            right: "self.0.writer.write(vec![self.put_meta(VOTE, Kind::Vote, &VoteV1::from(vote))]).await?;",
+            wrong: "let writes = vec![self.put_meta(VOTE, Kind::Vote, &VoteV1::from(vote))];
         let done = Done::Reply { entries: 0, sender: tokio::sync::oneshot::channel().0 };
         self.0.writer.submit(Change { writes, done }).await?;",
         }],
@@ -77,7 +77,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
             Err(_) => self.not_leader(),
         }",
                 wrong: "let _ = ReadPolicy::ReadIndex;
-        if self.0.local.leads() {
+        if self.0.local.is_leader() {
             Response::ReadIndex(*self.0.local.applied.borrow())
         } else {
             self.not_leader()
@@ -95,7 +95,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     let confirmed = tokio::time::timeout(local.timings.election_max, round).await.ok()?.ok()?;
     Some(confirmed.read_log_id().index())",
             wrong: "let _ = ReadPolicy::ReadIndex;
-    local.leads().then(|| *local.applied.borrow())",
+    local.is_leader().then(|| *local.applied.borrow())",
         }],
         breaks: &["G3"],
     },

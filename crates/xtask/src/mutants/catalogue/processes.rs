@@ -7,8 +7,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[Mutation {
     why: "a node that has not heard of a revocation admits the key when whoever revoked it has been told that it is done",
     edits: &[Edit {
         file: "crates/consensus/src/replica/lease/revocation_barrier.rs",
-        right: "let others = maybe_fresh(local, freshness);",
-        wrong: "let others: BTreeSet<NodeId> = maybe_fresh(local, freshness).into_iter().take(0).collect();",
+        right: "let others = possible_lease_holders(local, leases);",
+        wrong: "let others: BTreeSet<NodeId> = possible_lease_holders(local, leases).into_iter().take(0).collect();",
     }],
     breaks: &["G3"],
 }];
