@@ -1,6 +1,8 @@
-//! Every byte this crate stores or sends: an envelope, then fixed-width little-endian fields.
+//! The encoding of everything that this crate stores or sends: an envelope, then fixed-width little-endian
+//! fields.
 //!
-//! The only place that knows bincode (docs/adr/0004-codec.md). Samples of the bytes are frozen under `tests/frozen/`.
+//! Only this module uses bincode (docs/adr/0004-codec.md). Samples of the bytes are frozen under
+//! `tests/frozen/`.
 
 mod envelope;
 mod error;
@@ -23,7 +25,7 @@ const fn layout<const MAX: usize>() -> Layout<MAX> {
     bincode::config::legacy().with_limit::<MAX>()
 }
 
-/// The record in its envelope.
+/// Encodes a record in its envelope.
 pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
     let mut bytes = vec![0; HEADER_LEN];
     let written = match kind.bytes_max() {
@@ -34,12 +36,12 @@ pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
     seal(kind, bytes)
 }
 
-/// Reads a record out of its envelope. The envelope must be all there is.
+/// Decodes a record from its envelope, which must span all of `bytes`.
 pub(crate) fn decode<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T, CodecError> {
     decode_payload(kind, open(kind, bytes)?)
 }
 
-/// Reads what [`append`] wrote, as a part of a record of this kind.
+/// Decodes the output of [`append`], with the size limit of `kind`.
 pub(crate) fn decode_payload<T: DeserializeOwned>(kind: Kind, payload: &[u8]) -> Result<T, CodecError> {
     let read = match kind.bytes_max() {
         RECORD_MAX => bincode::serde::decode_from_slice(payload, layout::<RECORD_MAX>()),
@@ -58,7 +60,7 @@ pub(crate) fn append<T: Serialize>(bytes: &mut Vec<u8>, value: &T) {
         .expect("our structures have no field that cannot be written to memory");
 }
 
-/// How many bytes the record takes without its envelope.
+/// Returns the encoded size of a record without its envelope.
 pub(crate) fn size_of<T: Serialize>(value: &T) -> usize {
     let mut counter = bincode::enc::write::SizeWriter::default();
     let counted = bincode::serde::encode_into_writer(value, &mut counter, layout::<RECORD_MAX>());

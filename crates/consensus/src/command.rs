@@ -1,6 +1,6 @@
-//! What an entry of the log may ask, and what comes of it.
+//! The commands in log entries, and their outcomes.
 //!
-//! The order of variants and fields is a stored format: add at the end, never reorder.
+//! The order of variants and fields is a stored format: append, never reorder.
 
 use quorate_audit::Note;
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
@@ -9,71 +9,72 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// One wish to change the replicated state.
+/// A request to change the replicated state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// To the configuration.
+    /// Changes the configuration.
     Catalog(quorate_catalog::Command),
-    /// To the budgets.
+    /// Changes the budgets.
     Ledger(quorate_ledger::Command),
-    /// To who belongs to the cluster.
+    /// Changes the node table.
     Membership(quorate_membership::Command),
-    /// To the records of requests with an `Idempotency-Key`.
+    /// Changes the records of requests with an `Idempotency-Key`.
     Idempotency(quorate_idempotency::Command),
-    /// To the configuration. If it is accepted, the note goes into the audit log.
+    /// Changes the configuration. If the command is accepted, the note goes into the audit log.
     AuditedCatalog(quorate_catalog::Command, Note),
-    /// To the budgets, likewise.
+    /// Changes the budgets. If the command is accepted, the note goes into the audit log.
     AuditedLedger(quorate_ledger::Command, Note),
-    /// To the alerts and soft budgets. The note's changes, if it has any, go into the audit log.
+    /// Changes the alerts and soft budgets. The note's changes, if any, go into the audit log.
     Alerts(quorate_alerts::Command, Note),
 }
 
-/// What came of a command. A refusal is an outcome too: it was agreed on by all.
+/// The result of a command. A rejection is an outcome too, and every replica computes the same one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// The catalogue's answer.
+    /// The catalogue's outcome.
     Catalog(quorate_catalog::Outcome),
-    /// The ledger's answer.
+    /// The ledger's outcome.
     Ledger(quorate_ledger::Outcome),
-    /// The membership's answer.
+    /// The node table's outcome.
     Membership(quorate_membership::Outcome),
-    /// A retry came so late that its first answer is forgotten. Whether it had been applied is not known.
+    /// A retry came so late that the first outcome is forgotten. The command may or may not have been
+    /// applied.
     Forgotten,
-    /// The records' answer.
+    /// The outcome of an idempotency command.
     Idempotency(quorate_idempotency::Outcome),
     /// A command that cannot fail was applied.
     Done,
 }
 
-/// Names one operation of one process, so that a retry is known as one.
+/// The id of one operation of one process, by which a retry is recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct OpId {
     /// The process.
     pub boot: BootId,
-    /// Its operations, counted from 1.
+    /// The operation's number in that process, counted from 1.
     pub sequence: u64,
 }
 
-/// A command on its way into the log.
+/// A command to be written to the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Who asked, for commands that must not be applied twice.
+    /// The operation id, for a command that must not be applied twice.
     pub origin: Option<OpId>,
-    /// What is asked.
+    /// The command.
     pub command: Command,
 }
 
-/// What an entry of the log carries: many proposals with one log time, each answered on its own. Cheap to clone.
+/// The payload of a log entry: proposals that share one log time, each with its own outcome. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Batch {
-    /// The leader's time of day when it wrote the entry.
+    /// The leader's wall-clock time when it wrote the entry.
     pub at: LogTime,
     /// The commands, applied in this order.
     pub proposals: Arc<[Proposal]>,
 }
 
 impl Command {
-    /// The lowest level of a cluster in which it may be written (docs/adr/0025-levels.md).
+    /// Returns the lowest cluster level that allows this command (docs/adr/0025-levels.md).
     #[must_use]
     pub fn level(&self) -> u32 {
         match self {
@@ -90,7 +91,8 @@ impl Command {
         }
     }
 
-    /// Whether applying it twice is the same as applying it once, so that retries need no operation id.
+    /// Returns whether applying the command twice equals applying it once. If so, its retries need no
+    /// operation id.
     #[must_use]
     pub const fn is_idempotent(&self) -> bool {
         match self {

@@ -1,7 +1,7 @@
-//! What a replica needs of the machine it runs on: disk, network, randomness. The seam between the machine and a simulated one
-//! (docs/adr/0020-cluster-simulation.md); everything above it is the same in both.
+//! The disk, network and randomness that a replica runs on. The cluster simulator replaces these, and runs
+//! all code above them unchanged (docs/adr/0020-cluster-simulation.md).
 //!
-//! [`Host::machine`] is the real one. Nothing here is called while a request is admitted.
+//! [`Host::machine`] is the real host. Admitting a request calls nothing in this module.
 
 mod disk;
 mod network;
@@ -28,17 +28,17 @@ use os_disk::MachineDisk;
 use std::sync::Arc;
 use tcp::Tcp;
 
-/// What a replica runs on. Cheap to clone.
+/// The disk and network of a replica. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Host {
-    /// Where it keeps its data.
+    /// The disk for the replica's data.
     pub disk: Arc<dyn Disk>,
-    /// How it reaches its peers.
+    /// The network to its peers.
     pub network: Arc<dyn Network>,
 }
 
 impl Host {
-    /// The machine: RocksDB and files, threads for what blocks, TCP.
+    /// Returns the real host: RocksDB, ordinary files, threads for blocking work, and TCP.
     #[must_use]
     pub fn machine() -> Self {
         Self { disk: Arc::new(MachineDisk), network: Arc::new(Tcp) }

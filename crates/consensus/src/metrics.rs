@@ -1,4 +1,4 @@
-//! Every metric of this crate: name, help and unit on one screen. The owner registers them once per process.
+//! The names, help texts and units of this crate's metrics. The owner registers them once per process.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
@@ -28,7 +28,7 @@ pub struct JournalMetrics {
     pub(crate) sync: SyncMetrics,
 }
 
-/// Where this node stands in the group.
+/// This node's role and progress in Raft.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RaftMetrics {
     pub(crate) is_leader: Gauge,
@@ -43,7 +43,7 @@ pub(crate) struct RaftMetrics {
     pub(crate) leader_changes: Counter,
 }
 
-/// What became of proposals.
+/// The counts of pending and finished proposals.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ProposalMetrics {
     pub(crate) pending: Gauge,
@@ -52,21 +52,21 @@ pub(crate) struct ProposalMetrics {
     pub(crate) retried: Counter,
 }
 
-/// How this node's lease is kept.
+/// The counts of lease renewals.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LeaseMetrics {
     pub(crate) renewed: Counter,
     pub(crate) failed: Counter,
 }
 
-/// The newest snapshot.
+/// The size and time of the newest snapshot.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SnapshotMetrics {
     pub(crate) bytes: Gauge,
     taken: Gauge,
 }
 
-/// What the machine is like.
+/// The health of this node's disk and clock.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MachineMetrics {
     pub(crate) disk_used: Gauge<f64, AtomicU64>,
@@ -75,7 +75,7 @@ pub(crate) struct MachineMetrics {
     pub(crate) stalls: Counter,
 }
 
-/// How long the disk takes, and how much one wait for it serves.
+/// The duration of each fsync, and the number of entries that it covers.
 #[derive(Clone)]
 pub(crate) struct SyncMetrics {
     clock: Arc<dyn Clock>,
@@ -163,7 +163,7 @@ impl SnapshotMetrics {
 
 impl SyncMetrics {
     fn register(registry: &mut Registry, clock: Arc<dyn Clock>, prefix: &str) -> Self {
-        // 30 µs, a fast disk's fsync, to about a second.
+        // The buckets range from 30 µs, a fast disk's fsync, to about a second.
         let seconds = Histogram::new(exponential_buckets(0.000_03, 2.0, 16));
         let entries = Histogram::new(exponential_buckets(1.0, 4.0, 8));
         let help = "Duration of one write with fsync";

@@ -1,4 +1,4 @@
-//! openraft with our types filled in. Everything else in the crate names openraft's types through here.
+//! openraft's types with this crate's parameters filled in. The rest of the crate uses these aliases.
 
 use crate::command::{Batch, Outcome};
 use crate::raft_runtime::Runtime;
@@ -7,11 +7,11 @@ use openraft::{EntryPayload, OptionalSend};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The kind of Raft this program runs.
+/// The type configuration of openraft.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Types;
 
-/// Where a member listens for its peers.
+/// A member's peer address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Peer {
     pub(crate) address: String,

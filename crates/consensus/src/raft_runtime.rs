@@ -1,4 +1,4 @@
-//! openraft's runtime: tokio, but for the lots it draws, which come from where all our randomness comes from.
+//! openraft's async runtime: Tokio, but with this crate's random numbers, which a simulation can seed.
 
 use crate::randomness::RaftRng;
 use openraft::AsyncRuntime;
@@ -6,7 +6,7 @@ use openraft::impls::TokioRuntime;
 use std::future::Future;
 use std::time::Duration;
 
-/// Tokio with our lots.
+/// Tokio with [`RaftRng`] as its random number generator.
 #[derive(Debug)]
 pub(crate) struct Runtime(TokioRuntime);
 

@@ -1,19 +1,20 @@
-//! Where random numbers come from: the machine, unless this thread simulates one.
+//! Random numbers from the operating system, or from a seed if this thread runs a simulation.
 
 use std::cell::Cell;
 use std::convert::Infallible;
 
 thread_local! {
-    /// The state of the generator that stands in for the machine's randomness, if one does.
+    /// The state of this thread's seeded generator, if it has one.
     static SEEDED: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// From now on, whatever this thread draws follows from the seed. For simulations: nothing that is drawn is secret then.
+/// Makes this crate's random numbers on this thread follow from `seed`. Use it only in simulations, because
+/// generated keys are then predictable.
 pub fn seed_this_thread(seed: u64) {
     SEEDED.set(Some(seed));
 }
 
-/// Fills the bytes at random.
+/// Fills `bytes` with random data.
 pub(crate) fn fill(bytes: &mut [u8]) -> Result<(), getrandom::Error> {
     let Some(mut state) = SEEDED.get() else { return getrandom::fill(bytes) };
     for chunk in bytes.chunks_mut(8) {
@@ -25,14 +26,14 @@ pub(crate) fn fill(bytes: &mut [u8]) -> Result<(), getrandom::Error> {
     Ok(())
 }
 
-/// A random number.
+/// Returns a random number.
 pub(crate) fn random() -> Result<u64, getrandom::Error> {
     let mut bytes = [0; 8];
     fill(&mut bytes)?;
     Ok(u64::from_le_bytes(bytes))
 }
 
-/// `SplitMix64`: the next state, and what is drawn.
+/// Returns the next state and output of `SplitMix64`.
 const fn split_mix(state: u64) -> (u64, u64) {
     let state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mixed = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -40,7 +41,7 @@ const fn split_mix(state: u64) -> (u64, u64) {
     (state, mixed ^ (mixed >> 31))
 }
 
-/// Draws lots for openraft: how long to wait before an election.
+/// The random number generator for openraft's election timeouts.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RaftRng;
 

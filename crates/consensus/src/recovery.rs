@@ -1,9 +1,11 @@
-//! What is done with the data of a cluster while no node runs on it: files of the state ([`BackupFile`]), a new cluster from one
-//! ([`restore`]), and how a cluster goes on that has lost its quorum for good ([`plan`], [`apply`], [`verify`]);
-//! that a directory was [`moved`], and a certificate for one that was off too long ([`renew_certificate`]).
+//! Backups, and operations on the data directories of stopped nodes (docs/adr/0026-backup-and-lineage.md).
 //!
-//! `survey`, `words`, `told`, `beyond` and `rebirth` decide and are pure; `copy`, `backup`, `restore` and `deed` read and write files
-//! (docs/adr/0026-backup-and-lineage.md).
+//! - [`BackupFile`] holds a copy of the state, and [`restore`] creates a new cluster from one.
+//! - [`plan`], [`apply`] and [`verify`] continue a cluster that has lost its majority for good.
+//! - [`confirm_moved`] lets a moved directory run without the other nodes' confirmation.
+//! - [`renew_certificate`] replaces a certificate that expired while the node was off.
+//!
+//! The modules `choose_copy`, `unlogged_spend`, `recovery_entries`, `entry_text` and `plan_text` do no I/O.
 
 mod backup_file;
 mod choose_copy;

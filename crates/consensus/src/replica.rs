@@ -1,6 +1,6 @@
-//! A node's part in the cluster: what its owner holds, and the tasks behind it.
+//! A running node's part in the cluster: the [`Replica`] handle and the tasks of its [`Runner`].
 //!
-//! [`Replica`] is the handle; [`Runner`] is the work, to be spawned by the owner. Start with [`Replica::start`].
+//! Each folder holds one mechanism. `components` lists their state, and `runner` shows which task uses which.
 
 mod components;
 mod copy_quarantine;

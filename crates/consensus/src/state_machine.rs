@@ -1,6 +1,8 @@
-//! The replicated state: catalogue, ledger and members, changed by nothing but committed entries.
+//! The replicated state: the catalogue, the ledger, the node table and their companions. Only committed
+//! entries change it.
 //!
-//! Start with [`Command`], then [`State::apply`]. Pure but for its locks: log time comes with the entry.
+//! [`State::apply`] is the entry point. It does no I/O and takes its time from the entry, so all replicas
+//! compute the same state (I9).
 
 mod leader_history;
 mod log_digest;

@@ -1,6 +1,8 @@
-//! What a node keeps on its disk for Raft: the log and the vote in RocksDB, the state in memory and in snapshot files.
+//! A node's data on disk: its identity, the Raft log and vote in RocksDB, and snapshot files of the in-memory
+//! state.
 //!
-//! Start with [`writer`]: one thread writes, syncs, and calls back in order (docs/adr/0002-storage-layout.md).
+//! All writes to a database go through one [`Writer`], which syncs and then notifies callers in order
+//! (docs/adr/0002-storage-layout.md).
 
 mod database;
 mod log_cache;

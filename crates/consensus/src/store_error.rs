@@ -1,33 +1,34 @@
-//! What can be wrong with a data directory. Each cause has its own variant because each asks for another deed.
+//! The errors of a data directory. Each cause has its own variant, because each needs a different action from
+//! the operator.
 
 use crate::codec::CodecError;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why stored data cannot be read or written.
+/// The reason why stored data cannot be read or written.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StoreError {
-    /// Another process has it open.
+    /// Another process has the directory open.
     #[error("{} is in use by another process", dir.display())]
     Locked {
         /// The directory.
         dir: PathBuf,
     },
-    /// There is no room left.
+    /// The disk is full.
     #[error("the disk under {} is full", dir.display())]
     DiskFull {
         /// The directory.
         dir: PathBuf,
     },
-    /// Something else lives there.
+    /// The directory holds data that Quorate did not write.
     #[error("{} was not written by quorate: {found}", dir.display())]
     Foreign {
         /// The directory.
         dir: PathBuf,
-        /// What was found.
+        /// A description of that data.
         found: String,
     },
-    /// A newer program wrote it.
+    /// A newer release wrote the data.
     #[error("{} has format {found}, newer than {supported}, the newest that this binary reads", dir.display())]
     Newer {
         /// The directory.
@@ -37,23 +38,23 @@ pub enum StoreError {
         /// The newest format this program reads.
         supported: u64,
     },
-    /// It is damaged. The node must be removed from the cluster and join again with an empty directory.
+    /// The data is damaged. The node must be removed from the cluster and join again with an empty directory.
     #[error("{} is damaged: {cause}", dir.display())]
     Corrupt {
         /// The directory.
         dir: PathBuf,
-        /// What does not fit.
+        /// A description of the damage.
         cause: String,
     },
-    /// The operating system refuses.
+    /// The operating system reported an error.
     #[error("{}: {cause}", dir.display())]
     Io {
         /// The directory or file.
         dir: PathBuf,
-        /// What it says.
+        /// The error's text.
         cause: String,
     },
-    /// An earlier write failed, after which nothing may be written any more.
+    /// An earlier write failed, so nothing more may be written.
     #[error("storage stopped after a failed write: {cause}")]
     Stopped {
         /// The first failure.
@@ -62,7 +63,7 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// Tells RocksDB's errors apart.
+    /// Classifies an error of RocksDB.
     pub(crate) fn from_rocksdb(dir: &Path, error: &rocksdb::Error) -> Self {
         let dir = dir.to_owned();
         let cause = error.to_string();
@@ -72,7 +73,7 @@ impl StoreError {
         if cause.contains("LOCK") || cause.contains("lock hold") {
             return Self::Locked { dir };
         }
-        // A file that another one names: the directory itself was made before.
+        // A missing file means damage: the directory exists, and another of its files refers to this one.
         if cause.contains("No such file or directory") || error.kind() == rocksdb::ErrorKind::Corruption {
             return Self::Corrupt { dir, cause };
         }
@@ -82,7 +83,7 @@ impl StoreError {
         Self::Io { dir, cause }
     }
 
-    /// Tells the operating system's errors apart.
+    /// Classifies an error of the operating system.
     pub(crate) fn from_io(path: &Path, error: &io::Error) -> Self {
         let dir = path.to_owned();
         if error.kind() == io::ErrorKind::StorageFull {
@@ -91,7 +92,7 @@ impl StoreError {
         Self::Io { dir, cause: error.to_string() }
     }
 
-    /// The same of a file that nobody else puts there: strange bytes in it are damage.
+    /// Classifies a decoding error in a file that only Quorate writes. Foreign bytes in it count as damage.
     pub(crate) fn from_own(path: &Path, error: &CodecError) -> Self {
         if let CodecError::Foreign(_) = error {
             return Self::Corrupt { dir: path.to_owned(), cause: error.to_string() };
@@ -99,7 +100,7 @@ impl StoreError {
         Self::from_codec(path, error)
     }
 
-    /// Tells unreadable records apart.
+    /// Classifies a decoding error.
     pub(crate) fn from_codec(path: &Path, error: &CodecError) -> Self {
         let dir = path.to_owned();
         match error {

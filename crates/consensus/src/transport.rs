@@ -1,6 +1,7 @@
-//! How peers talk: one framed TCP connection per peer and direction (docs/adr/0003-peer-transport.md).
+//! The transport between peers: one framed TLS connection per peer and direction
+//! (docs/adr/0003-peer-transport.md).
 //!
-//! [`link`] asks, [`listener`] answers, [`network`] is what openraft sees of it.
+//! `client` sends requests, `server` receives them, and `raft_network` adapts the client to openraft.
 
 mod client;
 mod connection_limit;

@@ -1,7 +1,8 @@
-//! Why peers believe each other: certificates, and what each node shows of itself (docs/adr/0023-identity-and-trust.md).
+//! The certificates and identities by which peers trust each other (docs/adr/0023-identity-and-trust.md).
 //!
-//! `mint` makes keys and certificates, `brought` takes an authority that operators have, `keyring` keeps what is this node's,
-//! `verify` checks a peer's chain, `registry` knows who this node is and judges the cards of others.
+//! `issue_certificates` creates keys and certificates, and `import_root` accepts an operator's own authority.
+//! `keyring` stores this node's keys, `verify_chain` checks a peer's certificate, and `peer_registry` checks
+//! its identity.
 
 mod import_root;
 mod issue_certificates;

@@ -1,7 +1,7 @@
-//! The watermark journal of the node's wallet: a durable bound on what each session may have spent.
+//! The watermark journal of the node's wallet: a durable bound on each session's spending (I2, G4).
 //!
-//! Independent of Raft: a RocksDB of its own with a thread of its own, so that neither waits for the other's fsync.
-//! One fsync serves everyone who waits (docs/adr/0002-storage-layout.md).
+//! The journal is independent of Raft. It has its own RocksDB and writer thread, so that neither waits for
+//! the other's fsync. One fsync serves all waiting writes (docs/adr/0002-storage-layout.md).
 
 use crate::codec::{self, BegunV1, CodecError, Kind, MarkV1, MarkV2};
 use crate::host::write_timer::WriteTimer;
@@ -25,23 +25,23 @@ const GENERATION: &[u8] = &[0, 0, 1];
 const BEGUN: &[u8] = &[0, 0, 2];
 const COPIED: &[u8] = &[0, 0, 3];
 
-/// The journal. Cheap to clone.
+/// A handle on the watermark journal. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Journal {
     database: Arc<Database>,
     writer: Arc<Writer>,
-    /// The latest number that was given to a write, and the latest of a write that is done.
+    /// The latest generation assigned to a write, and the latest that is durable.
     generation: Arc<Generation>,
 }
 
-/// What a journal says of its node.
+/// The contents of a stopped node's journal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct JournalContents {
-    /// As [`Journal::load`].
+    /// See [`Journal::load`].
     pub(crate) marks: Vec<Mark>,
-    /// As [`Journal::load_overspent`].
+    /// See [`Journal::load_overspent`].
     pub(crate) overspent: BTreeMap<BudgetId, Amount>,
-    /// As [`Journal::is_copied`].
+    /// See [`Journal::is_copied`].
     pub(crate) is_copied: bool,
 }
 
@@ -55,15 +55,15 @@ impl Journal {
     /// Opens or creates the journal in `dir`. Blocks.
     ///
     /// # Errors
-    /// When the directory is in use, damaged, foreign or newer, or the disk is full.
+    /// Fails if the directory is in use, damaged, foreign or of a newer format, or if the disk is full.
     pub fn open(dir: &Path, metrics: JournalMetrics) -> Result<Self, StoreError> {
         Self::open_on(&*Host::machine().disk, dir, metrics)
     }
 
-    /// The same on another disk.
+    /// Opens the journal like [`Journal::open`], but on the given disk.
     ///
     /// # Errors
-    /// As [`Journal::open`].
+    /// The same as [`Journal::open`].
     #[expect(clippy::needless_pass_by_value, reason = "a handle of metrics, given once")]
     pub fn open_on(disk: &dyn Disk, dir: &Path, metrics: JournalMetrics) -> Result<Self, StoreError> {
         let database = Arc::new(Database::open(disk, dir, PURPOSE, &TABLES)?);
@@ -73,54 +73,57 @@ impl Journal {
         Ok(Self { database, writer, generation })
     }
 
-    /// Notes that the journal in `dir` came there with a copy of its node's directory, which may have spent more since. That holds until the
-    /// ledger has closed the sessions before. Blocks.
+    /// Marks the journal in `dir` as part of a copied data directory, whose original may have spent more
+    /// since. [`Journal::forget_before`] clears the mark once the ledger has closed the earlier sessions.
+    /// Blocks.
     ///
     /// # Errors
-    /// As [`Journal::open`].
+    /// The same as [`Journal::open`].
     pub fn note_copied(dir: &Path) -> Result<(), StoreError> {
         Self::note_copied_on(&*Host::machine().disk, dir)
     }
 
-    /// The same on another disk.
+    /// Marks the journal like [`Journal::note_copied`], but on the given disk.
     ///
     /// # Errors
-    /// As [`Journal::open`].
+    /// The same as [`Journal::open`].
     pub fn note_copied_on(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
         let database = Database::open(disk, dir, PURPOSE, &TABLES)?;
         database.write_synced(vec![Write::Put { table: META, key: COPIED.to_vec(), value: Vec::new() }])
     }
 
-    /// Whether it came with a copy, and the ledger has not closed the sessions before yet: above its marks more may have been spent. Blocks.
+    /// Returns whether the journal is marked as copied. If so, spending may have exceeded its watermarks.
+    /// Blocks.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the journal cannot be read.
     pub fn is_copied(&self) -> Result<bool, StoreError> {
         is_copied(&self.database)
     }
 
-    /// Since when a write has been under way.
+    /// Returns the timer of the write in progress.
     #[must_use]
     pub fn write_timer(&self) -> WriteTimer {
         self.writer.write_timer().clone()
     }
 
-    /// How many times the journal was written to, as far as the disk knows. One that is lower than before means that the disk was
-    /// rolled back.
+    /// Returns the durable generation, which counts the journal's writes. A lower value than before means
+    /// that the disk was rolled back.
     #[must_use]
     pub fn generation(&self) -> u64 {
         self.generation.durable.load(Ordering::Acquire)
     }
 
-    /// All marks below which anything can have been spent, of all sessions that were not forgotten. Blocks.
+    /// Returns the watermarks of all remembered sessions, except those of windows that had not begun and so
+    /// cannot have been spent from (I6, I15). Blocks.
     ///
     /// # Errors
-    /// When a mark is damaged.
+    /// Fails if a record is damaged.
     pub fn load(&self) -> Result<Vec<Mark>, StoreError> {
         marks_in(&self.database)
     }
 
-    /// What the journal of a stopped node says; nothing if it has none. Nothing is changed.
+    /// Reads the journal of a stopped node without changing it. A missing journal reads as empty.
     pub(crate) fn read_offline(dir: &Path) -> Result<JournalContents, StoreError> {
         if !dir.exists() {
             return Ok(JournalContents::default());
@@ -130,18 +133,19 @@ impl Journal {
         Ok(JournalContents { marks, overspent, is_copied: is_copied(&database)? })
     }
 
-    /// How much the node may have overspent of each budget. Blocks.
+    /// Returns the bound on the node's overspend of each budget. Blocks.
     ///
     /// # Errors
-    /// When a line is damaged.
+    /// Fails if a record is damaged.
     pub fn load_overspent(&self) -> Result<Vec<(BudgetId, Amount)>, StoreError> {
         overspent_in(&self.database)
     }
 
-    /// Writes how much the node may have overspent of budgets, and raises the generation with it; as [`Journal::write`].
+    /// Durably writes bounds on overspend, which must be journalled before it is spent (G1). Raises the
+    /// generation like [`Journal::write`].
     ///
     /// # Errors
-    /// When this or an earlier write failed: nothing is written any more then.
+    /// Fails if this or an earlier write failed. Nothing is written after a failure.
     pub async fn write_overspent(&self, bounds: &[(BudgetId, Amount)]) -> Result<(), StoreError> {
         let put = |(budget, bound): &(BudgetId, Amount)| Write::Put {
             table: OVERSPENT,
@@ -151,20 +155,22 @@ impl Journal {
         self.write_with_generation(bounds.iter().map(put).collect()).await
     }
 
-    /// Forgets what was overspent of budgets that are gone.
+    /// Deletes the overspend records of budgets that no longer exist.
     ///
     /// # Errors
-    /// When this or an earlier write failed.
+    /// Fails if this or an earlier write failed.
     pub async fn forget_overspent(&self, budgets: &[BudgetId]) -> Result<(), StoreError> {
         let delete = |budget: &BudgetId| Write::Delete { table: OVERSPENT, key: budget_key(*budget) };
         self.writer.write(budgets.iter().map(delete).collect()).await
     }
 
-    /// Writes marks and which windows had begun, and raises the generation with them. They are on the disk when this returns. One
-    /// write at a time: of two, the later could leave the lower generation.
+    /// Writes watermarks and the time up to which windows have begun, and raises the generation. All are
+    /// durable when this returns (I2, I15).
+    ///
+    /// Writes must not overlap, or the later one could store the lower generation.
     ///
     /// # Errors
-    /// When this or an earlier write failed: nothing is written any more then.
+    /// Fails if this or an earlier write failed. Nothing is written after a failure.
     pub async fn write(&self, begun: Begun, marks: Vec<Mark>) -> Result<(), StoreError> {
         let stored = BegunV1 { session: begun.session.get(), upto: begun.upto.millis() };
         let value = codec::encode(Kind::Begun, &stored);
@@ -172,10 +178,10 @@ impl Journal {
         self.write_with_generation(marks.iter().map(put).chain([begun]).collect()).await
     }
 
-    /// Forgets the marks of these windows: the ledger knows all there is to know of them.
+    /// Deletes the watermarks of windows that the ledger has fully accounted for.
     ///
     /// # Errors
-    /// When this or an earlier write failed.
+    /// Fails if this or an earlier write failed.
     pub async fn forget(
         &self,
         session: SessionId,
@@ -188,11 +194,14 @@ impl Journal {
         self.writer.write(windows.iter().map(delete).collect()).await
     }
 
-    /// Forgets the marks of all sessions before this one: the ledger has closed them. The generation goes on where the ledger is,
-    /// which had heard of `ledger_generation`: after an old disk was put back, that is further.
+    /// Deletes the watermarks of all sessions before `session`, which the ledger has closed, and clears the
+    /// copied mark.
+    ///
+    /// The generation continues from at least `ledger_generation`. That is higher than the journal's own
+    /// after an old disk was restored.
     ///
     /// # Errors
-    /// When this or an earlier write failed.
+    /// Fails if this or an earlier write failed.
     pub async fn forget_before(&self, session: SessionId, ledger_generation: u64) -> Result<(), StoreError> {
         let (from, to) = (session_key(SessionId::new(0)), session_key(session));
         self.generation.issued.fetch_max(ledger_generation, Ordering::AcqRel);
@@ -209,7 +218,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Writes what waits and ends the thread. Blocks.
+    /// Flushes queued writes and stops the writer thread. Blocks.
     pub fn close(&self) {
         self.writer.stop();
     }
@@ -246,7 +255,7 @@ fn stored_generation(database: &Database) -> Result<u64, StoreError> {
     codec::decode(Kind::Generation, &bytes).map_err(|error| StoreError::from_codec(&database.dir, &error))
 }
 
-/// Which windows had begun. A journal that another version has written does not say so.
+/// Reads the time up to which windows had begun. A journal of another release may lack this record.
 fn stored_begun(database: &Database) -> Result<Option<Begun>, StoreError> {
     let Some(bytes) = database.get(META, BEGUN)? else { return Ok(None) };
     let stored: BegunV1 =
@@ -338,7 +347,7 @@ mod tests {
         let dir = TempDir::new().unwrap();
         let journal = open(&dir);
         journal.write(begun(2, 59_999), vec![mark(1, 1, 10), mark(2, 1, 30)]).await.unwrap();
-        // Of an earlier session nobody knows.
+        // The record covers only session 2, so the earlier session's watermark still counts.
         assert_eq!(journal.load().unwrap(), [mark(1, 1, 10)]);
         journal.write(begun(2, 60_000), vec![]).await.unwrap();
         assert_eq!(journal.load().unwrap(), [mark(1, 1, 10), mark(2, 1, 30)]);

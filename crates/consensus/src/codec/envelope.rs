@@ -1,11 +1,11 @@
-//! What stands before every record: `magic u8 | version u8 | kind u8 | flags u8 | len u32 | crc32 u32`.
+//! The header before every record: `magic u8 | version u8 | kind u8 | flags u8 | len u32 | crc32 u32`.
 
 use super::CodecError;
 
-/// A length that a record claims to have may not make the reader allocate more than this.
+/// The largest ordinary record. A false length cannot make the decoder allocate more than this.
 pub(super) const RECORD_MAX: usize = 64 << 20;
 
-/// The state of a whole cluster is one record in a snapshot file.
+/// The largest state record. A snapshot holds the whole cluster's state in one record.
 pub(super) const STATE_MAX: usize = 3 << 30;
 
 /// Bytes before the payload.
@@ -13,7 +13,7 @@ pub(crate) const HEADER_LEN: usize = 12;
 
 const MAGIC: u8 = 0xD7;
 
-/// What a record is. The numbers are stored: they may be added to, never changed.
+/// The kind of a record. The numbers are stored: add new ones, but never change them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Format = 1,
@@ -37,7 +37,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// Whether these bytes claim to be a record of this kind.
+    /// Returns whether the header in `bytes` names this kind.
     pub(crate) fn is_of(self, bytes: &[u8]) -> bool {
         bytes.get(2) == Some(&self.code())
     }
@@ -46,7 +46,8 @@ impl Kind {
         self as u8
     }
 
-    /// The envelope's version. A program that does not know a state's sections then reports a newer format, not a damaged file.
+    /// Returns the envelope's version. Sectioned states have higher ones, so that an older release reports a
+    /// newer format instead of a damaged file.
     const fn version(self) -> u8 {
         if matches!(self, Self::StateV3) {
             3
@@ -73,7 +74,7 @@ pub(crate) fn seal(kind: Kind, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// Checks the header alone and says how long the payload is.
+/// Checks a header, and returns the payload's length.
 pub(crate) fn open_header(kind: Kind, header: [u8; HEADER_LEN]) -> Result<usize, CodecError> {
     let [magic, version, found, _flags, a, b, c, d, ..] = header;
     if magic != MAGIC {
@@ -92,7 +93,7 @@ pub(crate) fn open_header(kind: Kind, header: [u8; HEADER_LEN]) -> Result<usize,
     }
 }
 
-/// The payload of an envelope that is all of `bytes`.
+/// Checks an envelope that spans all of `bytes`, and returns its payload.
 pub(crate) fn open(kind: Kind, bytes: &[u8]) -> Result<&[u8], CodecError> {
     let Some((header, payload)) = bytes.split_first_chunk::<HEADER_LEN>() else {
         return Err(CodecError::Length { claimed: HEADER_LEN as u64, present: bytes.len() as u64 });

@@ -1,12 +1,12 @@
 //! The errors of decoding a record.
 
-/// Why bytes are not what they should be.
+/// The reason why bytes cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// The first byte is not ours: another program wrote this.
+    /// The first byte is not Quorate's magic byte, so another program wrote the data.
     #[error("these bytes were not written by quorate (first byte {0:#04x})")]
     Foreign(u8),
-    /// Written by a newer program.
+    /// A newer release wrote the record.
     #[error("format version {found} is newer than {supported}, the newest that this binary reads")]
     Newer {
         /// The version found.
@@ -14,7 +14,7 @@ pub enum CodecError {
         /// The newest version this program reads.
         supported: u8,
     },
-    /// Ours, but another kind of record than expected.
+    /// The record is of a different kind than expected.
     #[error("expected a record of kind {expected}, found kind {found}")]
     WrongKind {
         /// The kind found.
@@ -22,26 +22,26 @@ pub enum CodecError {
         /// The kind expected.
         expected: u8,
     },
-    /// Fewer or more bytes than the record says.
+    /// The record is shorter or longer than it claims.
     #[error("the record's length is {claimed} bytes, but {present} are present")]
     Length {
-        /// Bytes the record says it has.
+        /// The length that the record claims.
         claimed: u64,
-        /// Bytes there are.
+        /// The length that is present.
         present: u64,
     },
-    /// Larger than any record may be.
+    /// The record exceeds the size limit of its kind.
     #[error("a record of {0} bytes is larger than allowed")]
     TooLarge(u64),
     /// The checksum does not match.
     #[error("the checksum does not match: the record is damaged")]
     Damaged,
-    /// The checksum matches but the content makes no sense to this program.
+    /// The checksum matches, but this binary cannot decode the content.
     #[error("a record of kind {kind} cannot be read: {cause}")]
     Unreadable {
         /// The kind of record.
         kind: u8,
-        /// What the decoder said.
+        /// The decoder's error.
         cause: String,
     },
 }

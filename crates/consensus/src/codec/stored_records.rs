@@ -1,4 +1,5 @@
-//! Raft's own notions as we store and send them. A new openraft must not change a byte of ours.
+//! The stored and sent forms of Raft's types and of the journal's records. An upgrade of openraft must not
+//! change these bytes.
 
 use crate::command::Batch;
 use crate::raft;
@@ -7,7 +8,7 @@ use openraft::vote::RaftVote as _;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A vote: who is followed in which term, and whether a majority does.
+/// A vote: the candidate, its term, and whether a majority has granted it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VoteV1 {
     pub(crate) term: u64,
@@ -15,7 +16,7 @@ pub(crate) struct VoteV1 {
     pub(crate) committed: bool,
 }
 
-/// The place of an entry in the log, and the leader that put it there.
+/// An entry's position in the log, and the leader that wrote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogIdV1 {
     pub(crate) term: u64,
@@ -30,7 +31,7 @@ pub(crate) struct EntryV1 {
     pub(crate) payload: PayloadV1,
 }
 
-/// What an entry carries.
+/// The payload of an entry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum PayloadV1 {
     Blank,
@@ -38,14 +39,14 @@ pub(crate) enum PayloadV1 {
     Membership(MembershipV1),
 }
 
-/// Who votes (two sets while the membership changes) and where every member listens.
+/// The voters, in two sets during a change, and every member's address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MembershipV1 {
     pub(crate) voters: Vec<BTreeSet<u64>>,
     pub(crate) addresses: BTreeMap<u64, String>,
 }
 
-/// What a snapshot covers.
+/// The last entry and the membership that a snapshot covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SnapshotMetaV1 {
     pub(crate) last: Option<LogIdV1>,
@@ -53,14 +54,14 @@ pub(crate) struct SnapshotMetaV1 {
     pub(crate) membership: MembershipV1,
 }
 
-/// A line of the watermark journal as it was before overrun was kept; still read.
+/// A journal watermark in the older format without overrun. It is still read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MarkV1 {
     pub(crate) spent_bound: u64,
     pub(crate) settled: u64,
 }
 
-/// A line of the watermark journal; session, budget and window are in its key.
+/// A journal watermark. Its key holds the session, budget and window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MarkV2 {
     pub(crate) spent_bound: u64,
@@ -68,7 +69,7 @@ pub(crate) struct MarkV2 {
     pub(crate) overrun: u64,
 }
 
-/// Up to which log time, in milliseconds, windows had begun for a session of the node.
+/// The log time, in milliseconds, up to which windows had begun for a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BegunV1 {
     pub(crate) session: u64,
@@ -81,7 +82,7 @@ impl From<MarkV1> for MarkV2 {
     }
 }
 
-/// Why a stored membership is not one.
+/// The error that a stored membership is invalid.
 #[derive(Debug, thiserror::Error)]
 #[error("a stored membership is invalid: {0}")]
 pub(crate) struct BadMembership(String);

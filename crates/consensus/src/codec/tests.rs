@@ -1,4 +1,5 @@
-//! The bytes are a promise: frozen samples must decode, and today's encoder must still write them.
+//! Tests that the stored formats never change: frozen samples must decode, and the encoder must still write
+//! the same bytes.
 
 mod access;
 mod alerts;
@@ -73,7 +74,7 @@ fn journal(samples: &mut Samples) {
     samples.check("v1_begun", Kind::Begun, &BegunV1 { session: 9, upto: 1_800_000_000_000 });
 }
 
-/// Each command as the log stores it: an entry that carries it alone.
+/// Checks each command as the log stores it, alone in an entry.
 fn commands(samples: &mut Samples) {
     let all = [
         ledger::commands(),
@@ -97,7 +98,7 @@ fn commands(samples: &mut Samples) {
     }
 }
 
-/// Outcomes as the state stores them, which answers retries from them.
+/// Checks the outcomes, which the state stores in order to answer retries.
 fn outcomes(samples: &mut Samples) {
     let all =
         [ledger::outcomes(), catalogue::outcomes(), membership::outcomes(), idempotency::outcomes()].concat();

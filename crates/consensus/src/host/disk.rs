@@ -1,4 +1,4 @@
-//! What a disk must do: tables of records, files, and somebody who does what blocks.
+//! The interface of a disk: databases, files and the execution of blocking work.
 
 use super::BoxedFuture;
 use super::tables::{Table, Tables};
@@ -8,121 +8,121 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 use tokio::sync::oneshot;
 
-/// How much room there is, in bytes.
+/// The used and free space of a file system, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// Taken, by whomever.
+    /// The bytes used by all processes.
     pub used: u64,
-    /// Left for this process.
+    /// The bytes still available to this process.
     pub left: u64,
 }
 
-/// What blocks, to be done aside.
+/// Blocking work for [`Disk::run`].
 pub type Job = Box<dyn FnOnce() + Send>;
 
 /// An open file.
 pub trait DiskFile: fmt::Debug + Send + Sync {
-    /// How many bytes it has.
+    /// Returns the file's size in bytes.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the disk does.
     fn size(&self) -> io::Result<u64>;
 
-    /// A piece of it; shorter at its end.
+    /// Reads `length` bytes at offset `from`, or fewer at the end of the file.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the disk does.
     fn read(&self, from: u64, length: u64) -> io::Result<Vec<u8>>;
 
-    /// Adds a piece at its end.
+    /// Appends bytes to the file.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the disk does.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
-    /// Makes its content durable; its name is so only with its directory's [`Disk::sync_dir`].
+    /// Makes the file's content durable. Its name is durable only after [`Disk::sync_dir`].
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the disk does.
     fn sync(&self) -> io::Result<()>;
 }
 
-/// Whoever writes a database.
+/// A handle on the thread or task that writes a database.
 pub trait WriterHandle: fmt::Debug + Send + Sync {
-    /// There is something to do.
+    /// Signals that a write has been queued.
     fn wake(&self);
 
-    /// Returns when everything is done. Called after the work was told to end.
+    /// Waits until the writer has ended. Called after the stop message was queued.
     fn finish(&self);
 }
 
-/// Where a node keeps its data. But for [`Disk::run`], all calls may block.
+/// The storage of a node. Every method except [`Disk::run`] may block.
 pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// Opens or creates a database with these tables.
     ///
     /// # Errors
-    /// When it is in use, damaged or foreign, or the disk is full.
+    /// Fails if the database is in use, damaged or foreign, or if the disk is full.
     fn open_database(&self, dir: &Path, tables: &[Table]) -> Result<Box<dyn Tables>, StoreError>;
 
-    /// Begins to do a database's work.
+    /// Starts a thread or task that performs a database's writes.
     ///
     /// # Errors
-    /// When nobody can be found to do it.
+    /// Fails if it cannot be started.
     fn start_writer(&self, name: &str, work: WriterWork) -> io::Result<Box<dyn WriterHandle>>;
 
-    /// Does what blocks. The future is there when it is done.
+    /// Runs a blocking job. The future resolves when the job has finished.
     fn run(&self, job: Job) -> BoxedFuture<'static, ()>;
 
-    /// Makes a directory, and those above it.
+    /// Creates a directory and its parents.
     ///
     /// # Errors
-    /// When it cannot.
+    /// Fails if one cannot be created.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// The files of a directory, in any order.
+    /// Lists a directory, in any order.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the directory cannot be read.
     fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>>;
 
-    /// Makes an empty file, in place of another of this name.
+    /// Creates an empty file, replacing any of the same name.
     ///
     /// # Errors
-    /// When it cannot.
+    /// Fails if the file cannot be created.
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// Opens a file to be read.
+    /// Opens a file for reading.
     ///
     /// # Errors
-    /// When there is none, or it cannot be read.
+    /// Fails if the file is missing or unreadable.
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// Gives a file another name, in place of another file of that name.
+    /// Renames a file, replacing any file at `to`.
     ///
     /// # Errors
-    /// When it cannot.
+    /// Fails if the file cannot be renamed.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Removes a file. Who has it open can still read it.
+    /// Removes a file. Open handles can still read it.
     ///
     /// # Errors
-    /// When it cannot.
+    /// Fails if the file cannot be removed.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
     /// Makes the names in a directory durable.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the disk does.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// How much room there is where this directory is.
+    /// Returns the used and free space of the file system that holds `dir`.
     ///
     /// # Errors
-    /// When the disk does not say.
+    /// Fails if the file system does not report it.
     fn room(&self, dir: &Path) -> io::Result<DiskSpace>;
 }
 
-/// Does what blocks aside, and brings back what came of it.
+/// Runs `work` through [`Disk::run`], and returns its result.
 pub(crate) async fn run_blocking<T: Send + 'static>(
     disk: &dyn Disk,
     work: impl FnOnce() -> T + Send + 'static,

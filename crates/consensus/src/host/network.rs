@@ -1,4 +1,4 @@
-//! What a network must do: streams of bytes between peers.
+//! The interface of a network: byte streams between peers.
 
 use std::fmt;
 use std::future::Future;
@@ -12,32 +12,32 @@ pub type BoxedFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A connection.
 pub struct Stream {
-    /// What the other side says.
+    /// The bytes from the peer.
     pub read: Box<dyn AsyncRead + Send + Unpin>,
-    /// What is said to the other side.
+    /// The bytes to the peer.
     pub write: Box<dyn AsyncWrite + Send + Unpin>,
-    /// Where the other side is, for people.
+    /// The peer's address, for logs.
     pub peer: String,
 }
 
-/// Where peers are listened for.
+/// A listening socket.
 pub trait Socket: fmt::Debug + Send + Sync {
-    /// The address it has.
+    /// Returns the bound address.
     ///
     /// # Errors
-    /// When the system does not tell.
+    /// Fails if the operating system does not report it.
     fn address(&self) -> io::Result<SocketAddr>;
 
-    /// The next peer that connects.
+    /// Accepts the next connection.
     fn accept(&self) -> BoxedFuture<'_, io::Result<Stream>>;
 }
 
-/// How peers are reached.
+/// The network between peers.
 pub trait Network: fmt::Debug + Send + Sync + 'static {
     /// Listens at an address; port 0 takes any free one.
     fn listen(&self, address: SocketAddr) -> BoxedFuture<'_, io::Result<Box<dyn Socket>>>;
 
-    /// Connects to `host:port`. The caller says how long it may take.
+    /// Connects to `host:port`. The caller applies the timeout.
     fn dial<'a>(&'a self, address: &'a str) -> BoxedFuture<'a, io::Result<Stream>>;
 }
 

@@ -1,4 +1,4 @@
-//! The machine's disk: RocksDB, ordinary files, and threads for what blocks.
+//! The real disk: RocksDB, ordinary files, and threads for blocking work.
 
 use super::rocksdb_tables::Rocks;
 use super::write_batching::WriterWork;
@@ -10,14 +10,14 @@ use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 use std::thread::JoinHandle;
 
-/// The machine's disk.
+/// The operating system's disk.
 #[derive(Debug)]
 pub(super) struct MachineDisk;
 
 #[derive(Debug)]
 struct OpenFile(File);
 
-/// A thread that writes. It waits in its queue: nobody has to wake it.
+/// A writer thread. It blocks on its queue, so it needs no wake-up.
 #[derive(Debug)]
 struct WriterThread(Mutex<Option<JoinHandle<()>>>);
 
@@ -65,7 +65,7 @@ impl Disk for MachineDisk {
 
     fn run(&self, job: Job) -> BoxedFuture<'static, ()> {
         let done = tokio::task::spawn_blocking(job);
-        // Whoever waits for a result notices its absence.
+        // If the job panics, `run_blocking` notices the missing result.
         Box::pin(async { drop(done.await) })
     }
 

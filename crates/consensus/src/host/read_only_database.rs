@@ -1,4 +1,4 @@
-//! A look at the data of a node that is stopped: nothing is written, and nobody can start it meanwhile.
+//! Opens the database of a stopped node read-only, and keeps the node from starting in the meantime.
 
 use super::rocksdb_tables::Rocks;
 use super::{Table, Tables};
@@ -9,16 +9,17 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;
 
-/// What `RocksDB` locks while it has a database open.
+/// The file that `RocksDB` locks while it has a database open.
 const LOCK: &str = "LOCK";
 
-/// Looks at the database in a directory. Whoever tries to open it meanwhile finds it in use.
+/// Opens the database in `dir` read-only. Other processes find it locked until it is dropped.
 pub(crate) fn open_read_only(dir: &Path, tables: &[Table]) -> Result<Box<dyn Tables>, StoreError> {
     let lock = lock(dir)?;
     Ok(Box::new(Rocks::open_read_only(dir, tables, lock)?))
 }
 
-/// Takes the lock that `RocksDB` would take; `None` of a medium that cannot be written anyway.
+/// Takes the lock that `RocksDB` would take. Returns `None` on a read-only file system, which cannot be
+/// written anyway.
 fn lock(dir: &Path) -> Result<Option<File>, StoreError> {
     let path = dir.join(LOCK);
     let file = match File::options().read(true).write(true).open(&path) {

@@ -1,4 +1,4 @@
-//! A database of the machine's: RocksDB, and how it is opened.
+//! The real database: RocksDB and its options.
 
 use super::RecordVisitor;
 use super::{Durability, Table, Tables, Write};
@@ -11,19 +11,19 @@ use std::fs::File;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-/// A memtable of the log. Appends are sequential, so larger ones only make recovery longer.
+/// The size of a memtable. Appends are sequential, so a larger one would only slow down recovery.
 const MEMTABLE_BYTES: usize = 64 << 20;
-/// Past this, RocksDB flushes whatever keeps an old write-ahead log alive.
+/// Above this size, RocksDB flushes the memtables that keep an old write-ahead log alive.
 const WAL_BYTES_MAX: u64 = 256 << 20;
-/// RocksDB's own text logs that are kept.
+/// The number of RocksDB's own text logs to keep.
 const TEXT_LOGS_MAX: usize = 4;
 
-/// An open RocksDB that knows where it lives.
+/// An open RocksDB and its directory.
 #[derive(Debug)]
 pub(super) struct Rocks {
     raw: DB,
     dir: PathBuf,
-    /// What keeps others out where RocksDB itself does not.
+    /// The lock of a read-only database, which RocksDB does not lock itself.
     _lock: Option<File>,
 }
 
@@ -36,7 +36,8 @@ impl Rocks {
         Ok(Self { raw, dir: dir.to_owned(), _lock: None })
     }
 
-    /// Opens a database to look at what is in it. Writes nothing, and does not see whether somebody has it open.
+    /// Opens a database read-only. RocksDB does not check whether another process has it open, so the caller
+    /// passes the lock.
     pub(super) fn open_read_only(
         dir: &Path,
         tables: &[Table],
@@ -50,12 +51,12 @@ impl Rocks {
         Ok(Self { raw, dir: dir.to_owned(), _lock: lock })
     }
 
-    /// The table's handle in RocksDB.
+    /// Returns RocksDB's handle of a table.
     fn table(&self, table: Table) -> &ColumnFamily {
         self.raw.cf_handle(table.0).expect("every table was named when the database was opened")
     }
 
-    /// An error of RocksDB's, with the directory's name.
+    /// Converts RocksDB's error, and adds the directory.
     fn error(&self, error: &rocksdb::Error) -> StoreError {
         StoreError::from_rocksdb(&self.dir, error)
     }
@@ -94,14 +95,14 @@ impl Tables for Rocks {
     }
 
     fn reclaim(&self, table: Table, first: &[u8], last: &[u8]) -> Result<(), StoreError> {
-        // Whole files go at once; what remains of the range goes with the next compaction.
+        // Whole files are deleted at once. The next compaction removes the rest of the range.
         let dropped = self.raw.delete_file_in_range_cf(self.table(table), first, last);
         dropped.map_err(|error| self.error(&error))
     }
 
     fn compact(&self, table: Table) -> Result<(), StoreError> {
         let handle = self.table(table);
-        // Written out first: the write-ahead log of what is in memory only takes most of the room.
+        // Flush first, because most of the space is the write-ahead log of data that is only in memtables.
         self.raw.flush_cf(handle).map_err(|error| self.error(&error))?;
         self.raw.compact_range_cf(handle, None::<&[u8]>, None::<&[u8]>);
         Ok(())
@@ -112,7 +113,8 @@ fn options() -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
-    // A torn tail was never acknowledged; damage anywhere else must refuse to open rather than forget entries.
+    // A torn tail was never acknowledged, so it may be dropped. Damage anywhere else must fail the open
+    // instead of losing entries.
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     options.set_track_and_verify_wals_in_manifest(true);
     options.set_compression_type(DBCompressionType::None);

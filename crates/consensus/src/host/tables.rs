@@ -4,14 +4,14 @@ use crate::store_error::StoreError;
 use std::fmt;
 use std::ops::ControlFlow;
 
-/// A table of a database; records are sorted by key.
+/// A table of a database. Its records are sorted by key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Table(pub &'static str);
 
-/// One effect on a database.
+/// One change to a database.
 #[derive(Clone, Debug)]
 pub enum Write {
-    /// A record is stored, in place of another of the same key.
+    /// Stores a record, replacing any with the same key.
     Put {
         /// The table.
         table: Table,
@@ -20,68 +20,68 @@ pub enum Write {
         /// The record.
         value: Vec<u8>,
     },
-    /// A record is removed, if it is there.
+    /// Removes a record, if it exists.
     Delete {
         /// The table.
         table: Table,
         /// The key.
         key: Vec<u8>,
     },
-    /// All records from a key up to, but not including, another are removed.
+    /// Removes the records from `from` up to, but not including, `to`.
     DeleteRange {
         /// The table.
         table: Table,
         /// The first key.
         from: Vec<u8>,
-        /// The key behind the last.
+        /// The first key that is kept.
         to: Vec<u8>,
     },
 }
 
-/// When a write has to be safe.
+/// The point at which a write must be durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// When the call returns, with everything written before.
+    /// Before the call returns, together with all earlier writes.
     Synced,
-    /// Some time; a crash may lose it, and then everything written after.
+    /// At some later time. A crash may lose the write, and then loses all later ones too.
     Unsynced,
 }
 
-/// What is called for each record of a scan.
+/// The callback for each record of a scan.
 pub type RecordVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError>;
 
 /// An open database. All calls may block.
 pub trait Tables: fmt::Debug + Send + Sync {
-    /// One record.
+    /// Reads one record.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the record cannot be read.
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError>;
 
-    /// Visits records in order from a key on, until the visitor has seen enough.
+    /// Visits the records in key order, starting at `from`, until `visit` breaks.
     ///
     /// # Errors
-    /// When a record cannot be read, or the visitor's.
+    /// Fails if a record cannot be read or `visit` fails.
     fn scan(&self, table: Table, from: &[u8], visit: RecordVisitor<'_>) -> Result<(), StoreError>;
 
-    /// Writes all or nothing.
+    /// Applies `writes` atomically.
     ///
     /// # Errors
-    /// When it cannot: what the disk holds then is not known.
+    /// Fails if the disk does. The disk's content is then unknown.
     fn write(&self, writes: Vec<Write>, durability: Durability) -> Result<(), StoreError>;
 
     /// Frees the space of removed records from `first` to `last`, as far as that is cheap.
     ///
-    /// Unlike in [`Write::DeleteRange`], **both ends are included**. Any record in the range may be destroyed, even
-    /// one that was never removed, and a crash does not bring it back.
+    /// Unlike in [`Write::DeleteRange`], **both ends are included**. Any record in the range may be
+    /// destroyed, even one that was never removed, and a crash does not bring it back.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the disk does.
     fn reclaim(&self, table: Table, first: &[u8], last: &[u8]) -> Result<(), StoreError>;
 
-    /// Frees all that removed records take. Needs some room and a while.
+    /// Frees the space of all removed records. This takes time and needs some free space.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the disk does.
     fn compact(&self, table: Table) -> Result<(), StoreError>;
 }

@@ -1,4 +1,4 @@
-//! The machine's network: TCP.
+//! The real network: TCP.
 
 use super::{BoxedFuture, Network, Socket, Stream};
 use std::io;
@@ -7,13 +7,14 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::timeout;
 
-/// What the kernel may hold back: a heartbeat waits behind no more than this.
+/// The kernel's send buffer, which bounds the data that a heartbeat can queue behind.
 const SEND_BUFFER: u32 = 512 << 10;
 
-/// A name may have several addresses, and the first may answer nobody: the next is tried while whoever dials still waits.
+/// The time limit for each address of a host name except the last. The first may be unresponsive, and the
+/// next must be tried before the caller's own timeout.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(900);
 
-/// TCP.
+/// The operating system's TCP.
 #[derive(Debug)]
 pub(super) struct Tcp;
 

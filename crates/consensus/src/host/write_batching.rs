@@ -13,20 +13,21 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-/// One batch stays below this, so that the first caller in it does not wait for megabytes behind it.
+/// The size at which a batch is full, so that its first caller does not wait for many megabytes queued after
+/// it.
 const BATCH_BYTES: usize = 8 << 20;
 
-/// Who is told when a change is on the disk.
+/// The party to notify when a change is durable.
 pub(crate) enum Done {
-    /// Nobody: the change may be lost in a crash, and costs no sync of its own.
+    /// None. The change needs no fsync of its own, and a crash may lose it.
     Unsynced,
-    /// openraft, and whoever asks up to which entry the log is durable.
+    /// openraft. The log's durable index is raised too.
     Flushed { callback: IOFlushed<raft::Types>, entries: u64, last: u64, durable: Arc<AtomicU64> },
-    /// A caller that waits.
+    /// A waiting caller.
     Reply { entries: u64, sender: oneshot::Sender<Result<(), StoreError>> },
 }
 
-/// Effects that happen together, and who waits for them.
+/// Writes that are applied atomically, and the party to notify.
 pub(crate) struct Change {
     pub(crate) writes: Vec<Write>,
     pub(crate) done: Done,
@@ -37,7 +38,8 @@ pub(crate) enum WriterMessage {
     Stop,
 }
 
-/// What there is to write to a database, and who waits for it. For whoever the disk lets write.
+/// The writer's end of a database's write queue. A [`Disk`](crate::host::Disk) runs it on a thread or task of
+/// its choice.
 pub struct WriterWork {
     pub(crate) messages: Receiver<WriterMessage>,
     pub(crate) tables: Arc<dyn Tables>,
@@ -46,14 +48,14 @@ pub struct WriterWork {
     pub(crate) write_timer: WriteTimer,
 }
 
-/// What is written together.
+/// Queued changes that are written together.
 pub struct QueuedBatch {
     changes: Vec<(Change, OwnedSemaphorePermit)>,
     is_last: bool,
 }
 
 impl WriterWork {
-    /// Writes until it is told to end. Blocks.
+    /// Writes batches until it receives the stop message. Blocks.
     pub fn run(self) {
         let mut is_last = false;
         while !is_last && let Ok(first) = self.messages.recv() {
@@ -61,13 +63,14 @@ impl WriterWork {
         }
     }
 
-    /// Takes what waits, if anything does.
+    /// Takes the next batch from the queue, if there is one.
     #[must_use]
     pub fn take(&self) -> Option<QueuedBatch> {
         Some(self.collect(self.messages.try_recv().ok()?))
     }
 
-    /// Writes it and tells whoever waits. Says whether that was the end. May block.
+    /// Writes a batch, and then notifies its callers in order. Returns whether the writer must stop. May
+    /// block.
     pub fn write(&self, queued: QueuedBatch) -> bool {
         let (changes, slots): (Vec<_>, Vec<_>) = queued.changes.into_iter().unzip();
         let (batch, dones) = batch(changes);
@@ -82,7 +85,7 @@ impl WriterWork {
         queued.is_last
     }
 
-    /// Takes what waits, up to a batch's size.
+    /// Takes queued changes until the batch is full.
     fn collect(&self, first: WriterMessage) -> QueuedBatch {
         let mut queued = QueuedBatch { changes: Vec::new(), is_last: false };
         let mut next = Some(first);
@@ -103,8 +106,8 @@ impl WriterWork {
         queued
     }
 
-    /// After the first failure nothing is written any more: what the disk holds then is not known (fsync may
-    /// report a loss once and succeed the next time).
+    /// Writes a batch, and records a failure so that nothing is written after it. The disk's content is
+    /// unknown then, because fsync may report a loss once and succeed the next time.
     fn commit(&self, batch: Vec<Write>, dones: &[Done]) -> Result<(), String> {
         let entries: u64 = dones.iter().map(Done::entries).sum();
         let sync = dones.iter().any(|done| !matches!(done, Done::Unsynced));

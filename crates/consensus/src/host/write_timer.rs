@@ -1,13 +1,13 @@
-//! Since when the write has been under way that a database's thread is at. For whoever watches over the disk.
+//! Publishes when a database's current write began, so that a watchdog can detect a stalled disk.
 
 use quorate_domain::MonoTime;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Nothing is being written. No write begins before the process did.
+/// The value while no write is in progress. Start times are clamped to be above it.
 const IDLE: u64 = 0;
 
-/// A handle on it. Cheap to clone.
+/// The start time of a database's write in progress. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct WriteTimer(Arc<AtomicU64>);
 
@@ -20,7 +20,7 @@ impl WriteTimer {
         self.0.store(IDLE, Ordering::Release);
     }
 
-    /// When the write began that is under way, if there is one.
+    /// Returns when the write in progress began, if there is one.
     #[must_use]
     pub fn started_at(&self) -> Option<MonoTime> {
         match self.0.load(Ordering::Acquire) {

@@ -1,6 +1,8 @@
-//! A file of the state: magic, head, what a snapshot holds, and SHA-256 of all of it at the end.
+//! The backup file: a magic string, a header, the content of a snapshot, and a SHA-256 of all that at the
+//! end.
 //!
-//! The file is a secret, as the state is: it holds the pepper, stored credentials and the key of the certificate authority.
+//! The file is as secret as the state. It holds the pepper, stored credentials and the certificate
+//! authority's key.
 
 use crate::codec::{self, CodecError, HEADER_LEN, Kind, SnapshotMetaV1};
 use crate::raft;
@@ -14,14 +16,15 @@ use sha2::{Digest, Sha256};
 use std::path::Path;
 
 const MAGIC: &[u8; 16] = b"quorate snapshot";
-/// What stands behind the magic. Raised when a program of today could not read the file.
+/// The format version that follows the magic string. Raise it when the current release could not read the
+/// file.
 const FORMAT: u32 = 2;
 /// The format of a file whose state has no sections, which older releases read.
 const FORMAT_UNSECTIONED: u32 = 1;
 const PREAMBLE: usize = MAGIC.len() + 4;
 const SUM: usize = 32;
 
-/// What a file says of itself, before the state.
+/// The header of a backup, which precedes the state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     pub(crate) cluster: ClusterId,
@@ -34,14 +37,14 @@ pub(crate) struct Head {
     pub(crate) release: String,
 }
 
-/// The bytes of a file, in pieces that follow each other.
+/// The bytes of a backup file, in consecutive chunks.
 #[derive(Clone, Debug)]
 pub struct BackupFile {
     pieces: Vec<Bytes>,
 }
 
 impl BackupFile {
-    /// The state as it is now.
+    /// Encodes the current state.
     pub(crate) fn of(state: &State) -> Self {
         let (meta, frozen) = state.freeze();
         let format = if frozen.kind() == Kind::State { FORMAT_UNSECTIONED } else { FORMAT };
@@ -53,7 +56,7 @@ impl BackupFile {
         Self { pieces: [beginning, body, sum.to_vec()].map(Bytes::from).into() }
     }
 
-    /// The pieces, in order.
+    /// Returns the chunks in order.
     #[must_use]
     pub fn pieces(self) -> Vec<Bytes> {
         self.pieces
@@ -77,7 +80,7 @@ impl Head {
     }
 }
 
-/// A file that was read, and whose sum is right.
+/// A decoded backup whose checksum matched.
 #[derive(Debug)]
 pub(crate) struct Backup {
     pub(crate) head: Head,
@@ -88,7 +91,7 @@ pub(crate) struct Backup {
 }
 
 impl Backup {
-    /// Reads a file.
+    /// Reads and decodes a backup file.
     pub(crate) fn read(path: &Path) -> Result<Self, StoreError> {
         let bytes = std::fs::read(path).map_err(|error| StoreError::from_io(path, &error))?;
         Self::of(&bytes, path)
@@ -119,14 +122,15 @@ impl Backup {
     }
 }
 
-/// Whether this program knows what a cluster of that level writes.
+/// Fails unless this binary supports the cluster's format level.
 pub(super) fn check_level(level: u32, dir: &Path) -> Result<(), StoreError> {
     let (found, supported) = (u64::from(level), u64::from(Levels::OURS.max));
     let newer = || StoreError::Newer { dir: dir.to_owned(), found, supported };
     Levels::OURS.know(level).then_some(()).ok_or_else(newer)
 }
 
-/// What the file holds before its sum, which is right.
+/// Checks the magic string, checksum and format version. Returns the content before the checksum, and the
+/// checksum.
 fn verify_checksum<'a>(bytes: &'a [u8], path: &Path) -> Result<(&'a [u8], [u8; SUM]), StoreError> {
     let dir = path.to_owned();
     if !bytes.starts_with(MAGIC) {
@@ -152,7 +156,7 @@ fn verify_checksum<'a>(bytes: &'a [u8], path: &Path) -> Result<(&'a [u8], [u8; S
     Ok((content, sha256))
 }
 
-/// What is in a file, for people and scripts.
+/// A summary of a backup file, for operators and scripts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Contents {
     /// The cluster, hexadecimal.
@@ -165,11 +169,11 @@ pub struct Contents {
     pub index: u64,
     /// Its log time, in milliseconds since 1970.
     pub log_time_ms: LogTime,
-    /// The same, as people read it.
+    /// The same time, formatted in UTC.
     pub log_time: String,
     /// The revision of the configuration.
     pub revision: Revision,
-    /// The level of what is written.
+    /// The cluster's format level.
     pub level: u32,
     /// The release of the program that wrote the file.
     pub release: String,
@@ -179,16 +183,16 @@ pub struct Contents {
     pub budgets: usize,
     /// Nodes.
     pub nodes: usize,
-    /// Sessions that live or are in doubt.
+    /// Sessions that are live or in doubt.
     pub sessions: usize,
     /// Providers.
     pub providers: usize,
     /// Routes.
     pub routes: usize,
-    /// The digest of all that was applied and of what came of it: the same as that of a node at this index.
+    /// The applied-log digest. It equals that of any node at this index.
     pub history: String,
-    /// Bytes.
+    /// The file's size in bytes.
     pub size: u64,
-    /// SHA-256 of the file but for its last 32 bytes, which are this sum.
+    /// The SHA-256 of the file without its last 32 bytes, which hold this sum.
     pub sha256: String,
 }

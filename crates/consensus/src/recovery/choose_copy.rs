@@ -1,13 +1,15 @@
-//! Which of some copies is the best one, and what is known of what it holds. Pure.
+//! Chooses the best of several surviving directories, and determines how much of its log is known to be
+//! committed.
 
 use crate::raft;
 use quorate_domain::NodeId;
 use std::collections::BTreeSet;
 
-/// Who decides by one membership: majorities of all these sets at once, of which there are two while voters change.
+/// The voters of one membership. A quorum needs a majority of each set, and there are two sets during a
+/// change of voters.
 pub(super) type Voters = Vec<BTreeSet<u64>>;
 
-/// A copy as it is compared with others.
+/// The facts by which directories are compared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CopySummary {
     pub(super) node: NodeId,
@@ -15,32 +17,34 @@ pub(super) struct CopySummary {
     pub(super) committed: Option<raft::LogId>,
 }
 
-/// What comes of a comparison.
+/// The result of the comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Choice {
-    /// Which one is the best, by its place in the list.
+    /// The index of the best directory in the list.
     pub(super) best: usize,
     pub(super) why: &'static str,
-    /// A majority had everything up to here.
+    /// The last entry that any directory knows to be committed.
     pub(super) proven: Option<raft::LogId>,
-    /// Whether the others can have agreed on more by themselves.
+    /// Whether the unread nodes could have committed more by themselves.
     pub(super) others_decide: bool,
 }
 
-/// Why a cluster is not recovered.
+/// The error that the given directories form a majority, and so need no recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MajorityAvailable {
     pub(super) given: usize,
     pub(super) voters: usize,
 }
 
-/// Compares copies, of which there is at least one; `voters` says of a copy who may decide by its log: by the last membership that is known
-/// to be committed, and by each after it, the latest last.
+/// Compares `copies`, which must not be empty.
 ///
-/// Nodes stand for election by the latest they have. Others may never have had it, and go on by any of them.
+/// `voters` returns a copy's memberships: the last one known to be committed and all later ones, in order. A
+/// node stands for election under its latest membership. The unread nodes may never have received that one,
+/// so they may have continued under any of them.
 ///
-/// The best one ends furthest, as in an election: by term first, then by index. Whatever a majority had of terms up to that is in it, as far
-/// as one of the copies knows of it: who led the later term had it, and its log agrees with every copy's up to there.
+/// The best copy has the most recent log, as in an election: by term, and then by index. It contains every
+/// entry up to that term that any of the copies knows to be committed. That is because the later term's
+/// leader had those entries, and its log agrees with every copy's up to them.
 pub(super) fn choose(
     copies: &[CopySummary],
     voters: impl Fn(usize) -> Vec<Voters>,
@@ -143,7 +147,7 @@ mod tests {
 
     #[test]
     fn the_other_nodes_can_have_committed_without_a_change_that_they_never_received() {
-        // A leader wrote that it votes alone from now on, and was cut off.
+        // A leader wrote a change that makes it the only voter, and was then partitioned.
         let one = [summary(1, (1, 9), (1, 5))];
         let known = [voters(&[&[1, 2, 3]]), voters(&[&[1, 2, 3], &[1]])];
         assert!(choose(&one, |_| known.to_vec()).unwrap().others_decide);

@@ -1,4 +1,5 @@
-//! A directory that was moved while nobody could be asked.
+//! Lets an operator confirm that a directory was moved, when no majority is left to record its start.
+//! `replica/copy_quarantine.rs` describes the states.
 
 use super::error::RecoveryError;
 use super::read_data_dir::{JOURNAL, RAFT, load_identity};
@@ -8,11 +9,13 @@ use crate::watermark_journal::Journal;
 use quorate_membership::MOVED;
 use std::path::Path;
 
-/// Notes that a directory was moved, that it is the latest there is of its node, and that nothing runs on another: none ever counts as this one again.
-/// What its node held counts as spent all the same: it may have been copied while that ran.
+/// Records the operator's assurance that `dir` is the latest copy of its node and that no other copy runs.
+/// The start count jumps, so that no other copy can count as this node again (M2).
+///
+/// The node's grants still count as spent, because the directory may have been copied while the node ran.
 ///
 /// # Errors
-/// When it holds no node, is in use, or cannot be written.
+/// Fails if the directory holds no node, is in use or cannot be written.
 pub fn confirm_moved(dir: &Path) -> Result<(), RecoveryError> {
     load_identity(dir)?;
     let disk = Host::machine().disk;

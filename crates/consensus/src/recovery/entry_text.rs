@@ -1,4 +1,4 @@
-//! What an entry of the log asks, in words.
+//! Describes log entries in words, for a recovery plan.
 
 use crate::command::Command;
 use crate::raft;
@@ -9,7 +9,7 @@ use quorate_idempotency::Command as IdempotencyCommand;
 use quorate_ledger::{Command as LedgerCommand, PutBudget};
 use quorate_membership::{Change, Command as MembershipCommand, HandOver};
 
-/// What an entry asks, one sentence for each wish.
+/// Describes an entry, with one sentence per command or change.
 pub(super) fn of(entry: &raft::Entry) -> Vec<String> {
     match &entry.payload {
         EntryPayload::Blank => vec!["a leader begins its term".to_owned()],
@@ -23,7 +23,7 @@ pub(super) fn of(entry: &raft::Entry) -> Vec<String> {
     }
 }
 
-/// When an entry was written, if it says so.
+/// Returns the entry's log time, if it has one.
 pub(super) fn time(entry: &raft::Entry) -> Option<LogTime> {
     match &entry.payload {
         EntryPayload::Normal(batch) => Some(batch.at),

@@ -1,28 +1,28 @@
-//! Why nothing was restored or recovered.
+//! The errors of recovery and restore.
 
 use crate::store_error::StoreError;
 use quorate_domain::NodeId;
 use std::path::PathBuf;
 
-/// Why nothing was restored or recovered.
+/// The reason why a recovery or a restore failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoveryError {
-    /// What is on the disk, or the disk.
+    /// The disk or the data on it cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// There is something already where a node is to begin.
+    /// The target directory of a restore is not empty.
     #[error("{} is not empty", dir.display())]
     NotEmpty {
         /// The directory.
         dir: PathBuf,
     },
-    /// No node has its data there.
+    /// The directory holds no member's data.
     #[error("{} is not the data directory of a cluster member", dir.display())]
     NoNode {
         /// The directory.
         dir: PathBuf,
     },
-    /// The directories do not belong together.
+    /// The directories belong to different clusters.
     #[error("{} belongs to cluster {found}, but {} belongs to cluster {expected}", other.display(), dir.display())]
     OtherCluster {
         /// The first directory.
@@ -34,7 +34,7 @@ pub enum RecoveryError {
         /// Its cluster.
         found: String,
     },
-    /// Two copies of one directory: nobody can say which is the node.
+    /// Two directories are copies of the same node, and either could be the real one.
     #[error("{} and {} both belong to node {node}", dir.display(), other.display())]
     Twice {
         /// The node.
@@ -44,7 +44,7 @@ pub enum RecoveryError {
         /// The other one.
         other: PathBuf,
     },
-    /// The directories are of different lineages: the cluster was recovered already, without some of them.
+    /// The directories have different lineages: the cluster was already recovered without one of them.
     #[error("{} is at lineage {found}, but the cluster was recovered without it and is at lineage {newest}", dir.display())]
     LeftBehind {
         /// The directory.
@@ -54,46 +54,46 @@ pub enum RecoveryError {
         /// The newest lineage of all.
         newest: u32,
     },
-    /// Nothing is lost for good.
+    /// The given directories form a majority, so no recovery is needed.
     #[error("{given} of {voters} voters are a majority: they need no recovery")]
     Majority {
-        /// Voters whose directories were given.
+        /// The number of voters whose directories were given.
         given: usize,
-        /// All voters.
+        /// The number of all voters.
         voters: usize,
     },
-    /// The node is no member, so that the cluster cannot go on with it.
+    /// The node is not a member, so the cluster cannot continue from it.
     #[error("node {0} is not a cluster member according to its own state")]
     NoMember(NodeId),
-    /// The directory is not as it was planned.
+    /// The directory does not match the plan.
     #[error("{} does not match the plan: {why}", dir.display())]
     NotAsPlanned {
         /// The directory.
         dir: PathBuf,
-        /// What differs.
+        /// The difference.
         why: String,
     },
-    /// The plan was not written by a program that this one understands.
+    /// The plan is malformed, or has a format that this binary does not read.
     #[error("the plan cannot be used: {0}")]
     Plan(String),
-    /// The state does not hold together.
+    /// The state is inconsistent.
     #[error("{} cannot be used: {why}", dir.display())]
     Unsound {
         /// The directory.
         dir: PathBuf,
-        /// What is wrong.
+        /// The inconsistency.
         why: String,
     },
-    /// Nothing that the authority signs is believed any more.
+    /// The certificate authority has expired, so peers accept nothing that it signs.
     #[error("the cluster's certificate authority expired at {at}")]
     AuthorityEnded {
-        /// When, as people read it.
+        /// The expiry time, formatted in UTC.
         at: String,
     },
-    /// The machine has no randomness to give.
+    /// The operating system's random number generator failed.
     #[error("cannot generate random numbers: {0}")]
     Random(String),
-    /// A certificate could not be made.
+    /// A certificate could not be created.
     #[error("cannot create a certificate: {0}")]
     Certificate(String),
 }

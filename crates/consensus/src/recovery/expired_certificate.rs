@@ -1,7 +1,9 @@
-//! A certificate that has run out while no quorum could renew it, as when all nodes were off for a season.
+//! Replaces a certificate that expired while no majority could renew it, for example when all nodes were off
+//! for months.
 //!
-//! Every copy of the state has the authority, and none is replaced without every member: so a member can sign for itself. A node that was removed
-//! meanwhile gains nothing by it, as the handshake knows it by its id.
+//! Every copy of the state holds the authority's key, and a rotation cannot complete without every member. A
+//! member can therefore sign its own certificate. A removed node gains nothing from this, because the
+//! handshake rejects its id.
 
 use super::error::RecoveryError;
 use super::plan_text;
@@ -13,10 +15,11 @@ use quorate_domain::Clock;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Gives the node of a directory a certificate of now, for the key that it has. Says until when that is good, as people read it.
+/// Signs a new certificate for the existing key of the node in `dir`. Returns its expiry time, formatted in
+/// UTC.
 ///
 /// # Errors
-/// When it holds no node, is in use or cannot be written, or the authority itself has ended.
+/// Fails if the directory holds no node, is in use or cannot be written, or if the authority has expired.
 pub fn renew_certificate(dir: &Path, clock: &Arc<dyn Clock>) -> Result<String, RecoveryError> {
     let (copy, _locked) = DataDir::open(dir)?;
     let missing =

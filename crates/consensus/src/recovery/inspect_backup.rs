@@ -1,14 +1,14 @@
-//! What is in a file of the state.
+//! Summarises a backup file.
 
 use super::backup_file::{Backup, Contents};
 use super::plan_text;
 use crate::store_error::StoreError;
 use std::path::Path;
 
-/// Reads a file, checks its sum and says what is in it.
+/// Reads a backup file, verifies its checksum and summarises its content.
 ///
 /// # Errors
-/// When it cannot be read, is damaged, or of another program.
+/// Fails if the file is unreadable, damaged or not a backup that this binary can read.
 pub fn inspect(path: &Path) -> Result<Contents, StoreError> {
     let Backup { head, state, size, sha256, .. } = Backup::read(path)?;
     let (catalog, ledger, members) = (state.catalog.read(), state.ledger.read(), state.membership.read());

@@ -1,5 +1,6 @@
-//! How a cluster goes on that has lost its quorum for good: a plan from what is left, and doing it. One synced write: a crash leaves the
-//! directory as it was, or done.
+//! Plans and applies the recovery of a cluster that has lost its majority for good.
+//!
+//! The log changes in one synced write, so a crash leaves it either unchanged or recovered.
 
 use super::choose_copy::{Choice, CopySummary, Voters, choose};
 use super::error::RecoveryError;
@@ -18,20 +19,23 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// What became of a plan.
+/// The result of applying a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Applied {
-    /// It was done.
+    /// This call applied the plan.
     Now,
-    /// It had been done before.
+    /// The plan had already been applied.
     Before,
 }
 
-/// Reads the directories of stopped nodes, of which there is at least one, and plans with which of them the cluster goes on. `was_copied` says of one whether
-/// it comes from elsewhere. Changes nothing.
+/// Reads the directories of stopped nodes, and chooses the one from which the cluster continues. Changes
+/// nothing.
+///
+/// `dirs` must not be empty. `was_copied` returns whether a directory was copied or moved.
 ///
 /// # Errors
-/// When a directory cannot be read, is in use, or they do not belong together; and when nothing is lost.
+/// Fails if a directory is unreadable or in use, if the directories do not belong together, or if they form a
+/// majority and so need no recovery.
 pub fn plan(dirs: &[PathBuf], was_copied: impl Fn(&Path) -> bool) -> Result<Plan, RecoveryError> {
     let read = |dir: &PathBuf| {
         let mut copy = DataDir::open_read_only(dir)?;
@@ -51,10 +55,10 @@ pub fn plan(dirs: &[PathBuf], was_copied: impl Fn(&Path) -> bool) -> Result<Plan
     Ok(keeper.plan(&copies, &choice))
 }
 
-/// Does what was planned, on the directory that it was planned for. A second time it changes nothing.
+/// Applies a plan to the directory that it chose. A second call changes nothing.
 ///
 /// # Errors
-/// When the directory is not as it was planned, is in use, or cannot be written.
+/// Fails if the directory does not match the plan, is in use or cannot be written.
 pub fn apply(plan: &Plan, dir: &Path) -> Result<Applied, RecoveryError> {
     if plan.format != FORMAT {
         return Err(RecoveryError::Plan(format!("its format is {}, not {FORMAT}", plan.format)));
@@ -63,7 +67,7 @@ pub fn apply(plan: &Plan, dir: &Path) -> Result<Applied, RecoveryError> {
     let id = u64::from_str_radix(&plan.plan, 16).map(PlanId::new);
     let id = id.map_err(|_| RecoveryError::Plan(format!("{:?} is not a plan id", plan.plan)))?;
     if copy.state.membership.read().fence().plan() == Some(id) {
-        // A crash may have come between the two writes.
+        // A crash may have happened between writing the log and writing the identity.
         copy.store_lineage(plan.next_lineage())?;
         return Ok(Applied::Before);
     }
@@ -107,7 +111,7 @@ impl DataDir {
         self.state.membership.read().lineage()
     }
 
-    /// Who may decide by its log, the latest last.
+    /// Returns the voter sets under which entries may have been committed, the latest last.
     fn voters(&self) -> Vec<Voters> {
         self.memberships.iter().map(|known| known.membership().get_joint_config().clone()).collect()
     }
@@ -127,7 +131,8 @@ impl DataDir {
         members.get(node).map_or_else(|| format!("node-{node}"), |record| record.name.to_string())
     }
 
-    /// What the plan is called: by what it was made from, so that it is the same however often it is made.
+    /// Returns the plan's id. It is derived from the directory's content, so planning again gives the same
+    /// id.
     fn plan_id(&self) -> PlanId {
         let sum = Sha256::new().chain_update(b"recover").chain_update(self.digest).finalize();
         PlanId::new(sum.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)))
@@ -153,7 +158,7 @@ impl DataDir {
         }
     }
 
-    /// Entries behind what is proven.
+    /// Describes the entries after `proven`.
     fn uncertain_entries(&self, proven: Option<raft::LogId>) -> Vec<Uncertain> {
         let entries = self.log.entries.iter().filter(|entry| Some(entry.log_id) > proven);
         entries
@@ -193,7 +198,9 @@ impl DataDir {
             .collect()
     }
 
-    /// What sessions hold that live by this copy: of others, and its node's own if nobody knows what that spent since it was copied.
+    /// Returns the outstanding grants of the other nodes' live sessions, which count as spent after the
+    /// recovery (G1). Includes this node's own if its directory was copied, because its spending since the
+    /// copy is unknown.
     fn charged(&self) -> Vec<Charged> {
         let ledger = self.state.ledger.read();
         let mut charged = Vec::new();
@@ -238,7 +245,7 @@ impl DataDir {
         Some(Survivor { node: self.place.node, address, last: self.last, term })
     }
 
-    /// Notes the lineage in the directory's identity, unless it is there, or a later one.
+    /// Stores the lineage in the directory's identity, unless that already has the same or a later one.
     fn store_lineage(&self, lineage: u32) -> Result<(), RecoveryError> {
         let known = Identity::load(&self.dir)?.filter(|identity| identity.place == Some(self.place));
         let Some(identity) = known.filter(|_| self.place.lineage < lineage) else { return Ok(()) };

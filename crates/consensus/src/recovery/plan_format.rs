@@ -1,54 +1,55 @@
-//! A plan of recovery: which copy the cluster would go on with, and what that keeps and loses. Written as JSON, read again by whoever
-//! applies it.
+//! The recovery plan: the directory from which the cluster would continue, and the data that this keeps and
+//! loses. It is saved as JSON, and read again to be applied.
 
 use quorate_domain::{BudgetId, LogTime, NodeId, SessionId};
 use serde::{Deserialize, Serialize};
 
-/// The format of a plan. Raised when a program of today could not read one.
+/// The format version of a plan. Raise it when the current release could not read one.
 pub(super) const FORMAT: u32 = 1;
 
-/// A place in the log.
+/// A position in the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPosition {
-    /// The term of the leader that put it there.
+    /// The term of the leader that wrote the entry.
     pub term: u64,
     /// The index.
     pub index: u64,
 }
 
-/// A directory that was read.
+/// A directory that was read for the plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopyRead {
-    /// Where it is.
+    /// The directory's path.
     pub directory: String,
-    /// Which node.
+    /// The node's id.
     pub node: NodeId,
-    /// What people call it.
+    /// The node's name.
     pub name: String,
     /// The last entry that it has.
     pub last: LogPosition,
-    /// The last entry that it knows a majority to have had.
+    /// The last entry that it knows to be committed.
     pub committed: LogPosition,
 }
 
-/// An entry that is kept although nobody knows whether it was ever acknowledged.
+/// An entry that is kept although it may never have been acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Uncertain {
-    /// Where it stands.
+    /// The entry's position.
     pub at: LogPosition,
     /// When it was written, in milliseconds since 1970.
     pub log_time_ms: Option<LogTime>,
-    /// What it asks, in words.
+    /// A description of its commands.
     pub asks: Vec<String>,
 }
 
-/// What the directories that were not read may hold.
+/// The entries that the unread directories may hold beyond the kept ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Unknowable {
-    /// The others are no majority without one of those that were read: they agreed on nothing more.
+    /// The unread nodes form no majority by themselves, so they committed nothing more.
     Nothing,
-    /// The others are a majority by themselves: whatever they agreed on behind the last entry is lost.
+    /// The unread nodes form a majority by themselves. Anything that they committed after the last kept entry
+    /// is lost.
     Later {
         /// The last entry that is kept.
         after: LogPosition,
@@ -57,14 +58,14 @@ pub enum Unknowable {
     },
 }
 
-/// A member that is no member afterwards.
+/// A member that the recovery removes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeftBehind {
     /// Its id.
     pub node: NodeId,
-    /// What people call it.
+    /// Its name.
     pub name: String,
-    /// Where its peers reached it.
+    /// Its peer address.
     pub address: String,
     /// Whether it voted.
     pub is_voter: bool,
@@ -72,58 +73,59 @@ pub struct LeftBehind {
     pub was_read: bool,
 }
 
-/// What counts as spent afterwards, because its holder is left behind.
+/// An amount that counts as spent after the recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Charged {
     /// The budget.
     pub budget: BudgetId,
-    /// Whose it is.
+    /// The budget's subject.
     pub subject: String,
-    /// Of what.
+    /// The budget's unit.
     pub unit: String,
-    /// Who held it.
+    /// The node that held or spent the amount.
     pub node: NodeId,
-    /// In which of its lives.
+    /// That node's session.
     pub session: SessionId,
-    /// How much.
+    /// The amount.
     pub amount: u64,
 }
 
-/// The plan.
+/// A recovery plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     /// The format of this file.
     pub format: u32,
-    /// What this plan is called: the same directory gives the same.
+    /// The plan's id. The same directory always gives the same id.
     pub plan: String,
     /// The cluster, hexadecimal.
     pub cluster: String,
     /// Its lineage now.
     pub lineage: u32,
-    /// The copy that the cluster goes on with.
+    /// The directory from which the cluster continues.
     pub keeper: CopyRead,
-    /// Why that one.
+    /// The reason for choosing it.
     pub why: String,
-    /// SHA-256 of what the keeper's directory holds, hexadecimal.
+    /// The SHA-256 of the chosen directory's content, hexadecimal.
     pub digest: String,
     /// The other copies that were read.
     pub others: Vec<CopyRead>,
-    /// Up to here a majority had everything.
+    /// The last entry that is known to be committed.
     pub proven: LogPosition,
-    /// What is kept beyond that.
+    /// The kept entries after that.
     pub uncertain: Vec<Uncertain>,
-    /// What may be lost.
+    /// The entries that may be lost.
     pub unknowable: Unknowable,
-    /// Who is left behind.
+    /// The members that are removed.
     pub left_behind: Vec<LeftBehind>,
-    /// What they held.
+    /// The outstanding grants that count as spent.
     pub charged: Vec<Charged>,
-    /// What the keeper itself spent, by its journal, of grants that its copy does not hold, and was billed beyond them. Counted as overspend.
+    /// The surviving node's spending from grants that its log lacks, and overrun beyond them, according to
+    /// its journal. It counts as overspend.
     pub spent_beyond: Vec<Charged>,
 }
 
 impl Plan {
-    /// The lineage afterwards.
+    /// Returns the lineage after the recovery.
     #[must_use]
     pub const fn next_lineage(&self) -> u32 {
         self.lineage.saturating_add(1)

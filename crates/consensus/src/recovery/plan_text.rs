@@ -1,4 +1,4 @@
-//! A plan as people read it.
+//! Formats a recovery plan as text for operators.
 
 use super::plan_format::{Charged, CopyRead, LeftBehind, LogPosition, Plan, Uncertain, Unknowable};
 use quorate_domain::LogTime;
@@ -12,12 +12,12 @@ impl fmt::Display for LogPosition {
     }
 }
 
-/// A number as clusters are named.
+/// Formats a cluster id.
 pub(super) fn hex(number: u64) -> String {
     format!("{number:016x}")
 }
 
-/// Log time in UTC.
+/// Formats log time in UTC.
 pub(super) fn time(at: LogTime) -> String {
     let at = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(at.millis() / 1_000);
     let (date, (hour, minute, second)) = (at.date(), at.to_hms());
@@ -30,7 +30,7 @@ pub(super) fn time(at: LogTime) -> String {
 }
 
 impl Plan {
-    /// All of it, in sentences. Ends with a new line.
+    /// Returns the whole plan as text, ending with a newline.
     #[must_use]
     pub fn to_text(&self) -> String {
         let mut text = format!(

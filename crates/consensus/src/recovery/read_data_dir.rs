@@ -1,4 +1,4 @@
-//! What the directory of a stopped node holds: who it is, its log, and the state at the end of it.
+//! Reads the data directory of a stopped node: its identity, its log and the state at the end of that log.
 
 use super::backup_file::check_level;
 use super::error::RecoveryError;
@@ -14,44 +14,45 @@ use openraft::EntryPayload;
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 
-/// The directory of the log, in a data directory.
+/// The subdirectory of the Raft log.
 pub(super) const RAFT: &str = "raft";
-/// That of the node's journal.
+/// The subdirectory of the watermark journal.
 pub(super) const JOURNAL: &str = "journal";
-/// That of the snapshots.
+/// The subdirectory of the snapshots.
 pub(super) const SNAPSHOTS: &str = "snapshots";
-/// What `RocksDB` writes when it has made a database.
+/// The file that `RocksDB` writes when it creates a database.
 const CURRENT: &str = "CURRENT";
 
-/// A copy of the cluster's state and log.
+/// The contents of a stopped node's data directory.
 #[derive(Debug)]
 pub(super) struct DataDir {
     pub(super) dir: PathBuf,
     pub(super) place: ClusterIdentity,
     pub(super) log: StoredLog,
-    /// The state after all entries, also those that are not known to be committed.
+    /// The state after all entries, including those not known to be committed.
     pub(super) state: State,
-    /// Who may decide: the last membership that is known to be committed, and all after it.
+    /// The memberships under which entries may have been committed: the last one known to be committed, and
+    /// all later ones.
     pub(super) memberships: Vec<raft::StoredMembership>,
-    /// What the node may have spent.
+    /// The node's watermark journal.
     pub(super) journal: JournalContents,
     /// The last entry.
     pub(super) last: raft::LogId,
     /// The last entry that is known to be committed.
     pub(super) committed: Option<raft::LogId>,
-    /// Of all that the directory says.
+    /// A SHA-256 of the identity, vote, snapshot and log entries.
     pub(super) digest: [u8; 32],
 }
 
 impl DataDir {
-    /// Reads a directory and changes nothing in it. Refuses one that is in use.
+    /// Reads a directory without changing it. Fails if it is in use.
     pub(super) fn open_read_only(dir: &Path) -> Result<Self, RecoveryError> {
         let known = load_identity(dir)?;
         let database = Database::open_read_only(&dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
         Self::read(dir, known, &database)
     }
 
-    /// Opens the log of a directory to change it, and reads all of it first.
+    /// Opens a directory's log for writing, and reads the whole directory.
     pub(super) fn open(dir: &Path) -> Result<(Self, Database), RecoveryError> {
         let known = load_identity(dir)?;
         let (disk, tables) = (Host::machine().disk, [LOG, META]);
@@ -99,7 +100,8 @@ impl DataDir {
     }
 }
 
-/// Whether the next entry is the next one: a snapshot that ends before the log begins leaves a gap.
+/// Checks that `entry` directly follows the applied state. A snapshot that ends before the log begins leaves
+/// a gap.
 fn check_contiguous(dir: &Path, state: &State, entry: &raft::Entry) -> Result<(), StoreError> {
     let expected = state.progress().0.map_or(0, |applied| applied.index + 1);
     if entry.log_id.index == expected {
@@ -109,7 +111,8 @@ fn check_contiguous(dir: &Path, state: &State, entry: &raft::Entry) -> Result<()
     Err(StoreError::Corrupt { dir: dir.to_owned(), cause })
 }
 
-/// Who the directory is. What is no node's is not touched: opening it would make it one's.
+/// Loads the directory's identity, and checks that its log exists. Call this first, because opening a
+/// database would create one in a directory that belongs to no node.
 pub(super) fn load_identity(dir: &Path) -> Result<(Identity, ClusterIdentity), RecoveryError> {
     let no_node = || RecoveryError::NoNode { dir: dir.to_owned() };
     let identity = Identity::load(dir)?.ok_or_else(no_node)?;

@@ -1,5 +1,6 @@
-//! The entries by which a cluster goes on from one copy of its state: who votes now, and one batch that changes the state itself. They
-//! stand in the log like all others, so every replica that ever reads them does the same. Pure.
+//! Builds the two log entries that continue a cluster from one copy of its state: a new membership, and a
+//! batch that changes the state. They are ordinary entries, so every replica applies them in the same way
+//! (I9).
 
 use super::unlogged_spend::UnloggedSpend;
 use crate::codec::VoteV1;
@@ -13,14 +14,15 @@ use quorate_ledger::{Command as LedgerCommand, SessionState};
 use quorate_membership::{Command as MembershipCommand, Founding, PlanId, Recovery};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// So many revisions, budgets and sessions get no number: more than anybody made after the copy was.
+/// The number of revisions, budget ids and session ids to skip. It exceeds the number that the lost entries
+/// can have used, so that none is reused (I4).
 const IDS_SKIPPED: u64 = 1_000_000;
 
-/// Whoever goes on, and from which entry.
+/// The node that continues the cluster, and the end of its log.
 #[derive(Clone, Debug)]
 pub(super) struct Survivor {
     pub(super) node: NodeId,
-    /// Where its peers reach it.
+    /// Its peer address.
     pub(super) address: String,
     /// The last entry of the copy.
     pub(super) last: raft::LogId,
@@ -28,7 +30,8 @@ pub(super) struct Survivor {
     pub(super) term: u64,
 }
 
-/// What makes a cluster go on without the nodes that are lost. The keeper's own sessions are settled by its journal, as after a crash.
+/// Returns the entries that continue the cluster without the lost nodes. The survivor's journal settles its
+/// own sessions, as after a crash.
 pub(super) fn recovery(
     state: &State,
     survivor: &Survivor,
@@ -41,14 +44,15 @@ pub(super) fn recovery(
     entries(state, survivor, first, None)
 }
 
-/// What makes another cluster of a copy, with one fresh node.
+/// Returns the entries that turn a copy of the state into a new cluster with one new node.
 pub(super) fn refounding(state: &State, survivor: &Survivor, founding: Founding) -> StoredLog {
     let cluster = founding.cluster;
     let refound = Command::Membership(MembershipCommand::Refound(founding));
     entries(state, survivor, std::iter::once(refound), Some(cluster))
 }
 
-/// The id that the node of a new cluster has.
+/// Returns the id that the new cluster's node will get. The node table assigns it, so that no id is reused
+/// (M1).
 pub(super) fn fresh_id(state: &State, founding: Founding) -> NodeId {
     let mut trial = state.membership.read().clone();
     trial.apply(state.time(), MembershipCommand::Refound(founding));
@@ -87,7 +91,8 @@ fn entries(
     StoredLog { vote: Some(vote), committed: Some(at(2)), purged: None, entries }
 }
 
-/// Sessions of everybody else that live by this copy. Nobody will report for them any more.
+/// Returns commands that expire the other nodes' live sessions, which will never report again. Their grants
+/// stay in doubt (G1).
 fn dead_sessions(state: &State, keeper: NodeId) -> impl Iterator<Item = LedgerCommand> + use<> {
     let ledger = state.ledger.read();
     let of_others = ledger

@@ -1,5 +1,7 @@
-//! Another cluster from a file of the state: a data directory of one fresh node. It is written in place, as it may be a volume of its own, or
-//! in a folder that its user cannot write to. A mark comes first and the identity last: no node starts on a part of it.
+//! Creates a new cluster from a backup file, as the data directory of one new node.
+//!
+//! The directory is written in place, because it may be a mount point or its parent may not be writable. A
+//! marker file is written first and the identity last, so that no node starts on a partial restore.
 
 use super::backup_file::Backup;
 use super::error::RecoveryError;
@@ -18,34 +20,34 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Who the first node of the new cluster is.
+/// The name and address of the new cluster's first node.
 #[derive(Clone, Debug)]
 pub struct RestoreOptions {
-    /// What people call it.
+    /// The node's name.
     pub name: Name,
-    /// Where its peers will reach it, `host:port`.
+    /// The node's peer address, `host:port`.
     pub peer_address: String,
 }
 
-/// What was made.
+/// The result of a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
     /// The new cluster.
     pub cluster: String,
     /// Its first node.
     pub node: NodeId,
-    /// The cluster that the file was of.
+    /// The cluster that the backup came from.
     pub from_cluster: String,
-    /// Log time of the state, as people read it.
+    /// The log time of the state, formatted in UTC.
     pub log_time: String,
-    /// Sessions that are dead now, and what they held is in doubt.
+    /// The number of the backup's sessions. None is live any more, and their grants are in doubt.
     pub sessions: usize,
 }
 
-/// Makes a data directory of a new cluster of one node from a file.
+/// Creates the data directory of a new single-node cluster from a backup file.
 ///
 /// # Errors
-/// When the file cannot be used, the directory is not empty, or cannot be written.
+/// Fails if the file cannot be used, or if the directory is not empty or cannot be written.
 pub fn restore(
     file: &Path,
     dir: &Path,
@@ -66,14 +68,14 @@ pub fn restore(
     })
 }
 
-/// A directory that is being written, while it is nobody else's.
+/// A locked directory that is being restored.
 struct RestoreInProgress<'a> {
     dir: &'a Path,
     lock: File,
 }
 
 impl<'a> RestoreInProgress<'a> {
-    /// Makes the directory if it is not there, and empties it of what an attempt has left that was cut short.
+    /// Creates and locks the directory, and removes the remains of an interrupted restore.
     fn begin(dir: &'a Path) -> Result<Self, RecoveryError> {
         let io = |error: io::Error| StoreError::from_io(dir, &error);
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(io)?;
@@ -88,7 +90,7 @@ impl<'a> RestoreInProgress<'a> {
         if !left.is_empty() && !was_cut_short {
             return Err(RecoveryError::NotEmpty { dir: dir.to_owned() });
         }
-        // The state has secrets.
+        // The state holds secrets.
         lock.set_permissions(Permissions::from_mode(0o700)).map_err(io)?;
         File::create(dir.join(RESTORE_MARKER)).and_then(|_| lock.sync_all()).map_err(io)?;
         left.iter()
@@ -102,7 +104,8 @@ impl<'a> RestoreInProgress<'a> {
         let finished = || {
             std::fs::remove_file(self.dir.join(RESTORE_MARKER))?;
             self.lock.sync_all()?;
-            // The directory itself may be new, unless the folder around it is none of ours.
+            // Sync the parent, because the directory itself may be new. Skip a parent that this user may not
+            // read.
             match File::open(self.dir.join("..")) {
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
                 around => around?.sync_all(),
@@ -112,7 +115,7 @@ impl<'a> RestoreInProgress<'a> {
     }
 }
 
-/// What is in a directory, but for what an empty file system has.
+/// Lists a directory, except for the `lost+found` of an empty file system.
 fn contents(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let items = std::fs::read_dir(dir)?.map(|item| Ok(item?.path()));
     items.filter(|item| !item.as_ref().is_ok_and(|path| path.ends_with("lost+found"))).collect()
@@ -122,7 +125,7 @@ fn remove(item: &Path) -> io::Result<()> {
     if item.is_dir() { std::fs::remove_dir_all(item) } else { std::fs::remove_file(item) }
 }
 
-/// What the new node is given.
+/// The identity, keys and log of the new node.
 struct InitialState {
     node: NodeId,
     founding: Founding,
@@ -170,7 +173,7 @@ impl InitialState {
     }
 }
 
-/// What proves that the node is that node.
+/// Issues the new node's key and certificate.
 fn issue_keys(founding: &Founding, node: NodeId, now: LogTime) -> Result<KeyMaterial, RecoveryError> {
     let lifetime = Lifetime { since: now, until: now.plus(CERTIFICATE_LIFETIME) };
     KeyMaterial::issue(&founding.root, (founding.cluster, node), generate_key()?, lifetime)

@@ -1,4 +1,4 @@
-//! Directories of nodes that ran nowhere, and files of their states.
+//! Tests of recovery, backup and restore, on directories that the tests write directly.
 
 use super::backup_file::{Backup, BackupFile};
 use super::read_data_dir::DataDir;
@@ -34,7 +34,7 @@ use tempfile::TempDir;
 const CLUSTER: ClusterId = ClusterId::new(0xC1);
 const BUDGET: BudgetId = BudgetId::new(1);
 
-/// Of directories that nobody copied.
+/// Plans a recovery from directories that were not copied.
 fn plan(dirs: &[PathBuf]) -> Result<Plan, RecoveryError> {
     super::plan(dirs, |_| false)
 }
@@ -121,7 +121,7 @@ fn session_of(node: u64) -> Command {
     }))
 }
 
-/// The session asks for so much, and is granted it.
+/// Returns a sync in which the session requests `need`, which the ledger grants.
 fn ask(session: u64, sequence: u64, need: u64) -> Command {
     let place = quorate_ledger::Place {
         id: PlaceId::new(sequence),
@@ -141,7 +141,7 @@ fn ask(session: u64, sequence: u64, need: u64) -> Command {
     }))
 }
 
-/// A cluster of three, a budget of 100, of which each node holds something.
+/// Returns the log of a three-node cluster with a budget of 100, of which each node holds a grant.
 fn log() -> Vec<raft::Entry> {
     vec![
         voters(at(1, 0)),
@@ -152,7 +152,7 @@ fn log() -> Vec<raft::Entry> {
     ]
 }
 
-/// A data directory that holds this log.
+/// A temporary folder of data directories.
 struct DataDirs {
     root: TempDir,
 }
@@ -187,7 +187,7 @@ impl DataDirs {
     }
 }
 
-/// Every file below a directory, with what it holds.
+/// Returns every file below `dir` with its content.
 fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     for item in std::fs::read_dir(dir).unwrap() {
@@ -341,14 +341,14 @@ fn spending_from_grants_missing_in_the_log_is_counted() {
     let after = state.ledger.read().report(BUDGET).unwrap();
     assert_eq!((after.overspend, before.free.get() - after.free.get()), (Amount::new(5), 5));
 
-    // It goes on counting what it overspent besides, in the same account.
+    // Overspend that the journal already records is added to the same total.
     let overspent = BTreeMap::from([(BUDGET, Amount::new(40))]);
     let besides = JournalContents { overspent, ..journal(&[mark(1, held(1) + 5)]) };
     apply_all(&state, UnloggedSpend::of(&state, own, &besides).commands(&state, own));
     assert_eq!(state.ledger.read().report(BUDGET).unwrap().overspend, Amount::new(45));
 }
 
-/// G1: of what the copy holds the next start tells the overrun; of the rest nobody else would.
+/// G1: the node's next start reports the overrun of grants in its log. Only recovery can report the rest.
 #[test]
 fn overrun_of_grants_missing_in_the_log_is_counted() {
     let (state, own) = (populated_state(), NodeId::new(1));
@@ -365,7 +365,8 @@ fn overrun_of_grants_missing_in_the_log_is_counted() {
     );
     assert_eq!(overspend(&[mark(1, 5_000), mark(4, 7_000)]), 7_001);
 
-    // The same where the node's latest session is over by the copy: it had closed it, and opened another one.
+    // The same holds if the node's latest session in the log has ended, and the node has opened another
+    // since.
     let state = populated_state();
     let over = LedgerCommand::ExpireSession { session: SessionId::new(1) };
     state.ledger.write().apply(state.time(), over);
@@ -489,7 +490,8 @@ fn a_restore_creates_a_new_cluster_with_the_old_state() {
     assert_eq!((checked.lineage, checked.members), (1, vec![restored.node]));
     assert_eq!(checked.address, "10.9.9.9:7000");
     assert!(!dir.join("restoring").exists() && dir.join("lost+found").exists());
-    // It was cut short when all was written, and a node may have served from it since.
+    // This restore was interrupted after writing everything, and a node may have served from the directory
+    // since.
     std::fs::write(dir.join("restoring"), "").unwrap();
     assert!(matches!(restore(&file, &dir, options(), &clock), Err(RecoveryError::NotEmpty { .. })));
 }
@@ -499,7 +501,7 @@ fn only_one_of_several_concurrent_restores_succeeds() {
     let root = TempDir::new().unwrap();
     let (file, dir) = (root.path().join("a.snapshot"), root.path().join("data"));
     write_backup(&populated_state(), &file);
-    // What an attempt leaves that was cut short.
+    // These are the remains of an interrupted restore.
     std::fs::create_dir_all(dir.join("raft")).unwrap();
     std::fs::write(dir.join("restoring"), "").unwrap();
     let clock: Arc<dyn Clock> = ManualClock::at(NOW);

@@ -1,5 +1,8 @@
-//! What the node of a copy spent of grants that the copy does not hold: it had heard of them from a leader before they were in its own log.
-//! Its journal knows; also what providers billed beyond such grants. It is counted as overspend, for nothing else holds it. Pure.
+//! Finds spending that the surviving log does not cover (G1).
+//!
+//! A node can receive a grant from the leader before its own log stores it. Its journal shows the spending
+//! from such grants, and any overrun beyond them. Recovery records both as overspend, because no grant in the
+//! recovered ledger accounts for them.
 
 use crate::state_machine::State;
 use crate::watermark_journal::JournalContents;
@@ -7,28 +10,29 @@ use quorate_domain::{Amount, BootId, BudgetId, NodeId, Unit};
 use quorate_ledger::{Command, Evidence, Holding, Ledger, Mark, OpenSession, Outcome, Overspent, Sync};
 use std::collections::BTreeMap;
 
-/// By budget, at most so much.
+/// Upper bounds, by budget, on the spending that the log does not cover.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct UnloggedSpend {
     pub(super) spent: BTreeMap<BudgetId, Amount>,
-    /// What it has overspent besides, by its journal. Its node goes on counting from there.
+    /// The overspend that the journal already records. The node continues counting from these totals.
     overspent: BTreeMap<BudgetId, Amount>,
-    /// What its journal says of what the copy holds.
+    /// The journal's watermarks for grants that the log does hold.
     known: Vec<Mark>,
 }
 
 impl UnloggedSpend {
-    /// Compares a journal with the state at the end of its node's copy.
+    /// Compares a node's journal with the state at the end of its log.
     pub(super) fn of(state: &State, node: NodeId, journal: &JournalContents) -> Self {
         let ledger = state.ledger.read();
         let latest = ledger.latest_session(node);
         let mut spent = BTreeMap::<BudgetId, Amount>::new();
-        // A session that is over by the copy was granted nothing afterwards.
+        // A session that has ended in the surviving log received no later grant.
         let is_open =
             |mark: &&Mark| mark.session > latest || (mark.session == latest && ledger.is_live(latest));
         for mark in journal.marks.iter().filter(is_open) {
             let Some(granted) = net_granted(&ledger, mark) else { continue };
-            // What the copy holds is settled by the journal when the node starts, and its overrun with it. The rest of the journal is dropped then.
+            // When the node starts, its journal settles the holdings that the ledger knows, including their
+            // overrun. The rest of the journal is dropped then, so its overrun must be counted here.
             let overrun = if ledger.may_learn_from(node, mark) { Amount::ZERO } else { mark.overrun };
             let excess = mark.spent_bound.saturating_sub(granted).saturating_add(overrun);
             if excess > Amount::ZERO {
@@ -40,7 +44,8 @@ impl UnloggedSpend {
         Self { spent, overspent: journal.overspent.clone(), known }
     }
 
-    /// What tells the ledger of it, in the name of the node's latest session; of another one, if that is over by the copy.
+    /// Returns the commands that report this spending as overspend. They use the node's latest session, or
+    /// open a new one if that has ended.
     pub(super) fn commands(&self, state: &State, node: NodeId) -> Vec<Command> {
         if self.spent.is_empty() {
             return vec![];
@@ -50,7 +55,7 @@ impl UnloggedSpend {
         let (opening, session) = if ledger.is_live(latest) {
             (None, latest)
         } else {
-            // The journal ends no doubt here: that is for the node itself, when it starts.
+            // The journal resolves no doubt here. The node does that itself when it starts.
             let evidence = Evidence::Old(self.known.clone());
             let opening = Command::OpenSession(OpenSession {
                 node,
@@ -78,16 +83,18 @@ impl UnloggedSpend {
     }
 }
 
-/// How much of a window the session of a mark can have spent by the copy; `None` if the mark says nothing that could be missing in it.
+/// Returns how much the watermark's session can have spent in its window according to the ledger. Returns
+/// `None` if the ledger cannot be missing any of that watermark's spending.
 fn net_granted(ledger: &Ledger, mark: &Mark) -> Option<Amount> {
     let budget = ledger.budget(mark.budget).filter(|budget| budget.spec().unit != Unit::Permits)?;
     let account = budget.accounts().chain(budget.next()).find(|account| account.window().id == mark.window);
     let Some(account) = account else {
-        // One that was over, and settled, before the copy ends; or one that began afterwards.
+        // The window either ended and was settled within the surviving log, or began after it.
         return (mark.window > budget.current().window().id).then_some(Amount::ZERO);
     };
-    // What was returned may have been granted again, as where requests are granted one by one. The journal may hold a bound from just before a return: then
-    // as much counts as spent that was not.
+    // A returned amount may have been granted again, as happens when requests are granted one by one. The
+    // journal may instead hold a watermark from just before a return. The returned amount then counts as
+    // spent although it was not.
     let kept = |holding: &Holding| holding.granted.saturating_sub(holding.returned);
     Some(account.holding(mark.session).map(kept).unwrap_or_default())
 }

@@ -1,4 +1,4 @@
-//! Whether a directory is what recovery or restoring should have made of it, and what comes next.
+//! Checks a data directory after a recovery or a restore, and summarises it.
 
 use super::error::RecoveryError;
 use super::plan_format::LogPosition;
@@ -8,33 +8,34 @@ use quorate_domain::{BudgetId, NodeId};
 use serde::Serialize;
 use std::path::Path;
 
-/// A directory that a cluster can go on with.
+/// A summary of a directory from which a cluster can continue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Verified {
     /// The cluster, hexadecimal.
     pub cluster: String,
     /// Its lineage.
     pub lineage: u32,
-    /// The plan by which it was recovered last.
+    /// The id of the last recovery plan that was applied.
     pub plan: Option<String>,
     /// The node of the directory.
     pub node: NodeId,
-    /// Where its peers reach it.
+    /// The node's peer address.
     pub address: String,
     /// The last entry.
     pub last: LogPosition,
     /// All members.
     pub members: Vec<NodeId>,
-    /// Who was left behind.
+    /// The nodes that a recovery left behind.
     pub fenced: Vec<NodeId>,
-    /// Budgets of which something is in doubt.
+    /// The budgets with an amount in doubt.
     pub in_doubt: Vec<BudgetId>,
 }
 
-/// Reads a directory and checks that its node can start by itself. Changes nothing.
+/// Reads a directory, and checks the ledger's invariants and that the node is a voter of its cluster. Changes
+/// nothing.
 ///
 /// # Errors
-/// When the directory cannot be read, is in use, or does not hold together.
+/// Fails if the directory is unreadable, in use or inconsistent.
 pub fn verify(dir: &Path) -> Result<Verified, RecoveryError> {
     let copy = DataDir::open_read_only(dir)?;
     let unsound = |why: String| RecoveryError::Unsound { dir: dir.to_owned(), why };

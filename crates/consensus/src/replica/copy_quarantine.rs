@@ -1,7 +1,50 @@
-//! A node whose directory was copied or moved takes no part at first: what it was copied from may only stand still, and vote again tomorrow.
+//! Keeps two copies of a data directory from voting as the same node (M2).
 //!
-//! It takes part once a majority without it has written down its start; the other one finds none from then on. A node that has lost its disk's last
-//! entries is let in the same way by Viewstamped Replication (Liskov and Cowling, *Viewstamped Replication Revisited*, 2012, §4.3).
+//! The original of a copied directory may only be paused, and could vote again later. The copy therefore
+//! stays out of Raft until a majority that excludes it has recorded its start. After that, the original can
+//! no longer find a majority. Viewstamped Replication readmits a node that has lost its latest entries in the
+//! same way (Liskov and Cowling, *Viewstamped Replication Revisited*, 2012, §4.3).
+//!
+//! # States
+//!
+//! [`Quarantine`] owns the two flags that define a node's state.
+//!
+//! | State | `takes_part` | `start_recorded` | Votes and stores entries |
+//! |---|---|---|---|
+//! | Quarantined | no | no | no |
+//! | Unconfirmed | yes | no | yes |
+//! | Confirmed | yes | yes | yes |
+//! | Stopped | | | no: the runner has returned `RunError::Expelled` |
+//!
+//! # Transitions
+//!
+//! 1. **At start.** The `node` crate detects a copied or moved directory and sets `Settings::from_elsewhere`.
+//!    Such a node starts quarantined. It also adds `MOVED` to its start count, so that the original's count
+//!    never catches up. Any other node starts unconfirmed.
+//! 2. **Unconfirmed to confirmed.** `members/register_start.rs` proposes the start. The node is confirmed
+//!    when the proposal succeeds or its own node table shows the start.
+//! 3. **Quarantined to confirmed.** The node sends `Request::Recognise` to the leader. The leader records the
+//!    start only if the original does not respond ([`original_responds`]) and a majority is reachable without
+//!    the node ([`has_quorum_without`]).
+//! 4. **Quarantined to unconfirmed.** The node is the only voter in its own log, and neither a seed nor its
+//!    original responds. There is then no other node to ask.
+//! 5. **Unconfirmed to quarantined.** A leader reports in a handshake that this disk has lost entries
+//!    ([`Quarantine::watch_for_lost_entries`]). The node stops unless its start is recorded within
+//!    [`RECORD_START_TIMEOUT`]. A node that itself leads keeps taking part while it waits, and a sole voter
+//!    stops at once.
+//! 6. **To stopped.** The original responds, the node table rejects the start, or a peer rejects the node's
+//!    identity in a handshake (`transport/rejections.rs`). If it was rejected as a copy or as an outdated
+//!    directory, the `node` crate marks the directory, so that it stays rejected after a restart.
+//!
+//! If the other nodes can never return, an operator runs `quorate recover moved`
+//! (`recovery/confirm_move.rs`), and the node then starts unconfirmed.
+//!
+//! # Enforcement
+//!
+//! - A quarantined node stands for no election, ignores the votes that it receives
+//!   (`transport/raft_network.rs`) and rejects Raft's requests (`transport/server.rs`).
+//! - Peers drop their connections to the original as soon as their log holds the copy's start, even
+//!   uncommitted (`store/node_starts.rs` and `PeerRegistry::is_superseded`).
 
 use super::local_node::LocalNode;
 use crate::transport::{Lane, Refusal, Rejections, Request};
@@ -13,12 +56,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Whoever leads lets a node in within a few rounds, or refuses it itself. Longer than two questions to a peer that is silent.
+/// How long a node waits for its start to be recorded. A leader records or rejects it within a few rounds.
+/// This is longer than two requests to a silent peer.
 const RECORD_START_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// Others that run write it down within a second.
+/// The delay before warning the operator. Running peers record a start within a second.
 const WARN_AFTER: Duration = Duration::from_secs(10);
-/// A node that runs answers within a few heartbeats.
+/// A running node responds within a few heartbeats.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The two flags that keep a copied data directory from voting (M2). Only this type writes them.
@@ -57,7 +101,7 @@ impl Quarantine {
         self.start_recorded.send_replace(true);
     }
 
-    /// Says what can be done about it, should it take long.
+    /// Logs advice for the operator if the node is still quarantined after [`WARN_AFTER`].
     pub(super) async fn warn_if_prolonged(self: Arc<Self>) {
         if tokio::time::timeout(WARN_AFTER, self.until_taking_part()).await.is_err() {
             tracing::warn!(
@@ -69,7 +113,7 @@ impl Quarantine {
         }
     }
 
-    /// From now on this node votes and keeps entries for others.
+    /// Lets this node vote and store entries.
     pub(super) fn take_part(&self) {
         if !self.takes_part.send_replace(true) {
             self.local.raft.runtime_config().elect(true);
@@ -77,7 +121,8 @@ impl Quarantine {
         }
     }
 
-    /// Until the others have let this node in it neither votes nor keeps entries for them. If it leads, a majority has done so.
+    /// Stops voting and storing entries until the cluster has recorded this start. A leader carries on,
+    /// because a majority has accepted it by electing it.
     fn suspend(&self) {
         if !self.local.is_leader() && self.takes_part.send_replace(false) {
             self.local.raft.runtime_config().elect(false);
@@ -87,21 +132,25 @@ impl Quarantine {
         }
     }
 
-    /// Whether this node is a majority by itself, by its own log, which may be old.
+    /// Returns whether this node is the only voter according to its own log, which may be outdated.
     pub(super) fn votes_alone(&self) -> bool {
         let metrics = self.local.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.voter_ids().eq([self.local.id.get()])
     }
 
-    /// Resolves once a leader says that this node's disk lacks what was on it, unless the others have let this start of the node in: a leader that was out of
-    /// reach then does not know that, nor that it leads no more. Until they have, the node takes no part: with it, a majority could decide otherwise what was decided.
+    /// Returns a leader's report that this node's disk has lost entries, unless the cluster records this
+    /// start.
+    ///
+    /// A recorded start makes the report obsolete: it comes from a partitioned leader that knows neither of
+    /// the start nor that it was deposed. The node does not take part while it waits, because a majority that
+    /// includes it could overwrite committed entries.
     pub(super) async fn watch_for_lost_entries(&self, rejections: &Rejections) -> Refusal {
         let mut start_recorded = self.start_recorded.subscribe();
         loop {
             let refusal = rejections.lost_entries().await;
             if self.votes_alone() {
-                // Nobody let it in but itself, and there is a leader.
+                // Only this node can have recorded its start, and yet there is another leader.
                 return refusal;
             }
             if !*start_recorded.borrow() {
@@ -121,8 +170,10 @@ impl Quarantine {
     }
 }
 
-/// Whether the start that the cluster knows of a node still answers at its address, and is another than this one. A copy asks that itself, but it may not
-/// reach its original, or have asked while that stood still.
+/// Returns whether the recorded start of the node differs from `start` and still responds at its address.
+///
+/// The copy checks this too. However, it may be unable to reach its original, or may have checked while the
+/// original was paused.
 pub(super) async fn original_responds(local: &LocalNode, start: &Introduction) -> bool {
     let known = {
         let members = local.state.membership.read();
@@ -134,7 +185,10 @@ pub(super) async fn original_responds(local: &LocalNode, start: &Introduction) -
     matches!(probed, Ok(Ok(Some(peer))) if peer.boot == boot)
 }
 
-/// Whether a majority answers without a node. Once it is written that it was started elsewhere nobody heeds the start before that, which may run and be needed.
+/// Returns whether a majority of the voters responds without `node`.
+///
+/// Once the copy's start is in the log, peers ignore the previous start. That one may still be running, and a
+/// quorum may depend on it.
 pub(super) async fn has_quorum_without(local: &LocalNode, node: NodeId) -> bool {
     let voters: Vec<NodeId> = {
         let metrics = local.raft.metrics();

@@ -1,4 +1,4 @@
-//! Why a replica did not do what it was asked.
+//! The errors of starting, using and running a replica.
 
 use crate::store_error::StoreError;
 use crate::transport::Refusal;
@@ -7,77 +7,78 @@ use quorate_membership::{Objection, Rejection, Unsuitable};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// Why a replica could not start.
+/// The reason why a replica could not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The data directory.
+    /// The data directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The address to listen on.
+    /// The peer address cannot be bound.
     #[error("cannot listen for peers on {address}: {cause}")]
     Listen {
         /// The address.
         address: String,
-        /// What the system says.
+        /// The operating system's error.
         cause: String,
     },
     /// There is no identity to resume with.
     #[error("this node has neither founded nor joined a cluster yet")]
     NoIdentity,
-    /// A node that was asked will not have this one.
+    /// Every seed rejected the handshake.
     #[error("node at {seed} refuses: {refusal}")]
     Refused {
-        /// The node that was asked.
+        /// The last seed that was tried.
         seed: String,
-        /// Why.
+        /// Its reason.
         refusal: Refusal,
     },
-    /// The leader will not have this node.
+    /// The leader did not admit this node.
     #[error("the cluster at {seed} rejected this node: {rejection}")]
     NotAdmitted {
-        /// The node that was asked.
+        /// The address that responded.
         seed: String,
-        /// Why.
+        /// The leader's reason.
         rejection: Rejection,
     },
-    /// The token is for another cluster than the data directory.
+    /// The token belongs to a different cluster than the data directory.
     #[error("the data directory belongs to cluster {own:016x}, the join token to cluster {other:016x}", own = own.get(), other = other.get())]
     OtherCluster {
         /// The cluster of the directory.
         own: ClusterId,
-        /// That of the token.
+        /// The cluster of the token.
         other: ClusterId,
     },
-    /// A node with such a clock should not lead, and is better set right before it belongs to a cluster.
+    /// This node's clock is too far from the leader's. Such a node should not lead, so the clock is best
+    /// corrected before it joins.
     #[error("the clock of this machine is off by {} ms from that of the leader at {seed}; the limit is {} ms", off.millis(), max.millis())]
     ClockOff {
-        /// The leader.
+        /// The leader's address.
         seed: String,
-        /// By how much, at the least.
+        /// The smallest possible difference between the clocks.
         off: Span,
-        /// By how much it may be.
+        /// The largest allowed difference.
         max: Span,
     },
-    /// A certificate could not be made.
+    /// A certificate could not be created.
     #[error("cannot create a certificate: {0}")]
     Certificate(String),
     /// TLS cannot be set up.
     #[error("TLS cannot be set up: {0}")]
     Tls(String),
-    /// None of the seeds let this node in.
+    /// No seed admitted this node in time.
     #[error("no cluster could be joined in {within:?}; last asked {seed}: {cause}")]
     NotJoined {
-        /// How long it was tried.
+        /// How long the node tried.
         within: Duration,
-        /// The node asked last.
+        /// The last seed that was tried.
         seed: String,
-        /// What came of it.
+        /// The result of that attempt.
         cause: String,
     },
-    /// Settings that contradict each other.
+    /// The settings contradict each other.
     #[error("raft settings: {0}")]
     Settings(String),
-    /// The machine has no randomness to give.
+    /// The operating system's random number generator failed.
     #[error("cannot generate random numbers: {0}")]
     Random(String),
     /// Raft did not start.
@@ -85,37 +86,37 @@ pub enum StartError {
     Raft(String),
 }
 
-/// Why a proposal has no outcome.
+/// The reason why a proposal has no outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// No leader could be reached. The command was not applied, and will not be.
     #[error("no leader could be reached")]
     Unavailable,
-    /// The outcome is not known in time. The command may have been applied, or still be.
+    /// The outcome did not arrive in time. The command may have been applied, or may still be.
     #[error("timed out; the command may still be applied")]
     TimedOut,
     /// The node is stopping, or its storage failed.
     #[error("the node is stopping")]
     Stopped,
-    /// The cluster does not write this yet. Nothing was written.
+    /// The cluster's format level is too low for the command. Nothing was written.
     #[error("the cluster is at format level {level}, but this command needs level {needs}")]
     Level {
-        /// The cluster's.
+        /// The cluster's level.
         level: u32,
-        /// The lowest at which it is written.
+        /// The lowest level that allows the command.
         needs: u32,
     },
-    /// No entry takes so much.
+    /// The command does not fit into a log entry.
     #[error("a command of {bytes} bytes exceeds the limit of {max}")]
     TooLarge {
         /// The size of the command.
         bytes: usize,
-        /// The largest allowed.
+        /// The largest allowed size.
         max: usize,
     },
 }
 
-/// Why a linearizable read is not possible now.
+/// The reason why a linearizable read is not possible now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// No leader with a majority confirmed the read in time.
@@ -126,46 +127,46 @@ pub enum ReadError {
     Stopped,
 }
 
-/// Why the cluster was not changed.
+/// The reason why a change to the cluster failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// There is no such node.
     #[error("there is no node {0}")]
     UnknownNode(NodeId),
-    /// Somebody must vote.
+    /// The cluster needs at least one voter.
     #[error("node {0} is the only voter")]
     LastVoter(NodeId),
-    /// Something speaks against it as the leader.
+    /// The node is unsuitable as a leader.
     #[error("node {0} cannot lead: {1}")]
     Unsuited(NodeId, Objection),
-    /// Against all others as much speaks as against the leader.
+    /// No other node is better suited to lead.
     #[error("no other node is better suited to lead than node {0}")]
     NoHeir(NodeId),
-    /// Another node was elected than the one that was to lead.
+    /// A node other than the transfer's target was elected.
     #[error("node {0} was elected instead")]
     OtherLeader(NodeId),
     /// Only the leader can do this.
     #[error("this node is not the leader; ask node {0:?}")]
     NotLeader(Option<NodeId>),
-    /// The leader could not do it.
+    /// The leader reported a failure.
     #[error("{0}")]
     Refused(String),
-    /// It did not come about in time; it may still.
+    /// The change did not complete in time, but may still do so.
     #[error("timed out; the change may still be applied")]
     TimedOut,
-    /// The membership does not take it.
+    /// The node table rejected the command.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// The machine has no randomness to give.
+    /// The operating system's random number generator failed.
     #[error("cannot generate random numbers: {0}")]
     Random(String),
-    /// A certificate could not be made.
+    /// A certificate could not be created.
     #[error("cannot create a certificate: {0}")]
     Certificate(String),
-    /// A root was brought that cannot be one of the cluster.
+    /// The imported root certificate cannot serve as the cluster's authority.
     #[error(transparent)]
     Unsuitable(#[from] Unsuitable),
-    /// Without an authority nodes do not call each other any more.
+    /// The certificate authority has expired, so nodes cannot open new connections to each other.
     #[error("the cluster's certificate authority has expired")]
     AuthorityEnded,
     /// The command could not be written.
@@ -173,36 +174,37 @@ pub enum ChangeError {
     Propose(#[from] ProposeError),
 }
 
-/// Why a replica stopped by itself.
+/// The reason why a replica stopped by itself.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// Its storage failed. Nothing is retried: what the disk holds is not known.
+    /// The storage failed. Nothing is retried, because the disk's content is unknown.
     #[error(transparent)]
     Storage(#[from] StoreError),
     /// openraft stopped.
     #[error("raft stopped: {0}")]
     Raft(String),
-    /// A peer says that this node has no place in the cluster any more.
+    /// A peer or the node table rejected this node's identity for good.
     #[error("{0}")]
     Expelled(Refusal),
     /// Another member has the name or the address that this node was started with.
     #[error("this node was started with another member's name or address: {0}")]
     Misnamed(Rejection),
-    /// The leader has other entries where this node knows that a majority had agreed: enough of the others were put back to before that.
+    /// The leader's log conflicts with entries that this node knows to be committed. Enough of the other
+    /// nodes must have been rolled back to before those entries.
     #[error(
         "the other nodes have lost committed entries: this node has them up to entry {committed}, and the \
          leader's entries differ"
     )]
     Overruled {
-        /// Up to here a majority had what this node has.
+        /// The index up to which this node's entries were committed.
         committed: u64,
     },
-    /// This replica has gone another way than most others (I9): what it holds cannot be trusted.
+    /// This replica's state differs from that of a majority of the voters, and cannot be trusted (I9).
     #[error("this node's state differs from that of most voters ({}) at entry {applied}", list(from))]
     Diverged {
-        /// The entry up to which histories were compared.
+        /// The index at which the digests were compared.
         applied: u64,
-        /// Who went the other way.
+        /// The voters that differ from this node.
         from: BTreeSet<NodeId>,
     },
 }

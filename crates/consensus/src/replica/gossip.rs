@@ -1,4 +1,5 @@
-//! What members tell each other beside the log: worth nothing in a minute, and nothing that has to be agreed on. Who does not hear it is not told again.
+//! Best-effort messages between members, outside the log. They are short-lived, need no agreement and are
+//! never retried.
 
 use super::local_node::LocalNode;
 use crate::transport::{Lane, Link, Request};
@@ -9,17 +10,17 @@ use std::time::Duration;
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
-/// So much may wait to be told, and to be read by a listener. What is older is dropped.
+/// The capacity of each queue. When it is full, the oldest message is dropped.
 const MESSAGES_MAX: usize = 256;
-/// Later it is worth nothing.
+/// A message is useless after this time.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Both ways that news go.
+/// The channels for both directions of gossip.
 #[derive(Debug)]
 pub(super) struct Gossip {
-    /// What this node tells.
+    /// Messages from this node to its peers.
     pub(super) outbound: broadcast::Sender<Vec<u8>>,
-    /// What it is told.
+    /// Messages from peers to this node.
     pub(super) inbound: broadcast::Sender<Vec<u8>>,
 }
 
@@ -29,10 +30,10 @@ impl Default for Gossip {
     }
 }
 
-/// Tells all members what this node has to tell. Runs until the replica stops.
+/// Sends each outbound message to all other members. Runs until the replica stops.
 pub(super) async fn run(local: Arc<LocalNode>, gossip: Arc<Gossip>) {
     let mut messages = gossip.outbound.subscribe();
-    // A member that does not answer keeps nobody else waiting.
+    // Sends run concurrently, so that an unresponsive member delays no other.
     let mut in_flight = FuturesUnordered::new();
     loop {
         tokio::select! {

@@ -1,4 +1,4 @@
-//! The handle: what the rest of the node does with the cluster.
+//! The handle through which the rest of the node uses the cluster.
 
 use super::components::Components;
 use super::error::{ChangeError, ProposeError, ReadError};
@@ -22,121 +22,127 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{broadcast, watch};
 
-/// How long a proposal is tried unless the caller says otherwise: two elections.
+/// The default timeout of a proposal: long enough for two elections.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// More than any cluster has voters: one that is reached is enough.
+/// The limit on seeds in a join token. It exceeds any number of voters, and one reachable seed is enough.
 const SEEDS_MAX: usize = 16;
-/// Between attempts to have a read confirmed.
+/// The pause between attempts to reach the leader.
 const RETRY_DELAY: Duration = Duration::from_millis(25);
 
-/// A cheap handle on this node's part in the cluster. Every call works on every node.
+/// A cheap handle on this node's replica. Every method works on every node, not only on the leader.
 #[derive(Clone, Debug)]
 pub struct Replica(pub(super) Arc<Components>);
 
 impl Replica {
-    /// Proposes a command and waits for its outcome, for five seconds at most.
+    /// Proposes a command and waits up to five seconds for its outcome.
     ///
     /// # Errors
-    /// See [`ProposeError`]: each tells whether the command may have been applied.
+    /// Each [`ProposeError`] says whether the command may have been applied.
     pub async fn propose(&self, command: Command) -> Result<Outcome, ProposeError> {
         self.propose_within(command, PROPOSE_TIMEOUT).await
     }
 
-    /// Proposes a command and waits for its outcome, for this long at most.
+    /// Proposes a command and waits up to `within` for its outcome.
     ///
     /// # Errors
-    /// See [`ProposeError`]: each tells whether the command may have been applied.
+    /// Each [`ProposeError`] says whether the command may have been applied.
     pub async fn propose_within(&self, command: Command, within: Duration) -> Result<Outcome, ProposeError> {
         self.0.proposer.propose(command, within).await
     }
 
-    /// Waits until this node has applied everything that was acknowledged anywhere before the call. What is read
-    /// from [`Replica::state`] afterwards is linearizable.
+    /// Waits until this node has applied every write that any node acknowledged before the call. A following
+    /// read of [`Replica::state`] is linearizable.
     ///
     /// # Errors
-    /// When no leader with a majority confirms in time.
+    /// Fails if no leader with a majority confirms the read in time.
     pub async fn read_barrier(&self, within: Duration) -> Result<(), ReadError> {
         tokio::time::timeout(within, self.barrier()).await.unwrap_or(Err(ReadError::Unavailable))
     }
 
-    /// Until when this node may go by what it has applied, and for how long a lease lasts at most.
+    /// Returns the lease that says how long this node may act on its applied state, and the revocation bound
+    /// that limits it (G3).
     #[must_use]
     pub fn lease(&self) -> (&Arc<Lease>, Span) {
         (&self.0.leases.lease, self.0.leases.bound.span())
     }
 
-    /// Waits until no node goes by what was withdrawn any more, as by the revocation of a key: every member has applied it,
-    /// or its lease has ended. It was committed at `since` or before, on this node's clock, and this node has applied it.
+    /// Waits until a revocation has taken effect everywhere: each node has applied it or has lost its lease
+    /// (G3, I10).
+    ///
+    /// The revocation must have been committed at or before `since` on this node's clock, and this node must
+    /// have applied it.
     pub async fn revocation_barrier(&self, since: MonoTime) -> Standing {
         revocation_barrier::wait(&self.0.local, &self.0.leases, since).await
     }
 
-    /// The replicated state as far as this node has applied it.
+    /// Returns the replicated state, as far as this node has applied it.
     #[must_use]
     pub fn state(&self) -> &Arc<State> {
         &self.0.local.state
     }
 
-    /// The index of the last applied entry. Changes after the state did.
+    /// Subscribes to the index of the last applied entry. The index changes after the state does.
     #[must_use]
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.0.local.applied.clone()
     }
 
-    /// Resolves once this node votes and keeps entries for others: at once, unless its directory comes [from elsewhere](crate::Settings::from_elsewhere).
+    /// Waits until this node may vote and store entries. That is immediate unless its directory was [copied
+    /// or moved](crate::Settings::from_elsewhere).
     pub async fn takes_part(&self) {
         self.0.quarantine.until_taking_part().await;
     }
 
-    /// The leader, as this node knows it.
+    /// Subscribes to the leader that this node knows of.
     #[must_use]
     pub fn leader(&self) -> watch::Receiver<Option<NodeId>> {
         self.0.local.leader.subscribe()
     }
 
-    /// This node.
+    /// Returns this node's id.
     #[must_use]
     pub fn node(&self) -> NodeId {
         self.0.local.id
     }
 
-    /// The cluster.
+    /// Returns the cluster's id.
     #[must_use]
     pub fn cluster(&self) -> ClusterId {
         self.0.local.cluster
     }
 
-    /// This start of the process.
+    /// Returns the id of this start of the process.
     #[must_use]
     pub fn boot(&self) -> BootId {
         self.0.local.boot
     }
 
-    /// Where peers dial this node.
+    /// Returns the address that peers dial.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.0.registration.profile.peer_address
     }
 
-    /// Since when a write to the log has been under way.
+    /// Returns the timer of the log write in progress.
     #[must_use]
     pub fn write_timer(&self) -> WriteTimer {
         self.0.storage.log.write_timer().clone()
     }
 
-    /// Has peers told how many requests are under way on this node, whenever they ask.
+    /// Sets the function that counts this node's requests in flight, for peers that poll its status.
     pub fn set_request_counter(&self, count: impl Fn() -> usize + Send + Sync + 'static) {
         self.0.health.stats.lock().count = Some(Box::new(count));
     }
 
-    /// Tells all other members something that is soon out of date. Who does not hear it is not told again; where there is too much to tell, some is
-    /// not.
+    /// Sends a short-lived message to all other members. Delivery is best effort: nothing is retried, and
+    /// messages are dropped if too many are queued.
     pub fn gossip(&self, message: Vec<u8>) {
-        // Nobody is told while the replica does not run.
+        // There is no receiver while the replica is not running.
         let _n_listeners = self.0.gossip.outbound.send(message);
     }
 
-    /// Sets the handler of peers' calls. Only the first one counts. It returns `None` once it can serve no more.
+    /// Sets the handler of peers' calls. Only the first handler is kept. It returns `None` once it can no
+    /// longer serve.
     pub fn serve_calls(
         &self,
         handler: impl Fn(NodeId, Vec<u8>) -> Option<futures_util::future::BoxFuture<'static, Vec<u8>>>
@@ -150,15 +156,16 @@ impl Replica {
     /// Passes a message to another member's handler, and returns its reply. Keep both below a megabyte.
     ///
     /// # Errors
-    /// Why there is no reply, for operators.
+    /// Returns the reason why there is no reply, as text for operators.
     pub async fn call(&self, node: NodeId, message: Vec<u8>, timeout: Duration) -> Result<Vec<u8>, String> {
         peer_calls::call(&self.0.local, node, message, timeout).await
     }
 
-    /// All of the state as this node has it now, as the bytes of a file. Applying waits while it is copied, requests do not.
+    /// Returns a backup of this node's current state. While the state is copied, applying entries waits but
+    /// requests do not.
     ///
     /// # Errors
-    /// When the node stops meanwhile.
+    /// Fails if the node stops in the meantime.
     pub async fn backup(&self) -> Result<BackupFile, ReadError> {
         let state = Arc::clone(self.state());
         let backup = host::run_blocking(&*self.0.storage.disk, move || BackupFile::of(&state));
@@ -170,28 +177,30 @@ impl Replica {
         disk_space::truncate_log(&self.0.local, &self.0.storage).await
     }
 
-    /// What other members tell from now on.
+    /// Subscribes to the messages that other members [gossip](Replica::gossip) from now on.
     #[must_use]
     pub fn subscribe_gossip(&self) -> broadcast::Receiver<Vec<u8>> {
         self.0.gossip.inbound.subscribe()
     }
 
-    /// Notes that a write to one of this node's databases took seconds: it should not lead for a while.
+    /// Records that a write to one of this node's databases took seconds. The node then avoids leading for a
+    /// while.
     pub fn note_stall(&self) {
         self.0.local.metrics.machine.stalls.inc();
         self.0.health.stats.lock().record_stall(self.0.local.clock.mono());
     }
 
-    /// This node's view of the cluster.
+    /// Returns this node's view of the cluster.
     #[must_use]
     pub fn status(&self) -> Status {
         self.0.health.status(self.0.quarantine.takes_part())
     }
 
-    /// Makes a join token that is good for so long and so many nodes. Its secret is nowhere else.
+    /// Creates a join token that admits up to `uses` nodes within `ttl` (M5). Only the returned token holds
+    /// the secret.
     ///
     /// # Errors
-    /// When it cannot be written, or there are too many.
+    /// Fails if the command cannot be written or there are too many tokens.
     pub async fn create_token(&self, ttl: Span, uses: u32, actor: String) -> Result<JoinToken, ChangeError> {
         let local = &self.0.local;
         self.until_founded().await?;
@@ -200,9 +209,10 @@ impl Replica {
             let authority = members.authority().ok_or(Rejection::NotFounded)?;
             let seeds =
                 members.iter().map(|(_, record)| record.address().to_owned()).take(SEEDS_MAX).collect();
-            // While one root replaces another, some nodes show a certificate of the one, some of the other.
+            // During a rotation, some nodes present a certificate of the old root and some of the new one.
             let roots: Vec<_> = authority.trusted().map(Root::id).collect();
-            // Whoever has the key of a root could pose as the cluster to the bearer: the token ends with the first that goes.
+            // The holder of a root's key could impersonate the cluster to the token's bearer. The token
+            // therefore ends when the oldest root is retired.
             let oldest = *roots.first().ok_or(Rejection::NotFounded)?;
             (roots, oldest, seeds)
         };
@@ -219,11 +229,12 @@ impl Replica {
         Ok(token)
     }
 
-    /// Begins to replace the root of the cluster's authority, by one that was brought or else by one that is made here. Nodes
-    /// follow by themselves.
+    /// Starts rotating the cluster's root certificate to `imported`, or to a newly generated one. The nodes
+    /// complete the rotation by themselves.
     ///
     /// # Errors
-    /// When what was brought is not suitable, when it cannot be written, one is being replaced already, or the one that there is has ended.
+    /// Fails if the imported root is unsuitable, the command cannot be written, a rotation is in progress, or
+    /// the current root has expired in a cluster of several nodes.
     pub async fn rotate_root(&self, imported: Option<BroughtRoot>) -> Result<(), ChangeError> {
         if self.has_authority_expired() {
             return Err(ChangeError::AuthorityEnded);
@@ -235,7 +246,8 @@ impl Replica {
         self.change(membership::Command::Rotate { root }).await
     }
 
-    /// Whether nodes talk only because they have not hung up: a change to another root would have them call each other anew, and refuse.
+    /// Returns whether the nodes depend on connections made before the authority expired. A rotation would
+    /// make them reconnect, and those handshakes would fail.
     fn has_authority_expired(&self) -> bool {
         let members = self.0.local.state.membership.read();
         let has_expired =
@@ -249,10 +261,10 @@ impl Replica {
         root.map_err(|error| ChangeError::Certificate(error.to_string()))
     }
 
-    /// Takes a join token back.
+    /// Withdraws a join token.
     ///
     /// # Errors
-    /// When it cannot be written, or there is none.
+    /// Fails if the command cannot be written or the token does not exist.
     pub async fn withdraw_token(&self, token: TokenId) -> Result<(), ChangeError> {
         self.change(membership::Command::WithdrawToken { token }).await
     }
@@ -261,7 +273,8 @@ impl Replica {
         match self.propose(Command::Membership(command)).await? {
             Outcome::Membership(membership::Outcome::Rejected(rejection)) => Err(rejection.into()),
             Outcome::Membership(_) => Ok(()),
-            // Nobody answers a command with the outcome of another, and no answer is forgotten while one waits for it.
+            // These cannot occur: a membership command has a membership outcome, and no outcome is forgotten
+            // while a caller waits for it.
             Outcome::Catalog(_)
             | Outcome::Ledger(_)
             | Outcome::Idempotency(_)
@@ -270,7 +283,7 @@ impl Replica {
         }
     }
 
-    /// A founder enters its cluster some moments after it leads.
+    /// Waits until the founding entry is applied. A founder writes it shortly after it becomes leader.
     pub(super) async fn until_founded(&self) -> Result<(), ChangeError> {
         self.read_barrier(PROPOSE_TIMEOUT).await.map_err(|_| ChangeError::TimedOut)?;
         let mut applied = self.0.local.applied.clone();
@@ -278,10 +291,10 @@ impl Replica {
         tokio::time::timeout(PROPOSE_TIMEOUT, founded).await.map(drop).map_err(|_| ChangeError::TimedOut)
     }
 
-    /// What the leader sees of the members: what plans are made from.
+    /// Returns the leader's view of the members, on which membership plans are based.
     ///
     /// # Errors
-    /// When no leader answers in time.
+    /// Fails if no leader responds in time.
     pub async fn leader_view(&self, within: Duration) -> Result<Sight, ReadError> {
         let received = async {
             loop {
@@ -306,11 +319,12 @@ impl Replica {
         if let Ok(Response::Sight(view)) = response { Some(view) } else { None }
     }
 
-    /// Has leadership handed to this node, and waits until it leads; or, if `None`, to one against which less speaks than against the
-    /// leader. Says who leads then.
+    /// Transfers leadership to `to`, and returns the new leader once it is elected. With `None`, picks a node
+    /// that is better suited than the current leader.
     ///
     /// # Errors
-    /// When nobody leads, when the other one should not, when yet another one was elected, or when it takes too long.
+    /// Fails if there is no leader, the target is unsuitable, a different node is elected or the transfer
+    /// times out.
     pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
         let local = &self.0.local;
         let leader = local.leader().ok_or(ChangeError::NotLeader(None))?;
@@ -321,7 +335,7 @@ impl Replica {
             return Ok(leader);
         }
         let link = local.link(leader).ok_or(ChangeError::NotLeader(None))?;
-        // The leader waits for as long, and then says so.
+        // The leader itself waits for `transfer_timeout`, and needs time to report that it ran out.
         let within = self.0.leadership.transfer_timeout() + local.timings.election_max;
         match link.request(Lane::Control, &Request::HandOver { to }, within).await {
             Ok(Response::HandedOver(leader)) => Ok(leader),
@@ -354,7 +368,8 @@ impl Replica {
             let linearizer = local.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
             return Some(linearizer.read_log_id().index());
         }
-        // One round of heartbeats by the leader; a little more than its lease lasts, and it is asked again.
+        // The leader needs one round of heartbeats. If that takes longer than its leader lease, the request
+        // is retried.
         let within = local.timings.election_max * 2;
         let response = local.link(leader)?.request(Lane::Control, &Request::ReadIndex, within).await.ok()?;
         if let Response::ReadIndex(index) = response { Some(index) } else { None }

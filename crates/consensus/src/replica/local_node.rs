@@ -32,17 +32,17 @@ pub(super) struct LocalNode {
 }
 
 impl LocalNode {
-    /// The leader as this node knows it.
+    /// Returns the leader that this node knows of.
     pub(super) fn leader(&self) -> Option<NodeId> {
         *self.leader.borrow()
     }
 
-    /// Whether this node leads, as far as it knows.
+    /// Returns whether this node believes that it is the leader.
     pub(super) fn is_leader(&self) -> bool {
         self.leader() == Some(self.id)
     }
 
-    /// Where Raft's membership has a node; `None` if it is no member.
+    /// Returns the node's address in Raft's membership, or `None` if it is not a member.
     pub(super) fn raft_address(&self, node: NodeId) -> Option<String> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -55,8 +55,10 @@ impl LocalNode {
         membership.nodes().map(|(id, peer)| (NodeId::new(*id), peer.address.clone())).collect()
     }
 
-    /// Of all nodes that were ever given an id, those that belong to the cluster, or did until a change that is not committed
-    /// yet; and those that are gone. An id that is given later is given after what this node has applied by now.
+    /// Splits all nodes that ever had an id into current and departed ones.
+    ///
+    /// A node stays current until its removal is committed. An id that is in neither set is assigned after
+    /// the entries that this node has applied.
     pub(super) fn current_and_departed(&self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
         let (ever, table) = {
             let members = self.state.membership.read();
@@ -74,12 +76,12 @@ impl LocalNode {
         (current, departed)
     }
 
-    /// The way to a node.
+    /// Returns the link to a member.
     pub(super) fn link(&self, node: NodeId) -> Option<Arc<Link>> {
         Some(self.links.to(node, &self.raft_address(node)?))
     }
 
-    /// What to tell a peer that took this node for the leader.
+    /// Returns the leader's address, for a peer that mistook this node for the leader.
     pub(super) fn leader_hint(&self) -> Option<LeaderHint> {
         let node = self.leader().filter(|leader| *leader != self.id)?;
         Some(LeaderHint { node, address: self.registry.find(node, &self.raft_address(node)?, 0) })

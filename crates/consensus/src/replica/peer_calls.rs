@@ -1,4 +1,5 @@
-//! Calls between the owners of two replicas, over the peers' authenticated connection. Raft's traffic goes first.
+//! Request-response calls between the owners of two replicas, over the authenticated peer connection. Raft's
+//! traffic has priority.
 
 use super::local_node::LocalNode;
 use crate::transport::{Chunk, Lane, Request, Response};

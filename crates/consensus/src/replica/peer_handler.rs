@@ -1,4 +1,4 @@
-//! What this node does for its peers beyond Raft: writes for them, confirms their reads, lets newcomers in.
+//! Responds to peers' requests: votes and heartbeats, forwarded writes, reads, lease renewals and joins.
 
 use super::components::Components;
 use super::error::ChangeError;
@@ -20,15 +20,14 @@ use quorate_membership::{
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A newcomer waits for one entry of the log.
+/// The time limit for committing the entry that admits a node.
 const ADMIT_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Answers peers' questions.
+/// The dispatcher of peers' requests to the replica's components.
 #[derive(Clone, Debug)]
 pub(super) struct PeerHandler(pub(super) Arc<Components>);
 
 impl RequestHandler for PeerHandler {
-    /// Answers what can be answered in any order.
     async fn respond(&self, peer: NodeId, request: Request) -> Response {
         let failed = |error: &dyn std::fmt::Display| Response::Failed(error.to_string());
         match request {
@@ -72,7 +71,8 @@ impl RequestHandler for PeerHandler {
         }
     }
 
-    /// Gives a newcomer its id and a certificate, if this node leads and the token is good. The steward does the rest.
+    /// Gives a joining node its id and a certificate, if this node is the leader and the token is valid (M5).
+    /// The reconciler then adds it to Raft.
     async fn join(
         &self,
         (token, secret): (TokenId, Secret<[u8; 32]>),
@@ -83,7 +83,7 @@ impl RequestHandler for PeerHandler {
         if !local.is_leader() {
             return self.not_leader();
         }
-        // A new leader may not have applied yet that the token was made.
+        // A new leader may not have applied the token's creation yet.
         if local.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_err() {
             return self.not_leader();
         }
@@ -110,10 +110,8 @@ impl RequestHandler for PeerHandler {
         }
     }
 
-    /// Whether a leader goes on from what this node knows to be agreed on. If not this node ends: openraft counts on it that this cannot be.
-    ///
-    /// # Errors
-    /// What the leader is told.
+    /// Stops this node if the leader's log conflicts with committed entries, because openraft assumes that
+    /// this cannot happen.
     async fn check_log_conflict(
         &self,
         leader: raft::LeaderId,
@@ -124,7 +122,8 @@ impl RequestHandler for PeerHandler {
         else {
             return Ok(());
         };
-        // A deposed leader may well have entries that were never agreed on, and openraft turns it away. The vote in the metrics may lag behind.
+        // A deposed leader may have entries that were never committed, and openraft rejects it anyway. The
+        // vote is read from Raft's state, because the metrics may lag.
         let latest = self.0.local.raft.with_raft_state(|state| state.vote_ref().leader_id).await;
         if leader < latest.map_err(|fatal| fatal.to_string())? {
             return Ok(());
@@ -133,7 +132,6 @@ impl RequestHandler for PeerHandler {
         Err("the entries conflict with committed entries".to_owned())
     }
 
-    /// Whether this node votes, and keeps entries for others.
     fn takes_part(&self) -> bool {
         self.0.quarantine.takes_part()
     }
@@ -158,7 +156,7 @@ impl PeerHandler {
         }
     }
 
-    /// Writes a peer's proposals, if this node leads.
+    /// Writes a peer's proposals, if this node is the leader.
     async fn propose(&self, proposals: Vec<Proposal>) -> Response {
         if !self.0.local.is_leader() {
             return self.not_leader();
@@ -171,7 +169,8 @@ impl PeerHandler {
         }
     }
 
-    /// Writes down that a node was started whose directory was copied or moved, if this node leads, its original is silent, and the others are enough to agree on it.
+    /// Records the start of a node whose directory was copied or moved (M2). This node must be the leader,
+    /// the original must be silent, and the other voters must form a majority.
     pub(super) async fn record_copied_start(&self, start: Introduction) -> Response {
         let local = &self.0.local;
         if !local.is_leader() {
@@ -192,7 +191,7 @@ impl PeerHandler {
         self.propose(vec![Proposal { origin: None, command }]).await
     }
 
-    /// The index up to which a peer must have applied to read linearizably, if this node leads.
+    /// Returns the index that a peer must apply before a linearizable read, if this node is the leader.
     async fn read_index(&self) -> Response {
         match self.0.local.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
             Ok(linearizer) => Response::ReadIndex(linearizer.read_log_id().index()),
@@ -200,26 +199,28 @@ impl PeerHandler {
         }
     }
 
-    /// Renews a member's lease, if this node leads: says what is committed once a majority has confirmed it.
+    /// Renews a member's lease with an index that a majority has confirmed (G3). Only the leader can do this.
     async fn renew(&self, node: NodeId, bound: Span) -> Response {
         let leases = &self.0.leases;
         leases.record_bound(node, bound);
         let Some(index) = leases.confirmed_index().await else {
             return self.not_leader();
         };
-        // After the round: who is removed later asked before that, and whoever hears that it is gone hears it later still.
+        // Check membership after the round. A node that is removed later has then sent its request before the
+        // removal, and other nodes learn of the removal later still. They therefore wait long enough for its
+        // lease to end.
         if self.0.local.raft_address(node).is_none() {
             return Response::Failed(format!("node {node} is not a member"));
         }
         Response::Renewed { index, bound: leases.bound.span() }
     }
 
-    /// What this node sees of the members, if it leads.
+    /// Returns the leader's view of the members, if this node is the leader.
     fn leader_view(&self) -> Response {
         self.0.leadership.leader_view().map_or_else(|| self.not_leader(), Response::Sight)
     }
 
-    /// Leaves the lead to another voter, if this node leads.
+    /// Transfers leadership to another voter, if this node is the leader.
     async fn transfer_leadership(&self, to: Option<NodeId>) -> Response {
         match self.0.leadership.transfer_on_request(to).await {
             Ok(leader) => Response::HandedOver(leader),
@@ -228,14 +229,14 @@ impl PeerHandler {
         }
     }
 
-    /// Gives news to whoever listens on this node.
+    /// Passes a gossip message to this node's subscribers.
     fn deliver_gossip(&self, message: Vec<u8>) -> Response {
-        // Nobody listens before the gateway runs.
+        // There is no subscriber before the gateway runs.
         let _n_listeners = self.0.gossip.inbound.send(message);
         Response::Told
     }
 
-    /// Says so once this node has applied the log up to there.
+    /// Responds once this node has applied `index`, or fails after [`APPLY_TIMEOUT`].
     async fn applied(&self, index: u64) -> Response {
         let mut applied = self.0.local.applied.clone();
         let reached = applied.wait_for(|applied| *applied >= index);
@@ -245,7 +246,7 @@ impl PeerHandler {
         }
     }
 
-    /// Tells the digest of the history up to there, once this node has applied it.
+    /// Returns the applied-log digest at `index`, after briefly waiting to apply it (I9).
     async fn log_digest(&self, version: u32, index: u64) -> Response {
         let mut applied = self.0.local.applied.clone();
         let reached = applied.wait_for(|applied| *applied >= index);
@@ -271,7 +272,8 @@ impl PeerHandler {
     }
 }
 
-/// Along a log leaders only ever get later, and each index has one entry.
+/// Returns whether both ids can be in one log: leaders never decrease along a log, and each index has one
+/// entry.
 fn fit_one_log(one: raft::LogId, other: raft::LogId) -> bool {
     one.cmp(&other) == one.index.cmp(&other.index)
 }

@@ -1,4 +1,5 @@
-//! Follows openraft's own account of itself: who leads, how far the log is, and whether it still runs.
+//! Watches openraft's metrics: publishes the leader and the log's progress, and detects that Raft has
+//! stopped.
 
 use super::error::RunError;
 use super::local_node::LocalNode;
@@ -9,7 +10,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_domain::NodeId;
 use std::sync::Arc;
 
-/// Runs until openraft stops, and says why it did.
+/// Runs until openraft stops, and returns the reason.
 pub(super) async fn run(local: Arc<LocalNode>, storage: Arc<Storage>) -> RunError {
     let mut metrics = local.raft.metrics();
     let mut membership = None;
@@ -43,7 +44,7 @@ fn stop_reason(storage: &Storage, cause: String) -> RunError {
     }
 }
 
-/// Ways that exist keep their peer even if it moved.
+/// Points existing links at their peers' current addresses.
 fn update_link_addresses(local: &LocalNode, latest: &RaftMetrics<Types>) {
     for (id, peer) in latest.membership_config.nodes() {
         local.links.readdress(NodeId::new(*id), &peer.address);

@@ -1,4 +1,4 @@
-//! The tasks behind the handle, and how they end.
+//! Starts a replica's tasks, and stops them in order.
 
 use super::components::Components;
 use super::error::RunError;
@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// The work of a replica. Its owner spawns [`Runner::run`].
+/// The background work of a replica. Its owner spawns [`Runner::run`].
 #[derive(Debug)]
 pub struct Runner {
     pub(super) components: Arc<Components>,
@@ -41,10 +41,11 @@ pub(super) struct Queues {
 }
 
 impl Runner {
-    /// Runs until `stop`, then hands leadership over, writes what waits and closes the files.
+    /// Runs until `stop` is cancelled. Then transfers leadership, flushes queued writes and closes the log.
     ///
     /// # Errors
-    /// When the storage or Raft fails: then it returns without being asked to stop.
+    /// Returns early if the storage or Raft fails, the cluster rejects this node or its state diverges. See
+    /// [`RunError`].
     pub async fn run(self, stop: CancellationToken) -> Result<(), RunError> {
         let Components { local, storage, quarantine, proposer, leases, health, leadership, .. } =
             &*self.components;
@@ -79,7 +80,7 @@ impl Runner {
         if result.is_ok() {
             step_down_before_stop(leadership, storage).await;
         }
-        // Raft first: it uses the links, and its last write must find the storage thread.
+        // Stop Raft first. It uses the links, and its last write needs the writer thread.
         let _ = local.raft.shutdown().await;
         tasks.shutdown().await;
         let log = storage.log.clone();
@@ -95,7 +96,7 @@ async fn run_links(mut started: mpsc::Receiver<LinkTask>) {
     }
 }
 
-/// Leaves the lead before going, to the best there is: any that can be reached is better than nobody.
+/// Transfers leadership before a shutdown. Any reachable voter is better than no leader.
 async fn step_down_before_stop(leadership: &Leadership, storage: &Arc<Storage>) {
     if !leadership.local.is_leader() {
         return;

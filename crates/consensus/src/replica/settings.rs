@@ -1,4 +1,4 @@
-//! What the owner decides about a replica.
+//! The settings that a replica's owner provides.
 
 use quorate_domain::{Name, Span};
 use quorate_lease::RevocationBound;
@@ -10,45 +10,46 @@ use std::time::Duration;
 /// A replica's settings.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Everything the replica stores lives under here.
+    /// The data directory.
     pub dir: PathBuf,
-    /// Whether the directory was copied or moved here since a node last ran on it. Then another node may go on with what it was copied from, and this one takes
-    /// part only once a majority of the others has written down that it started.
+    /// Whether the directory was copied or moved since a node last ran on it. The original may still be in
+    /// use, so this node takes part only after a majority without it has recorded its start (M2).
     pub from_elsewhere: bool,
     /// Where to listen for peers. Port 0 takes any free one.
     pub listen: SocketAddr,
-    /// What peers are told to dial, `host:port`; `None` means the address that is listened on.
+    /// The `host:port` that peers dial. `None` means the bound address.
     pub advertise: Option<String>,
-    /// Peer addresses at which the node also looks for others while it hears too few: for when all have moved at once.
+    /// Peer addresses to try while no majority is reachable, for example after all nodes have moved at once.
     pub seeds: Vec<String>,
-    /// What people call the node; `None`: by its number.
+    /// The node's name. With `None`, it is named after its id.
     pub name: Option<Name>,
-    /// Where it stands: what fails together.
+    /// The node's failure domain.
     pub zone: Option<Name>,
-    /// Where operators reach it, `host:port`, for others to find it.
+    /// The `host:port` of the node's admin API, which other nodes show to operators.
     pub admin_address: String,
-    /// For how long the certificates are good that this node signs while it leads.
+    /// The lifetime of the certificates that this node signs as leader.
     pub certificates: Span,
-    /// The levels that this program is to know: its own, but where an older one is played.
+    /// The format levels that this node supports: those of the binary, unless a test imitates an older one.
     pub levels: Levels,
-    /// How fast a lost leader is noticed.
+    /// Raft's heartbeat and election timeouts.
     pub timings: Timings,
-    /// For how long a revoked key may be admitted by a node that is cut off. The same on all nodes.
+    /// How long a partitioned node may still admit a revoked key (G3). It should be equal on all nodes.
     pub revocation_bound: RevocationBound,
-    /// When the log is cut.
+    /// When to take snapshots and truncate the log.
     pub snapshots: SnapshotPolicy,
-    /// What the machine may be like.
+    /// The thresholds for disk use and clock skew.
     pub machine: MachineLimits,
 }
 
-/// How fast a lost leader is noticed. A new one follows after `election_max` and up to as long again.
+/// Raft's heartbeat and election timeouts. After a leader fails, a new one is elected in one to two times
+/// `election_max`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
-    /// How often the leader shows that it lives.
+    /// The interval between the leader's heartbeats.
     pub heartbeat: Duration,
-    /// The shortest time without it after which a node stands for election.
+    /// The shortest time without a heartbeat before a node stands for election.
     pub election_min: Duration,
-    /// The longest; also how long the leader's lease lasts.
+    /// The longest such time. It is also the length of Raft's leader lease.
     pub election_max: Duration,
 }
 
@@ -62,23 +63,23 @@ impl Default for Timings {
     }
 }
 
-/// What the machine may be like before something is done about it.
+/// The thresholds for disk use and clock skew at which a node reacts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MachineLimits {
-    /// Of the disk is used: a warning.
+    /// The disk use at which the node logs a warning.
     pub warn_percent: u8,
-    /// The log is cut as short as it can be.
+    /// The disk use at which the node truncates its log as far as possible.
     pub scarce_percent: u8,
-    /// Operators can change nothing, and another node should lead.
+    /// The disk use at which admin changes are rejected and another node should lead.
     pub read_only_percent: u8,
-    /// While more than this is left, none of these counts.
+    /// The percentages do not apply while more than this many bytes are free.
     pub headroom_bytes: u64,
-    /// A clock that is off by more does not lead while another one can.
+    /// A node with more clock skew than this does not lead while another can.
     pub clock_skew_max: Span,
 }
 
 impl MachineLimits {
-    /// The usual ones.
+    /// The default thresholds.
     pub const DEFAULT: Self = Self {
         warn_percent: 85,
         scarce_percent: 92,
@@ -88,12 +89,12 @@ impl MachineLimits {
     };
 }
 
-/// When the log is cut.
+/// The rule for taking snapshots and truncating the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotPolicy {
-    /// A snapshot is taken after so many entries.
+    /// The number of entries between snapshots.
     pub every: u64,
-    /// So many entries before it are kept for peers that are only a little behind.
+    /// The number of entries kept before a snapshot, for peers that lag slightly.
     pub keep: u64,
 }
 
@@ -103,10 +104,11 @@ impl Default for SnapshotPolicy {
     }
 }
 
-/// How a node with an empty directory begins. A node that has an identity resumes, unless the token is of another cluster.
+/// The way in which a node with an empty directory starts. A node that has an identity resumes instead, or
+/// fails if the token belongs to another cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// Founds a cluster of its own.
+    /// Founds a new cluster.
     Found,
     /// Joins the cluster that a token names, through any of its nodes.
     Join(JoinToken),

@@ -19,7 +19,7 @@ pub(super) struct Storage {
 }
 
 impl Storage {
-    /// Resolves once a leader has other entries than a majority had agreed on.
+    /// Waits until a leader's log conflicts with committed entries, and returns this node's committed index.
     pub(super) async fn overruled(&self) -> u64 {
         let mut overruled = self.overruled.subscribe();
         let committed = overruled.wait_for(Option::is_some).await.ok().and_then(|committed| *committed);

@@ -1,4 +1,4 @@
-//! What becomes of a replica whose disk fails, and what somebody gets of it who is nobody.
+//! Tests of a single replica: disk failure, conflicting logs, copied directories and unauthenticated callers.
 
 use super::peer_handler::PeerHandler;
 use super::*;
@@ -23,7 +23,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// A cluster of one, which runs.
+/// Starts a cluster of one node.
 async fn single_node(dir: &TempDir) -> (Replica, JoinSet<Result<(), RunError>>) {
     single_node_with(ManualClock::at(NOW), dir).await
 }
@@ -90,7 +90,7 @@ async fn the_leader_rejects_a_copy_whose_original_responds() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_log_conflict_stops_the_node_unless_the_leader_is_deposed() {
-    // Terms and indexes, counted from those of the last committed entry.
+    // Terms and indexes are relative to those of the last committed entry.
     let cases = [
         ("goes on", 1, (1, 1_000), false),
         ("is behind", 1, (-1, -1), false),
@@ -115,13 +115,13 @@ async fn a_log_conflict_stops_the_node_unless_the_leader_is_deposed() {
     }
 }
 
-/// Somebody who knows the root, and has no certificate.
+/// Returns credentials that trust the cluster's root but have no certificate.
 fn join_credentials(replica: &Replica) -> JoinCredentials {
     let root = replica.0.local.state.membership.read().authority().unwrap().signer().id();
     JoinCredentials::new(&[root], &replica.0.local.clock).unwrap()
 }
 
-/// Has a node join that never runs.
+/// Admits a node that never runs.
 async fn admit(replica: &Replica) {
     let token = replica.create_token(Span::from_millis(60_000), 1, "ann".to_owned()).await.unwrap();
     let credentials = Credentials::Joining(join_credentials(replica), replica.cluster());
@@ -171,7 +171,7 @@ async fn a_used_token_cannot_obtain_a_members_certificate() {
     };
     let joined = request(StorageId::new(7), "a:1").await;
     assert!(matches!(joined, Response::Joined(_)), "{joined:?}");
-    // It cannot know this number. If it did, it would help as little.
+    // A caller cannot know this id, and knowing it does not help.
     let storage = replica.0.local.registry.identity.storage;
     let refused = request(storage, "a:2").await;
     let expected = Rejection::OtherKey(replica.node());
@@ -193,7 +193,7 @@ async fn a_caller_without_a_certificate_gets_no_card_and_cannot_stop_the_node() 
     let refusal = Refusal::Card(Mismatch::Removed(replica.node()));
     stream.write_all(&codec::encode(Kind::Handshake, &Err::<(), _>(refusal))).await.unwrap();
     let mut received = Vec::new();
-    // It hangs up without a word.
+    // The server closes the connection without a TLS close notification.
     let _ = stream.read_to_end(&mut received).await;
     assert_eq!(received.len(), HEADER_LEN + 5, "a verdict, and no card: {received:?}");
     replica.propose(command()).await.unwrap();

@@ -1,18 +1,19 @@
-//! Which leader wrote which entry. A log can be cut; this is still there to tell whether it went on from what another node knows to be agreed on.
+//! Records which leader wrote which entries. This outlives the log's truncation, so a node can still check
+//! whether a snapshot agrees with its own committed entries.
 
 use crate::codec::LogIdV1;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-/// So many leaders are remembered, the latest.
+/// The number of most recent leaders that are kept.
 const REMEMBERED: usize = 1_024;
 
-/// The first entry of each leader, in their order.
+/// The first entry of each leader, in log order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeaderHistory(VecDeque<LogIdV1>);
 
 impl LeaderHistory {
-    /// Notes the next entry.
+    /// Records the next entry.
     pub(super) fn record(&mut self, entry: LogIdV1) {
         if self.0.back().is_some_and(|last| (last.term, last.node) == (entry.term, entry.node)) {
             return;
@@ -23,7 +24,7 @@ impl LeaderHistory {
         self.0.push_back(entry);
     }
 
-    /// The entry at an index that was applied, if its leader is remembered.
+    /// Returns the id of the applied entry at `index`, if its leader is still kept.
     pub(super) fn entry(&self, index: u64) -> Option<LogIdV1> {
         let after = self.0.partition_point(|first| first.index <= index);
         let first = self.0.get(after.checked_sub(1)?)?;

@@ -1,4 +1,5 @@
-//! A running digest of all that was applied and of what came of it: replicas that differ in one outcome differ in it for ever.
+//! A running digest of all applied entries and their outcomes (I9). Once two replicas differ in one outcome,
+//! all their later digests differ.
 
 use crate::codec::{self, EntryV1};
 use crate::command::Outcome;
@@ -7,17 +8,21 @@ use sha2::{Digest, Sha256};
 use std::collections::VecDeque;
 use std::fmt;
 
-/// Indices whose digest is remembered: as many as a replica applies while another one asks it.
+/// The number of past digests kept. It covers the entries that a replica applies while a peer's request is on
+/// its way.
 const REMEMBERED: usize = 4_096;
 
-/// The version of what is digested: the bytes of `EntryV1` and of outcomes, as all programs have written them so far. A
-/// program that makes other bytes of what an old log holds must raise it, or it would differ from programs that do not.
-/// Histories of two versions are never compared, neither those of two nodes nor what one node goes on from.
+/// The version of the digest's input: the bytes of `EntryV1` and of the outcomes, as every release has
+/// written them so far.
+///
+/// A release that encodes an old log's content differently must raise this, or it would appear to diverge
+/// from older releases. Digests of different versions are never compared, neither between nodes nor with the
+/// one that a node continues from.
 pub(crate) const DIGEST_VERSION: u32 = 1;
 const _: () =
     assert!(DIGEST_VERSION == 1, "snapshots do not tell the version of their history: first store it there");
 
-/// A digest at an index of the log: equal on all nodes that applied that index (invariant I9).
+/// A digest at a log index. It is equal on all nodes that have applied that index (I9).
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fingerprint {
     /// The last applied entry.
@@ -26,33 +31,33 @@ pub struct Fingerprint {
     pub sha256: [u8; 32],
 }
 
-/// The digest now, and what it was at the latest entries.
+/// The current digest, and those of the most recent entries.
 #[derive(Debug, Default)]
 pub(super) struct LogDigest {
-    /// Nothing before the first entry: its index is 0, so that no number could say so.
+    /// `None` before the first entry. That entry has index 0, so no index could stand for "none".
     now: Option<Fingerprint>,
     earlier: VecDeque<Fingerprint>,
 }
 
-/// Makes digests. Apart from the history, so that nobody who reads that waits for a sum.
+/// The computation of digests. It is separate from [`LogDigest`], so that readers never wait for hashing.
 #[derive(Debug, Default)]
 pub(super) struct DigestHasher {
-    /// Room for what is summed: its pieces are too small to be summed one by one.
+    /// A buffer for the input, whose parts are too small to hash efficiently one by one.
     bytes: Vec<u8>,
 }
 
 impl LogDigest {
-    /// Goes on from where a snapshot was taken. What was before that is not known.
+    /// Continues from a snapshot's digest. Earlier digests are unknown.
     pub(super) const fn since(now: Option<Fingerprint>) -> Self {
         Self { now, earlier: VecDeque::new() }
     }
 
-    /// The digest of everything so far, once there is anything.
+    /// Returns the current digest, or `None` before the first entry.
     pub(super) const fn now(&self) -> Option<Fingerprint> {
         self.now
     }
 
-    /// What the digest was at that index, if it is remembered and of that version.
+    /// Returns the digest at `index`, if it is still kept and `version` matches.
     pub(super) fn at(&self, version: u32, index: u64) -> Option<Fingerprint> {
         if version != DIGEST_VERSION {
             return None;
@@ -65,7 +70,7 @@ impl LogDigest {
         self.earlier.get(at).copied()
     }
 
-    /// Goes on to the digest of the next entry.
+    /// Advances to the digest of the next entry.
     pub(super) fn push(&mut self, next: Fingerprint) {
         if self.earlier.len() == REMEMBERED {
             self.earlier.pop_front();
@@ -75,7 +80,7 @@ impl LogDigest {
 }
 
 impl DigestHasher {
-    /// The digest after an entry and what came of it, given the one before.
+    /// Returns the digest that follows `before` after an entry and its outcomes.
     pub(super) fn after(
         &mut self,
         before: Option<Fingerprint>,
@@ -92,7 +97,7 @@ impl DigestHasher {
 }
 
 impl Fingerprint {
-    /// The digest as people read it.
+    /// Returns the digest in hexadecimal.
     #[must_use]
     pub fn hex(&self) -> String {
         self.sha256.iter().map(|byte| format!("{byte:02x}")).collect()

@@ -1,35 +1,37 @@
-//! Remembers what came of recent operations, so that a retry gets the first answer instead of a second effect.
+//! Remembers the outcomes of recent operations, so that a retry gets the first outcome and has no second
+//! effect.
 //!
-//! Part of the replicated state: what is forgotten, and when, depends on the order of the log alone.
+//! This is part of the replicated state, so eviction depends only on the order of the log (I9).
 
 use crate::command::{OpId, Outcome};
 use quorate_domain::BootId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Operations remembered per process. More than one process can have under way (see `replica::proposer`).
+/// The number of operations remembered per process. It exceeds the number that a process can have in flight
+/// (`replica/propose/proposer.rs`).
 pub(crate) const SEQUENCES_MAX: usize = 1_024;
-/// Processes remembered: every node of a large cluster through many restarts.
+/// The number of processes remembered: enough for many restarts of every node of a large cluster.
 const BOOTS_MAX: usize = 256;
 
-/// The memory of operations.
+/// The outcomes of recent operations, by process.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Dedup {
     boots: BTreeMap<BootId, Boot>,
-    /// Counts operations, to know which process was silent longest.
+    /// A count of all operations, used to find the least recently active process.
     used: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Boot {
     last_used: u64,
-    /// Everything up to here is forgotten.
+    /// The highest evicted sequence number.
     forgotten: u64,
     outcomes: BTreeMap<u64, Outcome>,
 }
 
 impl Dedup {
-    /// What came of the operation before; `None` if it is new.
+    /// Returns the operation's earlier outcome, or `None` if it is new.
     pub(super) fn lookup(&self, op: OpId) -> Option<Outcome> {
         let boot = self.boots.get(&op.boot)?;
         match boot.outcomes.get(&op.sequence) {
@@ -39,7 +41,8 @@ impl Dedup {
         }
     }
 
-    /// Remembers an operation, and forgets the oldest of its process and the most silent process if need be.
+    /// Stores an outcome. At the limits, evicts the process's oldest outcome and the least recently active
+    /// process.
     pub(super) fn remember(&mut self, op: OpId, outcome: Outcome) {
         self.used += 1;
         let boot = self.boots.entry(op.boot).or_default();

@@ -1,7 +1,8 @@
 //! The state of a cluster at level 3 or above, stored as named sections (docs/adr/0047-growing-formats.md).
 //!
-//! To store something new, `put` it in `SnapshotState::encode` unless it is empty, and `take` it in `SnapshotState::decode`, where a
-//! missing section means empty. Only a command of level 3 or above may fill it: older snapshots have no place for it.
+//! To store something new, `put` it in `SnapshotState::encode` unless it is empty, and `take` it in
+//! `SnapshotState::decode`, where a missing section means empty. Only a command of level 3 or above may fill
+//! it: older snapshots have no place for it.
 
 use crate::codec::{self, CodecError, Kind};
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! The state itself. One writer applies entries; everybody reads under short locks.
+//! The replicated state and its snapshot form. One writer applies entries, and readers take short locks.
 
 use super::leader_history::LeaderHistory;
 use super::log_digest::{DigestHasher, LogDigest};
@@ -22,31 +22,31 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Everything the cluster agrees on. Take a read lock for a moment; never hold two while doing slow work.
+/// The state that the cluster agrees on. Hold a read lock only briefly, and never hold two during slow work.
 #[derive(Debug, Default)]
 pub struct State {
     /// Keys, tenants, providers, routes, prices.
     pub catalog: RwLock<Catalog>,
     /// Budgets, sessions, grants.
     pub ledger: RwLock<Ledger>,
-    /// Who belongs to the cluster.
+    /// The node table.
     pub membership: RwLock<Membership>,
-    /// Requests with an `Idempotency-Key`. Who needs the ledger too locks the ledger first.
+    /// Requests with an `Idempotency-Key`. To hold the ledger too, lock the ledger first.
     pub idempotency: RwLock<Records>,
-    /// The admin changes.
+    /// The log of admin changes.
     pub audit: RwLock<AuditLog>,
     /// The alerts and soft budgets.
     pub alerts: RwLock<Alerts>,
-    /// Milliseconds of log time, beside the locks: who holds one of them may still ask for the time.
+    /// Log time in milliseconds. It is atomic, so that the holder of any lock can read it.
     time: AtomicU64,
-    /// Digests of what was applied, beside the locks too: whoever asks for one does not wait for a snapshot. Written under
-    /// `progress` alone; taken last and for a moment.
+    /// The applied-log digest. It has its own lock, so that its readers do not wait for a snapshot. It is
+    /// written only under `progress`, and is locked last and briefly.
     history: Mutex<LogDigest>,
-    /// Taken before any of the locks above by whoever changes the state or needs all of it at one index.
+    /// Locked before any other lock, to change the state or to read all of it at one index.
     progress: Mutex<Progress>,
 }
 
-/// How far the state has come, and what only its writer needs.
+/// The applied position, and the data that only the writer needs.
 #[derive(Debug, Default)]
 struct Progress {
     time: LogTime,
@@ -57,7 +57,8 @@ struct Progress {
     dedup: Dedup,
 }
 
-/// All of the state at one index, as it stands in a snapshot. The derived layout is that of levels 1 and 2, and is frozen.
+/// A copy of the whole state at one index, as a snapshot stores it. The derived layout is that of levels 1
+/// and 2, and must never change.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SnapshotState {
     pub(crate) time: LogTime,
@@ -82,7 +83,8 @@ pub(crate) struct SnapshotState {
 struct StoredTenancy(#[serde(with = "quorate_catalog::stored::json")] TenancyTables);
 
 impl State {
-    /// Applies a batch. Total and deterministic; outcomes come in the order of the proposals.
+    /// Applies a batch, and returns the outcomes in the order of the proposals. It cannot fail and is
+    /// deterministic (I9). Log time never goes back.
     pub(crate) fn apply(&self, at: raft::LogId, batch: &Batch) -> Vec<Outcome> {
         let mut progress = self.progress.lock();
         progress.time = progress.time.max(batch.at);
@@ -94,7 +96,7 @@ impl State {
         outcomes
     }
 
-    /// Takes an entry as it stands in the log.
+    /// Applies a log entry of any kind.
     pub(crate) fn apply_entry(&self, entry: raft::Entry) -> Vec<Outcome> {
         let at = entry.log_id;
         match entry.payload {
@@ -105,25 +107,25 @@ impl State {
         Vec::new()
     }
 
-    /// Notes an entry that changes nothing here.
+    /// Applies an entry without a payload.
     pub(crate) fn apply_blank(&self, at: raft::LogId) {
         self.record(&mut self.progress.lock(), at, PayloadV1::Blank, &[]);
     }
 
-    /// Notes a new membership of the Raft group.
+    /// Applies a change of Raft's membership.
     pub(crate) fn apply_membership(&self, at: raft::LogId, membership: raft::Membership) {
         let mut progress = self.progress.lock();
         self.record(&mut progress, at, PayloadV1::Membership((&membership).into()), &[]);
         progress.membership = raft::StoredMembership::new(Some(at), membership);
     }
 
-    /// The last applied entry and the membership in force there.
+    /// Returns the last applied entry, and Raft's membership at that entry.
     pub(crate) fn progress(&self) -> (Option<raft::LogId>, raft::StoredMembership) {
         let progress = self.progress.lock();
         (progress.applied, progress.membership.clone())
     }
 
-    /// The last entry that was applied here, if others stand there in the history of a snapshot.
+    /// Returns this node's applied index if the snapshot's log had a different entry there.
     pub(crate) fn conflict_with(&self, frozen: &SnapshotState) -> Option<u64> {
         let ours = LogIdV1::from(&self.progress.lock().applied?);
         let theirs = frozen.leads.entry(ours.index)?;
@@ -131,20 +133,20 @@ impl State {
         (reaches_ours && theirs != ours).then_some(ours.index)
     }
 
-    /// Log time of the last applied entry.
+    /// Returns the log time of the last applied entry.
     #[must_use]
     pub fn time(&self) -> LogTime {
         LogTime::from_millis(self.time.load(Ordering::Acquire))
     }
 
-    /// A copy of everything at one index. Applying waits while it is made; readers do not.
+    /// Copies the whole state at one index. Applying waits for the copy, but readers do not.
     pub(crate) fn freeze(&self) -> (raft::SnapshotMeta, SnapshotState) {
         let progress = self.progress.lock();
         let meta = raft::SnapshotMeta {
             last_log_id: progress.applied,
             last_membership: progress.membership.clone(),
         };
-        // Before the copy: a guard within it would be held to its end.
+        // Read this first. A guard inside the expression below would be held until the copy is complete.
         let history = self.history.lock().now().unwrap_or_default();
         let frozen = SnapshotState {
             time: progress.time,
@@ -162,7 +164,7 @@ impl State {
         (meta, frozen)
     }
 
-    /// Becomes what a snapshot holds.
+    /// Replaces the state with that of a snapshot.
     pub(crate) fn restore(&self, meta: &raft::SnapshotMeta, frozen: SnapshotState) {
         let mut progress = self.progress.lock();
         progress.time = frozen.time;
@@ -177,15 +179,16 @@ impl State {
         let _old_catalog = std::mem::replace(&mut *self.catalog.write(), frozen.catalog);
         *self.audit.write() = frozen.audit;
         *self.alerts.write() = frozen.alerts;
-        // Both at once: by the sessions of one index and the records of another, what lives would look as if it were lost.
+        // Replace both under both locks. With sessions from one index and records from another, a live
+        // request's owner would appear to be gone.
         let (mut ledger, mut records) = (self.ledger.write(), self.idempotency.write());
         let _old_ledger = std::mem::replace(&mut *ledger, frozen.ledger);
         *records = frozen.idempotency;
         drop((ledger, records));
     }
 
-    /// The fingerprint of the state as it is now. Costs a copy of the state: for tests, audits and comparisons.
-    /// Must not be called by who holds one of the locks.
+    /// Returns a hash of the whole state. It copies the state, so it is meant for tests, audits and
+    /// comparisons. The caller must not hold any of the state's locks.
     #[must_use]
     pub fn hash(&self) -> Fingerprint {
         let (_, frozen) = self.freeze();
@@ -193,14 +196,14 @@ impl State {
         Fingerprint { applied, sha256: Sha256::digest(frozen.encode()).into() }
     }
 
-    /// The fingerprint of all that was applied so far and of what came of it, once anything was. Costs no more than
-    /// looking at the time, and says nothing about what no outcome shows.
+    /// Returns the digest of all applied entries and their outcomes, or `None` before the first entry (I9).
+    /// It is cheap, but misses a difference in state that no outcome has shown.
     #[must_use]
     pub fn log_digest(&self) -> Option<Fingerprint> {
         self.history.lock().now()
     }
 
-    /// The same as it was when that entry had been applied, if it is remembered and of that version.
+    /// Returns the applied-log digest at `index`, if it is still kept and `version` matches.
     pub(crate) fn log_digest_at(&self, version: u32, index: u64) -> Option<Fingerprint> {
         self.history.lock().at(version, index)
     }
@@ -277,7 +280,7 @@ impl State {
         if self.membership.read().level() < LEVEL_TENANCY || self.catalog.read().tenancy().is_some() {
             return;
         }
-        // Copies, so that no two locks are held at once. Only this writer changes the originals.
+        // Work on copies, so that no two locks are held at once. Only this writer changes the originals.
         let audit = self.audit.read().clone();
         let mut alerts = self.alerts.read().clone();
         let budgeted = tenancy::budgeted_subjects(&self.ledger.read(), &alerts);
@@ -292,7 +295,8 @@ impl State {
 }
 
 impl SnapshotState {
-    /// The kind of record it is stored as. At each level that is one which the releases of that level read.
+    /// Returns the record kind to store this as. At each level, it is one that the releases of that level can
+    /// read.
     pub(crate) const fn kind(&self) -> Kind {
         match self.members.level() {
             ..LEVEL_JSON => Kind::State,
@@ -301,7 +305,7 @@ impl SnapshotState {
         }
     }
 
-    /// The stored form.
+    /// Encodes the state for a snapshot or a backup.
     pub(crate) fn encode(&self) -> Vec<u8> {
         if self.kind() == Kind::State {
             return codec::encode(Kind::State, self);
@@ -353,7 +357,7 @@ impl SnapshotState {
         sections.encode(self.kind())
     }
 
-    /// Reads the stored form.
+    /// Decodes the stored form of any level.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         let Some(kind) = [Kind::StateV2, Kind::StateV3].into_iter().find(|kind| kind.is_of(bytes)) else {
             return codec::decode(Kind::State, bytes);
@@ -512,7 +516,7 @@ mod tests {
         std::thread::scope(|scope| {
             let held = state.idempotency.read();
             let restoring = scope.spawn(|| state.restore(&meta, frozen));
-            // Nobody else may read a lock that a writer waits for.
+            // `try_read` fails once a writer is waiting for the lock.
             while !restoring.is_finished() && state.idempotency.try_read().is_some() {
                 std::thread::yield_now();
             }
@@ -556,7 +560,7 @@ mod tests {
         let (sender, received) = std::sync::mpsc::channel();
         let state = &state;
         std::thread::scope(|scope| {
-            // Let go before the threads are waited for, also if the assertion below fails.
+            // This guard is dropped before the threads are joined, even if an assertion fails.
             let held = state.ledger.write();
             let freezing = scope.spawn(|| state.freeze());
             while state.progress.try_lock().is_some() {

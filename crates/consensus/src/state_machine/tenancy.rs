@@ -1,5 +1,5 @@
-//! Keeps budgets, alerts and idempotency records with their tenants, from cluster level 4. The catalogue decides, and
-//! these functions carry that into the other parts of the state, in the same log entry.
+//! Keeps budgets, alerts and idempotency records with their tenants, from cluster level 4. The catalogue
+//! decides, and these functions carry that into the other parts of the state, in the same log entry.
 
 use quorate_alerts::Alerts;
 use quorate_audit::{AuditLog, Change, Note};
@@ -14,7 +14,7 @@ pub(super) fn budgeted_subjects(ledger: &Ledger, alerts: &Alerts) -> Vec<Subject
     hard.chain(alerts.soft_budgets().map(|(_, budget)| &budget.subject)).cloned().collect()
 }
 
-/// Starts level 4, and gives each earlier alert its owners, if they can still be told.
+/// Starts level 4, and gives each earlier alert its owners, if they can still be determined.
 pub(super) fn begin(
     at: LogTime,
     catalog: &mut Catalog,
@@ -38,7 +38,8 @@ pub(super) fn begin(
     });
 }
 
-/// Adds the owners of their subjects to new alerts. They decide who sees an alert, wherever its subject goes later.
+/// Adds the owners of their subjects to new alerts. These owners determine an alert's visibility, even if its
+/// subject moves later.
 pub(super) fn with_owners(
     catalog: &Catalog,
     mut command: quorate_alerts::Command,
@@ -84,7 +85,8 @@ pub(super) fn transfer_budgets(at: LogTime, transfers: &BudgetTransfers, ledger:
     Note { actor: "cluster".to_owned(), reason: "the subject is in another organisation".to_owned(), changes }
 }
 
-/// Deletes the soft budgets of earlier tenants. The others need no restart, because they count from the records.
+/// Deletes the soft budgets of earlier tenants. The others need no restart, because they count from the
+/// records.
 pub(super) fn transfer_soft_budgets(at: LogTime, transfers: &BudgetTransfers, alerts: &mut Alerts) {
     let stale =
         alerts.soft_budgets().filter(|(_, it)| transfers.of(&it.subject) == Some(BudgetTransfer::Delete));

@@ -1,4 +1,4 @@
-//! One database: what it is for, and how its keys are built.
+//! An open database, with its format marker and the layout of its keys.
 
 use crate::codec::{self, Kind};
 use crate::host::{self, Disk, Durability, Table, Tables, Write};
@@ -20,48 +20,48 @@ const FIRST_FORMAT: u64 = 1;
 const FORMAT: u64 = 3;
 const FORMAT_TAG: u8 = 0;
 
-/// Builds keys. They all begin with the group, so that groups can share a disk one day.
+/// A builder of keys. Each key starts with the group id, so that several Raft groups could share a disk.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Keyspace(pub(crate) GroupId);
 
 impl Keyspace {
-    /// The key of a numbered record; their order is that of the numbers.
+    /// Returns the key of a numbered record. Keys sort by number.
     pub(crate) fn at(self, index: u64) -> Vec<u8> {
         [&self.0.get().to_be_bytes()[..], &index.to_be_bytes()].concat()
     }
 
-    /// The key of a single record.
+    /// Returns the key of a single record.
     pub(crate) fn tag(self, tag: u8) -> Vec<u8> {
         [&self.0.get().to_be_bytes()[..], &[tag]].concat()
     }
 
-    /// The number in a key made by [`Keyspace::at`]; `None` past the end of the group.
+    /// Returns the number in a key made by [`Keyspace::at`], or `None` for a key outside the group.
     pub(crate) fn index_of(self, key: &[u8]) -> Option<u64> {
         let rest = key.strip_prefix(&self.0.get().to_be_bytes()[..])?;
         rest.try_into().ok().map(u64::from_be_bytes)
     }
 }
 
-/// What a database is for, so that a journal is never taken for a log.
+/// A database's format version and purpose. The purpose keeps a journal from being opened as a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Format {
     version: u64,
     purpose: String,
 }
 
-/// An open database that knows where it lives.
+/// An open database and its directory.
 #[derive(Debug)]
 pub(crate) struct Database {
     pub(crate) raw: Arc<dyn Tables>,
     pub(crate) dir: PathBuf,
-    /// Whether there was none before.
+    /// Whether this open created the database.
     pub(crate) is_new: bool,
-    /// The format that is stored, or on its way to the disk.
+    /// The format version that is stored, or queued to be.
     format: AtomicU64,
 }
 
 impl Database {
-    /// Opens or creates the database with these tables, and checks that it is of our making.
+    /// Opens or creates the database with these tables, and checks its format marker.
     pub(crate) fn open(
         disk: &dyn Disk,
         dir: &Path,
@@ -74,7 +74,7 @@ impl Database {
         Ok(database)
     }
 
-    /// Looks at a database of the machine's that is not in use. It cannot be written.
+    /// Opens a database on the real disk read-only. Fails if it is in use.
     pub(crate) fn open_read_only(dir: &Path, purpose: &str, tables: &[Table]) -> Result<Self, StoreError> {
         let raw = host::open_read_only(dir, tables)?.into();
         let database = Self { raw, dir: dir.to_owned(), is_new: false, format: FIRST_FORMAT.into() };
@@ -85,18 +85,18 @@ impl Database {
         Ok(database)
     }
 
-    /// One record.
+    /// Reads one record.
     pub(crate) fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         self.raw.get(table, key)
     }
 
-    /// Writes all or nothing, and waits until it is on the disk.
+    /// Applies `writes` atomically, and waits until they are durable.
     pub(crate) fn write_synced(&self, writes: Vec<Write>) -> Result<(), StoreError> {
         self.raw.write(writes, Durability::Synced)
     }
 }
 
-/// Reads what the database says about itself; writes it when the database is new, and says so.
+/// Checks the format marker, or writes one if there is none. Returns whether the database is new.
 fn check_format(database: &Database, purpose: &str) -> Result<bool, StoreError> {
     if let Some(found) = stored_format(database)? {
         fits(database, &found, purpose)?;
@@ -107,8 +107,8 @@ fn check_format(database: &Database, purpose: &str) -> Result<bool, StoreError> 
     Ok(true)
 }
 
-/// Returns the write that makes older releases refuse the database as too new, instead of reporting it as damaged.
-/// Returns `None` if the format is high enough for this cluster level already.
+/// Returns the write that makes older releases refuse the database as too new, instead of reporting it as
+/// damaged. Returns `None` if the format is high enough for this cluster level already.
 pub(super) fn raise_format(database: &Database, level: u32, purpose: &str) -> Option<Write> {
     let needed = u64::from(level).saturating_sub(1).clamp(FIRST_FORMAT, FORMAT);
     (database.format.fetch_max(needed, Ordering::Relaxed) < needed).then(|| put_format(needed, purpose))

@@ -1,18 +1,18 @@
-//! The newest entries of the log in memory, so that replication and applying seldom read the disk.
+//! A cache of the newest log entries, so that replicating and applying seldom read the disk.
 
 use crate::raft;
 use std::collections::VecDeque;
 use std::ops::Range;
 
-/// Entries are forgotten here, oldest first, when they take more than this.
+/// Above this size, the oldest entries are evicted.
 const BYTES_MAX: usize = 64 << 20;
 
-/// A run of entries without gaps that ends with the last of the log.
+/// Consecutive entries that end with the last entry of the log.
 #[derive(Debug, Default)]
 pub(super) struct LogCache {
     entries: VecDeque<CachedEntry>,
     bytes: usize,
-    /// The first entry of the log, kept here or not.
+    /// The index of the log's first entry, whether cached or not.
     oldest: u64,
     last: Option<raft::LogId>,
 }
@@ -24,22 +24,23 @@ struct CachedEntry {
 }
 
 impl LogCache {
-    /// The last entry of the log, kept here or not.
+    /// Returns the id of the log's last entry, whether cached or not.
     pub(super) const fn last(&self) -> Option<raft::LogId> {
         self.last
     }
 
-    /// The first entry of the log, kept here or not; means nothing while there is no last.
+    /// Returns the index of the log's first entry, whether cached or not. It is meaningless while the log is
+    /// empty.
     pub(super) const fn oldest(&self) -> u64 {
         self.oldest
     }
 
-    /// The first entry kept.
+    /// Returns the index of the first cached entry.
     pub(super) fn first_index(&self) -> Option<u64> {
         self.entries.front().map(|cached| cached.entry.log_id.index)
     }
 
-    /// Adds the next entry. Forgets the oldest ones that are on the disk (up to `durable`) if there are too many.
+    /// Adds the next entry. If the cache is too large, evicts the oldest entries up to index `durable`.
     pub(super) fn push(&mut self, entry: raft::Entry, bytes: usize, durable: u64) {
         if self.last.is_none() {
             self.oldest = entry.log_id.index;
@@ -52,7 +53,7 @@ impl LogCache {
         }
     }
 
-    /// Forgets everything after `last`, which becomes the last entry.
+    /// Drops the entries after `last`, which becomes the last entry.
     pub(super) fn truncate(&mut self, last: Option<raft::LogId>) {
         while self
             .entries
@@ -68,7 +69,7 @@ impl LogCache {
         }
     }
 
-    /// Forgets everything up to an index.
+    /// Drops the entries up to index `upto`.
     pub(super) fn purge(&mut self, upto: u64) {
         while self.first_index().is_some_and(|first| first <= upto) {
             self.pop_front();
@@ -79,7 +80,7 @@ impl LogCache {
         }
     }
 
-    /// The entries with these indices, as far as they are kept, with their sizes.
+    /// Returns the cached entries in `range`, with their sizes.
     pub(super) fn range(&self, range: Range<u64>) -> impl Iterator<Item = (&raft::Entry, usize)> {
         let first = self.first_index().unwrap_or(u64::MAX);
         let skip = usize::try_from(range.start.saturating_sub(first)).unwrap_or(usize::MAX);

@@ -1,4 +1,4 @@
-//! Who this data directory is. Written once, durably, before anybody else can know it.
+//! The identity file of a data directory. Each change is durable before any peer can learn of it (M2).
 
 use crate::codec::{self, Kind};
 use crate::host::{Disk, Host, replace_file};
@@ -11,46 +11,50 @@ use std::path::Path;
 
 const FILE: &str = "identity";
 
-/// A file that is there while a directory is restored: until there is an identity, all beside it is a part of that.
+/// A file that exists while a directory is being restored. Until there is an identity, everything beside it
+/// belongs to that unfinished restore.
 pub(crate) const RESTORE_MARKER: &str = "restoring";
 
 /// The identity of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The directory itself.
+    /// The random id of the directory.
     pub storage: StorageId,
-    /// Its place in a cluster, once it has one.
+    /// The node's identity in its cluster, once it has founded or joined one.
     pub place: Option<ClusterIdentity>,
-    /// How often a node was started on it, and [more](quorate_membership::MOVED) when it had been moved. Counted before anybody hears of the start.
+    /// The number of starts on this directory, plus [`MOVED`](quorate_membership::MOVED) for each move. A
+    /// start is counted before any peer learns of it.
     pub starts: u64,
 }
 
-/// A place in a cluster.
+/// A node's identity in its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterIdentity {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The id in it.
+    /// The node's id.
     pub node: NodeId,
     /// Whether this directory founded the cluster.
     pub founder: bool,
-    /// The lineage in which it was given the place, or went on with it: the replica comes to it only at the end of an old log.
+    /// The lineage in which the node joined or was recovered. It is stored here because the replicated state
+    /// reaches it only at the end of an old log.
     pub lineage: u32,
 }
 
 impl Identity {
-    /// Reads the identity of a data directory; `None` if it has none yet.
+    /// Reads the identity of a data directory. Returns `None` if it has none yet.
     ///
     /// # Errors
-    /// When the file cannot be read or is not ours.
+    /// Fails if the file cannot be read or was not written by Quorate.
     pub fn load(dir: &Path) -> Result<Option<Self>, StoreError> {
         Self::load_from(&*Host::machine().disk, dir)
     }
 
-    /// Forgets who a directory is that has no place in a cluster yet, as a machine image may have it: each copy is somebody else.
+    /// Deletes the identity of a directory that has not joined a cluster yet. A machine image may contain
+    /// such a directory, and each copy must become a different node.
     ///
     /// # Errors
-    /// When the file cannot be removed.
+    /// Fails if the file cannot be removed.
     pub fn forget(dir: &Path) -> Result<(), StoreError> {
         let file = dir.join(FILE);
         match std::fs::remove_file(&file) {

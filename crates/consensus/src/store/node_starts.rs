@@ -1,7 +1,8 @@
-//! Which starts of nodes the log tells of, committed or not.
+//! An index of the node starts in the log, committed or not (M2).
 //!
-//! Whoever has such an entry in its log heeds it at once. A voter whose directory was copied takes part when a majority without it has the entry: then no
-//! other start of it finds a majority, since whoever wins an election has the entry, too (docs/adr/0023-identity-and-trust.md).
+//! A node acts on such an entry as soon as its log has it. A copied voter takes part once a majority without
+//! it has stored the entry. From then on no other start of that node finds a majority, because every election
+//! winner has the entry too (docs/adr/0023-identity-and-trust.md).
 
 use crate::command::Command;
 use crate::raft;
@@ -9,23 +10,23 @@ use openraft::EntryPayload;
 use quorate_domain::{BootId, NodeId};
 use quorate_membership::{self as membership, StorageId, is_rolled_back};
 
-/// A start of a node.
+/// A node's start, as a log entry records it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LoggedStart {
     pub(crate) storage: StorageId,
-    /// How often its directory was started, this time included.
+    /// The directory's start count, including this start.
     pub(crate) starts: u64,
     pub(crate) boot: BootId,
-    /// Who wrote it.
+    /// The leader that wrote the entry.
     pub(crate) by: raft::LeaderId,
 }
 
-/// The starts in a log, each with the index of its entry. There are few: a node writes one when it starts.
+/// The starts in a log, each with its entry's index. There are few, because a node writes one per start.
 #[derive(Debug, Default)]
 pub(super) struct NodeStarts(Vec<(u64, NodeId, LoggedStart)>);
 
 impl NodeStarts {
-    /// Notes what the next entry tells.
+    /// Records the starts in the next entry.
     pub(super) fn record(&mut self, entry: &raft::Entry) {
         let EntryPayload::Normal(batch) = &entry.payload else { return };
         for proposal in &*batch.proposals {
@@ -42,18 +43,18 @@ impl NodeStarts {
         }
     }
 
-    /// The log ends with this entry now.
+    /// Drops the starts after index `last`.
     pub(super) fn truncate(&mut self, last: Option<u64>) {
         self.0.retain(|(index, ..)| last.is_some_and(|last| *index <= last));
     }
 
-    /// The log begins after this entry now: it was applied.
+    /// Drops the starts up to index `upto`, which have been applied.
     pub(super) fn purge(&mut self, upto: u64) {
         self.0.retain(|(index, ..)| *index > upto);
     }
 
-    /// The latest start of a node that is believed when all entries are applied, if that is later than what is `known`: its storage and count of starts. An entry
-    /// that is refused stays in the log, and takes nobody's place.
+    /// Returns the latest start of `node` that the node table will accept, if it follows the `known` storage
+    /// id and start count. An entry that will be rejected stays in the log, but supersedes no start.
     pub(super) fn latest(&self, node: NodeId, known: Option<(StorageId, u64)>) -> Option<LoggedStart> {
         let of_node = self.0.iter().filter(|(_, other, _)| *other == node).map(|(.., start)| *start);
         of_node.fold(None, |latest: Option<LoggedStart>, start| {
@@ -73,7 +74,7 @@ pub(crate) mod tests {
     use quorate_domain::LogTime;
     use quorate_membership::{Introduction, MOVED};
 
-    /// An entry that tells of a start of node 3.
+    /// Returns an entry that records a start of node 3.
     pub(crate) fn started(index: u64, (starts, boot): (u64, u64)) -> raft::Entry {
         let profile = crate::trust::tests::profile_at("a:1");
         let (node, storage, boot) = (NodeId::new(3), StorageId::new(3), BootId::new(boot));

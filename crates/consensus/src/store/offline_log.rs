@@ -1,4 +1,4 @@
-//! A log as it stands on the disk, for whoever works on it while no node runs.
+//! Reads and writes the whole Raft log of a stopped node, for recovery and restore.
 
 use super::raft_log::{COMMITTED, PURGED, VOTE, read_meta, scan_entries};
 use super::{Database, Keyspace, LOG, META};
@@ -7,7 +7,7 @@ use crate::host::Write;
 use crate::raft;
 use crate::store_error::StoreError;
 
-/// All of a log.
+/// The whole content of a log database.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoredLog {
     pub(crate) vote: Option<VoteV1>,
@@ -17,10 +17,10 @@ pub(crate) struct StoredLog {
 }
 
 impl StoredLog {
-    /// What the database is for.
+    /// The purpose in the database's format marker.
     pub(crate) const PURPOSE: &str = "raft log";
 
-    /// Reads all of it. A gap or a damaged entry is an error.
+    /// Reads the whole log. Fails on a gap or a damaged entry.
     pub(crate) fn read(database: &Database) -> Result<Self, StoreError> {
         let keys = Keyspace::default();
         let committed: Option<LogIdV1> = read_meta(database, keys, COMMITTED, Kind::LogId)?;
@@ -35,7 +35,7 @@ impl StoredLog {
         })
     }
 
-    /// What writes all of this into a database, beside the entries that are there.
+    /// Returns the writes that add this content to a database. Other entries in it stay.
     pub(crate) fn writes(&self) -> Vec<Write> {
         let keys = Keyspace::default();
         let record = |tag, value| Write::Put { table: META, key: keys.tag(tag), value };

@@ -1,4 +1,4 @@
-//! The Raft log, vote, committed and purged marks, as openraft wants them kept.
+//! Implements openraft's log storage: the entries, the vote, and the committed and purged positions.
 
 use super::database::raise_format;
 use super::log_cache::LogCache;
@@ -31,7 +31,7 @@ pub(super) const VOTE: u8 = 1;
 pub(super) const COMMITTED: u8 = 2;
 pub(super) const PURGED: u8 = 3;
 
-/// One append to a follower carries no more than this, so that it fits into its deadline on a slow link.
+/// The size at which one append to a follower is full, so that it meets its deadline on a slow link.
 const READ_BYTES: usize = 1 << 20;
 
 /// A cheap handle on the log.
@@ -40,16 +40,16 @@ pub(crate) struct LogStore(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    /// `None` once it is closed.
+    /// `None` once the log is closed.
     database: RwLock<Option<Arc<Database>>>,
     keys: Keyspace,
     writer: Writer,
-    /// The last entry known to be on the disk.
+    /// The index of the last entry known to be durable.
     durable: Arc<AtomicU64>,
     cached: RwLock<Cached>,
 }
 
-/// What is read often, as it is on disk or will be after the changes in the queue.
+/// Frequently read data, as it will be on disk after the queued writes.
 #[derive(Debug, Default)]
 struct Cached {
     vote: Option<raft::Vote>,
@@ -59,7 +59,8 @@ struct Cached {
     starts: NodeStarts,
 }
 
-/// Returns the cluster level that a release must know to decode the entry. Only a finalized cluster proposes one.
+/// Returns the cluster level that a release must know to decode the entry. Only a finalized cluster proposes
+/// one.
 fn level_of(entry: &raft::Entry) -> u32 {
     let EntryPayload::Normal(batch) = &entry.payload else { return 1 };
     batch.proposals.iter().map(|proposal| proposal.command.level()).max().unwrap_or(1)
@@ -77,7 +78,7 @@ impl LogStore {
         Ok(Self(Arc::new(Shared { database, keys, writer, durable, cached })))
     }
 
-    /// Writes what waits and closes the files. Blocks. Nothing is read any more.
+    /// Flushes queued writes and closes the files. Blocks. Reads from the disk fail afterwards.
     pub(crate) fn close(&self) {
         self.0.writer.stop();
         self.0.database.write().take();
@@ -88,34 +89,36 @@ impl LogStore {
         self.0.database.read().clone().ok_or_else(stopped)
     }
 
-    /// The last entry of the log, on the disk or on its way there; 0 if there is none.
+    /// Returns the index of the last entry, whether durable or queued, or 0 if there is none.
     pub(crate) fn last_index(&self) -> u64 {
         let cached = self.0.cached.read();
         cached.tail.last().or(cached.purged).map_or(0, |last| last.index)
     }
 
-    /// The latest start of a node that the log tells of, committed or not, and that follows the storage and count of starts that are `known`.
+    /// Returns the latest start of `node` in the log, committed or not, that follows the `known` storage id
+    /// and start count.
     pub(crate) fn latest_start(&self, node: NodeId, known: Option<(StorageId, u64)>) -> Option<LoggedStart> {
         self.0.cached.read().starts.latest(node, known)
     }
 
-    /// Since when a write has been under way.
+    /// Returns the timer of the write in progress.
     pub(crate) fn write_timer(&self) -> &WriteTimer {
         self.0.writer.write_timer()
     }
 
-    /// Gives back all that removed entries take. Blocks.
+    /// Frees the disk space of all removed entries. Blocks.
     pub(crate) fn compact(&self) -> Result<(), StoreError> {
         let database = self.database()?;
         [LOG, META].into_iter().try_for_each(|table| database.raw.compact(table))
     }
 
-    /// The last entry that is gone from the log.
+    /// Returns the id of the last purged entry.
     pub(crate) fn purged(&self) -> Option<raft::LogId> {
         self.0.cached.read().purged
     }
 
-    /// Fails if there was no log before this start: a node that has started before may have voted and acknowledged what is gone.
+    /// Fails if this start created the log. A node that has started before may have lost votes and
+    /// acknowledged entries with it.
     pub(crate) fn require_existing(&self) -> Result<(), StoreError> {
         let database = self.database()?;
         if database.is_new {
@@ -125,7 +128,7 @@ impl LogStore {
         Ok(())
     }
 
-    /// Fails if there are entries: a node that has never started cannot know whose they are.
+    /// Fails if the log has entries. Without an identity, the node cannot know which node wrote them.
     pub(crate) fn require_empty(&self) -> Result<(), StoreError> {
         if self.last_index() > 0 {
             let cause = "it has a log, but the file `identity` beside it is missing".to_owned();
@@ -134,7 +137,7 @@ impl LogStore {
         Ok(())
     }
 
-    /// Whether an earlier write failed.
+    /// Fails if an earlier write failed.
     pub(crate) fn check(&self) -> Result<(), StoreError> {
         self.0.writer.check()
     }
@@ -149,7 +152,7 @@ impl LogStore {
         Write::Put { table: META, key: self.0.keys.tag(tag), value: codec::encode(kind, record) }
     }
 
-    /// The part of a range that is in the log.
+    /// Returns the part of `range` that is in the log.
     fn present(&self, range: &impl RangeBounds<u64>) -> Range<u64> {
         let cached = self.0.cached.read();
         let first = cached.tail.oldest();
@@ -167,11 +170,12 @@ impl LogStore {
         from.max(first)..upto.min(end)
     }
 
-    /// Entries of a range without gaps, from memory if they are there. At least one, then up to so many bytes.
+    /// Reads consecutive entries, from the cache where possible. Stops after `bytes_max`, but returns at
+    /// least one entry of a non-empty range.
     fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<raft::Entry>, StoreError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
-        // Held to the end: entries that leave memory in between would be a gap.
+        // Hold the lock throughout. An entry that left the cache in between would leave a gap.
         let cached = self.0.cached.read();
         let kept_from = cached.tail.first_index().unwrap_or(u64::MAX);
         for index in range.start..range.end.min(kept_from) {
@@ -349,7 +353,7 @@ impl RaftLogStorage<Types> for LogStore {
         };
         let gone = (first..end).map(|index| Write::Delete { table: LOG, key: self.0.keys.at(index) });
         self.0.writer.write(gone.collect()).await?;
-        // Only now: appends of before the truncation have all reported by now.
+        // Lower the index only now, when all appends from before the truncation have raised it.
         self.0.durable.fetch_min(first.saturating_sub(1), Ordering::AcqRel);
         Ok(())
     }

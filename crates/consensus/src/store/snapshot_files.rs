@@ -1,4 +1,5 @@
-//! Snapshot files: written beside, synced, renamed, directory synced. A file is two records, what it covers and the state.
+//! Snapshot files. Each is written under a temporary name, synced and renamed, and then its directory is
+//! synced. A file holds two records: the snapshot's metadata and the state.
 
 use crate::codec::{self, HEADER_LEN, Kind, SnapshotMetaV1};
 use crate::host::{Disk, DiskFile, Host};
@@ -14,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const FINISHED: &str = "snapshot";
 const UNFINISHED: &str = "tmp";
 
-/// An open snapshot file. It can be read to its end even if a newer one has taken its place.
+/// An open snapshot file. It stays readable even after a newer snapshot has replaced it.
 #[derive(Debug)]
 pub(crate) struct SnapshotFile {
     file: Box<dyn DiskFile>,
@@ -22,7 +23,7 @@ pub(crate) struct SnapshotFile {
     pub(crate) size: u64,
 }
 
-/// The directory of snapshots. At most one is finished and current.
+/// The directory of snapshots, of which at most one is current.
 #[derive(Debug)]
 pub(crate) struct Snapshots {
     pub(crate) disk: Arc<dyn Disk>,
@@ -32,7 +33,7 @@ pub(crate) struct Snapshots {
 }
 
 impl Snapshots {
-    /// Opens the directory, removes what was left unfinished, and finds the newest snapshot.
+    /// Opens the directory, removes unfinished files and finds the newest snapshot.
     pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<Self, StoreError> {
         disk.create_dir(dir).map_err(|error| StoreError::from_io(dir, &error))?;
         let mut finished = Vec::new();
@@ -46,7 +47,8 @@ impl Snapshots {
                 Some(_) | None => {}
             }
         }
-        // Names sort by index. The newest counts even if it is damaged: an older state must not come back silently.
+        // Names sort by index. The newest file counts even if it is damaged, because an older state must not
+        // return silently.
         let current = match finished.into_iter().max() {
             Some(path) => Some((SnapshotFile::open(&*disk, &path)?.meta()?, path)),
             None => None,
@@ -54,7 +56,7 @@ impl Snapshots {
         Ok(Self { disk, dir: dir.to_owned(), current: Mutex::new(current), drafts: AtomicU64::new(0) })
     }
 
-    /// The newest snapshot of a node that is stopped. Nothing is changed.
+    /// Opens the newest snapshot of a stopped node without changing anything.
     pub(crate) fn newest_offline(dir: &Path) -> Result<Option<SnapshotFile>, StoreError> {
         let disk = Host::machine().disk;
         let listing = match disk.list(dir) {
@@ -67,14 +69,14 @@ impl Snapshots {
         newest.map(|path| SnapshotFile::open(&*disk, &path)).transpose()
     }
 
-    /// What the current snapshot covers, and the open file.
+    /// Returns the current snapshot's metadata and open file.
     pub(crate) fn current(&self) -> Result<Option<(raft::SnapshotMeta, SnapshotFile)>, StoreError> {
         let current = self.current.lock();
         let Some((meta, path)) = current.as_ref() else { return Ok(None) };
         Ok(Some((meta.clone(), SnapshotFile::open(&*self.disk, path)?)))
     }
 
-    /// Reads the current snapshot to its end.
+    /// Checks that the whole current snapshot can be decoded.
     pub(crate) fn verify(&self) -> Result<(), StoreError> {
         match self.current()? {
             Some((_, file)) => file.read().map(drop),
@@ -82,7 +84,7 @@ impl Snapshots {
         }
     }
 
-    /// Fails unless the snapshots go on to where the log begins, after the entry that was purged last.
+    /// Fails unless the current snapshot covers all purged entries.
     pub(crate) fn check_covers(&self, purged: Option<raft::LogId>) -> Result<(), StoreError> {
         let covered = self.current.lock().as_ref().and_then(|(meta, _)| meta.last_log_id);
         match purged {
@@ -110,7 +112,7 @@ impl Snapshots {
         self.adopt(meta, &written)
     }
 
-    /// Begins a file that is filled piece by piece.
+    /// Creates a temporary file to be filled in chunks.
     pub(crate) fn receive(&self) -> Result<Incoming, StoreError> {
         let draft = self.drafts.fetch_add(1, Ordering::Relaxed);
         let path = self.dir.join(format!("{draft}.{UNFINISHED}"));
@@ -118,8 +120,10 @@ impl Snapshots {
         Ok(Incoming { file, path, size: 0, sum: crc32fast::Hasher::new() })
     }
 
-    /// Makes a synced file the current snapshot and forgets the others. One that covers less than the current does
-    /// not replace it, because the log up to that is gone: a build may end after a snapshot was installed.
+    /// Makes a synced file the current snapshot, and removes the previous one.
+    ///
+    /// A file that covers less than the current snapshot is discarded, because the log up to the current one
+    /// is purged. This happens when a build finishes after a newer snapshot was installed.
     pub(crate) fn adopt(
         &self,
         meta: &raft::SnapshotMeta,
@@ -128,7 +132,7 @@ impl Snapshots {
         let mut current = self.current.lock();
         if current.as_ref().is_some_and(|(newer, _)| newer.last_log_id > meta.last_log_id) {
             let outdated = SnapshotFile::open(&*self.disk, &file.path)?;
-            // Whoever built it may still read it through the open file.
+            // The builder can still read the file through the open handle.
             self.disk.remove(&file.path).map_err(|error| StoreError::from_io(&file.path, &error))?;
             return Ok(outdated);
         }
@@ -145,7 +149,7 @@ impl Snapshots {
     }
 }
 
-/// The name sorts by index first, then by term.
+/// Returns a name that sorts by index, and then by term.
 fn file_name(meta: &raft::SnapshotMeta) -> String {
     let (index, term) = meta.last_log_id.map_or((0, 0), |id| (id.index + 1, id.leader_id.term));
     format!("{index:020}-{term:020}.{FINISHED}")
@@ -158,7 +162,7 @@ impl SnapshotFile {
         Ok(Self { file, path: path.to_owned(), size })
     }
 
-    /// What the snapshot covers. Reads its first record alone.
+    /// Reads only the snapshot's metadata.
     pub(crate) fn meta(&self) -> Result<raft::SnapshotMeta, StoreError> {
         let header = self.bytes(0, HEADER_LEN as u64)?;
         let length = self.first_record(&header)?;
@@ -167,7 +171,7 @@ impl SnapshotFile {
         stored.try_into().map_err(|error| self.corrupt(&error))
     }
 
-    /// What the snapshot covers, and the state.
+    /// Reads the metadata and the state.
     pub(crate) fn read(&self) -> Result<(raft::SnapshotMeta, SnapshotState), StoreError> {
         let bytes = self.bytes(0, self.size)?;
         let meta = self.meta()?;
@@ -176,12 +180,12 @@ impl SnapshotFile {
         Ok((meta, state))
     }
 
-    /// A piece of the file; shorter at its end.
+    /// Reads `length` bytes at offset `from`, or fewer at the end of the file.
     pub(crate) fn bytes(&self, from: u64, length: u64) -> Result<Vec<u8>, StoreError> {
         self.file.read(from, length).map_err(|error| StoreError::from_io(&self.path, &error))
     }
 
-    /// Bytes that the first record takes, known to be there.
+    /// Returns the size of the first record, and checks that the file is at least that long.
     fn first_record(&self, bytes: &[u8]) -> Result<u64, StoreError> {
         let header = bytes.first_chunk().copied().unwrap_or_default();
         let length = codec::open_header(Kind::SnapshotMeta, header)
@@ -195,7 +199,7 @@ impl SnapshotFile {
     }
 }
 
-/// A snapshot on its way. Dropped unfinished, it leaves a file that the next start removes.
+/// A snapshot file that is being written. If it is dropped unfinished, the next start removes it.
 #[derive(Debug)]
 pub(crate) struct Incoming {
     file: Box<dyn DiskFile>,
@@ -205,19 +209,19 @@ pub(crate) struct Incoming {
 }
 
 impl Incoming {
-    /// Adds a piece.
+    /// Appends a chunk.
     pub(crate) fn write(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
         self.sum.update(chunk);
         self.size += chunk.len() as u64;
         self.file.append(chunk).map_err(|error| StoreError::from_io(&self.path, &error))
     }
 
-    /// Bytes so far.
+    /// Returns the number of bytes written so far.
     pub(crate) const fn size(&self) -> u64 {
         self.size
     }
 
-    /// CRC-32 of the bytes so far.
+    /// Returns the CRC-32 of the bytes written so far.
     pub(crate) fn checksum(&self) -> u32 {
         self.sum.clone().finalize()
     }

@@ -1,4 +1,4 @@
-//! Drives the replicated state as openraft asks: applies entries, takes and installs snapshots.
+//! Implements openraft's state machine interface: applies entries, and builds and installs snapshots.
 
 use super::{SnapshotFile, Snapshots};
 use crate::host::run_blocking;
@@ -14,28 +14,28 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
-/// A snapshot of a small state, and what its file system needs beside it.
+/// The free space needed for a snapshot of a small state, including the file system's overhead.
 const SNAPSHOT_ROOM_MIN: u64 = 1 << 20;
 
-/// What openraft calls a snapshot of ours.
+/// openraft's snapshot type with this crate's parameters.
 type RaftSnapshot = Snapshot<raft::LeaderId, u64, raft::Peer, SnapshotFile>;
 
-/// The state and the place where its snapshots are kept.
+/// The replicated state and its snapshot directory.
 #[derive(Clone, Debug)]
 pub(crate) struct StateStore {
     state: Arc<State>,
     snapshots: Arc<Snapshots>,
     applied: watch::Sender<u64>,
     metrics: SnapshotMetrics,
-    /// What this program is to know.
+    /// The format levels that this node supports.
     levels: Levels,
-    /// Why nothing more is applied.
+    /// The error that stopped the state machine, if any.
     apply_error: Arc<OnceLock<StoreError>>,
-    /// Up to which entry this node has what others have lost.
+    /// This node's committed index. Set only if the other nodes have lost entries up to it.
     overruled: Arc<watch::Sender<Option<u64>>>,
 }
 
-/// A copy of the state on its way into a file.
+/// A copy of the state that is about to be written to a snapshot file.
 pub(crate) struct SnapshotBuilder {
     meta: raft::SnapshotMeta,
     state: Option<SnapshotState>,
@@ -43,7 +43,7 @@ pub(crate) struct SnapshotBuilder {
 }
 
 impl StateStore {
-    /// An empty state that will report what it has applied to `applied`.
+    /// Creates an empty state, which publishes its applied index to `applied`.
     pub(crate) fn new(
         snapshots: Arc<Snapshots>,
         applied: watch::Sender<u64>,
@@ -54,22 +54,23 @@ impl StateStore {
         Self { state, snapshots, applied, metrics, levels, apply_error, overruled }
     }
 
-    /// Where it is said why nothing more is applied: openraft passes on no more than the text.
+    /// Returns the slot for the error that stops the state machine. openraft passes on only that error's
+    /// text.
     pub(crate) fn apply_error(&self) -> Arc<OnceLock<StoreError>> {
         self.apply_error.clone()
     }
 
-    /// Where it is said that a leader's state does not go on from what was applied here.
+    /// Returns the channel that reports a conflict between a leader's state and the entries applied here.
     pub(crate) fn overruled(&self) -> Arc<watch::Sender<Option<u64>>> {
         self.overruled.clone()
     }
 
-    /// The state, for readers.
+    /// Returns the state, for readers.
     pub(crate) const fn state(&self) -> &Arc<State> {
         &self.state
     }
 
-    /// Refuses what a program of these levels could not have read.
+    /// Rejects an entry that a binary with this node's levels could not have decoded.
     fn check_level(&self, entry: &raft::Entry) -> Result<(), StoreError> {
         let EntryPayload::Normal(batch) = &entry.payload else { return Ok(()) };
         let found = batch.proposals.iter().map(|proposal| proposal.command.level()).max().unwrap_or(0);
@@ -81,7 +82,7 @@ impl StateStore {
         Err(self.apply_error.get_or_init(|| error).clone())
     }
 
-    /// Whether the disk seems to take a snapshot; one that does not say is tried.
+    /// Returns whether the disk seems to have space for a snapshot. Assumes so if it cannot be measured.
     async fn has_space(&self) -> bool {
         let (disk, dir) = (self.snapshots.disk.clone(), self.snapshots.dir.clone());
         let space =
@@ -92,7 +93,7 @@ impl StateStore {
     fn apply_one(&self, (entry, responder): EntryResponder<Types>) {
         let at = entry.log_id;
         let outcomes = self.state.apply_entry(entry);
-        // Before the answer: whoever is answered must find its own write in the state.
+        // Publish the index before responding, so that the caller finds its own write in the state.
         self.applied.send_replace(at.index);
         if let Some(responder) = responder {
             responder.send(outcomes);
@@ -100,7 +101,8 @@ impl StateStore {
     }
 }
 
-/// Whether so many bytes take the next snapshot, going by the last: one that fails stops the node.
+/// Returns whether `left` bytes suffice for the next snapshot, judging by the last one. A failed snapshot
+/// stops the node.
 pub(crate) fn snapshot_fits(left: u64, metrics: &SnapshotMetrics) -> bool {
     let last = u64::try_from(metrics.bytes.get()).unwrap_or(0);
     left >= SNAPSHOT_ROOM_MIN.max(last.saturating_mul(2))
@@ -143,7 +145,7 @@ impl RaftStateMachine<Types> for StateStore {
         Ok(())
     }
 
-    /// None for now if the disk is full: the log goes on, and is cut later.
+    /// Declines while the disk is too full. The log keeps growing, and is truncated later.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
         if !force && !self.has_space().await {
             return None;

@@ -1,4 +1,4 @@
-//! openraft's own demands on storage, and what must survive or refuse a restart.
+//! Tests of the store: openraft's storage suite, durability across restarts and the detection of damage.
 
 use super::*;
 use crate::codec::{self, Kind};
@@ -271,7 +271,7 @@ async fn no_snapshot_is_started_without_enough_disk_space() {
     let metrics = metrics().snapshot;
     let mut state = StateStore::new(snapshots, watch::Sender::new(0), metrics.clone(), Levels::OURS);
     assert!(state.try_create_snapshot_builder(false).await.is_some());
-    // No disk has twice as much left.
+    // No disk has twice this much free space.
     metrics.bytes.set(i64::MAX);
     assert!(state.try_create_snapshot_builder(false).await.is_none());
 }

@@ -1,5 +1,5 @@
-//! The one thread that writes a database: takes all that waits, writes one batch, syncs once, calls back in order.
-//! Whose thread it is, the disk decides.
+//! The queue in front of a database's single writer thread. The [`Disk`] provides the thread, and
+//! `host/write_batching.rs` holds its work.
 
 use super::Database;
 use crate::host::write_batching::{Change, Done, WriterMessage, WriterWork};
@@ -11,10 +11,11 @@ use crossbeam::channel::Sender;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::{Semaphore, oneshot};
 
-/// Changes that may wait. Each is an append of up to a thousand entries: more waiting is not more throughput.
+/// The capacity of the queue. A change can hold a thousand entries, so a longer queue would add no
+/// throughput.
 const QUEUE_MAX: usize = 1_024;
 
-/// The handle of the thread.
+/// A handle on a database's writer thread.
 #[derive(Debug)]
 pub(crate) struct Writer {
     queue: Sender<WriterMessage>,
@@ -32,7 +33,7 @@ impl Writer {
         database: &Database,
         metrics: SyncMetrics,
     ) -> Result<Self, StoreError> {
-        // One place more than there are slots, so that `Stop` never waits either.
+        // The channel holds one message more than there are slots, so that `Stop` always fits.
         let (queue, messages) = crossbeam::channel::bounded(QUEUE_MAX + 1);
         let failure = Arc::new(OnceLock::new());
         let (dir, tables) = (&database.dir, database.raw.clone());
@@ -44,7 +45,7 @@ impl Writer {
         Ok(Self { queue, slots, failure, write_timer, thread })
     }
 
-    /// Puts a change into the queue. Waits for a place, not for the disk.
+    /// Queues a change. Waits for queue capacity, but not for the disk.
     pub(crate) async fn submit(&self, change: Change) -> Result<(), StoreError> {
         self.check()?;
         let slot = self.slots.clone().acquire_owned().await.map_err(|_| stopped())?;
@@ -55,7 +56,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes durably, and waits for it.
+    /// Applies `writes` and waits until they are durable.
     pub(crate) async fn write(&self, writes: Vec<Write>) -> Result<(), StoreError> {
         let entries = writes.len() as u64;
         let (sender, reply) = oneshot::channel();
@@ -63,7 +64,7 @@ impl Writer {
         reply.await.unwrap_or_else(|_| Err(stopped()))
     }
 
-    /// Since when a write has been under way.
+    /// Returns the timer of the write in progress.
     pub(crate) fn write_timer(&self) -> &WriteTimer {
         &self.write_timer
     }
@@ -82,7 +83,7 @@ impl Writer {
         self.failure.get_or_init(|| cause.to_owned());
     }
 
-    /// Writes what waits and ends the thread. Blocks until it has ended.
+    /// Flushes queued writes and stops the thread. Blocks until it has ended.
     pub(crate) fn stop(&self) {
         self.slots.close();
         let _ = self.queue.try_send(WriterMessage::Stop);
@@ -90,7 +91,7 @@ impl Writer {
     }
 }
 
-/// The files are closed when the last handle is gone, not some time after.
+/// Stops the thread, so that the files are closed as soon as the last handle is dropped.
 impl Drop for Writer {
     fn drop(&mut self) {
         self.stop();

@@ -1,4 +1,5 @@
-//! The asking side of a connection: requests in three lanes, answers in any order.
+//! The client side of a peer connection. Requests queue in three priority lanes, and responses arrive in any
+//! order.
 
 use super::frame::{FRAME_MAX, FrameError, Frames};
 use super::handshake::{self, Credentials, HandshakeError};
@@ -20,56 +21,56 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::timeout;
 use tokio_util::codec::FramedRead;
 
-/// Requests that may wait per lane. Appends come at most a few dozen at a time; more waiting means a dead peer.
+/// The capacity of each lane. At most a few dozen appends are in flight, so a longer queue means a dead peer.
 const LANE_MAX: usize = 256;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// A peer that owes an answer and says nothing for so long is gone, whatever TCP believes.
+/// A peer that owes a response and is silent this long counts as gone, even if TCP reports no error.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// A connection that is older is made anew, so that nobody talks by a certificate that has run out.
+/// The age at which a connection is replaced, so that no peer keeps using an expired certificate.
 const CONNECTION_MAX: Duration = Duration::from_secs(60 * 60);
 
-/// Which queue a request stands in. An earlier one always goes first.
+/// The queue of a request. Earlier variants always have priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lane {
-    /// Votes, heartbeats, read index: late means an election.
+    /// Votes, heartbeats and read indexes. A delay here can cause an election.
     Control,
     /// Entries and proposals.
     Bulk,
-    /// Pieces of snapshots.
+    /// Snapshot chunks, and calls between the replicas' owners.
     Snapshot,
 }
 
-/// Why a question got no answer.
+/// The reason why a request got no response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LinkError {
-    /// There is no connection. The question was not sent.
+    /// There is no connection. The request was not sent.
     #[error("node {node} at {address} cannot be reached: {cause}")]
     Unreachable {
         /// The node.
         node: NodeId,
-        /// Where it was looked for.
+        /// The address that was dialled.
         address: String,
-        /// What went wrong.
+        /// The connection error.
         cause: String,
     },
-    /// The connection broke before the answer came.
+    /// The connection broke before the response arrived.
     #[error("the connection to node {node} broke")]
     Broken {
         /// The node.
         node: NodeId,
     },
-    /// The answer did not come in time.
+    /// The response did not arrive in time.
     #[error("node {node} did not respond within {within:?}")]
     TimedOut {
         /// The node.
         node: NodeId,
-        /// How long it had.
+        /// The timeout.
         within: Duration,
     },
 }
 
 type Reply = oneshot::Sender<Result<Response, LinkError>>;
-/// The answer to a question that was sent.
+/// The future response to a queued request.
 pub(crate) type PendingResponse = oneshot::Receiver<Result<Response, LinkError>>;
 
 struct Outgoing {
@@ -78,7 +79,7 @@ struct Outgoing {
     reply: Reply,
 }
 
-/// The way to one peer. Connects when there is something to ask.
+/// The client for one peer. It connects when there is a request to send.
 #[derive(Debug)]
 pub(crate) struct Link {
     node: NodeId,
@@ -89,16 +90,16 @@ pub(crate) struct Link {
     snapshot: mpsc::Sender<Outgoing>,
 }
 
-/// Who calls, and over which network.
+/// The credentials and the network with which this node dials.
 #[derive(Clone, Debug)]
 pub(crate) struct Dialer {
     pub(crate) credentials: Credentials,
-    /// Where it is noted that a peer will have nothing to do with this node any more.
+    /// Records handshake rejections, some of which stop this node.
     pub(crate) rejections: Rejections,
     pub(crate) network: Arc<dyn host::Network>,
 }
 
-/// The ways to all peers.
+/// The links to all peers.
 #[derive(Debug)]
 pub(crate) struct Links {
     dialer: Dialer,
@@ -107,13 +108,13 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    /// No links yet. Whoever holds the receiver must run every task that comes out of it.
+    /// Creates an empty set of links. The caller must run every task that the receiver yields.
     pub(crate) fn new(dialer: Dialer) -> (Arc<Self>, mpsc::Receiver<LinkTask>) {
         let (started, tasks) = mpsc::channel(LANE_MAX);
         (Arc::new(Self { dialer, links: Mutex::default(), started }), tasks)
     }
 
-    /// The way to a node that listens at `address` now.
+    /// Returns the link to `node`, and sets its address.
     pub(crate) fn to(&self, node: NodeId, address: &str) -> Arc<Link> {
         let mut links = self.links.lock();
         let link = links.entry(node).or_insert_with(|| self.start(node, address));
@@ -121,15 +122,15 @@ impl Links {
         link.clone()
     }
 
-    /// Notes that a node listens elsewhere now, if there is a way to it.
+    /// Updates the address of the link to `node`, if there is one.
     pub(crate) fn readdress(&self, node: NodeId, address: &str) {
         if let Some(link) = self.links.lock().get(&node) {
             address.clone_into(&mut link.address.lock());
         }
     }
 
-    /// Calls the member that answers at an address, this one or any, for no more than a handshake: each hears where the other listens. Says
-    /// who it was; nobody, if this node is no member.
+    /// Performs only a handshake with `node`, or with any member at `address`. Each side learns the other's
+    /// address. Returns the peer's identity, or `None` if this node is not a member.
     pub(crate) async fn probe(
         &self,
         address: &str,
@@ -146,7 +147,7 @@ impl Links {
         let (address, ids) = (Mutex::new(address.to_owned()), AtomicU64::new(1));
         let link = Arc::new(Link { node, address, ids, control, bulk, snapshot });
         let queues = Queues { control: control_queue, bulk: bulk_queue, snapshot: snapshot_queue };
-        // The owner stops before the links do: then nobody waits for an answer any more.
+        // If the runner has stopped, the task is dropped. No caller waits for a response by then.
         let _ = self.started.try_send(LinkTask {
             link: link.clone(),
             dialer: self.dialer.clone(),
@@ -159,7 +160,7 @@ impl Links {
 }
 
 impl Link {
-    /// Asks and waits for the answer.
+    /// Sends a request and waits for its response.
     pub(crate) async fn request(
         &self,
         lane: Lane,
@@ -174,7 +175,7 @@ impl Link {
         timeout(within, exchange).await.unwrap_or(Err(LinkError::TimedOut { node, within }))
     }
 
-    /// Puts a question into its lane. Waits for a place there, not for the answer.
+    /// Queues a request in its lane. Waits for queue capacity, but not for the response.
     pub(crate) async fn send(&self, lane: Lane, request: &Request) -> Result<PendingResponse, LinkError> {
         let id = self.next_id();
         let bytes = codec::encode(Kind::Frame, &(id, request));
@@ -189,18 +190,18 @@ impl Link {
         Ok(response)
     }
 
-    /// A number that no other request or stream on this link has.
+    /// Returns an id that no other request or stream on this link has.
     pub(crate) fn next_id(&self) -> u64 {
         self.ids.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// The peer.
+    /// Returns the peer's id.
     pub(crate) const fn node(&self) -> NodeId {
         self.node
     }
 }
 
-/// Asks one question of whoever listens at an address, outside any link. For a node that is not a member yet.
+/// Sends one request to `address` over a connection of its own. A node uses this before it is a member.
 pub(crate) async fn request_once(
     dialer: &Dialer,
     address: &str,
@@ -221,16 +222,16 @@ pub(crate) async fn request_once(
     .unwrap_or(Err(OneShotError::TooSlow(within)))
 }
 
-/// Why a single question got no answer.
+/// The reason why [`request_once`] got no response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum OneShotError {
-    /// The peers did not come to talk.
+    /// The handshake or the connection failed.
     #[error(transparent)]
     Handshake(#[from] HandshakeError),
-    /// The answer cannot be read.
+    /// The response cannot be read.
     #[error(transparent)]
     Frame(#[from] FrameError),
-    /// There was no answer in time.
+    /// The response did not arrive in time.
     #[error("no response within {0:?}")]
     TooSlow(Duration),
 }
@@ -247,15 +248,16 @@ async fn connect(
     handshake::call(stream, &dialer.credentials, expects).await
 }
 
-/// The work behind a link: connect, write what waits, hand out answers; again when the connection breaks.
+/// The task behind a link. It connects, writes queued requests, delivers responses and reconnects after a
+/// failure.
 #[derive(Debug)]
 pub(crate) struct LinkTask {
     link: Arc<Link>,
     dialer: Dialer,
     queues: Queues,
-    /// Calls since the last that reached the peer.
+    /// The number of failed dials since the last successful one.
     failures: usize,
-    /// Whether people know already that the peer will not talk.
+    /// Whether the peer's rejection has been logged as a warning.
     warned: bool,
 }
 
@@ -266,10 +268,10 @@ struct Queues {
     snapshot: mpsc::Receiver<Outgoing>,
 }
 
-/// Questions that were sent.
+/// The requests that await a response.
 #[derive(Default)]
 struct Pending {
-    /// In the order of asking, so that whoever waits is told in an order.
+    /// Ordered by request id, so that callers are notified in a deterministic order.
     replies: Mutex<BTreeMap<u64, Reply>>,
     responded: Notify,
 }
@@ -317,7 +319,7 @@ impl LinkTask {
         }
     }
 
-    /// Whoever waits now waits for a connection that cannot be had.
+    /// Fails all queued requests after a failed dial.
     fn fail_queued(&mut self, first: Outgoing, address: &str, error: &HandshakeError) {
         let node = self.link.node;
         self.failures += 1;
@@ -330,7 +332,8 @@ impl LinkTask {
         }
     }
 
-    /// A peer that is away comes back; one that refuses needs a person. Told once, not at every attempt.
+    /// Logs a failed dial. An unreachable peer usually returns, but a rejection needs an operator, so the
+    /// first one is a warning.
     fn report_failure(&mut self, address: &str, error: &HandshakeError) {
         let peer = self.link.node.get();
         self.dialer.rejections.record(error);
@@ -344,7 +347,7 @@ impl LinkTask {
 }
 
 impl Queues {
-    /// The next request by lane; `None` when the link is dropped.
+    /// Returns the next request in lane order, or `None` when the link is dropped.
     async fn next(&mut self) -> Option<Outgoing> {
         tokio::select! {
             biased;
@@ -361,8 +364,8 @@ impl Queues {
     }
 }
 
-/// Resolves when a connection is to be made anew: peers show their certificates again within the hour, and at once if this
-/// node has another one.
+/// Waits until the connection must be replaced: after an hour, or as soon as this node's key material
+/// changes. Both peers then present their certificates again.
 async fn stale(credentials: &Credentials) {
     let Credentials::Member(keyring, _) = credentials else { return std::future::pending().await };
     let mut changes = keyring.changes();
@@ -370,7 +373,7 @@ async fn stale(credentials: &Credentials) {
     let _ = timeout(CONNECTION_MAX, changed).await;
 }
 
-/// Writes what is asked, until the connection is stale and owes nothing.
+/// Writes requests until the connection is stale and no response is outstanding.
 async fn write_requests(
     (write, first): (impl AsyncWrite + Unpin, Outgoing),
     queues: &mut Queues,
@@ -381,7 +384,7 @@ async fn write_requests(
     let mut stale = std::pin::pin!(stale);
     let mut next = Some(first);
     while let Some(outgoing) = next {
-        // Nobody waits for it any more: its deadline passed in the queue.
+        // Skip a request whose caller timed out while it was queued.
         if !outgoing.reply.is_closed() {
             pending.replies.lock().insert(outgoing.id, outgoing.reply);
             write.write_all(&outgoing.bytes).await?;
@@ -395,14 +398,15 @@ async fn write_requests(
             };
         }
     }
-    // What waits from now on goes over the next connection.
+    // Requests queued from now on use the next connection.
     while !none_pending(pending) {
         let _ = timeout(SILENCE_MAX / 10, pending.responded.notified()).await;
     }
     Ok(())
 }
 
-/// Hands out answers, until the connection ends or its peer was started elsewhere: the word of a start that stood still meanwhile counts no more.
+/// Delivers responses until the connection ends or the peer is superseded by a later start. A superseded
+/// process may only have been paused, and its responses no longer count (M2).
 async fn read_responses(
     read: impl AsyncRead + Unpin,
     pending: &Pending,
@@ -427,7 +431,7 @@ async fn read_responses(
     }
 }
 
-/// Forgets questions that nobody waits for, and says whether none is left.
+/// Drops the requests whose callers stopped waiting, and returns whether none is left.
 fn none_pending(pending: &Pending) -> bool {
     let mut replies = pending.replies.lock();
     replies.retain(|_, reply| !reply.is_closed());

@@ -1,15 +1,15 @@
-//! So many connections side by side. Whoever comes when all places are taken gets that of the one that has been there longest.
+//! Limits concurrent connection tasks. At the limit, a new connection aborts the oldest.
 
 use std::collections::VecDeque;
 use std::future::Future;
 use tokio::task::{AbortHandle, JoinSet};
 
-/// Tasks, each at its place.
+/// A bounded set of connection tasks.
 #[derive(Debug)]
 pub(super) struct ConnectionLimit<T> {
     max: usize,
     tasks: JoinSet<T>,
-    /// Who came first is first.
+    /// The oldest task is first.
     running: VecDeque<AbortHandle>,
 }
 
@@ -18,7 +18,7 @@ impl<T: Send + 'static> ConnectionLimit<T> {
         Self { max, tasks: JoinSet::new(), running: VecDeque::new() }
     }
 
-    /// Gives a place to a task, and runs it.
+    /// Spawns a task. At the limit, aborts the oldest one first.
     pub(super) fn spawn(&mut self, task: impl Future<Output = T> + Send + 'static) {
         self.running.retain(|running| !running.is_finished());
         if self.running.len() >= self.max
@@ -29,12 +29,12 @@ impl<T: Send + 'static> ConnectionLimit<T> {
         self.running.push_back(self.tasks.spawn(task));
     }
 
-    /// What came of the next task that ends by itself. Waits while there is none.
+    /// Waits for the next task that completes, and returns its result.
     pub(super) async fn next(&mut self) -> T {
         loop {
             match self.tasks.join_next().await {
                 Some(Ok(done)) => return done,
-                // It had to leave.
+                // The task was aborted or panicked.
                 Some(Err(_)) => {}
                 None => std::future::pending().await,
             }

@@ -1,4 +1,4 @@
-//! Cuts a stream of bytes into records. A frame is an envelope; nothing else is on the wire.
+//! Splits a byte stream into frames. Each frame is one codec envelope, with no other framing.
 
 use crate::codec::{self, CodecError, HEADER_LEN, Kind};
 use bytes::{Buf as _, BytesMut};
@@ -6,10 +6,11 @@ use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
 use tokio_util::codec::Decoder;
 
-/// No frame is larger: an append carries a megabyte and one entry more, a snapshot chunk a quarter of one.
+/// The largest frame. An append carries a megabyte plus one entry, and a snapshot chunk a quarter of a
+/// megabyte.
 pub(super) const FRAME_MAX: usize = 8 << 20;
 
-/// Reads records of one type.
+/// A decoder of frames that hold one type of record.
 #[derive(Debug)]
 pub(super) struct Frames<T> {
     kind: Kind,
@@ -23,7 +24,7 @@ impl<T> Frames<T> {
     }
 }
 
-/// Why a peer's bytes could not be read.
+/// The reason why a peer's bytes could not be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FrameError {
     /// The connection failed.

@@ -1,7 +1,12 @@
-//! How two peers make sure of each other before anything else is said: TLS 1.3 with certificates on both sides, then cards.
+//! Authenticates both ends of a peer connection (docs/adr/0023-identity-and-trust.md).
 //!
-//! Hello (a version, then who calls and whom it expects) → verdict (the other card, or a refusal) → assent (or a refusal). A caller without a certificate
-//! is shown no card and asked for no assent: it may ask for a place. docs/adr/0023-identity-and-trust.md.
+//! After mutual TLS 1.3, the peers exchange cards, which state each node's identity:
+//!
+//! 1. The client sends the protocol version, and then its card and the node that it expects.
+//! 2. The server responds with its own card or a refusal.
+//! 3. The client accepts that card or sends a refusal.
+//!
+//! A client without a certificate receives no card and skips step 3. It may only request to join.
 
 use crate::codec::{self, CodecError, HEADER_LEN, Kind};
 use crate::host::Stream;
@@ -18,64 +23,67 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-/// Said before anything whose form may differ from version to version.
+/// The protocol version. It is sent before anything whose format may differ between versions.
 const PROTOCOL: u16 = 3;
-/// A handshake's records are far smaller; a stranger must not make us reserve more.
+/// The largest handshake record. Real ones are far smaller, and an unauthenticated client must not cause
+/// larger allocations.
 const RECORD_MAX: usize = 1_024;
-/// A few messages on a network where a heartbeat takes a tenth of that.
+/// Enough for a few messages on a network where a heartbeat takes a tenth of this time.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Who this node is at a handshake.
+/// The credentials with which this node dials.
 #[derive(Clone, Debug)]
 pub(crate) enum Credentials {
-    /// It asks for a place in this cluster.
+    /// A node without a certificate that wants to join this cluster.
     Joining(JoinCredentials, ClusterId),
-    /// It has one.
+    /// A member of the cluster.
     Member(Arc<Keyring>, Arc<PeerRegistry>),
 }
 
-/// Whom a connection reached.
+/// The client of an accepted connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Peer {
-    /// Somebody who asks for a place.
+    /// A client without a card, which may only request to join.
     Joining,
     /// A member.
     Member(PeerBoot),
 }
 
-/// Why a peer will not talk.
+/// The reason why a handshake is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// The versions do not meet.
+    /// The protocol versions differ.
     #[error("it speaks peer protocol {supported} only")]
     Version {
-        /// The version it speaks.
+        /// The version that the server supports.
         supported: u16,
     },
-    /// The certificate is not one that is trusted.
+    /// The certificate is not trusted.
     #[error("the certificate is from another cluster, expired or not yet valid: {cause}")]
     Certificate {
-        /// What is wrong with it.
+        /// The verification error.
         cause: String,
     },
-    /// It is another node than was looked for.
+    /// The server is not the node that the client expected.
     #[error("it is node {actual}, not node {expected}")]
     Node {
-        /// The node the caller looked for.
+        /// The node that the client expected.
         expected: NodeId,
-        /// Which one it is.
+        /// The server's node id.
         actual: NodeId,
     },
-    /// Who it says it is does not fit what is known.
+    /// The node's identity contradicts the cluster's records.
     #[error(transparent)]
     Card(#[from] Mismatch),
-    /// The certificate names the right cluster, and nobody signed it who is trusted here: the authority was replaced.
+    /// The certificate names the right cluster, but no trusted root signed it. The authority has been
+    /// replaced.
     #[error("its certificate was signed by a certificate authority of this cluster that is not known here")]
     Authority,
 }
 
 impl Refusal {
-    /// Whether a node that is told this has no part in its cluster any more, or never had with what it has.
+    /// Returns whether a node that receives this refusal cannot take part in the cluster with its current
+    /// data directory and binary.
     pub(crate) const fn is_final(&self) -> bool {
         match self {
             Self::Card(mismatch) => match mismatch {
@@ -86,7 +94,7 @@ impl Refusal {
                 | Mismatch::RolledBack(_)
                 | Mismatch::LostEntries(_)
                 | Mismatch::Level { .. } => true,
-                // Somebody else's node at a member's address.
+                // A node of another cluster may have taken a member's address.
                 Mismatch::Cluster { .. } => false,
             },
             Self::Version { .. } | Self::Certificate { .. } | Self::Node { .. } | Self::Authority => false,
@@ -94,7 +102,7 @@ impl Refusal {
     }
 }
 
-/// Why a handshake did not succeed.
+/// The reason why a handshake failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HandshakeError {
     /// The other side refused.
@@ -106,10 +114,10 @@ pub(crate) enum HandshakeError {
     /// The connection ended too early.
     #[error("the connection ended during the handshake")]
     Ended,
-    /// It took too long.
+    /// The handshake timed out.
     #[error("the handshake took longer than {} s", TIMEOUT.as_secs())]
     TooSlow,
-    /// What was received is no handshake.
+    /// The received bytes are not a handshake.
     #[error(transparent)]
     Codec(#[from] CodecError),
     /// The connection failed.
@@ -118,11 +126,11 @@ pub(crate) enum HandshakeError {
 }
 
 impl HandshakeError {
-    /// Whether somebody answered, whatever it was.
+    /// Returns whether any process responded at the address.
     pub(crate) fn peer_responded(&self) -> bool {
         match self {
             Self::Refused(_) | Self::Refuses(_) | Self::Ended | Self::Codec(_) => true,
-            // rustls says `InvalidData` of a peer that speaks TLS, and of its alerts.
+            // rustls reports TLS errors and the peer's alerts as `InvalidData`.
             Self::Io(error) => matches!(
                 error.kind(),
                 ErrorKind::InvalidData
@@ -140,19 +148,19 @@ impl HandshakeError {
 struct Hello {
     group: GroupId,
     expects: Option<NodeId>,
-    /// `None` of who asks for a place.
+    /// `None` if the client wants to join.
     card: Option<Card>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Verdict {
-    /// With the card of who answers, if the caller has shown one.
+    /// Carries the server's card if the client sent one.
     Welcome(Option<Card>),
     Refused(Refusal),
 }
 
-/// Calls a peer. `expects` names the node that must answer, if the caller knows. What is said afterwards goes over the stream that is
-/// given back.
+/// Performs the client's side of the handshake. `expects` is the node that must respond, if known. Returns
+/// the encrypted stream and, to a member, the server's identity.
 pub(super) async fn call(
     stream: Stream,
     credentials: &Credentials,
@@ -172,7 +180,7 @@ pub(super) async fn call(
     tokio::time::timeout(TIMEOUT, called).await.unwrap_or(Err(HandshakeError::TooSlow))
 }
 
-/// Answers a caller, as a member.
+/// Performs the server's side of the handshake.
 pub(super) async fn accept(
     stream: Stream,
     keyring: &Keyring,
@@ -200,7 +208,7 @@ async fn call_as_member(
 ) -> Result<(Stream, PeerBoot), HandshakeError> {
     let (mut stream, certificate) = tls_connect(stream, keyring.client(), registry.identity.cluster).await?;
     let (card, stored) = (registry.card(), registry.stored_indexes());
-    // Only strangers are shown none.
+    // The server withholds its card only from a joining node.
     let card = send_hello(&mut stream, expects, Some(card)).await?.ok_or(HandshakeError::Ended)?;
     let assent = check_server(registry, expects, (&card, &stored), &certificate);
     send(&mut stream, &assent).await?;
@@ -210,7 +218,7 @@ async fn call_as_member(
     Ok((stream, peer_boot))
 }
 
-/// Says hello, and gives back what the other shows of itself.
+/// Sends the version and the hello, and returns the server's card.
 async fn send_hello(
     stream: &mut Stream,
     expects: Option<NodeId>,
@@ -229,7 +237,7 @@ async fn accept_inner(
     keyring: &Keyring,
     registry: &PeerRegistry,
 ) -> Result<(Stream, Peer), HandshakeError> {
-    // Before the caller can have made its card.
+    // Read this before the client can have built its card, so that the card is never the older of the two.
     let stored = registry.stored_indexes();
     let (mut stream, certificate) = tls_accept(stream, keyring).await?;
     let (protocol, hello) = (receive::<u16>(&mut stream).await?, read_record(&mut stream).await?);
@@ -241,7 +249,8 @@ async fn accept_inner(
         return refuse(&mut stream, refusal).await;
     }
     let Some(client_card) = hello.card else {
-        // What a member refuses may end this node. What anybody says may not.
+        // A member's refusal can stop this node. An unauthenticated client must not be able to, so its assent
+        // is not read.
         send(&mut stream, &Verdict::Welcome(None)).await?;
         return Ok((stream, Peer::Joining));
     };
@@ -262,7 +271,8 @@ fn peer_address(card: Card) -> PeerAddress {
     PeerAddress { node: card.node, starts: card.starts, address: card.address }
 }
 
-/// TLS as the one who calls. Which node it must be, the certificate is asked once it has shown its card.
+/// Opens TLS as the client, and returns the server's certificate. The node id in it is checked once the card
+/// has arrived.
 async fn tls_connect(
     stream: Stream,
     client: Arc<ClientConfig>,
@@ -277,7 +287,7 @@ async fn tls_connect(
     Ok((Stream { read: Box::new(read), write: Box::new(write), peer }, certificate))
 }
 
-/// TLS as the one who answers. A caller may have no certificate.
+/// Accepts TLS as the server, and returns the client's certificate if it has one.
 async fn tls_accept(stream: Stream, keyring: &Keyring) -> Result<(Stream, Option<Vec<u8>>), HandshakeError> {
     let Stream { read, write, peer } = stream;
     let accepted = TlsAcceptor::from(keyring.server()).accept(tokio::io::join(read, write)).await;
@@ -296,7 +306,7 @@ fn leaf_certificate(chain: Option<&[CertificateDer<'_>]>) -> Option<Vec<u8>> {
     chain.and_then(|chain| chain.first()).map(|der| der.to_vec())
 }
 
-/// Whether whoever answered is who was called.
+/// Checks that the server is the expected node and that its card is acceptable (M2).
 fn check_server(
     registry: &PeerRegistry,
     expects: Option<NodeId>,
@@ -314,14 +324,15 @@ fn check_server(
     Ok(registry.check_peer(card, stored)?)
 }
 
-/// To a stranger, who is shown no card, the certificate alone says that whoever answers is a node of the cluster.
+/// Checks that the certificate belongs to a node of `cluster`. A joining node receives no card, so this is
+/// its only evidence.
 fn check_cluster(cluster: ClusterId, certificate: &[u8]) -> Result<(), Refusal> {
     let not_a_node = || Refusal::Certificate { cause: "it is not a node certificate".to_owned() };
     let actual = trust::cluster_in(certificate).ok_or_else(not_a_node)?;
     if actual == cluster { Ok(()) } else { Err(Mismatch::Cluster { expected: cluster, actual }.into()) }
 }
 
-/// Whether a caller is let in.
+/// Checks the client's card (M2), and that it dialled the right node.
 fn check_client(
     (registry, stored): (&PeerRegistry, &StoredIndexes),
     hello: &Hello,
@@ -338,7 +349,7 @@ fn check_client(
     }
 }
 
-/// A card counts only with the certificate of the node that it names.
+/// Checks that the certificate belongs to the node that the card names.
 fn check_certificate(card: &Card, certificate: &[u8]) -> Result<(), Refusal> {
     if trust::is_certificate_of(certificate, card.cluster, card.node) {
         return Ok(());
@@ -346,7 +357,7 @@ fn check_certificate(card: &Card, certificate: &[u8]) -> Result<(), Refusal> {
     Err(Refusal::Certificate { cause: format!("it does not belong to node {}", card.node) })
 }
 
-/// Says what was wrong with the certificate of whoever answered, if that was it.
+/// Turns a TLS error about the server's certificate into a refusal.
 fn explain_tls_error(error: io::Error, expected: ClusterId) -> HandshakeError {
     let refusal = match rustls_error(&error) {
         Some(rustls::Error::InvalidCertificate(cause)) => match trust::foreign_cluster(cause) {
@@ -359,7 +370,8 @@ fn explain_tls_error(error: io::Error, expected: ClusterId) -> HandshakeError {
     HandshakeError::Refuses(refusal)
 }
 
-/// In TLS 1.3 a caller hears only when it reads that its certificate was not taken.
+/// Turns a TLS alert into a refusal. In TLS 1.3, a client learns that its certificate was rejected only at
+/// its first read.
 fn explain_alert(error: HandshakeError) -> HandshakeError {
     let HandshakeError::Io(io) = &error else { return error };
     match rustls_error(io) {
@@ -383,7 +395,7 @@ async fn receive<T: DeserializeOwned>(stream: &mut Stream) -> Result<T, Handshak
     Ok(codec::decode(Kind::Handshake, &read_record(stream).await?)?)
 }
 
-/// Reads one message and not a byte more: what follows is no handshake.
+/// Reads exactly one record, because the bytes after it do not belong to the handshake.
 async fn read_record(stream: &mut Stream) -> Result<Vec<u8>, HandshakeError> {
     let ended = |error: io::Error| {
         let is_end = error.kind() == ErrorKind::UnexpectedEof;

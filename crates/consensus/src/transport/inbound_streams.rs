@@ -1,4 +1,4 @@
-//! What one peer's connection keeps at the answering end: its stream of appends, and a snapshot on its way.
+//! The ordered streams of an inbound connection: appends, snapshot chunks and the responses to the peer.
 
 use super::handler::RequestHandler;
 use super::message::{AppendV1, Response};
@@ -16,19 +16,19 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-/// Appends of one stream that may wait for openraft, which itself takes 64.
+/// The capacity of a stream's queue of appends. openraft itself buffers another 64.
 const APPENDS_MAX: usize = 64;
 
 type Request = AppendEntriesRequest<Types>;
 
-/// The pipelined appends of a connection: there is one stream at a time, because a peer has one leader.
+/// The pipelined appends of a connection. There is one stream at a time, because a node has one leader.
 #[derive(Debug, Default)]
 pub(super) struct AppendStream {
     current: Option<(u64, mpsc::Sender<(u64, Request)>)>,
 }
 
 impl AppendStream {
-    /// Takes the next append of a stream. A new stream ends the one before.
+    /// Queues the next append of a stream. A new stream ends the previous one.
     pub(super) async fn push(
         &mut self,
         (stream, id): (u64, u64),
@@ -43,14 +43,14 @@ impl AppendStream {
             tasks.spawn(pump(raft.clone(), requests, responses.clone()));
             (stream, queue)
         });
-        // A stream ends at its first conflict; what was sent behind it is void, and its sender knows.
+        // A stream ends at its first conflict. Later appends on it are dropped, as the leader expects.
         let _ = queue.send((id, request)).await;
         self.current = Some((stream, queue));
         Ok(())
     }
 }
 
-/// Feeds appends to openraft in order and answers in the same order.
+/// Feeds appends to openraft, and responds in the same order.
 async fn pump(
     raft: Raft<Types, StateStore>,
     requests: mpsc::Receiver<(u64, Request)>,
@@ -74,7 +74,7 @@ async fn pump(
     }
 }
 
-/// A snapshot that arrives piece by piece.
+/// The receiver of a snapshot that arrives in chunks.
 #[derive(Debug)]
 pub(super) struct SnapshotReceiver {
     snapshots: Arc<Snapshots>,
@@ -86,7 +86,7 @@ impl SnapshotReceiver {
         Self { snapshots, current: None }
     }
 
-    /// Begins anew.
+    /// Starts a transfer, and abandons any earlier one.
     pub(super) fn begin(&mut self, transfer: u64, size: u64) -> Response {
         match self.snapshots.receive() {
             Ok(incoming) => {
@@ -97,7 +97,7 @@ impl SnapshotReceiver {
         }
     }
 
-    /// Adds a piece, if it is the next one.
+    /// Appends a chunk. Fails unless it is the next chunk of the current transfer.
     pub(super) fn add(&mut self, transfer: u64, offset: u64, chunk: &[u8]) -> Response {
         match &mut self.current {
             Some((current, size, incoming))
@@ -114,7 +114,7 @@ impl SnapshotReceiver {
         }
     }
 
-    /// Takes the complete file out, if it is complete. It still has to be installed.
+    /// Ends the transfer, and returns the file if its size and checksum match. The caller must install it.
     pub(super) fn end(&mut self, transfer: u64, checksum: u32) -> Result<Incoming, Response> {
         match self.current.take() {
             Some((current, size, incoming))
@@ -129,7 +129,7 @@ impl SnapshotReceiver {
     }
 }
 
-/// Makes an arrived snapshot durable and hands it to openraft.
+/// Makes a received snapshot durable and passes it to openraft.
 pub(super) async fn install(
     (raft, handler): (&Raft<Types, StateStore>, &impl RequestHandler),
     disk: &dyn Disk,
@@ -158,12 +158,12 @@ pub(super) async fn install(
     }
 }
 
-/// Where answers wait for the network.
+/// The queue of encoded responses of one connection.
 #[derive(Clone, Debug)]
 pub(crate) struct ResponseQueue(pub(super) mpsc::Sender<Vec<u8>>);
 
 impl ResponseQueue {
-    /// Sends an answer. If the connection is gone, so is the one who asked.
+    /// Queues a response. It is dropped if the connection has ended.
     pub(super) async fn send(&self, id: u64, response: &Response) {
         let _ = self.0.send(codec::encode(Kind::Frame, &(id, response))).await;
     }

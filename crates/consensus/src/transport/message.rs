@@ -1,4 +1,5 @@
-//! What peers ask and answer. The order of variants and fields is a wire format: add at the end, never reorder.
+//! The requests and responses between peers. The order of variants and fields is the wire format: append,
+//! never reorder.
 
 use crate::codec::{EntryV1, LogIdV1, VoteV1};
 use crate::command::{Outcome, Proposal};
@@ -14,53 +15,55 @@ use quorate_membership::{DiskUse, Introduction, Profile, Rejection, Sight, Stora
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A question to a peer.
+/// A request to a peer.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// Entries, or none for a heartbeat. Requests of one stream are taken in order; those of stream 0 stand alone.
+    /// Log entries, or none for a heartbeat. Requests of one stream are processed in order, except on stream
+    /// 0.
     Append { stream: u64, append: AppendV1 },
-    /// A vote is asked for.
+    /// Requests a vote.
     Vote(BallotV1),
-    /// A vote would be asked for: would it be given?
+    /// Asks whether the peer would grant a vote.
     PreVote(BallotV1),
-    /// Leadership is handed over.
+    /// Announces a transfer of leadership.
     TransferLeader { from: VoteV1, to: u64, last: Option<LogIdV1> },
-    /// A snapshot follows.
+    /// Starts a snapshot transfer.
     SnapshotBegin { transfer: u64, size: u64 },
-    /// The next piece of it.
+    /// Carries the next chunk of a snapshot.
     SnapshotChunk { transfer: u64, offset: u64, piece: Chunk },
-    /// That was all; install it.
+    /// Ends the transfer, and has the peer install the snapshot.
     SnapshotEnd { transfer: u64, vote: VoteV1, checksum: u32 },
-    /// To the leader: write these.
+    /// Asks the leader to write these proposals.
     Propose(Vec<Proposal>),
-    /// To the leader: up to which entry must be applied to have read everything acknowledged before now?
+    /// Asks the leader for an index that covers every write acknowledged so far.
     ReadIndex,
-    /// A fresh node asks for a place. All that somebody without a certificate may say.
+    /// Asks to join the cluster. This is the only request allowed without a certificate.
     Join { token: TokenId, secret: Secret<[u8; 32]>, storage: StorageId, profile: Profile, key: PublicKey },
-    /// To the leader: what is committed? It answers once a majority has confirmed it. The bound is the asker's.
+    /// Asks the leader for a lease: an index that a majority has confirmed. `bound` is the sender's.
     Renew { node: NodeId, bound: Span },
-    /// Answered once this node has applied the log up to there.
+    /// Asks the peer to respond once it has applied `index`.
     Applied { index: u64 },
-    /// What is the digest of the history up to there, as programs of that version make it?
+    /// Asks for the applied-log digest at `index`, in the given digest version.
     History { version: u32, index: u64 },
-    /// To the leader: a certificate for whoever asks, and this key of it.
+    /// Asks the leader to sign a certificate for the sender's `key`.
     Certify { key: PublicKey },
-    /// To the leader: what does it see of the members?
+    /// Asks the leader for its view of the members.
     Sight,
-    /// To the leader: that it leave the lead to this voter, or to one that is better suited.
+    /// Asks the leader to transfer leadership to this voter, or to one that is better suited.
     HandOver { to: Option<NodeId> },
-    /// What is the peer's machine like, and where has it heard of others?
+    /// Asks for the peer's health and the addresses that it knows.
     Pulse,
-    /// News for whoever listens there. Nothing depends on it.
+    /// Carries a gossip message. Nothing depends on its delivery.
     Tell(Vec<u8>),
-    /// To the leader: the asker's directory was copied or moved. May it take part?
+    /// Asks the leader to record the start of the sender, whose directory was copied or moved.
     Recognise(Introduction),
-    /// A message for the handler that the peer's owner has set. Only releases that know level 3 can decode it.
+    /// Carries a message for the handler that the peer's owner has set. Only releases that know level 3 can
+    /// decode it.
     Call(Chunk),
 }
 
 impl Request {
-    /// Whether it is Raft's own: to answer is to vote, or to keep entries for others.
+    /// Returns whether this is one of Raft's own requests, which make the receiver vote or store entries.
     pub(crate) const fn needs_participation(&self) -> bool {
         match self {
             Self::Append { .. }
@@ -87,7 +90,7 @@ impl Request {
     }
 }
 
-/// An answer.
+/// A peer's response.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Response {
     Append(AppendedV1),
@@ -102,55 +105,55 @@ pub(crate) enum Response {
     Proposed(Vec<Outcome>),
     ReadIndex(u64),
     Joined(Joined),
-    /// Ask the leader instead. Nothing was done.
+    /// The peer is not the leader, and did nothing.
     NotLeader(Option<LeaderHint>),
-    /// It was tried; whether it happened is not known.
+    /// The write was attempted, and its result is unknown.
     Unknown,
-    /// It was not done, for this reason.
+    /// The request failed for this reason.
     Failed(String),
-    /// Everything up to there was committed after the question came. The bound is the leader's.
+    /// `index` covers everything committed before the request arrived. `bound` is the leader's.
     Renewed {
         index: u64,
         bound: Span,
     },
     Applied,
-    /// `None` if it is not remembered, not known yet, or of another version.
+    /// `None` if the index is too old or not applied yet, or if the digest version differs.
     History(Option<Fingerprint>),
     Certified(Certified),
-    /// The newcomer has no place here, for this reason.
+    /// The joining node is rejected for this reason.
     NotAdmitted(Rejection),
     Sight(Sight),
-    /// This node leads now.
+    /// The new leader.
     HandedOver(NodeId),
     Pulse(Pulse, Vec<PeerAddress>),
     Told,
     Called(Chunk),
 }
 
-/// What a node says of its machine to a peer that asks.
+/// The status that a node reports to a polling peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pulse {
     pub(crate) wall: LogTime,
     pub(crate) unfit: Option<Unfit>,
     pub(crate) disk: Option<DiskUse>,
-    /// How many requests are under way there, if it serves any.
+    /// The number of requests in flight, if the node serves any.
     pub(crate) requests: Option<u64>,
 }
 
-/// What a newcomer is given.
+/// The identity and certificates that a joining node receives.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Joined {
     pub(crate) node: NodeId,
     pub(crate) certified: Certified,
-    /// Whom it is to trust, the newest last.
+    /// The root certificates to trust, the newest last.
     pub(crate) roots: Vec<Vec<u8>>,
-    /// What time it is, by the leader's clock.
+    /// The leader's wall-clock time.
     pub(crate) wall: LogTime,
-    /// The cluster's lineage, which its replica does not know until it has caught up.
+    /// The cluster's lineage, which the new replica would otherwise learn only after catching up.
     pub(crate) lineage: u32,
 }
 
-/// A certificate, and who signed it.
+/// A node certificate and the root that signed it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Certified {
     pub(crate) certificate: Vec<u8>,
@@ -159,7 +162,7 @@ pub(crate) struct Certified {
     pub(crate) until: LogTime,
 }
 
-/// Where the leader is believed to be.
+/// The presumed leader and its address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeaderHint {
     pub(crate) node: NodeId,
@@ -174,7 +177,7 @@ pub(crate) struct AppendV1 {
     entries: Vec<EntryV1>,
 }
 
-/// How far the logs agree now, or why not.
+/// The result of an append: the last matching entry, or the reason for the rejection.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum AppendedV1 {
     Matching(Option<LogIdV1>),
@@ -197,12 +200,12 @@ pub(crate) struct VotedV1 {
 }
 
 impl AppendV1 {
-    /// Who sends it.
+    /// Returns the leader that sent the append.
     pub(crate) fn leader(&self) -> raft::LeaderId {
         raft::Vote::from(self.vote).leader_id
     }
 
-    /// All that it says to be in its sender's log.
+    /// Returns the ids that the append shows to be in the sender's log.
     pub(crate) fn log_ids(&self) -> impl Iterator<Item = raft::LogId> {
         let entries = self.entries.iter().map(|entry| entry.log_id);
         self.previous.into_iter().chain(entries).map(raft::LogId::from)
@@ -288,7 +291,7 @@ impl From<VotedV1> for VoteResponse<Types> {
     }
 }
 
-/// Bytes that are copied as a whole. A plain vector would be written byte by byte, into the same bytes.
+/// Bytes that are serialised in one copy. A `Vec<u8>` has the same encoding, but is written byte by byte.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Chunk(pub(crate) Bytes);
 

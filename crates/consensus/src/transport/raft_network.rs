@@ -1,4 +1,4 @@
-//! Peers as openraft sees them.
+//! Implements openraft's network traits on top of the peer links.
 
 use super::client::{Lane, Link, LinkError, Links};
 use super::message::{Chunk, Request, Response};
@@ -20,24 +20,25 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Appends under way at once: enough for a round trip of some milliseconds, few enough to fit into memory.
+/// The limit on appends in flight: enough for a round trip of a few milliseconds, and few enough to fit in
+/// memory.
 const APPENDS_MAX: usize = 32;
-/// An append waits for the follower's disk, not for the network alone: openraft's own limit, one heartbeat, is too
-/// short for it. Replication has a task per follower, so nothing else waits meanwhile.
+/// An append also waits for the follower's disk, so openraft's own limit of one heartbeat is too short. Each
+/// follower has its own replication task, so the wait blocks nothing else.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
-/// Per piece of a snapshot. The end of a snapshot has as long as openraft gives the whole.
+/// The time limit for one snapshot chunk. The final request gets openraft's limit for the whole snapshot.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// A heartbeat waits behind one piece at most.
+/// The size of a snapshot chunk. A heartbeat waits behind at most one chunk.
 const CHUNK_BYTES: u64 = 256 << 10;
 
-/// Makes the ways that openraft asks for.
+/// The factory of openraft's clients.
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
     links: Arc<Links>,
     takes_part: watch::Receiver<bool>,
 }
 
-/// A lane of the way to a peer.
+/// One lane of the link to a peer.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerLane {
     link: Arc<Link>,
@@ -48,7 +49,8 @@ pub(crate) struct PeerLane {
 type Failure = RPCError<Types>;
 
 impl Network {
-    /// With it comes where it is said whether this node takes part: openraft goes on with an election that has begun, and wins it no more if not.
+    /// Creates the factory. While `takes_part` is false, received votes are discarded (M2). openraft
+    /// continues an election that has begun, and a quarantined node must not win it.
     pub(crate) fn new(links: &Arc<Links>, takes_part: watch::Receiver<bool>) -> Self {
         Self { links: links.clone(), takes_part }
     }
@@ -104,7 +106,7 @@ impl PeerLane {
         Ok(voted.into())
     }
 
-    /// Sends an append now; the answer comes with the future.
+    /// Queues an append, and returns the future of its response.
     async fn append(
         link: Arc<Link>,
         lane: Lane,
@@ -175,9 +177,9 @@ impl RaftNetworkV2<Types> for PeerLane {
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         let (link, lane) = (self.link.clone(), self.lane);
-        // Heartbeats stand alone, so that they overtake entries at the other end too.
+        // Heartbeats belong to no stream, so that they overtake entries on the server too.
         let stream = if lane == Lane::Control { 0 } else { link.next_id() };
-        // `then` sends in order, one after another; only the answers are awaited together.
+        // `then` sends the appends in order. Only the responses are awaited concurrently.
         let responses: BoxStream<'s, _> = input
             .then(move |request| Self::append(link.clone(), lane, stream, request))
             .buffered(APPENDS_MAX)

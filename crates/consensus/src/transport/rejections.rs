@@ -1,4 +1,5 @@
-//! Who was told for good that it has no place in the cluster: this node by its peers, and copies of data directories and nodes of other clusters by this node.
+//! Records handshake rejections. A final rejection of this node stops it (M2). Rejections of copied
+//! directories and of other clusters' nodes are counted in metrics.
 
 use super::handshake::{HandshakeError, Refusal};
 use crate::Metrics;
@@ -7,7 +8,7 @@ use quorate_membership::Mismatch;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Where it is noted. Cheap to clone.
+/// The record of handshake rejections. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rejections {
     fatal: Arc<Slot>,
@@ -24,7 +25,7 @@ impl Rejections {
         Self { fatal: Arc::default(), lost_entries: Arc::default(), copies, other_clusters }
     }
 
-    /// Notes a refusal that ends this node's part in its cluster, of which the first one counts; and each of a copy, or of a node of another cluster.
+    /// Records a failed handshake. Of several final rejections of this node, the first one is kept.
     pub(super) fn record(&self, error: &HandshakeError) {
         match error {
             HandshakeError::Refused(refusal) if refusal.is_final() => {
@@ -55,17 +56,17 @@ impl Rejections {
         }
     }
 
-    /// Resolves once this node has no place in the cluster any more.
+    /// Waits until a peer rejects this node for good.
     pub(crate) async fn refused(&self) -> Refusal {
         wait_for_rejection(&self.fatal).await
     }
 
-    /// Resolves once a leader says that this node's disk lacks what was on it.
+    /// Waits until a leader reports that this node's disk has lost entries.
     pub(crate) async fn lost_entries(&self) -> Refusal {
         wait_for_rejection(&self.lost_entries).await
     }
 
-    /// That leader was wrong; the next one may be right.
+    /// Discards an obsolete report of lost entries, so that a later one is noticed.
     pub(crate) fn clear_lost_entries(&self) {
         self.lost_entries.send_replace(None);
     }

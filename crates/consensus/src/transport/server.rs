@@ -1,4 +1,4 @@
-//! The answering side: accepts peers, checks who they are, and answers what they ask.
+//! The server side of peer connections: accepts and authenticates peers, and dispatches their requests.
 
 use super::connection_limit::ConnectionLimit;
 use super::frame::{FRAME_MAX, FrameError, Frames};
@@ -22,20 +22,20 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio_util::codec::FramedRead;
 
-/// Answers that may wait for the network: as many as there can be questions under way.
+/// The capacity of a connection's response queue: one for each request in flight.
 const RESPONSES_MAX: usize = 1_024;
-/// Questions of one peer that are worked on at once; more wait in its connection.
+/// The limit on one peer's concurrent requests. Further ones wait in its connection.
 const REQUESTS_MAX: usize = 1_024;
-/// Each node calls each other once, and again when a connection breaks.
+/// The limit on members' connections. Each peer opens one, and another when it breaks.
 const MEMBERS_MAX: usize = 256;
-/// Who has not shown yet that it is a member, and who is none. A member is through in milliseconds: it would take hundreds of
-/// callers a second to keep it out.
+/// The limit on connections that are not authenticated as members. A member's handshake takes milliseconds,
+/// so crowding it out would take hundreds of connections a second.
 const UNAUTHENTICATED_MAX: usize = 128;
-/// Whoever asks for a place says no more than this, and gets no more time: its own patience is as long.
+/// The largest join request. The time limit below equals the joining node's own.
 const JOIN_BYTES_MAX: usize = 4_096;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Accepts peers.
+/// The server for peer connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Listener<H> {
     pub(crate) keyring: Arc<Keyring>,
@@ -68,7 +68,7 @@ impl<H: RequestHandler> Listener<H> {
         }
     }
 
-    /// Finds out who calls. A member is given back; a stranger is answered on the spot.
+    /// Performs the handshake, and returns a member's connection. Serves a joining node directly.
     async fn authenticate(self, stream: Stream) -> Option<(Stream, PeerBoot)> {
         let from = stream.peer.clone();
         match handshake::accept(stream, &self.keyring, &self.registry).await {
@@ -85,7 +85,7 @@ impl<H: RequestHandler> Listener<H> {
         None
     }
 
-    /// A stranger has one question: for a place.
+    /// Serves the single request that a client without a certificate may send: a join.
     async fn serve_join(&self, stream: Stream) -> Result<(), FrameError> {
         let Stream { read, mut write, peer: from } = stream;
         let mut requests = FramedRead::new(read, Frames::<(u64, Request)>::new(Kind::Frame, JOIN_BYTES_MAX));
@@ -145,7 +145,7 @@ impl<H: RequestHandler> Listener<H> {
     }
 }
 
-/// One peer's questions.
+/// The server's state for one member's connection.
 struct Connection<H> {
     peer: NodeId,
     listener: Arc<Listener<H>>,
@@ -157,7 +157,8 @@ struct Connection<H> {
 }
 
 impl<H: RequestHandler> Connection<H> {
-    /// Takes a question: in order what must be in order, the rest side by side.
+    /// Dispatches a request. Appends and snapshot chunks are processed in order, and all others concurrently.
+    /// A quarantined node rejects Raft's requests (M2).
     #[expect(clippy::wildcard_enum_match_arm, reason = "the handler matches the other requests one by one")]
     async fn dispatch(&mut self, id: u64, request: Request) -> Result<(), FrameError> {
         while self.tasks.try_join_next().is_some() {}

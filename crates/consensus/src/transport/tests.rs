@@ -1,4 +1,4 @@
-//! Who is let in, in which order requests travel, and what a snapshot must look like on arrival.
+//! Tests of the handshake, of the order of requests and of receiving snapshots.
 
 use super::client::{Dialer, Lane, Link, LinkError, Links};
 use super::frame::{FRAME_MAX, FrameError, Frames};
@@ -24,7 +24,7 @@ use tokio_util::codec::{Decoder as _, FramedRead};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A member of cluster 9, and where its files are.
+/// A member's credentials and its directory.
 struct Node {
     credentials: Credentials,
     _dir: TempDir,
@@ -35,7 +35,7 @@ impl Node {
         Self::with_clock(ManualClock::at(NOW), key_material(root, cluster, node), (cluster, node))
     }
 
-    /// One that others find again, because it says where it is.
+    /// Creates a member that advertises its real address, so that peers can reconnect to it.
     fn at(address: &str, root: &Root, (cluster, node): (u64, u64)) -> Self {
         Self::new(ManualClock::at(NOW), key_material(root, cluster, node), (cluster, node, address))
     }
@@ -75,7 +75,7 @@ async fn socket() -> (Box<dyn Socket>, String) {
     (socket, address)
 }
 
-/// Both ends of a handshake.
+/// Runs both sides of a handshake.
 async fn handshake_between(
     dialer: &Credentials,
     server: &Node,
@@ -140,7 +140,7 @@ async fn another_cluster_node_or_certificate_is_refused_by_name() {
     let foreign = Mismatch::Cluster { expected: ClusterId::new(8), actual: ClusterId::new(9) };
     assert!(matches!(called, Err(HandshakeError::Refuses(Refusal::Card(refusal))) if refusal == foreign));
 
-    // It trusts the cluster, but nobody there signed what it shows.
+    // The client trusts the cluster's root, but another root signed its certificate.
     let forged = KeyMaterial { roots: vec![root.certificate.clone()], ..key_material(&other, 9, 1) };
     let forger = Node::with_clock(ManualClock::at(NOW), forged, (9, 1));
     let (called, accepted) = handshake_between(&forger.credentials, &two, Some(2)).await;
@@ -183,7 +183,7 @@ async fn a_peer_of_another_protocol_version_receives_the_supported_one() {
             stream.write_all(&record).await.unwrap();
         }
         let mut response = Vec::new();
-        // It hangs up afterwards, perhaps without a word.
+        // The server then closes the connection, possibly without a TLS close notification.
         let _ = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut response).await;
         codec::decode::<Verdict>(Kind::Handshake, &response).unwrap()
     };
@@ -206,7 +206,7 @@ async fn a_plaintext_client_receives_only_a_tls_alert() {
     };
     let (response, accepted) = tokio::join!(talk, node.accept(&*socket));
     assert!(accepted.is_err());
-    // A TLS alert, and not a byte more.
+    // The response is one TLS alert and nothing else.
     assert!(response.len() <= 7, "{response:?}");
 }
 

@@ -1,4 +1,5 @@
-//! Takes a root that an operator brings, if nodes can go on with it: whatever could part them is found before anybody trusts it.
+//! Validates a root certificate that an operator supplies. Any defect that could disconnect the nodes is
+//! found before a node trusts it.
 
 use super::issue_certificates::{self, Lifetime, PublicKey};
 use super::keyring::{provider, unix};
@@ -11,11 +12,11 @@ use rustls::{CertificateError, Error};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::time::ASN1Time;
 
-/// Nobody has the secret half: what is signed for it is only looked at.
+/// A public key without a known private key. The certificate signed for it is only verified, never used.
 const TRIAL_KEY: PublicKey = [1; 32];
 const TRIAL_NODE: NodeId = NodeId::new(1);
 
-/// Reads what was brought, and has it sign for a node on trial.
+/// Parses and validates an imported root, and test-signs a node certificate with it.
 pub(crate) fn accept(imported: &BroughtRoot, cluster: ClusterId, now: LogTime) -> Result<Root, Unsuitable> {
     let certificate = CertificateDer::from_pem_slice(imported.certificate.as_bytes());
     let certificate = certificate.map_err(|_| Unsuitable::Certificate)?;
@@ -53,8 +54,8 @@ fn time(time: ASN1Time) -> LogTime {
     LogTime::from_millis(u64::try_from(time.timestamp()).unwrap_or(0) * 1_000)
 }
 
-/// Checks a certificate of it as a node does that joins: name constraints are found here, and what else only the one who
-/// verifies knows.
+/// Signs a trial certificate and verifies it as a joining node would. This finds name constraints and other
+/// defects that only verification reveals.
 fn check_trial_certificate(root: &Root, cluster: ClusterId, now: LogTime) -> Result<(), Unsuitable> {
     let lifetime = Lifetime { since: now, until: root.until };
     let signed = issue_certificates::sign(root, (cluster, TRIAL_NODE), TRIAL_KEY, lifetime);
@@ -67,7 +68,8 @@ fn check_trial_certificate(root: &Root, cluster: ClusterId, now: LogTime) -> Res
     );
     match checked {
         Ok(()) => Ok(()),
-        // The key is its own: what differs is the name, in which rcgen keeps one attribute of each kind.
+        // The key is the root's own, so the issuer name must differ: rcgen keeps only one attribute of each
+        // kind.
         Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Err(Unsuitable::Subject),
         Err(error) => Err(Unsuitable::Disbelieved(error.to_string())),
     }
@@ -90,7 +92,8 @@ mod tests {
         OffsetDateTime::UNIX_EPOCH + Duration::milliseconds(i64::try_from(millis).unwrap())
     }
 
-    /// An authority as companies have it: good for a year, below a root that nobody here knows.
+    /// Returns the parameters of a typical company's intermediate authority: valid for a year, below a root
+    /// that the cluster does not know.
     fn params(name: &str) -> CertificateParams {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -115,7 +118,7 @@ mod tests {
         accept(imported, CLUSTER, LogTime::from_millis(NOW))
     }
 
-    /// What becomes of an authority that is like a good one but for this.
+    /// Returns the reason why a valid authority is rejected after `change`.
     fn refused(change: impl Fn(&mut CertificateParams)) -> Unsuitable {
         let mut params = params("quorate");
         change(&mut params);

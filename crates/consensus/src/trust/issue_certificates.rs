@@ -1,7 +1,7 @@
-//! Makes keys and certificates: Ed25519, X.509 (RFC 8410, RFC 5280), by rcgen.
+//! Creates Ed25519 keys and X.509 certificates with rcgen (RFC 8410, RFC 5280).
 //!
-//! Everything is derived from what is passed in: under a seeded host the same bytes come out again, unless a root that was
-//! brought signs by ECDSA.
+//! The output depends only on the arguments and on this crate's random numbers. A seeded simulation therefore
+//! produces the same bytes again, unless an imported root signs with ECDSA.
 
 use crate::host;
 use quorate_domain::{ClusterId, LogTime, NodeId, Secret, Span};
@@ -14,53 +14,54 @@ use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// The usual lifetime of a certificate; it is renewed when a third of it is left.
+/// The default lifetime of a node certificate. It is renewed when a third of it is left.
 pub const CERTIFICATE_LIFETIME: Span = Span::from_millis(90 * 24 * 60 * 60 * 1_000);
 
-/// A clock that is behind by less than this takes a certificate that was just made.
+/// Certificates are backdated, so that a node whose clock is behind by less than this accepts a new one.
 const BACKDATED: Span = Span::from_millis(24 * 60 * 60 * 1_000);
-/// Roots are replaced by people, not by time.
+/// The lifetime of a generated root. It is long because operators rotate roots, and nothing renews them
+/// automatically.
 const ROOT_LIFETIME: Span = Span::from_millis(10 * 365 * 24 * 60 * 60 * 1_000);
-/// PKCS#8 in front of the seed of an Ed25519 key (RFC 8410, section 7).
+/// The PKCS#8 prefix of an Ed25519 seed (RFC 8410, section 7).
 const PKCS8: [u8; 16] =
     [0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20];
 
-/// The secret half of an Ed25519 key.
+/// An Ed25519 private key.
 pub(crate) type KeySeed = Secret<[u8; 32]>;
-/// The public half.
+/// An Ed25519 public key.
 pub(crate) type PublicKey = [u8; 32];
 
-/// From when until when.
+/// A certificate's period of validity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Lifetime {
     pub(crate) since: LogTime,
     pub(crate) until: LogTime,
 }
 
-/// Draws a key.
+/// Generates a private key.
 pub(crate) fn generate_key() -> Result<KeySeed, getrandom::Error> {
     let mut seed = [0; 32];
     host::fill(&mut seed)?;
     Ok(Secret::new(seed))
 }
 
-/// The key in the form that rustls reads.
+/// Encodes a private key for rustls.
 pub(super) fn pkcs8(seed: &KeySeed) -> Vec<u8> {
     [&PKCS8[..], seed.expose()].concat()
 }
 
-/// The public half of a key.
+/// Returns the public key of a private key.
 pub(crate) fn public(seed: &KeySeed) -> Result<PublicKey, rcgen::Error> {
     let pair = pair(&pkcs8(seed))?;
     pair.public_key_raw().try_into().map_err(|_| rcgen::Error::UnsupportedSignatureAlgorithm)
 }
 
-/// The name in a node's certificate.
+/// Returns the DNS name in a node's certificate.
 pub(crate) fn name(cluster: ClusterId, node: NodeId) -> String {
     format!("node-{node}.{:016x}.quorate.internal", cluster.get())
 }
 
-/// Makes a new root for a cluster.
+/// Creates a root certificate for a cluster.
 pub(crate) fn root(cluster: ClusterId, key: &KeySeed, now: LogTime) -> Result<Root, rcgen::Error> {
     let lifetime = Lifetime { since: now, until: now.plus(ROOT_LIFETIME) };
     let name = format!("quorate {:016x} {}", cluster.get(), now.millis());
@@ -96,7 +97,7 @@ fn params(name: String, lifetime: Lifetime, key: &PublicKey) -> Result<Certifica
     params.distinguished_name.push(DnType::CommonName, name);
     params.not_before = at(LogTime::from_millis(lifetime.since.millis().saturating_sub(BACKDATED.millis())));
     params.not_after = at(lifetime.until);
-    // Always as long: a leading byte that is neither zero nor negative.
+    // The leading 1 keeps the serial number positive and its encoded length constant.
     let serial = [&[1][..], &key[..8], &lifetime.since.millis().to_be_bytes()[3..]].concat();
     params.serial_number = Some(SerialNumber::from(serial));
     Ok(params)
@@ -106,12 +107,12 @@ fn at(time: LogTime) -> OffsetDateTime {
     OffsetDateTime::UNIX_EPOCH + Duration::from_secs(time.millis() / 1_000)
 }
 
-/// A key that can sign, of whatever kind it is.
+/// Parses a signing key of any supported algorithm.
 pub(super) fn pair(pkcs8: &[u8]) -> Result<KeyPair, rcgen::Error> {
     KeyPair::try_from(&PrivatePkcs8KeyDer::from(pkcs8))
 }
 
-/// Somebody else's key, of which the public half is known.
+/// The public key of a certificate's subject.
 struct Subject(PublicKey);
 
 impl PublicKeyData for Subject {

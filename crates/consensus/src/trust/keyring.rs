@@ -1,4 +1,4 @@
-//! The key and the certificate of this node, and whom it trusts: on its disk, and ready for TLS.
+//! This node's key, certificate and trusted roots, on disk and as TLS configurations.
 
 use super::issue_certificates::{self, KeySeed, Lifetime};
 use super::verify_chain::{ChainVerifier, Trusted};
@@ -24,22 +24,22 @@ use tokio::sync::watch;
 
 const FILE: &str = "certificate";
 
-/// What a node holds.
+/// A node's key, certificate and trusted roots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeyMaterial {
-    /// Its key.
+    /// The private key.
     pub(crate) key: KeySeed,
-    /// Its certificate.
+    /// The node's certificate.
     pub(crate) certificate: Vec<u8>,
-    /// The root that signed it.
+    /// The root that signed the certificate.
     pub(crate) issuer: Vec<u8>,
-    /// From when it is good.
+    /// The start of the certificate's validity.
     pub(crate) since: LogTime,
-    /// Until when.
+    /// The end of the certificate's validity.
     pub(crate) until: LogTime,
-    /// The roots it trusts, the newest last.
+    /// The trusted roots, the newest last.
     pub(crate) roots: Vec<Vec<u8>>,
-    /// The root that it founds its cluster with, until the cluster has it.
+    /// A founder's root with its private key, kept until the replicated state has it.
     pub(crate) founding: Option<Root>,
 }
 
@@ -57,13 +57,13 @@ impl KeyMaterial {
         Ok(Self { key, certificate, roots: vec![issuer.clone()], issuer, since, until, founding: None })
     }
 
-    /// The root that signed its certificate.
+    /// Returns the id of the root that signed the certificate.
     pub(crate) fn issued_by(&self) -> RootId {
         RootId::of(&self.issuer)
     }
 }
 
-/// The same, ready for TLS. Cheap to hand out; replaced as a whole.
+/// Key material and the TLS configurations built from it. They are always replaced together.
 #[derive(Debug)]
 struct TlsConfigs {
     keys: KeyMaterial,
@@ -71,7 +71,7 @@ struct TlsConfigs {
     client: Arc<ClientConfig>,
 }
 
-/// The keyring of a node.
+/// The store of a node's current key material.
 pub(crate) struct Keyring {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
@@ -81,7 +81,7 @@ pub(crate) struct Keyring {
 }
 
 impl Keyring {
-    /// Reads what a data directory holds; `None` if it holds nothing yet.
+    /// Loads the keyring of a data directory. Returns `None` if it has none yet.
     pub(crate) fn load(
         disk: &Arc<dyn Disk>,
         dir: &Path,
@@ -98,7 +98,7 @@ impl Keyring {
         Ok(Some(Self::of(configs, (disk, dir, clock))))
     }
 
-    /// Keeps what a node was given, durably.
+    /// Durably stores a node's first key material.
     pub(crate) fn create(
         keys: KeyMaterial,
         (disk, dir, clock): (&Arc<dyn Disk>, &Path, &Arc<dyn Clock>),
@@ -114,12 +114,12 @@ impl Keyring {
         Self { disk, dir, clock, configs, changes: watch::Sender::new(0) }
     }
 
-    /// What the node holds now.
+    /// Returns the current key material.
     pub(crate) fn keys(&self) -> KeyMaterial {
         self.configs.read().keys.clone()
     }
 
-    /// Changes whenever the node holds something else.
+    /// Subscribes to changes of the key material.
     pub(crate) fn changes(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
     }
@@ -132,7 +132,7 @@ impl Keyring {
         self.configs.read().client.clone()
     }
 
-    /// Holds something else from now on, once it is on the disk. Blocks.
+    /// Stores new key material durably, and then starts using it. Blocks.
     pub(crate) fn replace(&self, keys: KeyMaterial) -> Result<(), StoreError> {
         let configs =
             tls_configs(keys, &self.clock).map_err(|error| damaged(&self.dir.join(FILE), &error))?;
@@ -149,7 +149,7 @@ impl fmt::Debug for Keyring {
     }
 }
 
-/// What a node calls with that has no certificate yet: it knows the roots that its token names, and nothing else.
+/// The TLS configuration of a node without a certificate. It trusts only the roots that its join token names.
 #[derive(Clone, Debug)]
 pub(crate) struct JoinCredentials {
     pub(crate) client: Arc<ClientConfig>,
@@ -179,7 +179,7 @@ fn tls_configs(keys: KeyMaterial, clock: &Arc<dyn Clock>) -> Result<TlsConfigs, 
         [&keys.certificate, &keys.issuer].map(|der| CertificateDer::from(der.as_slice()).into_owned()).into();
     let key = || PrivatePkcs8KeyDer::from(issue_certificates::pkcs8(&keys.key)).into();
     let callers = WebPkiClientVerifier::builder_with_provider(Arc::new(roots.clone()), Arc::clone(&provider))
-        // Who has no certificate may ask for a place, and nothing else.
+        // A client without a certificate may connect, but only to request a join.
         .allow_unauthenticated()
         .build()
         .map_err(|error| rustls::Error::General(error.to_string()))?;
@@ -187,7 +187,8 @@ fn tls_configs(keys: KeyMaterial, clock: &Arc<dyn Clock>) -> Result<TlsConfigs, 
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(callers)
         .with_single_cert(chain.clone(), key())?;
-    // Every connection shows its certificates: who is trusted no more gets no other in by an old session.
+    // Without session resumption, every connection presents its certificates. A peer that is no longer
+    // trusted cannot get in through an old session.
     server.session_storage = Arc::new(NoServerSessionStorage {});
     server.send_tls13_tickets = 0;
     let verifier = ChainVerifier::new(Trusted::Roots(roots), &provider);
@@ -212,7 +213,7 @@ fn damaged(path: &Path, error: &rustls::Error) -> StoreError {
     StoreError::Corrupt { dir: path.to_owned(), cause: error.to_string() }
 }
 
-/// The node's clock, for TLS.
+/// The node's clock, as rustls needs it.
 struct TlsClock(Arc<dyn Clock>);
 
 fn time(clock: &Arc<dyn Clock>) -> Arc<dyn TimeProvider> {
@@ -225,7 +226,7 @@ impl TimeProvider for TlsClock {
     }
 }
 
-/// The time as TLS tells it.
+/// Converts log time to rustls's time.
 pub(super) const fn unix(time: LogTime) -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_millis(time.millis()))
 }

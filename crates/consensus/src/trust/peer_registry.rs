@@ -1,4 +1,4 @@
-//! Who this node is, and what its replica knows of others: shows its own card, judges theirs.
+//! Builds this node's card for handshakes, checks its peers' cards (M2) and tracks their addresses.
 
 use crate::raft::{LeaderId, Types};
 use crate::state_machine::State;
@@ -13,11 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-/// What is so from the start of a process to its end.
+/// The identity of this process, which never changes while it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LocalIdentity {
     pub(crate) cluster: ClusterId,
-    /// The lineage that its data directory is of.
+    /// The lineage recorded in the data directory.
     pub(crate) lineage: u32,
     pub(crate) node: NodeId,
     pub(crate) storage: StorageId,
@@ -26,13 +26,13 @@ pub(crate) struct LocalIdentity {
     pub(crate) levels: Levels,
 }
 
-/// A start of a node, as it has shown itself on a connection.
+/// The start of a peer, as presented on one connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PeerBoot {
     pub(crate) node: NodeId,
     starts: u64,
     pub(crate) boot: BootId,
-    /// As which leader it has sent entries on the connection.
+    /// The leader id under which the peer has sent appends on this connection.
     pub(crate) leader_id: Option<LeaderId>,
 }
 
@@ -42,7 +42,7 @@ impl From<&Card> for PeerBoot {
     }
 }
 
-/// Where a node listens since one of its starts.
+/// The address at which a node has listened since one of its starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PeerAddress {
     pub(crate) node: NodeId,
@@ -50,12 +50,13 @@ pub(crate) struct PeerAddress {
     pub(crate) address: String,
 }
 
-/// Shows the card of this node and judges those of others. Knows where they are, also while nobody leads who could write it down.
+/// This node's identity, and its knowledge of its peers. It tracks their addresses even while there is no
+/// leader to record them.
 pub(crate) struct PeerRegistry {
     pub(crate) identity: LocalIdentity,
-    /// Where peers are told to dial this node.
+    /// The address that peers dial to reach this node.
     address: String,
-    /// Where others listen, as they said themselves or as another member heard it.
+    /// The peers' addresses, from their own handshakes or from other members' reports.
     addresses: Mutex<BTreeMap<NodeId, PeerAddress>>,
     state: Arc<State>,
     log: LogStore,
@@ -63,13 +64,14 @@ pub(crate) struct PeerRegistry {
 }
 
 impl PeerRegistry {
-    /// Raft itself is [attached](PeerRegistry::attach) when it runs; it needs the way to its peers first.
+    /// Creates the registry. Raft is [attached](PeerRegistry::attach) later, because starting Raft needs the
+    /// links, which need the registry.
     pub(crate) fn new(identity: LocalIdentity, address: String, state: Arc<State>, log: LogStore) -> Self {
         Self { identity, address, addresses: Mutex::default(), state, log, raft: OnceLock::new() }
     }
 
     pub(crate) fn attach(&self, raft: Raft<Types, StateStore>) {
-        // It is attached once.
+        // This is called only once.
         let _ = self.raft.set(raft);
     }
 
@@ -78,7 +80,7 @@ impl PeerRegistry {
         &self.log
     }
 
-    /// This node's card as it is now.
+    /// Returns this node's current card.
     pub(crate) fn card(&self) -> Card {
         let LocalIdentity { cluster, lineage: _, node, storage, starts, boot, levels } = self.identity;
         let applied = self.state.log_digest().map_or(0, |at| at.applied);
@@ -89,7 +91,7 @@ impl PeerRegistry {
             storage,
             starts,
             boot,
-            // A snapshot may be further than the log that it replaces.
+            // An installed snapshot may be ahead of the log that it replaces.
             last_log: self.log.last_index().max(applied),
             levels,
             release: env!("CARGO_PKG_VERSION").to_owned(),
@@ -97,12 +99,13 @@ impl PeerRegistry {
         }
     }
 
-    /// Notes where a peer says that it listens itself.
+    /// Records the address that a peer gave in its own handshake.
     pub(crate) fn record_address(&self, reported: PeerAddress) {
         self.addresses.lock().insert(reported.node, reported);
     }
 
-    /// Notes where another member has heard of others, as far as they are members and that is news. What is known of others is forgotten.
+    /// Records the addresses that another member reports, if they belong to later starts. Drops the addresses
+    /// of nodes that are not in `members`.
     pub(crate) fn record_reported_addresses(&self, reported: Vec<PeerAddress>, members: &BTreeSet<NodeId>) {
         let mut addresses = self.addresses.lock();
         for peer in reported {
@@ -113,12 +116,12 @@ impl PeerRegistry {
         addresses.retain(|node, _| members.contains(node));
     }
 
-    /// All that was heard.
+    /// Returns all known peer addresses.
     pub(crate) fn peer_addresses(&self) -> Vec<PeerAddress> {
         self.addresses.lock().values().cloned().collect()
     }
 
-    /// How often each member was started, as the table has it or as it has shown itself since.
+    /// Returns each member's start count: the node table's, or a higher one that a peer has presented.
     pub(crate) fn starts(&self) -> BTreeMap<NodeId, u64> {
         let mut starts: BTreeMap<_, _> =
             self.state.membership.read().iter().map(|(node, known)| (node, known.starts)).collect();
@@ -128,13 +131,16 @@ impl PeerRegistry {
         starts
     }
 
-    /// Where to look for a node after so many calls in vain: first where it was heard of, unless the table of nodes knows of a later
-    /// start; then where the table has it; then where the caller was told. None is given up: each may be out of date, or mistyped.
+    /// Returns the address to dial after `failures` failed attempts.
+    ///
+    /// The first candidate is the address learned from peers, unless the node table has a later start. Next
+    /// is the other of those two, and then `given`. The candidates repeat in a cycle, because each may be
+    /// outdated or mistyped.
     pub(crate) fn find(&self, node: NodeId, given: &str, failures: usize) -> String {
         let recorded =
             self.state.membership.read().get(node).map(|own| (own.starts, own.address().to_owned()));
         let reported = self.addresses.lock().get(&node).map(|peer| (peer.starts, peer.address.clone()));
-        // Of equals the last one is the first.
+        // The sort is stable and is then reversed, so the reported address wins a tie.
         let mut known: Vec<_> = recorded.into_iter().chain(reported).collect();
         known.sort_by_key(|(starts, _)| *starts);
         let mut known: Vec<_> = known.into_iter().rev().map(|(_, address)| address).collect();
@@ -143,7 +149,8 @@ impl PeerRegistry {
         known.swap_remove(failures % known.len())
     }
 
-    /// Whether to believe a card that was made after this was noted.
+    /// Checks a peer's card against this replica's state. `stored` must have been read before the card was
+    /// built.
     pub(crate) fn check_peer(&self, card: &Card, stored: &StoredIndexes) -> Result<(), Mismatch> {
         if card.cluster == self.identity.cluster && card.lineage < self.lineage() {
             return Err(Mismatch::Lineage { expected: card.lineage, actual: self.lineage() });
@@ -151,8 +158,9 @@ impl PeerRegistry {
         let (is_gone, lineage) = (self.is_gone(card.node), self.lineage());
         let members = self.state.membership.read();
         let LocalIdentity { cluster, node, boot, .. } = self.identity;
-        // Of two with one directory the one that the cluster knows is the original, whichever started last. One that was recovered meanwhile goes on in a
-        // lineage of its own, which this node does not belong to.
+        // Of two processes with the same directory, the one that the cluster has recorded is the original,
+        // whichever started last. A copy that was recovered has a lineage of its own, to which this node does
+        // not belong.
         let is_known = members.get(node).is_some_and(|own| own.boot == boot);
         let is_ours = (card.cluster, card.lineage, card.node) == (cluster, lineage, node);
         if is_ours && card.boot != boot && is_known {
@@ -161,27 +169,32 @@ impl PeerRegistry {
         judge(card, self.identity.cluster, &members, (is_gone, stored.0.get(&card.node).copied()))
     }
 
-    /// The newest lineage that this node knows of: a replica comes to it only at the end of an old log.
+    /// Returns the newest lineage known. The replicated state reaches the directory's lineage only at the end
+    /// of an old log.
     fn lineage(&self) -> u32 {
         self.identity.lineage.max(self.state.membership.read().lineage())
     }
 
-    /// Whether the table of nodes or the log knows of another start of the node, which is as late or later: this one stood still while its directory was copied, or
-    /// its machine was taken for dead. It may not go on to vote and to ask on connections that it had.
+    /// Returns whether the node table or the log has a different start of the peer that is at least as recent
+    /// (M2).
+    ///
+    /// If so, the peer was paused while its directory was copied, or its machine was presumed dead. It must
+    /// not keep voting or sending requests on its existing connections.
     pub(crate) fn is_superseded(&self, peer: PeerBoot) -> bool {
         let supersedes = |starts, boot| starts >= peer.starts && boot != peer.boot;
         let members = self.state.membership.read();
         let known = members.get(peer.node);
         let recorded = self.log.latest_start(peer.node, known.map(|known| (known.storage, known.starts)));
-        // Who was elected since found a majority without the entry, and has to be heard to take it back.
+        // A leader that was elected after the entry won a majority without it. Its appends must be accepted,
+        // so that it can remove the entry.
         let recorded = recorded.filter(|recorded| peer.leader_id.is_none_or(|leader| leader <= recorded.by));
         known.is_some_and(|known| supersedes(known.starts, known.boot))
             || recorded.is_some_and(|recorded| supersedes(recorded.starts, recorded.boot))
     }
 
-    /// Whether the node has left: it is neither in the table nor in Raft's membership.
+    /// Returns whether the node has left both the node table and Raft's membership.
     pub(crate) fn is_gone(&self, node: NodeId) -> bool {
-        // Never with both locks at once: others take them the other way round.
+        // Never hold both locks at once, because other code takes them in the opposite order.
         let has_left_the_table = self.state.membership.read().is_gone(node);
         has_left_the_table && !self.is_in_raft(node)
     }
@@ -194,8 +207,10 @@ impl PeerRegistry {
         memberships.into_iter().any(|membership| membership.get_node(&node.get()).is_some())
     }
 
-    /// What this node, if it leads, knows to be on the disks of others, and never to be taken back: what is not committed may
-    /// have been replaced by another leader. To be noted before a peer can make its card: meanwhile its log grows.
+    /// Returns the committed index that each follower has stored, if this node is the leader. Uncommitted
+    /// entries do not count, because another leader may have replaced them.
+    ///
+    /// Read this before the peer builds its card, because the peer's log keeps growing.
     pub(crate) fn stored_indexes(&self) -> StoredIndexes {
         let Some(raft) = self.raft.get() else { return StoredIndexes::default() };
         let metrics = raft.metrics();
@@ -209,7 +224,7 @@ impl PeerRegistry {
     }
 }
 
-/// The last entry on the disk of each node, as a leader knew it at some time.
+/// The last committed index that each node had stored, as a leader knew it at one moment.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoredIndexes(BTreeMap<NodeId, u64>);
 

@@ -1,4 +1,4 @@
-//! What is signed is believed, by whom it should be and by nobody else.
+//! Tests of certificates, the keyring and the peer registry, and fixtures that other tests share.
 
 use super::*;
 use crate::host::Host;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tempfile::TempDir;
 
-/// A clock that shows what it is told to.
+/// A wall clock that tests set by hand.
 pub(crate) struct ManualClock(AtomicU64);
 
 impl ManualClock {
@@ -51,7 +51,7 @@ pub(crate) fn root_of(cluster: u64) -> Root {
     root(ClusterId::new(cluster), &generate_key().unwrap(), LogTime::from_millis(NOW)).unwrap()
 }
 
-/// A certificate of a node that is good for ten days.
+/// Returns a node's key material, valid for ten days.
 pub(crate) fn key_material(root: &Root, cluster: u64, node: u64) -> KeyMaterial {
     let since = LogTime::from_millis(NOW);
     let lifetime = Lifetime { since, until: since.plus(Span::from_millis(10 * DAY)) };
@@ -59,7 +59,7 @@ pub(crate) fn key_material(root: &Root, cluster: u64, node: u64) -> KeyMaterial 
         .unwrap()
 }
 
-/// What a member has at a handshake.
+/// Returns the keyring and registry that a member needs for a handshake.
 pub(crate) fn member(
     dir: &Path,
     clock: Arc<dyn Clock>,

@@ -1,4 +1,5 @@
-//! Checks the chain of a peer's certificate. Which node it must be is known, and checked, only when the peer has shown its card.
+//! Verifies a peer's certificate chain. The node id in the certificate is checked later, when the peer has
+//! sent its card.
 
 use super::issue_certificates;
 use quorate_domain::{ClusterId, NodeId};
@@ -14,16 +15,16 @@ use rustls::{
 };
 use std::sync::Arc;
 
-/// Whom a chain must end with.
+/// The roots at which a chain must end.
 #[derive(Clone, Debug)]
 pub(super) enum Trusted {
-    /// One of these.
+    /// One of these roots.
     Roots(RootCertStore),
-    /// One of the roots with these digests, which the peer shows.
+    /// A root that the peer presents and whose digest is one of these.
     Pinned(Vec<RootId>),
 }
 
-/// Checks the chain of whoever answers a call.
+/// The verifier of a server's certificate chain.
 #[derive(Debug)]
 pub(super) struct ChainVerifier {
     trusted: Trusted,
@@ -35,7 +36,7 @@ impl ChainVerifier {
         Self { trusted, algorithms: provider.signature_verification_algorithms }
     }
 
-    /// Whether the chain ends with whom it must.
+    /// Checks that the chain is valid and ends at a trusted root.
     pub(super) fn check(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -101,7 +102,7 @@ impl ServerCertVerifier for ChainVerifier {
     }
 }
 
-/// Whether a certificate, whose chain was checked, is that of a node.
+/// Returns whether an already verified certificate belongs to `node` of `cluster`.
 pub(crate) fn is_certificate_of(certificate: &[u8], cluster: ClusterId, node: NodeId) -> bool {
     let der = CertificateDer::from(certificate);
     let name = ServerName::try_from(issue_certificates::name(cluster, node));
@@ -109,18 +110,18 @@ pub(crate) fn is_certificate_of(certificate: &[u8], cluster: ClusterId, node: No
     verify_server_name(&parsed, &name).is_ok()
 }
 
-/// Nobody who is trusted signed it.
+/// The error for a certificate that no trusted root signed, with the cluster that it names.
 #[derive(Debug, thiserror::Error)]
 #[error("it was not signed by a certificate authority of this cluster")]
 struct UnknownIssuer(Option<ClusterId>);
 
-/// The cluster that is named in a certificate which was not believed: to tell people, not to believe.
+/// Returns the cluster named in a rejected certificate. It is unverified, so use it only in error messages.
 pub(crate) fn foreign_cluster(error: &CertificateError) -> Option<ClusterId> {
     let CertificateError::Other(OtherError(cause)) = error else { return None };
     cause.downcast_ref::<UnknownIssuer>()?.0
 }
 
-/// The cluster that a node's certificate names.
+/// Returns the cluster that a node's certificate names.
 pub(crate) fn cluster_in(certificate: &[u8]) -> Option<ClusterId> {
     let der = CertificateDer::from(certificate);
     let parsed = webpki::EndEntityCert::try_from(&der).ok()?;

@@ -1,4 +1,4 @@
-//! Starts, stops and restarts replicas, and waits for states instead of moments.
+//! Starts, stops and restarts replicas, and waits for states instead of fixed times.
 
 use prometheus_client::registry::Registry;
 use quorate_consensus::{
@@ -20,10 +20,10 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// Long enough for a loaded machine; nothing waits so long when all is well.
+/// Long enough for a loaded machine. A passing test never waits this long.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The machine's own clock.
+/// The operating system's clock.
 pub(crate) struct SystemClock(Instant);
 
 impl SystemClock {
@@ -45,7 +45,7 @@ impl Clock for SystemClock {
     }
 }
 
-/// A clock whose time of day jumps an hour to and fro each time it is looked at.
+/// A clock whose wall time alternates between an hour ahead and an hour behind at each read.
 pub(crate) struct JumpingClock {
     machine: Arc<dyn Clock>,
     n_reads: AtomicU64,
@@ -92,7 +92,7 @@ pub(crate) fn settings(dir: &Path) -> Settings {
     }
 }
 
-/// A replica that runs. Dropped, it stops at once, without a word to anybody.
+/// A running replica. Dropping it stops it at once, without notifying its peers.
 pub(crate) struct Running {
     pub(crate) replica: Replica,
     pub(crate) clock: Arc<dyn Clock>,
@@ -118,20 +118,20 @@ impl Running {
         Ok(Self { replica, clock, stop, task })
     }
 
-    /// Stops in order: hands over, writes, closes.
+    /// Stops the replica gracefully: it transfers leadership, flushes and closes its log.
     pub(crate) async fn stop(mut self) {
         self.stop.cancel();
         let ended = self.task.join_next().await.unwrap();
         ended.unwrap().unwrap();
     }
 
-    /// Waits until it stops by itself, and says why.
+    /// Waits until the replica stops by itself, and returns the reason.
     pub(crate) async fn ended(mut self) -> RunError {
         let ended = tokio::time::timeout(TIMEOUT, self.task.join_next()).await;
         ended.expect("it stops in time").unwrap().unwrap().unwrap_err()
     }
 
-    /// Takes the node off the network. It still believes in itself, and its files stay open.
+    /// Disconnects the node from its peers. Its Raft keeps running, and its files stay open.
     pub(crate) fn cut_off(mut self) -> Replica {
         self.task.abort_all();
         self.replica
@@ -149,12 +149,12 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Founds a cluster and has others join until all vote.
+    /// Founds a cluster, and adds nodes until it has `size` voters.
     pub(crate) async fn of(size: usize, policy: SnapshotPolicy) -> Self {
         Self::with_clock(SystemClock::clock, size, policy).await
     }
 
-    /// The same, with clocks of another kind.
+    /// Creates a cluster whose nodes use the given clocks.
     pub(crate) async fn with_clock(
         clock: fn() -> Arc<dyn Clock>,
         size: usize,
@@ -163,7 +163,7 @@ impl Cluster {
         Self { policy, clock, ..Self::empty() }.grown_to(size).await
     }
 
-    /// The same, with leases of another length.
+    /// Creates a cluster with the given revocation bound.
     pub(crate) async fn with_bound(bound: RevocationBound, size: usize) -> Self {
         Self { bound, ..Self::empty() }.grown_to(size).await
     }
@@ -219,7 +219,7 @@ impl Cluster {
         &self.nodes[at].as_ref().unwrap().replica
     }
 
-    /// Where the leader is, as the others see it.
+    /// Returns the position of the leader that the first running node knows of.
     pub(crate) async fn leader(&self) -> usize {
         let mut known = self.running().next().unwrap().leader();
         let leader = known.wait_for(Option::is_some).await.unwrap().unwrap();
@@ -244,13 +244,14 @@ impl Cluster {
         self.restart_with_seeds(at, listen, &[]).await;
     }
 
-    /// The same, and it looks for others here as well.
+    /// Starts a stopped node on its old directory, with the given address and seeds.
     pub(crate) async fn restart_with_seeds(&mut self, at: usize, listen: SocketAddr, seeds: &[String]) {
         let settings = Settings { listen, seeds: seeds.to_vec(), ..self.settings(self.dirs[at].path()) };
         self.nodes[at] = Some(Running::start(settings, Start::Resume).await.unwrap());
     }
 
-    /// Waits until all running nodes have applied the same, and compares their states.
+    /// Waits until all running nodes have applied the same index, and asserts that their states are equal
+    /// (I9).
     pub(crate) async fn assert_replicas_agree(&self) {
         let same = tokio::time::timeout(TIMEOUT, async {
             loop {
@@ -259,7 +260,7 @@ impl Cluster {
                     applied(node, furthest).await;
                 }
                 let hashes: Vec<_> = self.running().map(|node| node.state().hash()).collect();
-                // Nodes write of their own accord, too: that they started, that they trust, what they were given.
+                // Nodes also write by themselves, to record their starts, trusted roots and certificates.
                 if hashes.windows(2).all(|pair| pair[0].applied == pair[1].applied) {
                     return hashes;
                 }
@@ -273,7 +274,7 @@ impl Cluster {
     }
 }
 
-/// Gives every member a seat, whatever the autopilot thinks of their number.
+/// Makes every member a voter, even if the autopilot would choose fewer.
 async fn make_all_voters(node: &Replica) {
     change(node, |table| Change::Seat { voters: table.iter().map(|(id, _)| id).collect() }).await;
 }
@@ -294,7 +295,8 @@ pub(crate) async fn change(node: &Replica, change: impl Fn(&Membership) -> Chang
     }
 }
 
-/// Removes a node by plans, as operators do. Nobody does its work here, so it is said for it that it has drained.
+/// Drains and removes a node through plans, as an operator would. No gateway runs here, so the test reports
+/// the drain on the node's behalf.
 pub(crate) async fn remove(node: &Replica, gone: NodeId) {
     carry_out(node, &Ask::Drain(gone, None)).await;
     let boot = node.state().membership.read().get(gone).unwrap().boot;
@@ -304,7 +306,7 @@ pub(crate) async fn remove(node: &Replica, gone: NodeId) {
     wait(node, "the node has left", |status| !ids(status).contains(&gone)).await;
 }
 
-/// Does what is asked for, once its plan refuses nothing.
+/// Plans the request until the plan has no refusals, and applies it.
 async fn carry_out(node: &Replica, ask: &Ask) {
     let mut refused = Vec::new();
     let done = tokio::time::timeout(TIMEOUT, async {
@@ -331,7 +333,7 @@ pub(crate) async fn applied(node: &Replica, index: u64) {
     tokio::time::timeout(TIMEOUT, reached).await.expect("the node applies in time").unwrap();
 }
 
-/// Waits until a node's view of the cluster is as described.
+/// Waits until the node's status satisfies `wanted`.
 pub(crate) async fn wait(node: &Replica, what: &str, wanted: impl Fn(&Status) -> bool) {
     assert!(eventually(|| wanted(&node.status())).await, "{what}: {:?}", node.status());
 }
@@ -359,7 +361,7 @@ pub(crate) async fn transfer(node: &Replica, to: Option<NodeId>) -> Result<NodeI
     tokio::time::timeout(TIMEOUT, decided).await.expect("a node leads")
 }
 
-/// A token that lets one node in.
+/// Creates a token that admits one node.
 pub(crate) async fn token(node: &Replica) -> JoinToken {
     node.create_token(Span::from_millis(24 * 60 * 60 * 1_000), 1, "a test".to_owned()).await.unwrap()
 }
@@ -375,7 +377,7 @@ fn spec(user: u64, limit: u64) -> BudgetSpec {
     }
 }
 
-/// A command that is refused when it is applied a second time.
+/// Returns a command that is rejected if it is applied a second time.
 pub(crate) fn once(user: u64) -> Command {
     let put = PutBudget { spec: spec(user, 1_000), expected: Expected::Absent };
     Command::Ledger(quorate_ledger::Command::PutBudget(put))
@@ -392,7 +394,7 @@ pub(crate) fn count(node: &Replica) -> usize {
     node.state().ledger.read().budgets().count()
 }
 
-/// Ids of nodes, for comparing.
+/// Returns the members' ids.
 pub(crate) fn ids(status: &Status) -> Vec<NodeId> {
     status.peers.iter().map(|peer| peer.node).collect()
 }

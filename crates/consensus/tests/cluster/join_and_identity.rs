@@ -1,4 +1,4 @@
-//! Who belongs to a cluster, and who is refused.
+//! Tests of joining, certificate rotation, removal and the rejection of copied directories.
 
 use crate::harness::{
     Cluster, Running, TIMEOUT, create, eventually, ids, remove, settings, token, transfer, wait,
@@ -36,7 +36,7 @@ async fn a_used_withdrawn_or_guessed_token_admits_no_node() {
     assert_eq!(not_admitted(attempt(guessed, &dirs[1]).await.err()), Rejection::TokenUnknown);
     attempt(token.clone(), &dirs[1]).await.unwrap().stop().await;
     assert_eq!(not_admitted(attempt(token.clone(), &dirs[2]).await.err()), Rejection::TokenUsedUp);
-    // The same directory again needs no use: it has its place.
+    // Restarting the same directory consumes no use of the token, because it is already a member.
     attempt(token.clone(), &dirs[1]).await.unwrap().stop().await;
     node.replica.withdraw_token(token.id).await.unwrap();
     assert_eq!(not_admitted(attempt(token, &dirs[2]).await.err()), Rejection::TokenUnknown);
@@ -67,7 +67,7 @@ async fn a_token_whose_seed_is_another_cluster_says_which() {
         unreachable!("{refused:?}");
     };
     assert_eq!((expected, actual), (node.replica.cluster(), foreign.replica.cluster()));
-    // One that is right is enough.
+    // One correct seed is enough.
     token.seeds.push(node.replica.address().to_owned());
     Running::start(settings(fresh.path()), Start::Join(token)).await.unwrap().stop().await;
     node.stop().await;
@@ -87,7 +87,7 @@ async fn the_authority_is_replaced_under_writes_and_none_fails() {
         }
     }
     cluster.assert_replicas_agree().await;
-    // Who was away comes back with what it was given, and whoever joins knows the new root.
+    // A restarted node resumes with its new certificate, and a joining node trusts the new root.
     cluster.stop(2).await;
     cluster.restart(2).await;
     create(cluster.node(2), user).await.unwrap();
@@ -120,7 +120,7 @@ async fn nodes_join_while_the_authority_is_replaced_and_waits_for_a_dead_node() 
     }
 }
 
-/// Waits until what a node has applied is as described.
+/// Waits until the node's applied state satisfies `condition`.
 async fn until(node: &Replica, what: &str, condition: impl Fn(&Replica) -> bool) {
     let mut applied = node.applied();
     let seen = tokio::time::timeout(TIMEOUT, applied.wait_for(|_| condition(node))).await;
@@ -167,7 +167,7 @@ async fn a_member_with_an_expired_certificate_rejoins_with_its_key_and_any_token
     let node = second.replica.node();
     let certificate = |first: &Replica| first.state().membership.read().get(node).unwrap().certificate;
     until(&first.replica, "its certificate is known", |first| certificate(first).is_some()).await;
-    // Learners may go as they please.
+    // A learner can stop without affecting the quorum.
     second.stop().await;
     let known = certificate(&first.replica).unwrap();
     assert!(eventually(|| first.clock.wall() > known.until).await, "the certificate expires");
@@ -203,7 +203,7 @@ async fn a_moved_node_does_not_vote_until_a_majority_records_its_start() {
     let moved = Running::start(moved, Start::Resume).await.unwrap();
     cluster.restart(0).await;
     let alone = cluster.node(0);
-    // Longer than it takes to be elected ten times.
+    // This is longer than ten elections.
     let elected = tokio::time::timeout(std::time::Duration::from_secs(6), async {
         while alone.status().role != Role::Leader {
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
@@ -313,7 +313,7 @@ async fn an_old_copy_that_was_put_back_is_refused() {
     assert!(matches!(mismatch, Mismatch::RolledBack(_)), "{mismatch:?}");
 }
 
-/// Waits until a node knows that another one was started so often.
+/// Waits until `node` has recorded at least `starts` starts of `other`.
 async fn wait_for_start(node: &Replica, other: NodeId, starts: u64) {
     let known = |node: &Replica| {
         node.state().membership.read().get(other).is_some_and(|record| record.starts >= starts)

@@ -1,4 +1,4 @@
-//! Who leads after a hand-over, and who does not lead any more.
+//! Tests of transferring leadership, on request and when the leader drains.
 
 use crate::harness::{Cluster, change, transfer, wait};
 use quorate_consensus::{ChangeError, SnapshotPolicy};

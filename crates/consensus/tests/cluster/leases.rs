@@ -1,4 +1,4 @@
-//! Who is fresh, and when what one node withdrew is withdrawn on all.
+//! Tests of leases and of the revocation barrier (G3).
 
 use crate::harness::{Cluster, JumpingClock, Running, TIMEOUT, create, eventually, remove};
 use quorate_consensus::{Replica, SnapshotPolicy};
@@ -16,7 +16,8 @@ async fn all_fresh(cluster: &Cluster) {
     assert!(eventually(are_fresh).await, "all nodes are fresh");
 }
 
-/// Changes something and waits until all know; says how that came about, and how long it took.
+/// Writes a change and waits at the revocation barrier. Returns the barrier's result and the time that it
+/// took.
 async fn write_and_wait(node: &Running) -> (Standing, Duration) {
     create(&node.replica, node.replica.node().get()).await.unwrap();
     let committed = node.clock.mono();
@@ -79,7 +80,7 @@ async fn the_barrier_waits_out_the_lease_of_a_removed_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_barrier_waits_for_a_removed_node_even_after_a_restart() {
-    // Long enough for a start on a busy machine.
+    // The bound is long enough for a restart on a busy machine.
     let bound = RevocationBound::new(Span::from_millis(8_000)).unwrap();
     let mut cluster = Cluster::with_bound(bound, 3).await;
     all_fresh(&cluster).await;

@@ -1,4 +1,4 @@
-//! Whole replicas in one process, talking over real loopback sockets and storing on a real disk.
+//! Tests of whole replicas in one process, with real loopback sockets and a real disk.
 
 #[cfg(test)]
 mod harness;

@@ -1,11 +1,11 @@
-//! Replicas that differ are noticed (I9).
+//! Tests that diverging replicas are detected (I9).
 
 use crate::harness::{Cluster, applied, create, wait};
 use quorate_consensus::{Replica, RunError, SnapshotPolicy, Status};
 use quorate_domain::NodeId;
 use std::collections::BTreeSet;
 
-/// Changes the state of a replica behind the log's back, as a broken memory or another version of the program would.
+/// Changes a replica's state outside the log, as faulty memory or a different release might.
 fn corrupt(node: &Replica) {
     let quorate_consensus::Command::Ledger(command) = crate::harness::once(999) else { unreachable!() };
     let state = node.state();

@@ -1,4 +1,4 @@
-//! What is there again after a restart, and how a node that was away catches up.
+//! Tests of restarts: durability, catching up by snapshot and finding nodes at new addresses.
 
 use crate::harness::{Cluster, Running, TIMEOUT, applied, count, create, once, settings, wait};
 use quorate_consensus::{Replica, SnapshotPolicy, Start};
@@ -45,7 +45,7 @@ async fn write_many(node: &Replica, users: RangeInclusive<u64>) {
 
 fn snapshot_bytes(dir: &Path) -> u64 {
     let files = std::fs::read_dir(dir.join("snapshots")).unwrap();
-    // A file may give way to a newer one while the directory is read.
+    // A newer snapshot may replace a file while the directory is being read.
     files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).max().unwrap()
 }
 
@@ -115,7 +115,7 @@ async fn a_node_that_comes_back_at_another_address_is_found_again() {
 
 const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
-/// Each knows the address of each other.
+/// Waits until each node knows every node's address.
 async fn all_are_found(cluster: &Cluster) {
     for node in cluster.running() {
         for other in cluster.running() {
@@ -136,7 +136,8 @@ async fn a_majority_that_moved_is_found_by_the_one_whose_log_they_lack() {
     for at in moved {
         cluster.stop(at).await;
     }
-    // Nobody votes for those who lack it, so the one that they can find must find them.
+    // The leader gets an entry that the moved nodes lack, so it will not vote for them. It is the only node
+    // that they can find, and it must then find them.
     let alone = cluster.node(leader).propose_within(once(1), Duration::from_secs(1)).await;
     assert!(alone.is_err(), "{alone:?}");
     for at in moved {

@@ -1,4 +1,4 @@
-//! Writes and reads on any node, also while the leader goes.
+//! Tests of writes and reads on any node, including during a change of leader.
 
 use crate::harness::{Cluster, Running, TIMEOUT, count, create, settings, transfer, wait};
 use quorate_consensus::{ProposeError, Role, SnapshotPolicy, Start};
@@ -29,7 +29,7 @@ async fn a_write_through_one_node_is_readable_on_every_other() {
     cluster.assert_replicas_agree().await;
 }
 
-/// Writes from all nodes at once; returns how many were made.
+/// Starts eight writers on each node, each of which makes `each` writes.
 fn write_everywhere(cluster: &Cluster, each: u64) -> JoinSet<()> {
     let mut writers = JoinSet::new();
     for (number, node) in (0..).zip(cluster.running()) {
@@ -75,7 +75,7 @@ async fn every_write_happens_once_when_the_leader_falls_silent() {
     assert_eq!(count(leader), 960);
     cluster.assert_replicas_agree().await;
 
-    // The old leader cannot confirm anything any more, and says so.
+    // The old leader can no longer confirm a read, and reports an error.
     let read = old.read_barrier(Duration::from_secs(2)).await;
     assert!(read.is_err());
     drop(old);

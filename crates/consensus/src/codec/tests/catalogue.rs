@@ -1,4 +1,4 @@
-//! What is asked of the catalogue, and what comes of it.
+//! Samples of the catalogue's commands and outcomes.
 
 use crate::command;
 use quorate_catalog::{
@@ -43,7 +43,7 @@ fn command(actor: Actor, change: Change) -> Command {
     Command::Apply(Apply { actor, reason: Some("a reason".to_owned()), changes: vec![change] })
 }
 
-/// One object of each kind, and keys in each state: 17 is active, 18 is rotating, 19 is revoked.
+/// Creates one object of each kind, and keys in each state: 17 is active, 18 is rotating and 19 is revoked.
 pub(super) fn populate() -> Command {
     let (expected, first, second) = (Expected::Any, digest("the text of a key"), digest("its next text"));
     let create = |id| {

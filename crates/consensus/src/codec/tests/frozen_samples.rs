@@ -1,4 +1,4 @@
-//! Frozen samples: files that are added and never edited.
+//! Compares values with the frozen samples, which are files that are added but never edited.
 
 use super::reference_decoder::VariantCoverage;
 use crate::codec::{Kind, decode, encode, open};
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
 
-/// What was compared so far.
+/// The samples checked so far.
 #[derive(Debug, Default)]
 pub(super) struct Samples {
     names: BTreeSet<String>,
@@ -17,7 +17,7 @@ pub(super) struct Samples {
 }
 
 impl Samples {
-    /// Compares with the frozen sample: it is read as this value, and this value is written as the sample was.
+    /// Checks that the sample decodes to `value`, and that `value` encodes to the sample.
     pub(super) fn check<T>(&mut self, name: &str, kind: Kind, value: &T)
     where
         T: Serialize + DeserializeOwned + PartialEq + fmt::Debug,
@@ -26,8 +26,8 @@ impl Samples {
         assert_eq!(&read, value, "{name} is read as it was written");
     }
 
-    /// Reads a sample, whose value would be written as the sample was. One that is not there yet is written, for you to look
-    /// at and to commit, and the test fails in the end.
+    /// Decodes a sample, and checks that its value encodes to the same bytes. A missing sample is written for
+    /// review, and makes the test fail at its end.
     pub(super) fn read<T>(&mut self, name: &str, kind: Kind, fresh: impl FnOnce() -> Vec<u8>) -> T
     where
         T: Serialize + DeserializeOwned + PartialEq + fmt::Debug,
@@ -41,7 +41,7 @@ impl Samples {
         value
     }
 
-    /// Every variant that a sample could hold is in one, and every file was compared.
+    /// Checks that some sample holds each variant, and that every sample file was compared.
     pub(super) fn check_that_none_is_missing(&self) {
         let missing = self.coverage.missing();
         assert!(missing.is_empty(), "no frozen sample holds {missing:?}: add one (docs/adr/0004-codec.md)");
@@ -65,7 +65,7 @@ impl Samples {
     }
 }
 
-/// All frozen samples whose names begin with one of these, in their envelopes.
+/// Returns the frozen samples whose names start with one of `prefixes`, in their envelopes.
 pub(crate) fn frozen(prefixes: &[&str]) -> Vec<Vec<u8>> {
     let is_meant = |name: &String| prefixes.iter().any(|beginning| name.starts_with(beginning));
     let read = |name: String| Samples::default().bytes(&name, || unreachable!("{name} was in the directory"));

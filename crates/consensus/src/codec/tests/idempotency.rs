@@ -1,4 +1,4 @@
-//! What is asked of the records of requests, and what comes of it. Every number is another one.
+//! Samples of the idempotency commands and outcomes. Each field has a distinct number.
 
 use crate::command;
 use quorate_domain::{BootId, KeyId, SessionId, Span};
@@ -32,7 +32,7 @@ fn name(number: u64) -> Name {
     Name { key: KeyId::new(17), text: Digest::of(&[&number.to_le_bytes()]) }
 }
 
-/// In the session that lives in the frozen state.
+/// Returns an owner in the session that is live in the frozen state.
 fn owner(number: u64) -> Owner {
     Owner { session: SessionId::new(3), boot: BootId::new(0xB007), number }
 }
@@ -55,14 +55,14 @@ fn end(number: u64, ending: Ending) -> Command {
     Command::End(End { name: name(number), owner: owner(number), ending, bytes_max: 95 })
 }
 
-/// One record of each kind: kept, not kept, unknown and in flight.
+/// Creates one record of each kind: kept, not kept, unknown and in flight.
 pub(super) fn script() -> Vec<command::Command> {
     let begun = (1..=4).map(|number| Command::Begin(begin(number)));
     let ended = [end(1, Ending::Kept(answer())), end(2, Ending::NotKept), end(3, Ending::Unknown)];
     begun.chain(ended).map(command::Command::Idempotency).collect()
 }
 
-/// The names of the records that [`script`] makes.
+/// Returns the names of the records that [`script`] creates.
 pub(super) fn names() -> [Name; 4] {
     [1, 2, 3, 4].map(name)
 }

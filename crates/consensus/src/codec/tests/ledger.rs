@@ -1,4 +1,5 @@
-//! What is asked of the ledger, and what comes of it. Every number is another one: none can take the place of another unseen.
+//! Samples of the ledger's commands and outcomes. Each field has a distinct number, so that swapped fields
+//! are noticed.
 
 use crate::command;
 use quorate_domain::{
@@ -40,7 +41,7 @@ fn put(spec: BudgetSpec, expected: Expected) -> Command {
     Command::PutBudget(PutBudget { spec, expected })
 }
 
-/// One of each subject, unit, kind, rule and expectation; periods, days of the week and refills have one each.
+/// Returns budgets that cover each subject, unit, kind, rule, expectation, period, weekday and refill.
 fn puts() -> Vec<(&'static str, Command)> {
     let organisation = Subject::Organisation("acme".parse().unwrap());
     let (team, user) = (Subject::Team("search".parse().unwrap()), Subject::User("ann".parse().unwrap()));

@@ -1,4 +1,4 @@
-//! What is asked of the membership, and what comes of it.
+//! Samples of the node table's commands, outcomes and states.
 
 use crate::command::{Command as AnyCommand, Outcome as AnyOutcome};
 use quorate_domain::{BootId, ClusterId, LogTime, NodeId, Secret, Span};
@@ -60,7 +60,8 @@ fn raise() -> Command {
     Command::Raise { from: 1, to: 2, actor: "key 17".to_owned(), reason: Some("all is well".to_owned()) }
 }
 
-/// A cluster whose nodes come, drain and go, whose root is being replaced, at each phase of it, and that is recovered in the end.
+/// Returns the node table after each step of a scenario: nodes join, drain and leave, the root is rotated,
+/// and the cluster is recovered.
 pub(super) fn memberships() -> Vec<Membership> {
     let mut members = Membership::default();
     let mut seen = vec![members.clone()];

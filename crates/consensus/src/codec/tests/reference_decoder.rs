@@ -1,6 +1,6 @@
-//! Reads our bytes with no help from a library, and notes which variants of which enums it met.
+//! A decoder of the stored format that does not use bincode, and that records which enum variants it meets.
 //!
-//! That this small file reads every frozen sample also shows how little the format is, should bincode have to go.
+//! It reads every frozen sample, which also shows how little it would take to replace bincode.
 
 use serde::de::value::Error;
 use serde::de::{
@@ -9,22 +9,22 @@ use serde::de::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An enum, known by its name and those of its variants: some share the name alone.
+/// An enum's name and the names of its variants. The name alone is not unique.
 type Enum = (&'static str, &'static [&'static str]);
 
-/// Which variants were met of every enum that was met at all.
+/// The variants seen so far, for each enum seen so far.
 #[derive(Debug, Default)]
 pub(super) struct VariantCoverage(BTreeMap<Enum, BTreeSet<usize>>);
 
 impl VariantCoverage {
-    /// Reads a value that takes all of `bytes`.
+    /// Decodes a value that spans all of `bytes`.
     pub(super) fn read<T: DeserializeOwned>(&mut self, bytes: &[u8]) -> Result<T, Error> {
         let mut reader = Reader { bytes, coverage: self };
         let value = T::deserialize(&mut reader)?;
         if reader.bytes.is_empty() { Ok(value) } else { Err(Error::custom("bytes are left over")) }
     }
 
-    /// Variants that stand in no sample.
+    /// Returns the variants that no sample contains.
     pub(super) fn missing(&self) -> Vec<String> {
         let missing_of = |((name, variants), coverage): (&Enum, &BTreeSet<usize>)| {
             let missing = (0..variants.len()).filter(|at| !coverage.contains(at));
@@ -196,7 +196,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'_> {
     }
 }
 
-/// Items that follow one another: of a list, a map or a structure.
+/// The consecutive items of a list, a map or a struct.
 struct Items<'r, 'a> {
     reader: &'r mut Reader<'a>,
     left: usize,

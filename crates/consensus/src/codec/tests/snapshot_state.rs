@@ -1,4 +1,4 @@
-//! A small state as snapshots store it, with something in every part.
+//! A sample of a small state as snapshots store it, with data in every part.
 
 use super::frozen_samples::Samples;
 use super::{catalogue, idempotency, ledger, membership};
@@ -19,7 +19,8 @@ use quorate_ledger::{
 };
 use std::collections::BTreeMap;
 
-/// What is read is known by what it shows: how it came to be may change, its bytes may not.
+/// Checks the decoded sample by its properties. The commands that produce such a state may change, but its
+/// bytes may not.
 pub(super) fn check(samples: &mut Samples) {
     let frozen: SnapshotState = samples.read("v1_state", Kind::State, || small().freeze().1.encode());
     let state = restored(28, &frozen);
@@ -30,7 +31,7 @@ pub(super) fn check(samples: &mut Samples) {
     check_sections(samples, frozen);
 }
 
-/// The same state in a cluster at level 3.
+/// Checks the same state in a cluster at level 3.
 fn check_sections(samples: &mut Samples, mut frozen: SnapshotState) {
     let Command::Membership(quorate_membership::Command::Found(mut founding)) = script().remove(0) else {
         panic!("the script begins with the founding")
@@ -111,7 +112,7 @@ fn log_id(index: u64) -> raft::LogId {
     raft::LogId::new(raft::LeaderId { term: 7, node_id: 3 }, index)
 }
 
-/// What the version that wrote the latest sample made of these commands.
+/// Returns the state after [`script`]. The sample is this state as the release that froze it computed it.
 fn small() -> State {
     after(script())
 }
@@ -167,8 +168,9 @@ pub(super) fn openings() -> Vec<Ledger> {
     [1, 2, 3].map(open).into()
 }
 
-/// The first session dies and part of its doubt ends, the second reports the impossible, and the third needs more than is left, has overspent, and needs something
-/// of the next minute.
+/// Returns commands in which session 1 expires and part of its doubt is resolved, and session 2 reports an
+/// impossible amount. Session 3 needs more than is left, has overspent and requests a grant for the next
+/// minute.
 fn spending() -> Vec<Ledger> {
     let sync = |session, sequence, reports, asks| {
         Ledger::Sync(Sync {

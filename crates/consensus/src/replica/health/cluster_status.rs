@@ -1,4 +1,4 @@
-//! What a node can tell about the cluster, for people and for tests.
+//! A node's view of the cluster, for operators and tests.
 
 use super::node_health::Health;
 use crate::raft::Types;
@@ -18,9 +18,9 @@ pub struct Status {
     pub node: NodeId,
     /// The cluster.
     pub cluster: ClusterId,
-    /// What this node does in it.
+    /// This node's role in Raft.
     pub role: Role,
-    /// The leader it knows of.
+    /// The leader that this node knows of.
     pub leader: Option<NodeId>,
     /// The current term.
     pub term: u64,
@@ -32,26 +32,28 @@ pub struct Status {
     pub applied: u64,
     /// Index of the last entry in the newest snapshot.
     pub snapshot: Option<u64>,
-    /// Index of the last entry that is gone from the log.
+    /// Index of the last entry purged from the log.
     pub purged: Option<u64>,
-    /// The fingerprint of all that was applied and of what came of it: at the same index the same on every node (I9).
-    /// `None` until something is.
+    /// The digest of all applied entries and their outcomes. It is equal on all nodes at the same index (I9).
+    /// `None` before the first entry.
     pub history: Option<Fingerprint>,
-    /// Voters on which the same log had other outcomes, also those that are silent since.
+    /// The voters whose digest last differed from this node's, including those that are now silent.
     pub differs_from: BTreeSet<NodeId>,
-    /// Whether it takes part: not before the others know of its start, if its directory was copied or moved.
+    /// Whether this node votes and stores entries. After its directory was copied or moved, it does so only
+    /// once its start is recorded.
     pub takes_part: bool,
-    /// Why it should not lead while another one can.
+    /// The reason why this node should not lead while another can.
     pub unfit: Option<Unfit>,
-    /// How full its disk is; `None` until it was looked at.
+    /// This node's disk use. `None` before the first measurement.
     pub disk: Option<DiskUse>,
-    /// By how many milliseconds its clock is ahead of most others'; `None` without a majority.
+    /// How far this node's clock is ahead of the median, in milliseconds. `None` without a majority of at
+    /// least three clocks.
     pub clock_skew_ms: Option<i64>,
     /// All members.
     pub peers: Vec<PeerStatus>,
 }
 
-/// What a node does.
+/// A node's role in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
@@ -73,23 +75,24 @@ pub enum Role {
 pub struct PeerStatus {
     /// The node.
     pub node: NodeId,
-    /// Where it listens for its peers.
+    /// Its peer address.
     pub address: String,
-    /// Whether it votes, before and after a change of membership that is under way.
+    /// Whether it is a committed voter. During a change of voters, it must be in both the old and the new
+    /// set.
     pub votes: bool,
-    /// Entries it lacks, as the leader knows; `None` elsewhere, or while nothing was heard of it.
+    /// The number of entries that it lacks. `None` except on the leader, and before its first response.
     pub lag: Option<u64>,
-    /// Up to which index its history was last found equal to this node's; `None` of this node itself, and while it never was.
+    /// The index at which its digest last equalled this node's. `None` for this node, and if it never did.
     pub equal_at: Option<u64>,
-    /// For how long nothing was heard of it by this node; `None` of this node itself, and while nothing ever was.
+    /// The time since it last responded to this node's poll. `None` for this node, and if it never did.
     pub silent: Option<Span>,
-    /// By how many milliseconds its clock is ahead of this node's, when it was heard last.
+    /// How far its clock was ahead of this node's at the last poll, in milliseconds.
     pub clock_ahead_ms: Option<i64>,
-    /// Why it says that it should not lead.
+    /// The reason that it gives for not leading.
     pub unfit: Option<Unfit>,
-    /// How full it says that its disk is.
+    /// The disk use that it reports.
     pub disk: Option<DiskUse>,
-    /// How many requests it says are under way there.
+    /// The number of requests in flight that it reports.
     pub requests: Option<u64>,
 }
 
@@ -142,7 +145,8 @@ impl Health {
     pub(crate) fn peers_in(&self, raft: &RaftMetrics<Types>) -> Vec<PeerStatus> {
         let last_log = raft.last_log_index.unwrap_or(0);
         let membership = &raft.membership_config;
-        // A change counts once it is committed: until then, the old voters decide whether it comes about.
+        // Use the committed membership. Until a change is committed, the old voters decide whether it
+        // happens.
         let committed = raft.committed_membership_config.get_joint_config();
         let votes = |id: &u64| !committed.is_empty() && committed.iter().all(|voters| voters.contains(id));
         let lag = |id: &u64| {

@@ -1,4 +1,4 @@
-//! Looks how much room is left on the disk, says so, and makes some before there is none
+//! Monitors free disk space, reports it, and truncates the log before the disk is full
 //! (docs/adr/0027-machine-faults.md).
 
 use super::node_health::Health;
@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Between two attempts to make room: a snapshot of a large state takes a while.
+/// The number of checks between truncations. A snapshot of a large state takes a while.
 const TRUNCATE_EVERY_ROUNDS: u32 = 60;
-/// For the snapshot, before what it holds goes from the log.
+/// The time limit for the snapshot, and again for the purge that follows it.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs until the replica stops.
@@ -36,7 +36,7 @@ pub(crate) async fn run(health: Arc<Health>, storage: Arc<Storage>) {
     }
 }
 
-/// How full the disk is, and how many bytes are left.
+/// Measures the disk, and returns its fill level and free bytes.
 async fn measure(health: &Health, storage: &Storage) -> Option<(Fill, u64)> {
     let (disk, dir) = (storage.disk.clone(), storage.dir.clone());
     let space = run_blocking(&*storage.disk, move || disk.room(&dir)).await.and_then(|space| space);
@@ -75,7 +75,7 @@ fn log_level_change(fill: Fill, used_percent: u16) {
     }
 }
 
-/// Takes a snapshot and gives back what the log took until then. Returns whether all of it is gone.
+/// Takes a snapshot and frees the log entries that it covers. Returns whether all of them were freed.
 pub(crate) async fn truncate_log(local: &LocalNode, storage: &Storage) -> bool {
     let applied = local.raft.metrics().borrow_watched().last_applied.map_or(0, |id| id.index);
     if local.raft.trigger().snapshot().await.is_err() {
@@ -112,7 +112,7 @@ pub(crate) async fn truncate_log(local: &LocalNode, storage: &Storage) -> bool {
 }
 
 impl DiskSpace {
-    /// How much is used of what this process could use, in thousandths, rounded up.
+    /// Returns the used share of the space available to this process, in thousandths, rounded up.
     fn used_permille(self) -> u16 {
         let usable = self.used.saturating_add(self.left);
         let permille = u128::from(self.used) * 1_000;

@@ -1,4 +1,5 @@
-//! Compares this replica with the others, and stops it if most of them differ from it (I9, docs/adr/0015-history.md).
+//! Compares this node's applied-log digest with the voters', and stops the node if a majority differs (I9,
+//! docs/adr/0015-history.md).
 
 use super::node_health::Health;
 use super::peer_digests::{self, Responses};
@@ -12,19 +13,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Between two comparisons: a small question to each voter.
+/// The pause between comparisons, each of which costs one small request per voter.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Runs until most voters are found to differ from this replica. Returns where, and who.
+/// Runs until a majority of the voters differs from this node. Returns this node's digest and those voters.
 pub(crate) async fn run(health: Arc<Health>) -> (Fingerprint, BTreeSet<NodeId>) {
     loop {
         tokio::time::sleep(INTERVAL).await;
-        // Voters are known before anything is applied, as by a node that is being taken in. It has nothing to compare yet.
+        // A joining node knows the voters before it has applied anything, and then has no digest to compare.
         let Some(ours) = health.local.state.log_digest() else { continue };
         let voters = voters(&health);
         let responses = request_digests(&health.local, &voters, ours.applied).await;
         report(&health, &voters, ours, &responses);
-        // By this comparison alone: what is remembered of a node that stopped says nothing about the others.
+        // Only this round's responses count. An old result of a node that has stopped says nothing about the
+        // remaining nodes.
         let different = peer_digests::different(ours, &responses);
         if peer_digests::is_majority(&different, &voters) {
             return (ours, different);
@@ -37,7 +39,7 @@ fn voters(health: &Health) -> BTreeSet<NodeId> {
     voters.map(|peer| peer.node).collect()
 }
 
-/// What the others say that can tell.
+/// Collects the other voters' digests at `index`.
 async fn request_digests(local: &LocalNode, voters: &BTreeSet<NodeId>, index: u64) -> Responses {
     let others = voters.iter().filter(|voter| **voter != local.id);
     let requests =

@@ -1,5 +1,5 @@
-//! What a node knows of its machine and of its peers': the room on its disk, how long a write takes, how far its clock is off
-//! (docs/adr/0027-machine-faults.md). Told and asked, it does nothing by itself.
+//! The health of this node and its peers: disk space, write stalls and clock skew
+//! (docs/adr/0027-machine-faults.md). This module only stores and evaluates measurements.
 
 use super::peer_digests::PeerDigests;
 use crate::replica::local_node::LocalNode;
@@ -12,32 +12,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// A disk that took seconds for one write is not trusted with the lead again before it was well for so long.
+/// How long a node stays unfit to lead after a write that took seconds.
 const STALL_COOLDOWN: Span = Span::from_millis(30_000);
-/// A clock that is off by more is worth a warning.
+/// The clock skew above which the node logs a warning.
 pub(crate) const SKEW_WARN_MS: u64 = 250;
 
-/// What was heard of a peer last.
+/// The latest status received from a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PeerSample {
     pub(crate) at: MonoTime,
-    /// By how many milliseconds its clock is ahead of this node's.
+    /// How far the peer's clock is ahead of this node's.
     pub(crate) ahead_ms: i64,
     pub(crate) pulse: Pulse,
 }
 
-/// Something that can be counted at any time.
+/// A function that counts this node's requests in flight.
 type RequestCounter = Box<dyn Fn() -> usize + Send + Sync>;
 
-/// What a node knows of its machine and of its peers'.
+/// The latest measurements of this node and its peers.
 #[derive(Default)]
 pub(crate) struct HealthStats {
     pub(crate) disk: Option<DiskUse>,
     stalled_at: Option<MonoTime>,
-    /// By how many milliseconds this node's clock is ahead of most others'. `None` without a majority.
+    /// How far this node's clock is ahead of the median. `None` without a majority of at least three clocks.
     pub(crate) skew_ms: Option<i64>,
     peers: BTreeMap<NodeId, PeerSample>,
-    /// Counts the requests under way on this node, once it serves any.
+    /// Set once the node serves requests.
     pub(crate) count: Option<RequestCounter>,
 }
 
@@ -64,34 +64,33 @@ impl Health {
 }
 
 impl HealthStats {
-    /// Notes an answer of a peer's.
     pub(crate) fn record_peer_status(&mut self, peer: NodeId, sample: PeerSample) {
         self.peers.insert(peer, sample);
     }
 
-    /// Notes that a write took seconds.
+    /// Records that a write took seconds.
     pub(crate) fn record_stall(&mut self, now: MonoTime) {
         self.stalled_at = Some(now);
     }
 
-    /// Forgets who has left, and looks at the clocks again.
+    /// Drops the peers that have left, and recomputes the clock skew.
     pub(crate) fn refresh(&mut self, now: MonoTime, members: &BTreeSet<NodeId>) {
         self.peers.retain(|peer, _| members.contains(peer));
         let clocks: Vec<i64> = self.recent(now).map(|(_, sample)| sample.ahead_ms).collect();
         self.skew_ms = skew(clocks, members.len());
     }
 
-    /// How many requests are under way on this node, if it serves any.
+    /// Returns the number of requests in flight on this node, if it serves any.
     pub(crate) fn requests(&self) -> Option<u64> {
         self.count.as_ref().map(|count| u64::try_from(count()).unwrap_or(u64::MAX))
     }
 
-    /// What was heard of a peer last.
+    /// Returns the latest status of a peer.
     pub(crate) fn last(&self, peer: NodeId) -> Option<&PeerSample> {
         self.peers.get(&peer)
     }
 
-    /// Why this node should not lead while another one can.
+    /// Returns the reason why this node should not lead while another can.
     pub(crate) fn unfit(&self, now: MonoTime, limits: &MachineLimits) -> Option<Unfit> {
         let is_skewed = self.skew_ms.is_some_and(|ms| ms.unsigned_abs() > limits.clock_skew_max.millis());
         let cooled = |at: MonoTime| now >= at.plus(STALL_COOLDOWN);
@@ -102,7 +101,7 @@ impl HealthStats {
         }
     }
 
-    /// Peers that said they should not lead when they were heard last.
+    /// Returns the peers that last reported themselves unfit to lead.
     pub(crate) fn unfit_peers(&self) -> impl Iterator<Item = (NodeId, Unfit)> {
         self.peers.iter().filter_map(|(peer, sample)| Some((*peer, sample.pulse.unfit?)))
     }
@@ -113,8 +112,8 @@ impl HealthStats {
     }
 }
 
-/// By how much this clock is ahead of the median of all that were heard of and itself. Needs a majority: of two clocks that
-/// differ nobody knows which is wrong.
+/// Returns how far this clock is ahead of the median of itself and the peers' clocks. Needs a majority of at
+/// least three, because either of two differing clocks could be the wrong one.
 fn skew(mut ahead_ms: Vec<i64>, n_members: usize) -> Option<i64> {
     ahead_ms.push(0);
     if ahead_ms.len() < 3 || 2 * ahead_ms.len() <= n_members {
@@ -126,8 +125,10 @@ fn skew(mut ahead_ms: Vec<i64>, n_members: usize) -> Option<i64> {
 }
 
 impl MachineLimits {
-    /// What follows from how full the disk is. A level is left again only a hundredth below where it began, so that nothing flaps.
-    /// None is reached while there is headroom: on a large disk a few hundredths are more than a node needs.
+    /// Returns the disk's fill level.
+    ///
+    /// A level ends only one percent below its threshold, to avoid flapping. No level applies while there is
+    /// headroom, because a few percent of a large disk are more than a node needs.
     pub(crate) fn fill(&self, used_permille: u16, left: u64, before: Fill) -> Fill {
         if left > self.headroom_bytes {
             return Fill::Ample;

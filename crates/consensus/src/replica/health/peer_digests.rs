@@ -1,27 +1,29 @@
-//! What this replica knows of the others' histories, by what they answered last. Asks nobody: answers in, knowledge out.
+//! Tracks which voters last reported the same applied-log digest as this node (I9). Does no I/O.
 
 use crate::state_machine::Fingerprint;
 use quorate_domain::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The answers of one comparison. Who is silent or cannot tell is not among them.
+/// The digests received in one comparison. Voters that did not respond or had no digest are absent.
 pub(crate) type Responses = BTreeMap<NodeId, Fingerprint>;
 
-/// Another voter's history beside this replica's.
+/// The result of comparing a voter's digest with this node's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Comparison {
-    /// Up to this index.
+    /// The digests were equal at index `at`.
     Equal { at: u64 },
-    /// And so they remain, until one of the two applies its log anew. They had been found equal up to this index before.
+    /// The digests differ, and will until one of the nodes replays its log. They were last equal at
+    /// `equal_at`.
     Different { equal_at: Option<u64> },
 }
 
-/// Every voter that ever answered, as it was found last.
+/// The latest result for each voter that has ever responded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PeerDigests(BTreeMap<NodeId, Comparison>);
 
 impl PeerDigests {
-    /// Takes in the answers of a comparison. Who is silent remains as it was found, who votes no more is forgotten.
+    /// Records one comparison. A silent voter keeps its previous result. Nodes that no longer vote are
+    /// dropped.
     pub(crate) fn record(&mut self, voters: &BTreeSet<NodeId>, ours: Fingerprint, responses: &Responses) {
         self.0.retain(|voter, _| voters.contains(voter));
         for (voter, theirs) in responses {
@@ -34,13 +36,13 @@ impl PeerDigests {
         }
     }
 
-    /// Voters that were found to differ and not to be equal since.
+    /// Returns the voters whose latest digest differed.
     pub(crate) fn differing(&self) -> BTreeSet<NodeId> {
         let differing = self.0.iter().filter(|(_, result)| matches!(result, Comparison::Different { .. }));
         differing.map(|(voter, _)| *voter).collect()
     }
 
-    /// Up to which index a voter was last found equal. `None` if it never was: then nothing is known of it, unless it differs.
+    /// Returns the index at which `voter` last had an equal digest, or `None` if it never had one.
     pub(crate) fn equal_at(&self, voter: NodeId) -> Option<u64> {
         match self.0.get(&voter)? {
             Comparison::Equal { at } => Some(*at),
@@ -49,12 +51,12 @@ impl PeerDigests {
     }
 }
 
-/// Who answered with another digest at the same index.
+/// Returns the voters that reported a different digest for the same index.
 pub(crate) fn different(ours: Fingerprint, responses: &Responses) -> BTreeSet<NodeId> {
     responses.iter().filter(|(_, theirs)| **theirs != ours).map(|(voter, _)| *voter).collect()
 }
 
-/// Whether so many differ that whoever differs from them is taken to be the one that is wrong.
+/// Returns whether `different` is a majority of the voters. If so, this node is taken to be the faulty one.
 pub(crate) fn is_majority(different: &BTreeSet<NodeId>, voters: &BTreeSet<NodeId>) -> bool {
     2 * different.len() > voters.len()
 }

@@ -1,6 +1,8 @@
-//! How a node hears of its peers' machines, and stays out of the lead while its own is not fit for it, or it is leaving its work
-//! (docs/adr/0027-machine-faults.md). With each pulse a peer says where it heard of others, so that one node which all can find brings all
-//! together (docs/adr/0031-members-that-move.md).
+//! Polls the peers' health, and keeps this node from leading while it is unfit or draining
+//! (docs/adr/0027-machine-faults.md).
+//!
+//! Each response also lists the addresses that the peer knows. One node that all can reach is therefore
+//! enough to reconnect the cluster (docs/adr/0031-members-that-move.md).
 
 use super::leader_view::Leadership;
 use crate::replica::copy_quarantine::Quarantine;
@@ -15,14 +17,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Between two rounds: a small question to each member.
+/// The pause between polls, each of which costs one small request per member.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Whoever is slower says nothing exact about its clock.
+/// A slower response would give no useful measurement of the peer's clock.
 const TIMEOUT: Duration = Duration::from_millis(900);
-/// Without a leader for so many elections, who is unfit stands too: those that are fit may lack entries.
+/// After this many election timeouts without a leader, an unfit node stands for election too. The fit nodes
+/// may lack entries.
 const LEADERLESS_ELECTIONS_MAX: u32 = 8;
 
-/// What is remembered from round to round.
+/// The state kept between polls.
 #[derive(Default)]
 struct PollState {
     leaderless_since: Option<MonoTime>,
@@ -55,7 +58,7 @@ async fn poll_peer(health: &Health, peer: NodeId, members: &BTreeSet<NodeId>) {
     let response = link.request(Lane::Control, &Request::Pulse, TIMEOUT).await;
     let Ok(Response::Pulse(pulse, peer_addresses)) = response else { return };
     let at = local.clock.mono();
-    // The answer was written half a round trip ago, give or take as much.
+    // The peer read its clock half a round trip ago, with an error of up to the same amount.
     let halfway = Span::of(at.since(sent) / 2);
     let ahead_ms = signed(pulse.wall.plus(halfway).millis()) - signed(local.clock.wall().millis());
     health.stats.lock().record_peer_status(peer, PeerSample { at, ahead_ms, pulse });
@@ -69,7 +72,7 @@ fn signed(millis: u64) -> i64 {
 impl PollState {
     fn report_skew(&mut self, health: &Health) {
         let skew_ms = health.stats.lock().skew_ms;
-        // Seconds with a fraction, for people who look at graphs.
+        // The gauge is in fractional seconds, for dashboards.
         health.local.metrics.machine.skew.set(skew_ms.unwrap_or(0) as f64 / 1_000.0);
         let is_skewed = skew_ms.is_some_and(|ms| ms.unsigned_abs() > SKEW_WARN_MS);
         if is_skewed && !self.is_skewed {
@@ -78,8 +81,8 @@ impl PollState {
         self.is_skewed = is_skewed;
     }
 
-    /// Leaves the lead to a node that is better suited, and does not stand for election while there is one: as long as this machine is not
-    /// fit, or the node is drained. If nobody is elected all the same, it stands.
+    /// While this node is unfit or draining and a better node exists, transfers leadership to it and does not
+    /// stand for election. Stands anyway if the cluster stays without a leader.
     async fn update_candidacy(
         &mut self,
         leadership: &Leadership,
@@ -88,7 +91,8 @@ impl PollState {
         now: MonoTime,
     ) {
         let local = &leadership.local;
-        // Whoever followed a leader that died goes on to name it, also when it is back and lacks what it needs to lead again.
+        // A follower keeps naming a leader that has crashed, even if that node is back and cannot lead again.
+        // Only a valid lease shows that there is a leader.
         let has_leader = local.leader().is_some() && lease.is_fresh(now);
         self.leaderless_since = if has_leader { None } else { self.leaderless_since.or(Some(now)) };
         let limit = Span::of(local.timings.election_max * LEADERLESS_ELECTIONS_MAX);
@@ -98,7 +102,7 @@ impl PollState {
         let better = {
             let table = local.state.membership.read();
             let objection = membership::objection(&table, &view, local.id);
-            // A leader that is to lose its seat is the steward's affair.
+            // The reconciler handles a leader that is about to lose its vote.
             let reason = objection.filter(|objection| *objection < Objection::Unseated);
             reason.filter(|reason| membership::heir(&table, &view, local.id, *reason).is_some())
         };

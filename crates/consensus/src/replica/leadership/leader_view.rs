@@ -1,6 +1,7 @@
-//! What the leader sees of the members: who was heard of when, and who has been caught up for how long.
+//! The leader's view of the members: when each last responded, and how long it has been caught up.
 //!
-//! Begins anew with each leader, which is on the safe side: a new one knows nobody for long.
+//! The view starts empty in each term. That errs on the safe side, because a new leader counts no member as
+//! caught up for long.
 
 use crate::raft::Types;
 use crate::replica::health::cluster_status::PeerStatus;
@@ -14,23 +15,24 @@ use quorate_membership::{self as membership, CAUGHT_UP, Objection, SILENT, Seen,
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What a leader remembers of the members.
+/// The leader's record of the members' progress in one term.
 #[derive(Debug, Default)]
 pub(crate) struct FollowerProgress {
     term: u64,
-    /// Since when this node leads.
+    /// When this node first observed itself as leader in this term.
     since: MonoTime,
-    /// Since when members have been caught up.
+    /// When each caught-up member became so.
     caught_up: BTreeMap<u64, MonoTime>,
 }
 
 impl FollowerProgress {
-    /// Looks again. Called by the steward, a few times a second.
+    /// Updates the record. The reconciler causes this several times a second.
     fn update(&mut self, now: MonoTime, metrics: &RaftMetrics<Types>) {
         if self.term != metrics.current_term {
             *self = Self { term: metrics.current_term, since: now, caught_up: BTreeMap::new() };
         }
-        // Who is gone lacks little while nothing is written, and has to be there for a while again when it comes back.
+        // A silent member hardly lags while the log is idle, so silence counts too. When it returns, its
+        // caught-up time starts again.
         let is_caught_up = |id: &u64| {
             lag(metrics, *id).is_some_and(|lag| lag < CAUGHT_UP) && self.silent(now, metrics, *id) < SILENT
         };
@@ -51,14 +53,14 @@ impl FollowerProgress {
         Seen { lag: lag(metrics, id), silent: self.silent(now, metrics, id), caught_up }
     }
 
-    /// For how long nothing was heard of another member; since this node leads at most.
+    /// Returns how long a member has been silent, at most since this node became leader.
     fn silent(&self, now: MonoTime, metrics: &RaftMetrics<Types>, id: u64) -> Span {
         let sample = metrics.heartbeat.as_ref().and_then(|sample| sample.get(&id).copied().flatten());
         sample.map_or_else(|| Span::of(now.since(self.since)), |at| Span::of(at.elapsed()))
     }
 }
 
-/// Entries that a member lacks, as the leader knows.
+/// Returns the number of entries that a member lacks, as far as the leader knows.
 fn lag(metrics: &RaftMetrics<Types>, id: u64) -> Option<u64> {
     let last = metrics.last_log_index.unwrap_or(0);
     let matching = metrics.replication.as_ref()?.get(&id)?.as_ref()?;
@@ -79,7 +81,7 @@ impl Leadership {
         Self { local, health, progress: Mutex::default(), transfer_lock: tokio::sync::Mutex::default() }
     }
 
-    /// What this node sees, if it leads.
+    /// Returns the leader's view of the members, or `None` if this node is not the leader.
     pub(crate) fn leader_view(&self) -> Option<Sight> {
         if !self.local.is_leader() {
             return None;
@@ -95,13 +97,14 @@ impl Leadership {
         Some(Sight { leader: self.local.id, voters, nodes, unfit: self.unfit() })
     }
 
-    /// Who should lead instead of this node, against which this speaks.
+    /// Returns the node that should lead instead of this one, given the `reason` against this one.
     pub(crate) fn successor(&self, reason: Objection) -> Option<NodeId> {
         let view = self.view();
         membership::heir(&self.local.state.membership.read(), &view, self.local.id, reason)
     }
 
-    /// What this node sees: as the leader does if it leads, and else by the pulses of the others.
+    /// Returns the leader's view if this node leads, and otherwise a view built from the peers' polled
+    /// status.
     pub(crate) fn view(&self) -> Sight {
         self.leader_view().unwrap_or_else(|| {
             let metrics = self.local.raft.metrics();
@@ -122,7 +125,7 @@ impl Leadership {
         })
     }
 
-    /// Who says that it should not lead, this node included.
+    /// Returns the nodes that report themselves unfit to lead, including this one.
     fn unfit(&self) -> BTreeMap<NodeId, Unfit> {
         let stats = self.health.stats.lock();
         let own =

@@ -7,8 +7,8 @@ use quorate_membership::{self as membership, Objection};
 use std::time::Duration;
 
 impl Leadership {
-    /// Hands leadership to this node and to no other; or, if it is not said to whom, to one against which less speaks than against this
-    /// one. Says who leads then.
+    /// Transfers leadership to exactly `to`. With `None`, picks a node that is better suited than this one.
+    /// Returns the new leader.
     pub(crate) async fn transfer_on_request(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
         let view = self.view();
         let objection =
@@ -23,18 +23,21 @@ impl Leadership {
         }
     }
 
-    /// Leaves the lead, for this reason, to the node that should have it instead. Says who leads then.
+    /// Transfers leadership to the best successor, given the `reason` against this node. Returns the new
+    /// leader.
     pub(crate) async fn step_down(&self, reason: Objection) -> Result<NodeId, ChangeError> {
         let target = self.successor(reason).ok_or(ChangeError::NoHeir(self.local.id))?;
         self.transfer_to(target).await
     }
 
-    /// How long a hand-over may take: if the other one does not take the lead, somebody is elected within two elections.
+    /// Returns the time limit of a transfer. If the target does not take over, another node is elected within
+    /// two elections.
     pub(crate) fn transfer_timeout(&self) -> Duration {
         self.local.timings.election_max * 3
     }
 
-    /// Hands leadership to a node and waits until another one than this leads. Says which: it may have been elected instead.
+    /// Transfers leadership to `node`, and waits for a new leader. Returns that leader, which may be a
+    /// different node.
     async fn transfer_to(&self, node: NodeId) -> Result<NodeId, ChangeError> {
         let _guard = self.transfer_lock.lock().await;
         if !self.local.is_leader() {

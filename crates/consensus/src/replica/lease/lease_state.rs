@@ -9,16 +9,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{mpsc, oneshot};
 
-/// What a node knows of leases: its own, and how long those of others may last.
+/// This node's lease, and its knowledge of how long the leases of other nodes may last.
 #[derive(Debug)]
 pub(crate) struct LeaseState {
     pub(crate) bound: RevocationBound,
     pub(crate) lease: Arc<Lease>,
-    /// Milliseconds of the longest bound that any node was heard to keep to.
+    /// The longest revocation bound that any node has reported, in milliseconds.
     longest: AtomicU64,
-    /// Who has left the cluster. They may be fresh for a while.
+    /// The nodes that have left the cluster. Their leases may last a little longer.
     departures: Mutex<Departures>,
-    /// How often each node was started, and since when this one knows that the last start took the place of another.
+    /// Each node's start count, and when this node learned that its latest start superseded another.
     starts: Mutex<BTreeMap<NodeId, (u64, Option<MonoTime>)>>,
     read_index: mpsc::Sender<IndexReply>,
 }
@@ -30,12 +30,13 @@ impl LeaseState {
         Self { bound, lease, longest, departures, starts: Mutex::default(), read_index }
     }
 
-    /// The bound after which no node is fresh that hears nothing: the longest of all nodes', if they differ.
+    /// Returns the longest bound that any node has reported. After that time, no partitioned node holds a
+    /// lease.
     pub(crate) fn longest(&self) -> RevocationBound {
         RevocationBound::new(Span::from_millis(self.longest.load(Ordering::Acquire))).unwrap_or(self.bound)
     }
 
-    /// Notes the bound another node keeps to. All should keep to the same.
+    /// Records a peer's revocation bound. All nodes should have the same one.
     pub(crate) fn record_bound(&self, node: NodeId, bound: Span) {
         if bound == self.bound.span() {
             return;
@@ -52,26 +53,28 @@ impl LeaseState {
         }
     }
 
-    /// Notes who is gone, and says who of them may be fresh still.
+    /// Records the departed nodes, and returns those that may still hold a lease.
     pub(crate) fn record_departed(&self, gone: &BTreeSet<NodeId>, now: MonoTime) -> BTreeSet<NodeId> {
         let mut departures = self.departures.lock();
         departures.note(gone, now);
         departures.maybe_fresh(self.longest(), now).collect()
     }
 
-    /// Notes how often each node was started. One that was started again before this node heard of it may have been so just now.
+    /// Records each node's start count. A restart that precedes the first sighting of a node is assumed to
+    /// have happened just now.
     pub(crate) fn record_starts(&self, latest: impl IntoIterator<Item = (NodeId, u64)>, now: MonoTime) {
         let mut starts = self.starts.lock();
         for (node, count) in latest {
             let known = starts.entry(node).or_insert((count, (count > 1).then_some(now)));
             if known.0 < count {
-                // The first start of a node takes nobody's place.
+                // A node's first start supersedes no other.
                 *known = (count, (known.0 > 0).then_some(now).or(known.1));
             }
         }
     }
 
-    /// Whether a start may be fresh still that another one has taken the place of. Most have ended; one that stood still while its machine was copied has not.
+    /// Returns whether a superseded process may still hold a lease. Most such processes have exited, but one
+    /// that was paused while its machine was copied has not.
     pub(crate) fn superseded_may_hold_lease(&self, now: MonoTime) -> bool {
         let longest = self.longest();
         self.starts
@@ -81,8 +84,8 @@ impl LeaseState {
             .any(|since| longest.waited_out(since) > now)
     }
 
-    /// The index of the log up to which everything was committed when this was called, or later; `None` unless a majority
-    /// confirms that this node leads.
+    /// Returns an index that covers everything committed before this call. Returns `None` unless a majority
+    /// confirms that this node is the leader.
     pub(crate) async fn confirmed_index(&self) -> Option<u64> {
         let (reply, index) = oneshot::channel();
         self.read_index.send(reply).await.ok()?;

@@ -1,8 +1,8 @@
-//! The leader's rounds: a majority confirms that it still leads, for all who asked meanwhile.
+//! Confirms leadership with a majority, once for all lease renewals that are waiting (G3).
 //!
-//! A round begins after the question came, so that its answer says what was committed at that moment or later. Many
-//! nodes share one, and there is at most one at a time: leases of two seconds cost the cluster ten rounds a second, however
-//! many nodes there are.
+//! A round starts after the requests that it serves, so its index covers everything committed before they
+//! arrived. Only one round runs at a time. With two-second leases, the cluster needs at most ten rounds a
+//! second, however many nodes it has.
 
 use crate::replica::local_node::LocalNode;
 use openraft::ReadPolicy;
@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
-/// Who wants to know up to which entry everything was committed. Dropped unanswered if this node does not lead.
+/// The channel on which a request receives its confirmed index. It is dropped if this node is not the leader.
 pub(crate) type IndexReply = oneshot::Sender<u64>;
 
-/// Askers that may wait: a few from every node of a large cluster.
+/// The capacity of the request queue: a few requests from each node of a large cluster.
 pub(crate) const REQUESTS_MAX: usize = 1_024;
 
 /// Runs until the replica stops.
@@ -37,13 +37,14 @@ pub(crate) async fn run(
         }
         let Some(index) = confirm(&local).await else { continue };
         for reply in waiting {
-            // Whoever has given up asks again.
+            // A requester that has timed out asks again.
             let _ = reply.send(index);
         }
     }
 }
 
-/// A leader that no majority follows any more waits in vain, and must not keep those who ask it later.
+/// Runs one round. It has a timeout, because a leader without a majority would wait forever and block later
+/// requests.
 async fn confirm(local: &LocalNode) -> Option<u64> {
     let round = local.raft.get_read_linearizer(ReadPolicy::ReadIndex);
     let confirmed = tokio::time::timeout(local.timings.election_max, round).await.ok()?.ok()?;

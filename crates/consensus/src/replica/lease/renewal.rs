@@ -1,4 +1,4 @@
-//! How this node keeps its lease, and how it helps others to keep theirs (docs/adr/0010-freshness-lease.md).
+//! Renews this node's lease with the leader (G3, docs/adr/0010-freshness-lease.md).
 
 use super::lease_state::LeaseState;
 use super::revocation_barrier;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// After a renewal that came to nothing, unless the leader changes before.
+/// The pause after a failed renewal. A change of leader ends it early.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Runs until the replica stops.
@@ -26,7 +26,7 @@ pub(crate) async fn run(local: Arc<LocalNode>, leases: Arc<LeaseState>) {
         let confirmed = tokio::select! {
             confirmed = request_renewal(&local, &leases) => confirmed,
             () = tokio::time::sleep(beat) => None,
-            // Nobody waits for a leader that is paused when there is another one.
+            // Stop waiting for a paused leader as soon as another is elected.
             _ = leader.changed() => None,
         };
         let pause = match confirmed {
@@ -45,7 +45,7 @@ pub(crate) async fn run(local: Arc<LocalNode>, leases: Arc<LeaseState>) {
     }
 }
 
-/// Asks whoever leads.
+/// Requests a confirmed index from the leader, which may be this node.
 async fn request_renewal(local: &LocalNode, leases: &LeaseState) -> Option<Confirmed> {
     let (leader, bound) = (local.leader()?, leases.bound.span());
     if leader == local.id {
@@ -59,7 +59,7 @@ async fn request_renewal(local: &LocalNode, leases: &LeaseState) -> Option<Confi
     Some(Confirmed { index, bound })
 }
 
-/// Applies what is awaited, until the next renewal is due or another leader may be asked.
+/// Reports applied entries to `renewals` until the next renewal is due or the leader changes.
 async fn track_applied(
     local: &LocalNode,
     leases: &LeaseState,
@@ -67,7 +67,7 @@ async fn track_applied(
     (leader, pause): (&mut watch::Receiver<Option<NodeId>>, Duration),
 ) {
     let mut applied = local.applied.clone();
-    // What was applied before counts, too.
+    // Entries that were applied before this call count too.
     applied.mark_changed();
     let mut due = std::pin::pin!(tokio::time::sleep(pause));
     loop {
@@ -82,7 +82,8 @@ async fn track_applied(
     }
 }
 
-/// Notes what log time was at a renewal: should it be the last one, time goes on from there by this node's own clock.
+/// Records the log time of a renewal. If no further renewal succeeds, the node extrapolates log time from it
+/// with its own clock.
 fn record_log_time(local: &LocalNode, leases: &LeaseState) {
     let log = local.state.time();
     leases.lease.saw(log, local.clock.mono());

@@ -1,4 +1,4 @@
-//! Waits until what was withdrawn, as by the revocation of a key, is withdrawn on every node.
+//! Waits until a revocation has taken effect on every node (G3, I10).
 
 use super::lease_state::LeaseState;
 use crate::replica::local_node::LocalNode;
@@ -10,13 +10,16 @@ use quorate_lease::{Standing, Withdrawal};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A node that is a little behind has caught up by then; one that is asked again later lost nothing.
+/// How long a node waits to apply an index that a peer asks about. A slightly lagging node catches up in this
+/// time, and a slower one is simply asked again.
 pub(crate) const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
-/// Between two questions to a node that cannot be reached.
+/// The pause between requests to an unreachable node.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// Waits until every member has applied what this node has, or can be fresh no longer without it; also those starts of members that others have taken the
-/// place of. What is withdrawn was committed at `since` or before, and this node has applied it.
+/// Waits until every other node has applied this node's current index or can no longer hold a lease without
+/// it (G3). This includes processes that a later start of the same node has superseded.
+///
+/// The revocation must have been committed at or before `since`, and this node must have applied it.
 pub(crate) async fn wait(local: &LocalNode, leases: &LeaseState, since: MonoTime) -> Standing {
     let index = *local.applied.borrow();
     let others = possible_lease_holders(local, leases);
@@ -33,16 +36,17 @@ pub(crate) async fn wait(local: &LocalNode, leases: &LeaseState, since: MonoTime
     }
     record_departures(local, leases);
     if leases.superseded_may_hold_lease(local.clock.mono()) {
-        // Whoever renews its lease from now on knows of the withdrawal.
+        // A superseded process cannot be asked, so its lease is waited out. Any later renewal covers the
+        // revocation.
         let due = leases.longest().waited_out(since);
         tokio::time::sleep(due.since(local.clock.mono())).await;
     }
     withdrawal.standing(local.clock.mono())
 }
 
-/// All nodes but this one that may be fresh by what they know: whoever was ever given an id, but for those that this node
-/// has known to be gone for as long as a lease lasts. A node that is being taken in belongs to them, though this node may
-/// not see it among the members yet.
+/// Returns the other nodes that may hold a lease: all that ever had an id, except those known to have left at
+/// least one lease ago. This includes a joining node that is not yet in this node's view of Raft's
+/// membership.
 fn possible_lease_holders(local: &LocalNode, leases: &LeaseState) -> BTreeSet<NodeId> {
     let (current, gone) = local.current_and_departed();
     let mut all = leases.record_departed(&gone, local.clock.mono());
@@ -51,16 +55,16 @@ fn possible_lease_holders(local: &LocalNode, leases: &LeaseState) -> BTreeSet<No
     all
 }
 
-/// Looks who has left, and who was started anew, so that it counts from now on, not only from the next withdrawal on.
+/// Records departures and restarts now, so that waiting out their leases begins before the next revocation.
 pub(crate) fn record_departures(local: &LocalNode, leases: &LeaseState) {
     let now = local.clock.mono();
     leases.record_starts(local.registry.starts(), now);
     let (_, gone) = local.current_and_departed();
-    // Who may still be fresh of them is asked when something is withdrawn.
+    // Only a revocation needs the result.
     let _may_hold_lease = leases.record_departed(&gone, now);
 }
 
-/// Resolves once the node says that it has applied the log up to there.
+/// Returns `node` once it confirms that it has applied `index`.
 async fn applied_by(local: &LocalNode, node: NodeId, index: u64) -> NodeId {
     loop {
         let response = match local.link(node) {

@@ -1,5 +1,5 @@
-//! Keeps what this node holds as the cluster's authority wants it: trusts its roots, renews its certificate in time; and signs for
-//! others while this node leads.
+//! Keeps this node's trusted roots in line with the cluster's certificate authority, and renews its
+//! certificate before it expires. On the leader, also signs the certificates of other nodes.
 
 use crate::command::{Command, Outcome};
 use crate::host::{Disk, run_blocking};
@@ -12,7 +12,7 @@ use quorate_membership::{self as membership, Certificate, Root, RootId};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the two are compared.
+/// How often the node's key material is compared with the authority.
 const INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -52,7 +52,8 @@ impl Certificates {
         if keys.issued_by() != wanted.signer || is_due(&keys, self.local.clock.wall(), wanted.end) {
             self.renew().await?;
         }
-        // Said by who holds it, once it is on its disk: the old root is trusted until then, whenever this node dies.
+        // The node reports its certificate itself, and only once it is on disk. The cluster trusts the old
+        // root until that report, so a crash at any point leaves the node with a trusted certificate.
         let certificate = public_record(&self.keyring.keys())?;
         if wanted.known != Some(certificate) {
             self.propose(membership::Command::Certify { node: self.local.id, certificate }).await?;
@@ -74,7 +75,7 @@ impl Certificates {
         })
     }
 
-    /// Has a certificate made for a fresh key.
+    /// Generates a new key, gets a certificate for it from the leader and stores both.
     async fn renew(&self) -> Result<(), String> {
         let key = trust::generate_key().map_err(|error| error.to_string())?;
         let public = trust::public(&key).map_err(|error| error.to_string())?;
@@ -98,7 +99,8 @@ impl Certificates {
         }
     }
 
-    /// Signs a certificate for a member, which says so when it holds it. Only the leader does this.
+    /// Signs a certificate for a member. Only the leader calls this. The member reports the certificate after
+    /// storing it.
     pub(crate) fn certify(&self, node: NodeId, key: PublicKey) -> Result<Certified, String> {
         let signer = self.signer().ok_or("the cluster has no certificate authority yet")?;
         let now = self.local.clock.wall();
@@ -132,31 +134,32 @@ impl Certificates {
     }
 }
 
-/// What the authority has, copied out of the table.
+/// A copy of the node table's facts about the authority and this node.
 struct AuthorityView {
     roots: Vec<Vec<u8>>,
     newest: RootId,
     signer: RootId,
-    /// When the root runs out that signs.
+    /// When the signing root expires.
     end: LogTime,
     is_trust_known: bool,
-    /// What it knows this node to hold.
+    /// The certificate that the node table has recorded for this node.
     known: Option<Certificate>,
 }
 
-/// What the cluster is to know of what a node holds.
+/// Returns the description of the certificate that the node table records.
 fn public_record(keys: &KeyMaterial) -> Result<Certificate, String> {
     let key = trust::public(&keys.key).map_err(|error| error.to_string())?;
     Ok(Certificate { root: keys.issued_by(), since: keys.since, until: keys.until, key })
 }
 
-/// Whether less than a third of its time is left, and another one would last longer: none outlives the root that signs.
+/// Returns whether at most a third of the certificate's lifetime is left and a new one would last longer. No
+/// certificate outlives its signing root, which expires at `end`.
 fn is_due(keys: &KeyMaterial, now: LogTime, end: LogTime) -> bool {
     let is_old = now.since(keys.since).millis() / 2 >= keys.until.since(keys.since).millis() / 3;
     is_old && keys.until < end
 }
 
-/// A certificate that outlives its root is not valid.
+/// Returns when a new certificate expires. It must not outlive its root, or it would be invalid.
 fn lifetime_end(root: &Root, now: LogTime, lifetime: Span) -> LogTime {
     now.plus(lifetime).min(root.until)
 }
@@ -168,7 +171,7 @@ mod tests {
 
     #[test]
     fn a_certificate_is_renewed_when_two_thirds_are_over_unless_its_root_ends_with_it() {
-        // It is good for ten days.
+        // The certificate is valid for ten days.
         let keys = key_material(&root_of(9), 9, 3);
         let due = |day: u64, end: u64| {
             is_due(&keys, LogTime::from_millis(NOW + day * DAY), LogTime::from_millis(NOW + end * DAY))

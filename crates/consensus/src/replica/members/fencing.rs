@@ -1,5 +1,5 @@
-//! Looks for those that were left behind when the cluster was recovered, so that they learn of it also when they only talk among
-//! themselves. The handshake tells them: their card is of an older lineage.
+//! Contacts the nodes that a recovery left behind, so that they stop even if they only talk to each other.
+//! The handshake rejects them, because their lineage is older.
 
 use crate::replica::local_node::LocalNode;
 use crate::transport::{Lane, Request};
@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long two of them could serve before they are found. Where nobody listens, a look costs one packet.
+/// Bounds how long fenced nodes could serve before they are found. Probing an unused address costs one
+/// packet.
 const INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -28,13 +29,13 @@ async fn probe_fenced(local: &LocalNode) {
     let fenced = targets(&local.state.membership.read());
     let probes = fenced.into_iter().map(|(node, address)| async move {
         let link = local.links.to(node, &address);
-        // What they answer does not matter: who gets so far as to answer is told who asks.
+        // The response does not matter. The handshake alone shows the peer the new lineage.
         let _ = link.request(Lane::Control, &Request::ReadIndex, TIMEOUT).await;
     });
     join_all(probes).await;
 }
 
-/// Who is looked for, and where; not where a member listens now.
+/// Returns the fenced nodes to probe, with their addresses. Skips an address that a member now uses.
 fn targets(members: &Membership) -> Vec<(NodeId, String)> {
     let taken: BTreeSet<&str> = members.iter().map(|(_, record)| record.address()).collect();
     let fenced =

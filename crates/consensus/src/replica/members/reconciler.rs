@@ -1,7 +1,8 @@
-//! Keeps Raft's membership as the table of nodes says: newcomers are added, who has a seat votes, removed ones leave. When it is so,
-//! the autopilot may wish for another table.
+//! Makes Raft's membership match the node table: adds new nodes, sets the voters and drops removed nodes
+//! (M3). Once the two match, it proposes the autopilot's next change to the table.
 //!
-//! It compares and corrects instead of following steps, so that a new leader goes on where the old one stopped.
+//! The reconciler compares and corrects instead of following a script, so a new leader continues where the
+//! old one stopped.
 
 use crate::command::Command;
 use crate::raft::{Peer, Types};
@@ -15,21 +16,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the two are compared. A newcomer waits for it a few times.
+/// How often the two memberships are compared. A joining node waits for several rounds.
 const INTERVAL: Duration = Duration::from_millis(200);
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Who changes the table when the autopilot wishes for it.
+/// The actor recorded for the autopilot's changes.
 const AUTOPILOT: &str = "autopilot";
 
-/// One correction.
+/// One correction to Raft's membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
     AddLearner(u64, Peer),
     Readdress(u64, Peer),
-    /// One change, by joint consensus, whoever comes and goes.
+    /// Replaces all voters in one change, by joint consensus (M3).
     Seat(BTreeSet<u64>),
     RemoveLearner(u64),
-    /// This node has lost its seat but leads: another voter must see to it.
+    /// This leader is about to lose its vote, so another voter must make the change.
     HandOver,
 }
 
@@ -54,7 +55,7 @@ impl Reconciler {
         }
     }
 
-    /// Corrects what is due; if nothing is, changes the table as the autopilot wishes.
+    /// Makes the next correction. If none is needed, proposes the autopilot's next change.
     async fn reconcile(&self) -> Result<(), String> {
         let Some(view) = self.leadership.leader_view() else { return Ok(()) };
         if self.plan(&view).is_some() {
@@ -68,7 +69,7 @@ impl Reconciler {
         let by = By { actor: AUTOPILOT.to_owned(), reason: Some(why) };
         tracing::info!(?change, %by, "the autopilot is changing the membership");
         let order = membership::Command::Change(Order { expected, by, change });
-        // Refused if somebody was faster: then it looks again.
+        // The change is rejected if the table's revision has moved (M4). The next round then decides again.
         self.proposer
             .propose(Command::Membership(order), TIMEOUT)
             .await
@@ -76,10 +77,10 @@ impl Reconciler {
             .map_err(|error| error.to_string())
     }
 
-    /// Takes the first correction that is due.
+    /// Makes the first correction that is needed.
     async fn align_raft(&self, view: &Sight) -> Result<(), String> {
-        // The membership comes into force when it is written, the table when it is applied: without this, a new leader
-        // could remove nodes whose admission it has not applied yet.
+        // Raft's membership takes effect when it is written, but the table only when it is applied. Without
+        // this barrier, a new leader could remove nodes whose admission it has not applied yet.
         self.local
             .raft
             .ensure_linearizable(ReadPolicy::ReadIndex)
@@ -101,7 +102,7 @@ impl Reconciler {
         drop(members);
         let step = next_step(&table, &voters, &self.local.raft.metrics().borrow_watched());
         match step {
-            // If nobody is there who keeps a seat, this node makes the change and steps down.
+            // If no remaining voter can take over, this node makes the change itself and then steps down.
             Some(Step::Seat(_))
                 if !voters.contains(&self.local.id.get())
                     && membership::heir(

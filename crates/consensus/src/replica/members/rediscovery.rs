@@ -1,5 +1,7 @@
-//! Calls the seeds while most voters are silent: a handshake is enough for either side to hear where the other listens now
-//! (transport/handshake.rs), and pulses tell the rest. docs/adr/0031-members-that-move.md.
+//! Contacts the seeds while no majority of the voters is reachable (docs/adr/0031-members-that-move.md).
+//!
+//! A handshake gives each side the other's current address (`transport/handshake.rs`). The health polls then
+//! spread the remaining addresses.
 
 use crate::replica::copy_quarantine::Quarantine;
 use crate::replica::health::node_health::Health;
@@ -16,7 +18,8 @@ pub(crate) async fn run(health: Arc<Health>, quarantine: Arc<Quarantine>, seeds:
     let mut failing = BTreeSet::new();
     loop {
         tokio::time::sleep(INTERVAL).await;
-        // The log of one that takes no part yet may be so old that it names nobody who is left.
+        // A quarantined node always tries the seeds, because its log may be too old to name any current
+        // member.
         if quarantine.takes_part() && majority_is_reachable(&health) {
             failing.clear();
             continue;
@@ -25,7 +28,7 @@ pub(crate) async fn run(health: Arc<Health>, quarantine: Arc<Quarantine>, seeds:
         for (seed, probed) in join_all(probes).await {
             match probed {
                 Ok(_) => drop(failing.remove(seed)),
-                // Told once each time, not at every attempt.
+                // Log only the first of consecutive failures.
                 Err(error) if failing.insert(seed) => {
                     tracing::warn!(seed, %error, "most voters are unreachable, and contacting a seed failed");
                 }
@@ -35,7 +38,8 @@ pub(crate) async fn run(health: Arc<Health>, quarantine: Arc<Quarantine>, seeds:
     }
 }
 
-/// Whether a majority of the voters is heard. After a start the log still names the leader of before, who may lead no more.
+/// Returns whether a majority of the voters has responded recently. A known leader is no evidence of that:
+/// after a restart, the log still names the previous one.
 fn majority_is_reachable(health: &Health) -> bool {
     let voters: Vec<_> = health.peers().into_iter().filter(|peer| peer.votes).collect();
     let is_recent = |silent| silent < SILENT;

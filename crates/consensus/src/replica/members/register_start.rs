@@ -1,5 +1,6 @@
-//! This node makes itself known to its cluster: that it founded it, that it started, what it is called and where it listens. If the
-//! cluster knows better, the node ends.
+//! Records this node in the node table: the founding of a new cluster, each start, and its name and
+//! addresses. Stops the node if the cluster rejects its identity (M2). `replica/copy_quarantine.rs` describes
+//! the states.
 
 use crate::command::{Command, Outcome, Proposal};
 use crate::replica::copy_quarantine::Quarantine;
@@ -19,12 +20,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often what the cluster knows is compared with what is so. A newcomer waits for it.
+/// How often the node table is compared with this process. A joining node waits this long to be recorded.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// The same for the founder of a cluster that has no members yet, whose start waits for its first entry.
+/// The shorter interval of a founder, whose start waits for the founding entry.
 const FOUNDING_INTERVAL: Duration = Duration::from_millis(10);
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Long enough for a leader that looks first whether there is a majority.
+/// Long enough for a leader that first checks whether a majority is reachable.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The task that records this start of the node in the node table.
@@ -39,7 +40,7 @@ pub(crate) struct Registration {
 }
 
 impl Registration {
-    /// Runs until the cluster says for good that this node is not who it says it is.
+    /// Runs until the cluster rejects this node's identity for good.
     pub(crate) async fn run(self: Arc<Self>) -> RunError {
         let mut called = None;
         loop {
@@ -65,7 +66,7 @@ impl Registration {
         }
     }
 
-    /// What this start of the node is called.
+    /// Returns this node's name in the node table, if the table has recorded this start.
     fn registered_name(&self) -> Option<Name> {
         let members = self.local.state.membership.read();
         let own = members.get(self.local.id).filter(|own| own.boot == self.local.boot)?;
@@ -82,7 +83,8 @@ impl Registration {
 
     async fn register_start(&self) -> Result<(), Rejection> {
         let Some(command) = self.start_command() else { return Ok(()) };
-        // Once the others have let this start in, an original that wakes up is the one that ends, though this table does not say so yet.
+        // Once this start is recorded, an original that wakes up is the one that must stop, even if this
+        // node's table does not show the start yet.
         if !self.quarantine.is_start_recorded() && self.original_runs().await {
             return Err(Rejection::Cloned);
         }
@@ -93,7 +95,7 @@ impl Registration {
             Some(_) if self.quarantine.takes_part() => {
                 self.proposer.propose(Command::Membership(command), TIMEOUT).await.ok()
             }
-            // Who takes no part knows at most who led before.
+            // A quarantined node knows at most a former leader.
             Some(_) | None => self.announce(command).await,
         };
         match outcome {
@@ -103,12 +105,12 @@ impl Registration {
                 self.quarantine.take_part();
                 Ok(())
             }
-            // Without an outcome it is tried again.
+            // Without an outcome, the next round tries again.
             Some(_) | None => Ok(()),
         }
     }
 
-    /// What is to be said: nothing, if the cluster knows.
+    /// Returns the command that brings the node table up to date, or `None` if there is nothing to propose.
     fn start_command(&self) -> Option<membership::Command> {
         let members = self.local.state.membership.read();
         let LocalIdentity { cluster, lineage: _, node, storage, starts, boot, levels: _ } =
@@ -118,7 +120,7 @@ impl Registration {
             Some(membership::Command::Introduce(Introduction { node, storage, starts, boot, profile }))
         };
         match (members.cluster(), members.get(node)) {
-            // Its own table is of before.
+            // A quarantined node's own table is outdated.
             _ if !self.quarantine.takes_part() => introduce(profile),
             (None, _) if self.local.is_leader() => {
                 let root = self.keyring.keys().founding?;
@@ -130,8 +132,11 @@ impl Registration {
         }
     }
 
-    /// Whether this node still runs where it was before: then this one has a copy of its directory. It is asked for by its address, since whoever looks for it by its id
-    /// finds the latest start of it, which is this one. That may be this node's own address: a machine that was cloned says the same, and means another.
+    /// Returns whether another process still runs as this node at its recorded address. If so, this process
+    /// has a copy of its directory.
+    ///
+    /// The probe goes by address, because a lookup by id finds the latest start, which is this process. The
+    /// address may equal this node's own: on a cloned machine, the same address can lead to another host.
     async fn original_runs(&self) -> bool {
         let known = self.local.state.membership.read().get(self.local.id).map(|own| own.address().to_owned());
         let Some(before) = known else { return false };
@@ -139,8 +144,8 @@ impl Registration {
         matches!(probed, Err(HandshakeError::Refused(Refusal::Card(Mismatch::Cloned(_)))))
     }
 
-    /// The other member that answers at the address which this node is to have from now on: peers would look for this one in vain. One that
-    /// does not answer there has left the address to this machine, or is off.
+    /// Returns the other member that responds at this node's new address. Peers would fail to reach this node
+    /// there. A member that does not respond has given up the address or is off.
     async fn address_owner(&self) -> Option<NodeId> {
         let address = &self.profile.peer_address;
         let others = members_at(&self.local.state.membership.read(), self.local.id, address);
@@ -152,7 +157,8 @@ impl Registration {
         None
     }
 
-    /// The leader looks for this node at its old address, so that this node hears of no leader. Its peers know.
+    /// Sends the command to the leader by way of the peers. This node may know of no leader, because the
+    /// leader dials its old address.
     async fn announce(&self, command: membership::Command) -> Option<Outcome> {
         let request = if let membership::Command::Introduce(start) = &command
             && !self.quarantine.takes_part()
@@ -162,7 +168,7 @@ impl Registration {
             Request::Propose(vec![Proposal { origin: None, command: Command::Membership(command) }])
         };
         let in_raft = self.local.raft_addresses();
-        // All that are in an old log may be gone.
+        // All members in an old log may have left, so addresses from handshakes are tried too.
         let reported = self
             .local
             .registry
@@ -171,12 +177,13 @@ impl Registration {
             .map(|reported| (reported.node, reported.address));
         let others: BTreeMap<_, _> =
             reported.chain(in_raft).filter(|(node, _)| *node != self.local.id).collect();
-        // All at once, as some may be silent. Whoever is told twice believes the first.
+        // Ask all peers at once, because some may be silent. If the command arrives twice, the first one
+        // counts.
         let attempts = others.iter().map(|(node, address)| self.send_via((*node, address), &request));
         attempts.collect::<FuturesUnordered<_>>().filter_map(std::future::ready).next().await
     }
 
-    /// Asks a member, and the leader if that is another one.
+    /// Sends the request to a member, and follows one redirect to the leader.
     async fn send_via(&self, (node, address): (NodeId, &str), request: &Request) -> Option<Outcome> {
         let mut response =
             self.local.links.to(node, address).request(Lane::Control, request, ANNOUNCE_TIMEOUT).await;
@@ -194,21 +201,23 @@ impl Registration {
         }
     }
 
-    /// Whether there is nobody whom it would have to ask: by its own log, which may be old, and by the seeds.
+    /// Returns whether there is no other node to ask: this node is the only voter in its own log, which may
+    /// be outdated, and no seed responds.
     async fn is_alone(&self) -> bool {
-        // A file that was written for all nodes names this one, too.
+        // A configuration file that all nodes share lists this node as a seed too.
         let others = self.seeds.iter().filter(|seed| **seed != self.profile.peer_address);
         let probes = others.map(|seed| self.local.links.probe(seed, None));
         let is_no_peer = |probed: &Result<Option<PeerBoot>, HandshakeError>| match probed {
             Ok(peer) => peer.is_some_and(|peer| peer.boot == self.local.boot),
-            // Also whoever does not take this node's certificate, which may be as old as its log.
+            // A peer that rejects this node's certificate counts as present. The certificate may be as
+            // outdated as the log.
             Err(error) => !error.peer_responded(),
         };
         self.quarantine.votes_alone() && join_all(probes).await.iter().all(is_no_peer)
     }
 }
 
-/// The others that are to be found at this address, if this node was not before.
+/// Returns the members recorded at `address`, if that address is new for this node.
 fn members_at(members: &Membership, own: NodeId, address: &str) -> Vec<NodeId> {
     if members.get(own).is_none_or(|known| known.address() == address) {
         return Vec::new();
@@ -216,16 +225,17 @@ fn members_at(members: &Membership, own: NodeId, address: &str) -> Vec<NodeId> {
     members.iter().filter(|(_, record)| record.address() == address).map(|(id, _)| id).collect()
 }
 
-/// Why the node ends, if it must.
+/// Returns the error that stops the node, if the rejection is fatal.
 fn fatal_error(node: NodeId, rejection: Rejection) -> Option<RunError> {
     let mismatch = match rejection {
         Rejection::Cloned => Mismatch::Cloned(node),
         Rejection::RolledBack { .. } => Mismatch::RolledBack(node),
         Rejection::OtherStorage { node, storage } => Mismatch::OtherStorage { node, storage },
         Rejection::AddressTaken(_) => return Some(RunError::Misnamed(rejection)),
-        // One that was removed is still needed for the change of voters that lets it go. Peers tell it at the next handshake after that.
+        // A removed node is still needed for the change of voters that excludes it. Its peers reject it at
+        // the first handshake after that.
         Rejection::Removed
-        // Said to newcomers.
+        // These apply to joining nodes and to other commands.
         | Rejection::NameTaken(_)
         | Rejection::Unknown(_)
         | Rejection::NotFounded

@@ -1,4 +1,4 @@
-//! The leader's pen: puts groups of proposals into entries of the log, a few entries at a time.
+//! Batches groups of proposals into log entries on the leader, with a few entries in flight at a time.
 
 use crate::command::{Batch, Outcome, Proposal};
 use crate::replica::local_node::LocalNode;
@@ -10,16 +10,17 @@ use quorate_domain::NodeId;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
-/// Groups that may wait: some from every node.
+/// The capacity of the queue of groups: enough for several from each node.
 pub(crate) const GROUPS_MAX: usize = 256;
-/// Entries under way: with four, the log, the network and the followers' disks are all busy, and entries still fill.
+/// The limit on entries in flight. Four keep the log, the network and the followers' disks busy, and still
+/// let entries fill up.
 const ENTRIES_MAX: usize = 4;
-/// An entry takes no more than this, so that it fits into an append.
+/// The size at which an entry is full, so that it fits into one append.
 pub(crate) const ENTRY_BYTES: usize = 512 << 10;
-/// Nor more proposals than this, so that applying one does not keep readers waiting.
+/// The number of proposals at which an entry is full, so that applying it does not block readers for long.
 pub(crate) const ENTRY_PROPOSALS: usize = 1_024;
 
-/// Proposals that came together and are answered together.
+/// Proposals that arrived together and get one reply.
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(crate) proposals: Vec<Proposal>,
@@ -27,12 +28,12 @@ pub(crate) struct Group {
     pub(crate) reply: oneshot::Sender<Result<Vec<Outcome>, NotWritten>>,
 }
 
-/// Why a group has no outcomes.
+/// The reason why a group has no outcomes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NotWritten {
-    /// This node does not lead. Nothing was written.
+    /// This node is not the leader. Nothing was written.
     NotLeader(Option<LeaderHint>),
-    /// It is not known whether it was written.
+    /// The group may or may not have been written.
     Unknown,
 }
 
@@ -50,7 +51,7 @@ pub(crate) async fn run(local: Arc<LocalNode>, mut groups: mpsc::Receiver<Group>
     }
 }
 
-/// Takes what else waits, as long as it fits. A group that no longer fits makes the entry a little larger.
+/// Adds queued groups to `first` until the entry is full. The last group may exceed the limits slightly.
 fn fill(first: Group, groups: &mut mpsc::Receiver<Group>) -> Vec<Group> {
     let (mut bytes, mut proposals) = (first.bytes, first.proposals.len());
     let mut filled = vec![first];

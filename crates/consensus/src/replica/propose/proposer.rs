@@ -1,7 +1,7 @@
-//! Brings this node's proposals to the leader, wherever it is, and brings their outcomes back.
+//! Sends this node's proposals to the leader and returns their outcomes.
 //!
-//! A proposal is sent again until somebody answers or nobody waits for it any more. Commands that must not be applied
-//! twice carry an operation id, by which the state knows the second copy.
+//! A proposal is retried until it has an outcome or its caller stops waiting. A command that must not be
+//! applied twice carries an operation id, by which the state machine recognises the retry.
 
 use super::batcher::{ENTRY_BYTES, ENTRY_PROPOSALS, Group, NotWritten};
 use crate::codec;
@@ -17,25 +17,27 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-/// Proposals that may wait on this node. Each has a caller behind it.
+/// The capacity of this node's queue of proposals. Each has a waiting caller.
 pub(crate) const PENDING_MAX: usize = 16_384;
-/// Operations with an id under way: fewer than the state remembers, so that none is forgotten while it is.
+/// The limit on operations with an id in flight. The state machine remembers more than this, so it forgets
+/// none that may still be retried.
 const OPERATIONS_MAX: usize = 512;
-/// Groups of this node under way.
+/// The limit on this node's groups in flight.
 const GROUPS_IN_FLIGHT_MAX: usize = 4;
-/// A command must fit into an append with others.
+/// The largest command. It must fit into one append together with others.
 const COMMAND_BYTES: usize = 1 << 20;
-/// One attempt: a leader that says nothing for so long has lost its majority, and another may have it.
+/// The time limit of one attempt. A leader that is silent this long has lost its majority, and another may
+/// have been elected.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Between attempts, unless the leader changes before.
+/// The pause between attempts. A change of leader ends it early.
 const RETRY_DELAY: Duration = Duration::from_millis(25);
 
-/// A proposal and the one who waits for its outcome.
+/// A queued proposal and the channel to its caller.
 #[derive(Debug)]
 pub(crate) struct Pending {
     proposal: Proposal,
     bytes: usize,
-    /// Whether it may have been written.
+    /// Whether any attempt may have reached the log.
     may_be_written: Arc<AtomicBool>,
     reply: oneshot::Sender<Outcome>,
 }
@@ -136,7 +138,7 @@ impl Proposer {
         }
     }
 
-    /// Brings a group to the leader, again and again until it is answered or nobody waits.
+    /// Sends a group to the leader, and retries until it has outcomes or no caller is waiting.
     async fn deliver(&self, mut group: Vec<Pending>) {
         let mut leader = self.local.leader.subscribe();
         let mut hint = None;
@@ -174,11 +176,11 @@ impl Proposer {
             Some(leader) if leader == self.local.id => self.write_locally(proposals, bytes).await?,
             Some(leader) => self.forward_to(leader, hint, proposals).await?,
         };
-        // An answer of another length would pair outcomes with the wrong callers.
+        // A response of the wrong length would give callers each other's outcomes.
         if outcomes.len() == count { Ok(outcomes) } else { Err(NotWritten::Unknown) }
     }
 
-    /// Writes through this node, if it leads.
+    /// Passes proposals to this node's batcher. Succeeds only on the leader.
     pub(crate) async fn write_locally(
         &self,
         proposals: Vec<Proposal>,
@@ -233,7 +235,7 @@ fn reply_to(group: Vec<Pending>, outcomes: Vec<Outcome>) {
 }
 
 impl Pending {
-    /// From now on it may be written; says whether that was so before.
+    /// Marks the proposal as possibly written, and returns the previous value.
     fn mark_sent(&self) -> bool {
         self.may_be_written.swap(true, Ordering::AcqRel)
     }

@@ -1,4 +1,4 @@
-//! The node's place in a cluster: found again on its disk, made, or asked for.
+//! Establishes the node's identity at start: loads it from disk, founds a cluster or joins one.
 
 use super::join_cluster::{self, JoiningNode};
 use crate::host::{self, Host};
@@ -12,10 +12,10 @@ use quorate_domain::{Clock, ClusterId, NodeId};
 use quorate_membership::{FIRST_LINEAGE, JoinToken, MOVED, Profile, StorageId};
 use std::sync::Arc;
 
-/// The first node of a cluster.
+/// The id of a cluster's first node.
 const FOUNDER: NodeId = NodeId::new(1);
 
-/// Where a node belongs, and what proves it.
+/// The node's identity, and the keys that prove it.
 pub(crate) struct Bootstrapped {
     pub(crate) storage: StorageId,
     pub(crate) starts: u64,
@@ -23,7 +23,7 @@ pub(crate) struct Bootstrapped {
     pub(crate) keyring: Arc<Keyring>,
 }
 
-/// Who enters.
+/// The inputs for establishing the node's identity.
 pub(crate) struct Bootstrap<'a> {
     pub(crate) host: &'a Host,
     pub(crate) settings: &'a Settings,
@@ -33,7 +33,7 @@ pub(crate) struct Bootstrap<'a> {
 }
 
 impl Bootstrap<'_> {
-    /// Finds or makes the node's place in a cluster, and counts this start.
+    /// Counts this start, and then resumes, founds or joins a cluster.
     pub(crate) async fn run(self, start: Start) -> Result<Bootstrapped, StartError> {
         let identity = self.count_start()?;
         let Identity { storage, place, starts } = identity;
@@ -52,7 +52,8 @@ impl Bootstrap<'_> {
         Ok(Bootstrapped { storage, starts, place, keyring: Arc::new(keyring) })
     }
 
-    /// Counts the start of a directory, also of one that is used for the first time.
+    /// Durably increments the directory's start count, before any peer can see it (M2). Creates the identity
+    /// of a new directory.
     fn count_start(&self) -> Result<Identity, StartError> {
         let known = Identity::load_from(&*self.host.disk, &self.settings.dir)?;
         let mut identity = match known {
@@ -70,7 +71,7 @@ impl Bootstrap<'_> {
         Ok(identity)
     }
 
-    /// Without an identity, a directory is that of a new node only if nothing is in it.
+    /// Checks that a directory without an identity holds neither a log nor an unfinished restore.
     fn require_new(&self) -> Result<(), StoreError> {
         let dir = &self.settings.dir;
         if self.host.disk.open(&dir.join(RESTORE_MARKER)).is_ok() {
@@ -91,8 +92,8 @@ impl Bootstrap<'_> {
         Ok(Keyring::load(&self.host.disk, dir, self.clock)?.ok_or_else(missing)?)
     }
 
-    /// Goes on with what the node holds, unless that has run out while it was away: then the token gets it another certificate for
-    /// the key that it has, by which the cluster knows that it is this node.
+    /// Resumes with the stored certificate. If that has expired, uses the token to get a new one for the same
+    /// key, by which the cluster recognises the node.
     async fn resume_with(
         &self,
         place: ClusterIdentity,
@@ -101,11 +102,13 @@ impl Bootstrap<'_> {
     ) -> Result<(ClusterIdentity, Keyring), StartError> {
         let keyring = self.keyring()?;
         let keys = keyring.keys();
-        // The token stays where it was at the first start, and may name a root that was replaced since.
+        // The token is often still the one from the first start, and may name a root that has been replaced.
+        // It is therefore not used while the certificate is valid.
         if keys.until > self.clock.wall() {
             return Ok((place, keyring));
         }
-        // The founder was a cluster by itself when the token was made that names one seed. If it still is, it signs for itself once it leads.
+        // A token with one seed was made while the founder was the only node. If it still is, it signs its
+        // own certificate once it leads.
         if place.founder && token.seeds.len() == 1 {
             tracing::warn!(
                 "this node's certificate has expired, so other members will reject it; restart it with a \
@@ -155,7 +158,7 @@ impl Bootstrap<'_> {
     }
 }
 
-/// What the node says of itself.
+/// Builds the profile that the node reports to the cluster.
 pub(crate) fn profile(settings: &Settings, address: String) -> Profile {
     Profile {
         name: settings.name.clone(),

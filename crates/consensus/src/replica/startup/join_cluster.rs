@@ -1,4 +1,4 @@
-//! How a fresh node asks its way into a cluster.
+//! The client side of joining: a new node exchanges a join token for an id and a certificate.
 
 use crate::host::Network;
 use crate::replica::error::StartError;
@@ -12,20 +12,20 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long all seeds together are tried: a cluster that starts at the same time must first elect a leader.
+/// The time limit for all seeds together. A cluster that starts at the same time must first elect a leader.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// What a fresh node says of itself.
+/// The details that a new node sends with its token.
 pub(crate) struct JoiningNode {
     pub(crate) storage: StorageId,
     pub(crate) profile: Profile,
     pub(crate) key: PublicKey,
 }
 
-/// Asks the seeds of the token, and whoever they name, until one lets this node in. A seed that will not talk is left out from then on: the
-/// address may be somebody else's by now.
+/// Tries the token's seeds, and the leaders that they name, until one admits this node. A seed whose
+/// handshake is rejected is dropped, because its address may now belong to another cluster.
 pub(crate) async fn join(
     network: Arc<dyn Network>,
     token: &JoinToken,
@@ -81,11 +81,13 @@ pub(crate) async fn join(
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }
-    // Whoever comes back later may let it in: what the others said is told, and ends nothing for good.
+    // A seed that is down may admit the node later. The other seeds' rejections are therefore reported, but
+    // not as final.
     Err(StartError::NotJoined { within: TIMEOUT, seed: last_seed, cause: cause + &rejected_by })
 }
 
-/// By how much two clocks differ at the least. The other was read at some moment of the time that it took to ask.
+/// Returns the smallest possible difference between two clocks. The other clock was read at some moment
+/// during the round trip, which lasted `took`.
 fn min_skew(own: LogTime, other: LogTime, took: Span) -> Span {
     let ahead = own.since(other).millis().saturating_sub(took.millis());
     Span::from_millis(ahead.max(other.since(own).millis()))

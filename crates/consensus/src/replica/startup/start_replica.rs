@@ -1,4 +1,4 @@
-//! How a replica comes to life: identity, files, Raft, in this order.
+//! Starts a replica: binds the peer address, opens the log, establishes the identity and starts Raft.
 
 use super::bootstrap::{self, Bootstrap, Bootstrapped};
 use crate::host::{self, Host, Socket};
@@ -34,15 +34,15 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 
-/// As long as the largest state may take over a slow link.
+/// Long enough to send the largest state over a slow link.
 const SNAPSHOT_TIMEOUT_MS: u64 = 60_000;
 
 impl Replica {
-    /// Binds the peer address, opens the data directory and starts Raft. Nothing is answered before
+    /// Binds the peer address, opens the data directory and starts Raft. Peers get no response until
     /// [`Runner::run`] runs.
     ///
     /// # Errors
-    /// When the address is taken, the directory cannot be used, or no cluster lets the node in.
+    /// Fails if the address is taken, the directory cannot be used or no cluster admits the node.
     pub async fn start(
         settings: Settings,
         clock: Arc<dyn Clock>,
@@ -52,10 +52,10 @@ impl Replica {
         Self::start_on(Host::machine(), settings, (clock, metrics), start).await
     }
 
-    /// The same on another host.
+    /// Starts a replica like [`Replica::start`], but on the given host.
     ///
     /// # Errors
-    /// As [`Replica::start`].
+    /// The same as [`Replica::start`].
     pub async fn start_on(
         host: Host,
         settings: Settings,
@@ -63,7 +63,7 @@ impl Replica {
         start: Start,
     ) -> Result<(Self, Runner), StartError> {
         let (socket, address) = listen(&host, &settings).await?;
-        // The lock on the log guards the identity too: no second process gets past it.
+        // The log's lock also protects the identity file, because a second process fails here.
         host.disk.create_dir(&settings.dir).map_err(|error| StoreError::from_io(&settings.dir, &error))?;
         let log = LogStore::open(&*host.disk, &settings.dir.join("raft"), metrics.log.clone())?;
         let profile = bootstrap::profile(&settings, address);
@@ -93,7 +93,7 @@ fn new_boot_id() -> Result<BootId, StartError> {
     host::random().map(BootId::new).map_err(|error| StartError::Random(error.to_string()))
 }
 
-/// Everything but Raft.
+/// A node whose socket, log and identity are ready, but whose Raft has not started.
 struct OpenedNode {
     host: Host,
     settings: Settings,
@@ -106,14 +106,14 @@ struct OpenedNode {
 }
 
 impl OpenedNode {
-    /// Opens the snapshots, which must reach as far as the log begins.
+    /// Opens the snapshots, and checks that they cover the purged part of the log.
     fn snapshots(&self) -> Result<Arc<Snapshots>, StartError> {
         let snapshots = Snapshots::open(self.host.disk.clone(), &self.settings.dir.join("snapshots"))?;
         snapshots.check_covers(self.log.purged())?;
         Ok(Arc::new(snapshots))
     }
 
-    /// Who this node is until its process ends.
+    /// Returns the identity of this process.
     fn identity(&self, boot: BootId) -> LocalIdentity {
         let ClusterIdentity { cluster, lineage, node, founder: _ } = self.bootstrapped.place;
         let (storage, starts) = (self.bootstrapped.storage, self.bootstrapped.starts);
@@ -125,7 +125,7 @@ impl OpenedNode {
         PeerRegistry::new(self.identity(boot), address, state.clone(), self.log.clone())
     }
 
-    /// An empty state, and how far it is.
+    /// Creates an empty state machine and a receiver of its applied index.
     fn state_store(&self, snapshots: &Arc<Snapshots>) -> (StateStore, watch::Receiver<u64>) {
         let (metrics, levels) = (self.metrics.snapshot.clone(), self.settings.levels);
         let (sender, applied) = watch::channel(0);
@@ -240,7 +240,7 @@ impl OpenedNode {
     }
 }
 
-/// openraft says that it could not read, but not what.
+/// Finds the cause of a failed start. openraft reports only that a read failed.
 fn start_error(
     apply_error: Option<&StoreError>,
     snapshots: &Snapshots,
@@ -251,7 +251,7 @@ fn start_error(
     cause.map_or_else(|| StartError::Raft(fatal.to_string()), StartError::Store)
 }
 
-/// Makes a founder the only member, unless it was done before.
+/// Makes a founder the only member, unless Raft is already initialised.
 async fn initialize_founder(
     raft: &Raft<Types, StateStore>,
     place: ClusterIdentity,
@@ -273,12 +273,12 @@ fn raft_config(settings: &Settings, cluster: ClusterId) -> Result<Config, StartE
         heartbeat_interval: millis(timings.heartbeat),
         election_timeout_min: millis(timings.election_min),
         election_timeout_max: millis(timings.election_max),
-        // Two nodes that see each other but not their leader would wait for it without end otherwise.
+        // Without this, two nodes that reach each other but not their leader would wait for it forever.
         quorum_loss_probe_interval: Some(4 * millis(timings.election_max)),
         enable_pre_vote: Some(true),
         enable_elect: !settings.from_elsewhere,
-        // A leader may have agreed with a quorum of the others on what its own disk did not hold yet when it died. If it went
-        // on in its old term, it would put other entries in their place.
+        // A leader may have committed entries on a quorum of followers, and crashed before its own disk held
+        // them. If it resumed its old term, it would write different entries at those indexes.
         enable_leader_restore: Some(false),
         install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
         snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(settings.snapshots.every),

@@ -1,4 +1,5 @@
-//! Wrong versions of how nodes agree: told before it is on the disk, confirmed without asking, applied twice or not at all.
+//! Faults in replication: acknowledging before an fsync, skipping a quorum check, and applying a command
+//! twice or not at all.
 
 use crate::mutants::mutation::{Edit, Mutation};
 
@@ -7,7 +8,7 @@ const LOG: &str = "crates/consensus/src/store/raft_log.rs";
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "entries-told-unsynced",
-        why: "openraft is told that entries are on the disk before they are synced",
+        why: "the log reports entries to openraft as durable before they are synced",
         edits: &[Edit {
             file: LOG,
             right: "let done = Done::Flushed { callback, entries, last, durable };",
@@ -19,7 +20,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "vote-answered-unsynced",
-        why: "a node that forgets its vote helps two nodes to lead, the latter of which the former does not know of",
+        why: "a node that crashes forgets its vote and votes again, so two leaders can be elected",
         edits: &[Edit {
             file: LOG,
             right: "self.0.writer.write(vec![self.put_meta(VOTE, Kind::Vote, &VoteV1::from(vote))]).await?;",
@@ -31,7 +32,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "no-operation-id",
-        why: "a proposal that is sent again is applied twice",
+        why: "a retried proposal is applied twice",
         edits: &[Edit {
             file: "crates/consensus/src/replica/propose/proposer.rs",
             right: "Proposal { origin, command }",
@@ -41,7 +42,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "snapshot-name-unsynced",
-        why: "the log is cut before the name of the snapshot that replaces it is on the disk",
+        why: "the log is purged before the snapshot's file name is durable",
         edits: &[Edit {
             file: "crates/consensus/src/store/snapshot_files.rs",
             right: "self.disk.sync_dir(&self.dir).map_err(|error| StoreError::from_io(&self.dir, &error))?;",
@@ -51,7 +52,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "snapshot-not-in-memory",
-        why: "a snapshot is installed on the disk, and the state is the one before it",
+        why: "an installed snapshot is stored on disk but does not replace the state in memory",
         edits: &[Edit {
             file: "crates/consensus/src/store/state_store.rs",
             right: "store.state.restore(&meta, frozen);",
@@ -61,7 +62,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "read-not-confirmed",
-        why: "whoever led before confirms reads of what it knows, when another has taken its place",
+        why: "a deposed leader confirms reads from its own stale state",
         edits: &[
             Edit {
                 file: "crates/consensus/src/replica/handle.rs",
@@ -88,7 +89,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "lease-not-confirmed",
-        why: "whoever led before renews leases, and knows of no revocation since",
+        why: "a deposed leader renews leases although it has missed later revocations",
         edits: &[Edit {
             file: "crates/consensus/src/replica/lease/read_index.rs",
             right: "let round = local.raft.get_read_linearizer(ReadPolicy::ReadIndex);
@@ -101,7 +102,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "lease-from-later",
-        why: "a lease counts from three seconds after the question, and outlasts the bound",
+        why: "a lease starts three seconds after its request and outlasts the revocation bound",
         edits: &[Edit {
             file: "crates/lease/src/renewals.rs",
             right: "end: bound.lease_end(asked.0) };",
@@ -111,7 +112,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "watermark-unsynced",
-        why: "what is spent below a watermark that is not on the disk is given out again after a crash",
+        why: "a node spends below a watermark that is not durable, so a crash lets the amount be granted again",
         edits: &[Edit {
             file: "crates/gateway-funds/src/journal_writer.rs",
             right: "shared.journal.write(marks.begun, marks.written()).await.map_err(JournalFailure)?;

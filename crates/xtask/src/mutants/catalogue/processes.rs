@@ -1,10 +1,10 @@
-//! Wrong versions that only real processes are tried with (`cargo xtask planted`).
+//! Faults that are tested only against real processes (`cargo xtask planted`).
 
 use crate::mutants::mutation::{Edit, Mutation};
 
 pub(super) const MUTATIONS: &[Mutation] = &[Mutation {
     name: "revocation-not-awaited",
-    why: "a node that has not heard of a revocation admits the key when whoever revoked it has been told that it is done",
+    why: "a revocation returns while a node that has not applied it can still admit the key",
     edits: &[Edit {
         file: "crates/consensus/src/replica/lease/revocation_barrier.rs",
         right: "let others = possible_lease_holders(local, leases);",
