@@ -374,7 +374,7 @@ mod tests {
         assert_eq!(journal.load().unwrap(), [mark(2, 1, 30)]);
         assert_eq!(journal.generation(), 3);
         journal.forget_before(SessionId::new(2), 500).await.unwrap();
-        assert_eq!(journal.generation(), 501, "it goes on where the ledger is");
+        assert_eq!(journal.generation(), 501, "it continues from the ledger's generation");
         journal.close();
         assert!(journal.write(begun, vec![mark(2, 1, 40)]).await.is_err());
     }

@@ -101,9 +101,7 @@ impl Disk for MachineDisk {
     fn room(&self, dir: &Path) -> io::Result<DiskSpace> {
         let found = rustix::fs::statvfs(dir)?;
         let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-        Ok(DiskSpace {
-            used: bytes(found.f_blocks.saturating_sub(found.f_bfree)),
-            left: bytes(found.f_bavail),
-        })
+        let used = bytes(found.f_blocks.saturating_sub(found.f_bfree));
+        Ok(DiskSpace { used, left: bytes(found.f_bavail) })
     }
 }

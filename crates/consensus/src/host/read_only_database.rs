@@ -15,7 +15,7 @@ const LOCK: &str = "LOCK";
 /// Opens the database in `dir` read-only. Other processes find it locked until it is dropped.
 pub(crate) fn open_read_only(dir: &Path, tables: &[Table]) -> Result<Box<dyn Tables>, StoreError> {
     let lock = lock(dir)?;
-    Ok(Box::new(Rocks::open_read_only(dir, tables, lock)?))
+    Ok(Box::new(Rocks::read_only(dir, tables, lock)?))
 }
 
 /// Takes the lock that `RocksDB` would take. Returns `None` on a read-only file system, which cannot be

@@ -38,11 +38,7 @@ impl Rocks {
 
     /// Opens a database read-only. RocksDB does not check whether another process has it open, so the caller
     /// passes the lock.
-    pub(super) fn open_read_only(
-        dir: &Path,
-        tables: &[Table],
-        lock: Option<File>,
-    ) -> Result<Self, StoreError> {
+    pub(super) fn read_only(dir: &Path, tables: &[Table], lock: Option<File>) -> Result<Self, StoreError> {
         let mut existing_only = options();
         existing_only.create_if_missing(false);
         let names = tables.iter().map(|table| (table.0, options()));

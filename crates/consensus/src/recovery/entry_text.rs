@@ -5,9 +5,9 @@ use crate::raft;
 use openraft::EntryPayload;
 use quorate_catalog::{Actor, Command as CatalogCommand};
 use quorate_domain::LogTime;
-use quorate_idempotency::Command as IdempotencyCommand;
+use quorate_idempotency::Command as RecordCommand;
 use quorate_ledger::{Command as LedgerCommand, PutBudget};
-use quorate_membership::{Change, Command as MembershipCommand, HandOver};
+use quorate_membership::{Change, Command as MemberCommand, HandOver};
 
 /// Describes an entry, with one sentence per command or change.
 pub(super) fn of(entry: &raft::Entry) -> Vec<String> {
@@ -97,27 +97,25 @@ fn budget(put: &PutBudget) -> String {
     format!("put budget of {}: {} {}", put.spec.subject, put.spec.limit.get(), put.spec.unit)
 }
 
-fn members(command: &MembershipCommand) -> String {
+fn members(command: &MemberCommand) -> String {
     match command {
-        MembershipCommand::Found(_) => "found the cluster".to_owned(),
-        MembershipCommand::Admit(admission) => {
+        MemberCommand::Found(_) => "found the cluster".to_owned(),
+        MemberCommand::Admit(admission) => {
             format!("admit the node at {}", admission.profile.peer_address)
         }
-        MembershipCommand::Introduce(introduction) => {
-            format!("node {} reports that it started", introduction.node)
-        }
-        MembershipCommand::Change(order) => change(&order.change),
-        MembershipCommand::Report { node, .. } => format!("node {node} reports its drain progress"),
-        MembershipCommand::CreateToken(_) => "create a join token".to_owned(),
-        MembershipCommand::WithdrawToken { .. } => "withdraw a join token".to_owned(),
-        MembershipCommand::Certify { node, .. } => format!("record the certificate of node {node}"),
-        MembershipCommand::Trust { node, .. } => format!("node {node} trusts the newest root"),
-        MembershipCommand::Rotate { .. } => "begin to rotate the certificate authority".to_owned(),
-        MembershipCommand::Raise { from, to, .. } => format!("raise the format level from {from} to {to}"),
-        MembershipCommand::Recover(recovery) => {
+        MemberCommand::Introduce(start) => format!("node {} reports that it started", start.node),
+        MemberCommand::Change(order) => change(&order.change),
+        MemberCommand::Report { node, .. } => format!("node {node} reports its drain progress"),
+        MemberCommand::CreateToken(_) => "create a join token".to_owned(),
+        MemberCommand::WithdrawToken { .. } => "withdraw a join token".to_owned(),
+        MemberCommand::Certify { node, .. } => format!("record the certificate of node {node}"),
+        MemberCommand::Trust { node, .. } => format!("node {node} trusts the newest root"),
+        MemberCommand::Rotate { .. } => "begin to rotate the certificate authority".to_owned(),
+        MemberCommand::Raise { from, to, .. } => format!("raise the format level from {from} to {to}"),
+        MemberCommand::Recover(recovery) => {
             format!("recover from node {} with plan {}", recovery.keeper, recovery.plan)
         }
-        MembershipCommand::Refound(_) => "found a new cluster from this state".to_owned(),
+        MemberCommand::Refound(_) => "found a new cluster from this state".to_owned(),
     }
 }
 
@@ -139,12 +137,12 @@ fn change(change: &Change) -> String {
     }
 }
 
-fn records(command: &IdempotencyCommand) -> String {
+fn records(command: &RecordCommand) -> String {
     match command {
-        IdempotencyCommand::Begin(begin) => {
+        RecordCommand::Begin(begin) => {
             format!("key {} begins a request with an Idempotency-Key", begin.name.key)
         }
-        IdempotencyCommand::End(end) => {
+        RecordCommand::End(end) => {
             format!("key {} has ended a request with an Idempotency-Key", end.name.key)
         }
     }

@@ -31,17 +31,12 @@ pub fn renew_certificate(dir: &Path, clock: &Arc<dyn Clock>) -> Result<String, R
     if root.until <= now {
         return Err(RecoveryError::AuthorityEnded { at: plan_text::time(root.until) });
     }
-    let (keys, lifetime) =
-        (keyring.keys(), Lifetime { since: now, until: now.plus(CERTIFICATE_LIFETIME).min(root.until) });
+    let (keys, until) = (keyring.keys(), now.plus(CERTIFICATE_LIFETIME).min(root.until));
+    let lifetime = Lifetime { since: now, until };
     let signed = trust::public(&keys.key)
         .and_then(|key| trust::sign(root, (copy.place.cluster, copy.place.node), key, lifetime));
     let certificate = signed.map_err(|error| RecoveryError::Certificate(error.to_string()))?;
-    keyring.replace(KeyMaterial {
-        certificate,
-        issuer: root.certificate.clone(),
-        since: lifetime.since,
-        until: lifetime.until,
-        ..keys
-    })?;
-    Ok(plan_text::time(lifetime.until))
+    let issuer = root.certificate.clone();
+    keyring.replace(KeyMaterial { certificate, issuer, since: now, until, ..keys })?;
+    Ok(plan_text::time(until))
 }

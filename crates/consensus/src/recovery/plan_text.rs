@@ -49,16 +49,12 @@ impl Plan {
 
     fn copies(&self) -> Vec<String> {
         let keeper = &self.keeper;
-        let chosen = format!(
-            "Best copy: {}, which ends with entry {} ({})",
-            describe_copy(keeper),
-            keeper.last,
-            self.why
-        );
+        let chosen =
+            format!("Best copy: {}, which ends with entry {} ({})", label(keeper), keeper.last, self.why);
         let others = self.others.iter().map(|copy| {
             format!(
                 "  {} ends with entry {}: join that node again with an empty data directory",
-                describe_copy(copy),
+                label(copy),
                 copy.last
             )
         });
@@ -135,7 +131,7 @@ impl Plan {
     }
 }
 
-fn describe_copy(copy: &CopyRead) -> String {
+fn label(copy: &CopyRead) -> String {
     format!("{} (node {}, {})", copy.directory, copy.node, copy.name)
 }
 

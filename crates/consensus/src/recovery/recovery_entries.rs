@@ -11,7 +11,7 @@ use crate::store::StoredLog;
 use openraft::EntryPayload;
 use quorate_domain::{ClusterId, NodeId};
 use quorate_ledger::{Command as LedgerCommand, SessionState};
-use quorate_membership::{Command as MembershipCommand, Founding, PlanId, Recovery};
+use quorate_membership::{Command as MemberCommand, Founding, PlanId, Recovery};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of revisions, budget ids and session ids to skip. It exceeds the number that the lost entries
@@ -32,41 +32,36 @@ pub(super) struct Survivor {
 
 /// Returns the entries that continue the cluster without the lost nodes. The survivor's journal settles its
 /// own sessions, as after a crash.
-pub(super) fn recovery(
-    state: &State,
-    survivor: &Survivor,
-    plan: PlanId,
-    unlogged: &UnloggedSpend,
-) -> StoredLog {
-    let recover = MembershipCommand::Recover(Recovery { keeper: survivor.node, plan });
-    let overspend = unlogged.commands(state, survivor.node).into_iter().map(Command::Ledger);
+pub(super) fn recovery(state: &State, keeper: &Survivor, plan: PlanId, spend: &UnloggedSpend) -> StoredLog {
+    let recover = MemberCommand::Recover(Recovery { keeper: keeper.node, plan });
+    let overspend = spend.commands(state, keeper.node).into_iter().map(Command::Ledger);
     let first = std::iter::once(Command::Membership(recover)).chain(overspend);
-    entries(state, survivor, first, None)
+    entries(state, keeper, first, None)
 }
 
 /// Returns the entries that turn a copy of the state into a new cluster with one new node.
-pub(super) fn refounding(state: &State, survivor: &Survivor, founding: Founding) -> StoredLog {
+pub(super) fn refounding(state: &State, keeper: &Survivor, founding: Founding) -> StoredLog {
     let cluster = founding.cluster;
-    let refound = Command::Membership(MembershipCommand::Refound(founding));
-    entries(state, survivor, std::iter::once(refound), Some(cluster))
+    let refound = Command::Membership(MemberCommand::Refound(founding));
+    entries(state, keeper, std::iter::once(refound), Some(cluster))
 }
 
 /// Returns the id that the new cluster's node will get. The node table assigns it, so that no id is reused
 /// (M1).
 pub(super) fn fresh_id(state: &State, founding: Founding) -> NodeId {
     let mut trial = state.membership.read().clone();
-    trial.apply(state.time(), MembershipCommand::Refound(founding));
+    trial.apply(state.time(), MemberCommand::Refound(founding));
     trial.iter().map(|(id, _)| id).next().expect("a founded cluster has a node")
 }
 
 fn entries(
     state: &State,
-    survivor: &Survivor,
+    keeper: &Survivor,
     first: impl Iterator<Item = Command>,
     cluster: Option<ClusterId>,
 ) -> StoredLog {
     let left_out = IDS_SKIPPED;
-    let dead = dead_sessions(state, survivor.node).map(Command::Ledger);
+    let dead = dead_sessions(state, keeper.node).map(Command::Ledger);
     let skip_ids = [
         Command::Catalog(quorate_catalog::Command::GoOn { cluster, left_out }),
         Command::Ledger(LedgerCommand::GoOn { left_out }),
@@ -75,13 +70,11 @@ fn entries(
     let proposals = commands.map(|command| Proposal { origin: None, command }).collect();
     let batch = Batch { at: state.time(), proposals };
 
-    let leader = raft::LeaderId {
-        term: survivor.term.max(survivor.last.leader_id.term) + 1,
-        node_id: survivor.node.get(),
-    };
-    let at = |offset| raft::LogId::new(leader, survivor.last.index + offset);
-    let peers = BTreeMap::from([(survivor.node.get(), Peer { address: survivor.address.clone() })]);
-    let voters = vec![BTreeSet::from([survivor.node.get()])];
+    let leader =
+        raft::LeaderId { term: keeper.term.max(keeper.last.leader_id.term) + 1, node_id: keeper.node.get() };
+    let at = |offset| raft::LogId::new(leader, keeper.last.index + offset);
+    let peers = BTreeMap::from([(keeper.node.get(), Peer { address: keeper.address.clone() })]);
+    let voters = vec![BTreeSet::from([keeper.node.get()])];
     let membership = raft::Membership::new(voters, peers).expect("its only voter has an address");
     let entries = vec![
         raft::Entry { log_id: at(1), payload: EntryPayload::Membership(membership) },

@@ -163,12 +163,8 @@ impl InitialState {
         let (meta, frozen) = backup.state.freeze();
         Snapshots::open(disk.clone(), &dir.join(SNAPSHOTS))?.write(&meta, &frozen)?;
         Keyring::create(self.keys.clone(), (&disk, dir, clock))?;
-        let place = Some(ClusterIdentity {
-            cluster: self.founding.cluster,
-            node: self.node,
-            founder: true,
-            lineage: FIRST_LINEAGE,
-        });
+        let (cluster, node) = (self.founding.cluster, self.node);
+        let place = Some(ClusterIdentity { cluster, node, founder: true, lineage: FIRST_LINEAGE });
         Ok(Identity { storage: self.founding.storage, place, starts: 0 }.store(&*disk, dir)?)
     }
 }

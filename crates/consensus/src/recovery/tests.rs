@@ -24,7 +24,7 @@ use quorate_ledger::{
     PutBudget, Reserve, SessionState, SpendingReport, Sync, Urgency,
 };
 use quorate_membership::{
-    Admission, Command as MembershipCommand, Founding, NewToken, Profile, Root, StorageId, TokenId,
+    Admission, Command as MemberCommand, Founding, NewToken, Profile, Root, StorageId, TokenId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -64,30 +64,20 @@ fn voters(id: raft::LogId) -> raft::Entry {
 }
 
 fn members() -> Vec<Command> {
-    let root = Root {
-        certificate: vec![1],
-        key: Secret::new(vec![1; 32]),
-        since: LogTime::default(),
-        until: LogTime::from_millis(9),
-    };
+    let (since, until) = (LogTime::default(), LogTime::from_millis(9));
+    let root = Root { certificate: vec![1], key: Secret::new(vec![1; 32]), since, until };
     let (storage, boot) = (StorageId::new(1), BootId::new(1));
     let token = TokenId::new(7);
-    let new = NewToken {
-        token,
-        digest: [0; 32],
-        until: LogTime::from_millis(1_000_000),
-        uses: 9,
-        actor: String::new(),
-        root: root.id(),
-    };
+    let until = LogTime::from_millis(1_000_000);
+    let new = NewToken { token, digest: [0; 32], until, uses: 9, actor: String::new(), root: root.id() };
     let founding = Founding { cluster: CLUSTER, storage, profile: profile(1), root, starts: 1, boot };
     let admit =
         |node| Admission { token, storage: StorageId::new(node), profile: profile(node), key: [0; 32] };
     [
-        MembershipCommand::Found(founding),
-        MembershipCommand::CreateToken(new),
-        MembershipCommand::Admit(admit(2)),
-        MembershipCommand::Admit(admit(3)),
+        MemberCommand::Found(founding),
+        MemberCommand::CreateToken(new),
+        MemberCommand::Admit(admit(2)),
+        MemberCommand::Admit(admit(3)),
     ]
     .map(Command::Membership)
     .into()
@@ -113,32 +103,20 @@ fn budget() -> Command {
 
 fn session_of(node: u64) -> Command {
     let (boot, previous, evidence) = (BootId::new(node), SessionId::default(), Evidence::Old(vec![]));
-    Command::Ledger(LedgerCommand::OpenSession(OpenSession {
-        node: NodeId::new(node),
-        boot,
-        previous,
-        evidence,
-    }))
+    let open = OpenSession { node: NodeId::new(node), boot, previous, evidence };
+    Command::Ledger(LedgerCommand::OpenSession(open))
 }
 
 /// Returns a sync in which the session requests `need`, which the ledger grants.
 fn ask(session: u64, sequence: u64, need: u64) -> Command {
-    let place = quorate_ledger::Place {
-        id: PlaceId::new(sequence),
-        need: Amount::new(need),
-        most: Amount::new(need),
-        is_last_call: false,
-    };
+    let amount = Amount::new(need);
+    let place =
+        quorate_ledger::Place { id: PlaceId::new(sequence), need: amount, most: amount, is_last_call: false };
     let (want, urgency) = (Amount::new(need), Urgency::CanWait);
     let asks = vec![Ask { budget: BUDGET, window: None, places: vec![place], want, urgency }];
-    Command::Ledger(LedgerCommand::Sync(Sync {
-        session: SessionId::new(session),
-        sequence,
-        generation: 0,
-        reports: vec![],
-        asks,
-        overspent: vec![],
-    }))
+    let session = SessionId::new(session);
+    let sync = Sync { session, sequence, generation: 0, reports: vec![], asks, overspent: vec![] };
+    Command::Ledger(LedgerCommand::Sync(sync))
 }
 
 /// Returns the log of a three-node cluster with a budget of 100, of which each node holds a grant.
@@ -177,12 +155,8 @@ impl DataDirs {
         let log = StoredLog { vote, committed, purged: None, entries };
         let database = Database::open(&*disk, &dir.join("raft"), StoredLog::PURPOSE, &[LOG, META]).unwrap();
         database.write_synced(log.writes()).unwrap();
-        let place = Some(ClusterIdentity {
-            cluster: CLUSTER,
-            node: NodeId::new(node),
-            founder: node == 1,
-            lineage: 1,
-        });
+        let (id, founder) = (NodeId::new(node), node == 1);
+        let place = Some(ClusterIdentity { cluster: CLUSTER, node: id, founder, lineage: 1 });
         Identity { storage: StorageId::new(node), place, starts: 1 }.store(&*disk, dir).unwrap();
     }
 }
@@ -227,16 +201,12 @@ fn a_plan_lists_proven_and_uncertain_entries_and_changes_nothing() {
     let longer = [log(), vec![batch(at(1, 5), vec![ask(2, 2, 5)]), batch(at(1, 6), vec![budget()])]].concat();
     let (one, two) = (nodes.node(1, longer, 3), nodes.node(2, log(), 4));
     let before = (files(&one), files(&two));
-    assert!(matches!(
-        plan(&[two.clone(), one.clone()]),
-        Err(RecoveryError::Majority { given: 2, voters: 3 })
-    ));
+    let both = plan(&[two.clone(), one.clone()]);
+    assert!(matches!(both, Err(RecoveryError::Majority { given: 2, voters: 3 })));
     let plan = plan(std::slice::from_ref(&one)).unwrap();
     assert_eq!((files(&one), files(&two)), before);
-    assert_eq!(
-        (plan.proven, plan.keeper.last),
-        (LogPosition { term: 1, index: 3 }, LogPosition { term: 1, index: 6 })
-    );
+    assert_eq!(plan.proven, LogPosition { term: 1, index: 3 });
+    assert_eq!(plan.keeper.last, LogPosition { term: 1, index: 6 });
     let uncertain: Vec<_> = plan.uncertain.iter().map(|entry| (entry.at.index, entry.asks.len())).collect();
     assert_eq!(uncertain, [(4, 3), (5, 1), (6, 1)]);
     let left: Vec<_> =
@@ -249,7 +219,7 @@ fn a_plan_lists_proven_and_uncertain_entries_and_changes_nothing() {
     assert_eq!(charged, report.outstanding.get() - own.outstanding.get());
     let copied = super::plan(std::slice::from_ref(&one), |_| true).unwrap();
     let charged: u64 = copied.charged.iter().map(|charged| charged.amount).sum();
-    assert_eq!(charged, report.outstanding.get(), "of a copy its node's own, too");
+    assert_eq!(charged, report.outstanding.get(), "a copied node's own grants count too");
     let text = plan.to_text();
     for sentence in [
         "PROVEN: everything up to entry 1/3",
@@ -295,8 +265,8 @@ fn a_plan_is_applied_once_and_lost_nodes_grants_are_in_doubt() {
     };
     assert_eq!(apply(&made, &dir).unwrap(), Applied::Now);
     let now = DataDir::open_read_only(&dir).unwrap();
-    assert_eq!(now.committed, Some(now.last), "all of it is agreed on");
-    assert!(now.last > at(3, 6), "it goes on beyond every term that it voted in");
+    assert_eq!(now.committed, Some(now.last), "every entry is committed");
+    assert!(now.last > at(3, 6), "the new term exceeds every term that it voted in");
     let is_state = sessions(&now.state);
     assert_eq!(is_state, [(1, SessionState::Live), (2, SessionState::InDoubt), (3, SessionState::InDoubt)]);
     let report = now.state.ledger.read().report(BUDGET).unwrap();
@@ -329,11 +299,8 @@ fn spending_from_grants_missing_in_the_log_is_counted() {
     assert_eq!(beyond(&[mark(1, held(1))]).spent, BTreeMap::new(), "all of it is in the copy");
     let more = beyond(&[mark(1, held(1) + 5)]);
     assert_eq!(more.spent, BTreeMap::from([(BUDGET, Amount::new(5))]));
-    assert_eq!(
-        beyond(&[mark(4, 7)]).spent,
-        BTreeMap::from([(BUDGET, Amount::new(7))]),
-        "a session that it lacks"
-    );
+    let unknown_session = beyond(&[mark(4, 7)]);
+    assert_eq!(unknown_session.spent, BTreeMap::from([(BUDGET, Amount::new(7))]));
 
     let before = state.ledger.read().report(BUDGET).unwrap();
     let commands = more.commands(&state, own);
@@ -358,11 +325,7 @@ fn overrun_of_grants_missing_in_the_log_is_counted() {
         apply_all(&state, UnloggedSpend::of(&state, own, &journal(marks)).commands(&state, own));
         state.ledger.read().report(BUDGET).unwrap().overspend.get()
     };
-    assert_eq!(
-        overspend(&[mark(1, 5_000)]),
-        0,
-        "the copy holds it: its overrun is told when the node starts"
-    );
+    assert_eq!(overspend(&[mark(1, 5_000)]), 0, "the next start reports this overrun");
     assert_eq!(overspend(&[mark(1, 5_000), mark(4, 7_000)]), 7_001);
 
     // The same holds if the node's latest session in the log has ended, and the node has opened another
@@ -409,7 +372,7 @@ fn a_plan_is_refused_when_anything_has_changed_since() {
     refused("it was started");
     identity.store(&*disk, &dir).unwrap();
     nodes.write(&dir, 1, [log(), vec![batch(at(1, 5), vec![])]].concat(), 2);
-    refused("an entry came");
+    refused("an entry was appended");
     let other = Plan { format: 2, ..made.clone() };
     assert!(matches!(apply(&other, &dir), Err(RecoveryError::Plan(_))));
 }
@@ -424,7 +387,7 @@ fn duplicate_empty_and_damaged_directories_are_rejected() {
     let empty = nodes.root.path().join("empty");
     std::fs::create_dir(&empty).unwrap();
     assert!(matches!(plan(std::slice::from_ref(&empty)), Err(RecoveryError::NoNode { .. })));
-    assert_eq!(files(&empty).len(), 0, "what is no node's is not made one");
+    assert_eq!(files(&empty).len(), 0, "planning creates no files");
     std::fs::remove_dir_all(one.join("raft")).unwrap();
     assert!(matches!(plan(&[one]), Err(RecoveryError::Store(StoreError::Corrupt { .. }))));
 }

@@ -57,12 +57,8 @@ impl UnloggedSpend {
         } else {
             // The journal resolves no doubt here. The node does that itself when it starts.
             let evidence = Evidence::Old(self.known.clone());
-            let opening = Command::OpenSession(OpenSession {
-                node,
-                boot: BootId::default(),
-                previous: latest,
-                evidence,
-            });
+            let open = OpenSession { node, boot: BootId::default(), previous: latest, evidence };
+            let opening = Command::OpenSession(open);
             let opened = ledger.clone().apply(state.time(), opening.clone());
             let Outcome::SessionOpened { session } = opened else { return vec![] };
             (Some(opening), session)

@@ -155,12 +155,8 @@ impl Quarantine {
             }
             if !*start_recorded.borrow() {
                 self.suspend();
-                let recorded = tokio::time::timeout(
-                    RECORD_START_TIMEOUT,
-                    start_recorded.wait_for(|start_recorded| *start_recorded),
-                )
-                .await;
-                if !matches!(recorded, Ok(Ok(_))) {
+                let recorded = start_recorded.wait_for(|recorded| *recorded);
+                if !matches!(tokio::time::timeout(RECORD_START_TIMEOUT, recorded).await, Ok(Ok(_))) {
                     return refusal;
                 }
                 self.take_part();

@@ -8,7 +8,7 @@ use crate::raft::{LeaderId, LogId};
 use crate::transport::{
     Credentials, Dialer, Refusal, Rejections, Request, RequestHandler as _, Response, request_once,
 };
-use crate::trust::tests::{DAY, ManualClock, NOW};
+use crate::trust::tests::{DAY, ManualClock, NOW, profile_at};
 use crate::trust::{CERTIFICATE_LIFETIME, JoinCredentials, LocalIdentity};
 use crate::{Command, Metrics, Outcome};
 use prometheus_client::registry::Registry;
@@ -85,7 +85,7 @@ async fn the_leader_rejects_a_copy_whose_original_responds() {
         matches!(service.record_copied_start(start).await, Response::Proposed(outcomes) if outcomes == [cloned])
     };
     assert!(is_refused(starts + MOVED, BootId::new(!boot.get())).await);
-    assert!(!is_refused(starts, boot).await, "who asks twice is no copy of itself");
+    assert!(!is_refused(starts, boot).await, "a repeated request is not a copy");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -121,15 +121,16 @@ fn join_credentials(replica: &Replica) -> JoinCredentials {
     JoinCredentials::new(&[root], &replica.0.local.clock).unwrap()
 }
 
+fn joining_dialer(replica: &Replica) -> Dialer {
+    let credentials = Credentials::Joining(join_credentials(replica), replica.cluster());
+    Dialer { credentials, rejections: Rejections::default(), network: Host::machine().network }
+}
+
 /// Admits a node that never runs.
 async fn admit(replica: &Replica) {
     let token = replica.create_token(Span::from_millis(60_000), 1, "ann".to_owned()).await.unwrap();
-    let credentials = Credentials::Joining(join_credentials(replica), replica.cluster());
-    let dialer = Dialer { credentials, rejections: Rejections::default(), network: Host::machine().network };
-    let profile = quorate_membership::Profile {
-        peer_address: "a:1".to_owned(),
-        ..replica.0.registration.profile.clone()
-    };
+    let dialer = joining_dialer(replica);
+    let profile = profile_at("a:1");
     let (storage, key) = (StorageId::new(7), [9; 32]);
     let join = Request::Join { token: token.id, secret: token.secret, storage, profile, key };
     let response = request_once(&dialer, replica.address(), &join, Duration::from_secs(20)).await.unwrap();
@@ -158,13 +159,9 @@ async fn a_used_token_cannot_obtain_a_members_certificate() {
     let dir = TempDir::new().unwrap();
     let (replica, _running) = single_node(&dir).await;
     let token = replica.create_token(Span::from_millis(60_000), 1, "ann".to_owned()).await.unwrap();
-    let credentials = Credentials::Joining(join_credentials(&replica), replica.cluster());
-    let dialer = Dialer { credentials, rejections: Rejections::default(), network: Host::machine().network };
+    let dialer = joining_dialer(&replica);
     let request = async |storage, host: &str| {
-        let profile = quorate_membership::Profile {
-            peer_address: host.to_owned(),
-            ..replica.0.registration.profile.clone()
-        };
+        let profile = profile_at(host);
         let (token, secret) = (token.id, token.secret.clone());
         let join = Request::Join { token, secret, storage, profile, key: [9; 32] };
         request_once(&dialer, replica.address(), &join, Duration::from_secs(20)).await.unwrap()
@@ -197,5 +194,5 @@ async fn a_caller_without_a_certificate_gets_no_card_and_cannot_stop_the_node() 
     let _ = stream.read_to_end(&mut received).await;
     assert_eq!(received.len(), HEADER_LEN + 5, "a verdict, and no card: {received:?}");
     replica.propose(command()).await.unwrap();
-    assert!(running.try_join_next().is_none(), "the node goes on");
+    assert!(running.try_join_next().is_none(), "the node keeps running");
 }

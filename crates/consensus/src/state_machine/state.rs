@@ -479,12 +479,8 @@ mod tests {
         let open = |boot, previous| {
             let (boot, previous) = (BootId::new(boot), SessionId::new(previous));
             let evidence = Evidence::Intact { generation: 1, marks: vec![] };
-            Command::Ledger(Ledger::OpenSession(OpenSession {
-                node: NodeId::new(1),
-                boot,
-                previous,
-                evidence,
-            }))
+            let open = OpenSession { node: NodeId::new(1), boot, previous, evidence };
+            Command::Ledger(Ledger::OpenSession(open))
         };
         let outcome_of = |state: &State, index, at, command| {
             let proposals = vec![Proposal { origin: None, command }];
@@ -505,7 +501,7 @@ mod tests {
             assert_eq!(found(&state), "Unknown");
             assert_eq!(outcome_of(&state, 5, 3, begin(2, 3)), Outcome::Idempotency(Reply::Found));
             outcome_of(&state, 6, 1_001, Command::Ledger(Ledger::Tick));
-            assert!(state.idempotency.read().is_empty(), "time alone drops what has expired");
+            assert!(state.idempotency.read().is_empty(), "a tick drops expired records");
         }
     }
 
@@ -569,7 +565,7 @@ mod tests {
             scope.spawn(move || sender.send((state.log_digest(), state.log_digest_at(DIGEST_VERSION, 0))));
             let received = received.recv_timeout(Duration::from_secs(10));
             drop(held);
-            let (now, first) = received.expect("nobody waits for a snapshot to ask for the history");
+            let (now, first) = received.expect("reading the digest does not wait for a snapshot");
             assert!(now.is_some() && now == first);
             assert!(freezing.join().unwrap().0.last_log_id.is_some());
         });

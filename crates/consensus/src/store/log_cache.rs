@@ -37,7 +37,7 @@ impl LogCache {
 
     /// Returns the index of the first cached entry.
     pub(super) fn first_index(&self) -> Option<u64> {
-        self.entries.front().map(|cached| cached.entry.log_id.index)
+        self.entries.front().map(|item| item.entry.log_id.index)
     }
 
     /// Adds the next entry. If the cache is too large, evicts the oldest entries up to index `durable`.
@@ -55,13 +55,10 @@ impl LogCache {
 
     /// Drops the entries after `last`, which becomes the last entry.
     pub(super) fn truncate(&mut self, last: Option<raft::LogId>) {
-        while self
-            .entries
-            .back()
-            .is_some_and(|cached| last.is_none_or(|id| cached.entry.log_id.index > id.index))
+        while self.entries.back().is_some_and(|item| last.is_none_or(|id| item.entry.log_id.index > id.index))
         {
             let removed = self.entries.pop_back();
-            self.bytes -= removed.map_or(0, |cached| cached.bytes);
+            self.bytes -= removed.map_or(0, |item| item.bytes);
         }
         let unchanged = |id: &raft::LogId| self.last.is_none_or(|ours| id.index >= ours.index);
         if !last.as_ref().is_some_and(unchanged) {
@@ -87,12 +84,12 @@ impl LogCache {
         self.entries
             .iter()
             .skip(skip)
-            .take_while(move |cached| cached.entry.log_id.index < range.end)
-            .map(|cached| (&cached.entry, cached.bytes))
+            .take_while(move |item| item.entry.log_id.index < range.end)
+            .map(|item| (&item.entry, item.bytes))
     }
 
     fn pop_front(&mut self) {
         let removed = self.entries.pop_front();
-        self.bytes -= removed.map_or(0, |cached| cached.bytes);
+        self.bytes -= removed.map_or(0, |item| item.bytes);
     }
 }

@@ -8,7 +8,7 @@ use crate::command::Command;
 use crate::raft;
 use openraft::EntryPayload;
 use quorate_domain::{BootId, NodeId};
-use quorate_membership::{self as membership, StorageId, is_rolled_back};
+use quorate_membership::{self as membership, Introduction, StorageId, is_rolled_back};
 
 /// A node's start, as a log entry records it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,14 +31,9 @@ impl NodeStarts {
         let EntryPayload::Normal(batch) = &entry.payload else { return };
         for proposal in &*batch.proposals {
             if let Command::Membership(membership::Command::Introduce(introduction)) = &proposal.command {
-                let by = entry.log_id.leader_id;
-                let start = LoggedStart {
-                    storage: introduction.storage,
-                    starts: introduction.starts,
-                    boot: introduction.boot,
-                    by,
-                };
-                self.0.push((entry.log_id.index, introduction.node, start));
+                let Introduction { node, storage, starts, boot, .. } = *introduction;
+                let start = LoggedStart { storage, starts, boot, by: entry.log_id.leader_id };
+                self.0.push((entry.log_id.index, node, start));
             }
         }
     }
@@ -72,7 +67,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::command::{Batch, Proposal};
     use quorate_domain::LogTime;
-    use quorate_membership::{Introduction, MOVED};
+    use quorate_membership::MOVED;
 
     /// Returns an entry that records a start of node 3.
     pub(crate) fn started(index: u64, (starts, boot): (u64, u64)) -> raft::Entry {
@@ -92,10 +87,10 @@ pub(crate) mod tests {
             starts.record(&started(index, start));
         }
         let latest = |starts: &NodeStarts| starts.latest(NodeId::new(3), None).map(|start| start.boot.get());
-        assert_eq!(latest(&starts), Some(30), "of two copies the first");
+        assert_eq!(latest(&starts), Some(30), "the first of two copies counts");
         assert_eq!(starts.latest(NodeId::new(2), None), None);
         starts.truncate(Some(4));
-        assert_eq!(latest(&starts), Some(10), "what was taken back never was");
+        assert_eq!(latest(&starts), Some(10), "truncated starts do not count");
         starts.purge(4);
         assert_eq!(latest(&starts), None);
     }
@@ -110,7 +105,7 @@ pub(crate) mod tests {
         assert_eq!(latest(&starts), None);
         starts.record(&started(5, (6, 60)));
         starts.record(&started(6, (5 + MOVED, 50)));
-        assert_eq!(latest(&starts), Some(60), "the start before it has made it an old one");
+        assert_eq!(latest(&starts), Some(60), "the previous start made that copy outdated");
         starts.record(&started(7, (6 + MOVED, 61)));
         assert_eq!(latest(&starts), Some(61));
     }

@@ -148,13 +148,8 @@ impl Links {
         let link = Arc::new(Link { node, address, ids, control, bulk, snapshot });
         let queues = Queues { control: control_queue, bulk: bulk_queue, snapshot: snapshot_queue };
         // If the runner has stopped, the task is dropped. No caller waits for a response by then.
-        let _ = self.started.try_send(LinkTask {
-            link: link.clone(),
-            dialer: self.dialer.clone(),
-            queues,
-            failures: 0,
-            warned: false,
-        });
+        let (dialer, shared) = (self.dialer.clone(), link.clone());
+        let _ = self.started.try_send(LinkTask { link: shared, dialer, queues, failures: 0, warned: false });
         link
     }
 }

@@ -57,6 +57,6 @@ mod tests {
             assert_eq!(limit.next().await, task);
         }
         let remaining = limit.running.iter().filter(|running| !running.is_finished()).count();
-        assert_eq!(remaining, 1, "one of the two had to leave, and the other need not");
+        assert_eq!(remaining, 1, "only the oldest task was aborted");
     }
 }

@@ -53,12 +53,12 @@ impl AppendStream {
 /// Feeds appends to openraft, and responds in the same order.
 async fn pump(
     raft: Raft<Types, StateStore>,
-    requests: mpsc::Receiver<(u64, Request)>,
+    queue: mpsc::Receiver<(u64, Request)>,
     responses: ResponseQueue,
 ) {
     let ids = Arc::new(Mutex::new(VecDeque::new()));
     let sent_ids = ids.clone();
-    let input = futures_util::stream::unfold(requests, move |mut requests| {
+    let input = futures_util::stream::unfold(queue, move |mut requests| {
         let sent_ids = sent_ids.clone();
         async move {
             let (id, request): (u64, Request) = requests.recv().await?;

@@ -31,9 +31,7 @@ impl Rejections {
             HandshakeError::Refused(refusal) if refusal.is_final() => {
                 let lacks_entries = matches!(refusal, Refusal::Card(Mismatch::LostEntries(_)));
                 let slot = if lacks_entries { &self.lost_entries } else { &self.fatal };
-                let first = |rejection: &mut Option<_>| {
-                    rejection.is_none() && rejection.replace(refusal.clone()).is_none()
-                };
+                let first = |kept: &mut Option<_>| kept.is_none() && kept.replace(refusal.clone()).is_none();
                 slot.send_if_modified(first);
             }
             HandshakeError::Refuses(Refusal::Card(

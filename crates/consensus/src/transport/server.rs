@@ -114,7 +114,7 @@ impl<H: RequestHandler> Listener<H> {
         let mut tasks = JoinSet::new();
         tasks.spawn(write_responses(write, responses));
         let mut connection = Connection {
-            receiver: SnapshotReceiver::new(self.snapshots.clone()),
+            snapshot: SnapshotReceiver::new(self.snapshots.clone()),
             peer,
             listener: Arc::new(self),
             appends: AppendStream::default(),
@@ -150,7 +150,7 @@ struct Connection<H> {
     peer: NodeId,
     listener: Arc<Listener<H>>,
     appends: AppendStream,
-    receiver: SnapshotReceiver,
+    snapshot: SnapshotReceiver,
     responses: ResponseQueue,
     slots: Arc<Semaphore>,
     tasks: JoinSet<()>,
@@ -181,20 +181,19 @@ impl<H: RequestHandler> Connection<H> {
                 self.appends.push((stream, id), append, raft, (&self.responses, &mut self.tasks)).await?;
             }
             Request::SnapshotBegin { transfer, size } => {
-                self.responses.send(id, &self.receiver.begin(transfer, size)).await;
+                self.responses.send(id, &self.snapshot.begin(transfer, size)).await;
             }
             Request::SnapshotChunk { transfer, offset, piece } => {
-                self.responses.send(id, &self.receiver.add(transfer, offset, &piece.0)).await;
+                self.responses.send(id, &self.snapshot.add(transfer, offset, &piece.0)).await;
             }
             Request::SnapshotEnd { transfer, vote, checksum } => {
-                match self.receiver.end(transfer, checksum) {
+                match self.snapshot.end(transfer, checksum) {
                     Ok(incoming) => {
                         let (listener, responses) = (self.listener.clone(), self.responses.clone());
                         self.tasks.spawn(async move {
-                            let disk = &*listener.snapshots.disk;
+                            let (raft, disk) = (&listener.raft, &*listener.snapshots.disk);
                             let response =
-                                install((&listener.raft, &listener.handler), disk, vote.into(), incoming)
-                                    .await;
+                                install((raft, &listener.handler), disk, vote.into(), incoming).await;
                             responses.send(id, &response).await;
                         });
                     }

@@ -61,12 +61,8 @@ fn check_trial_certificate(root: &Root, cluster: ClusterId, now: LogTime) -> Res
     let signed = issue_certificates::sign(root, (cluster, TRIAL_NODE), TRIAL_KEY, lifetime);
     let signed = CertificateDer::from(signed.map_err(|_| Unsuitable::Subject)?);
     let issuer = CertificateDer::from(root.certificate.as_slice());
-    let checked = ChainVerifier::new(Trusted::Pinned(vec![root.id()]), &provider()).check(
-        &signed,
-        &[issuer],
-        unix(now),
-    );
-    match checked {
+    let verifier = ChainVerifier::new(Trusted::Pinned(vec![root.id()]), &provider());
+    match verifier.check(&signed, &[issuer], unix(now)) {
         Ok(()) => Ok(()),
         // The key is the root's own, so the issuer name must differ: rcgen keeps only one attribute of each
         // kind.

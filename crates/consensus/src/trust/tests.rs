@@ -99,11 +99,11 @@ fn a_peers_own_address_precedes_a_reported_one_and_the_logged_one() {
     registry
         .record_reported_addresses(vec![reported(2, 9, "heard:1"), reported(7, 1, "stranger:1")], &members);
     assert_eq!(found(), ["heard:1", "logged:1", "heard:1"], "no address is given up");
-    assert_eq!(registry.peer_addresses(), [reported(2, 9, "heard:1")], "who is no member is forgotten");
+    assert_eq!(registry.peer_addresses(), [reported(2, 9, "heard:1")], "non-members are dropped");
     registry.record_address(reported(2, 5, "own:1"));
-    assert_eq!(found()[0], "own:1", "who listens there knows best");
+    assert_eq!(found()[0], "own:1", "the peer's own address wins");
     registry.record_reported_addresses(vec![reported(2, 5, "late:1")], &members);
-    assert_eq!(found()[0], "own:1", "it was heard before");
+    assert_eq!(found()[0], "own:1", "a report of the same start changes nothing");
 }
 
 #[tokio::test]
@@ -118,7 +118,7 @@ async fn a_start_is_superseded_as_soon_as_the_log_contains_a_later_one() {
     assert!(!superseded(5, 50));
     let mut log = registry.log().clone();
     log.blocking_append([started(1, (6, 60))]).await.unwrap();
-    assert!(superseded(5, 50), "nobody has said yet that the entry is committed");
+    assert!(superseded(5, 50), "an uncommitted entry counts");
     assert!(superseded(6, 61), "another copy");
     assert!(!superseded(6, 60) && !superseded(7, 70));
     let leading = |term, node_id| {
@@ -129,7 +129,7 @@ async fn a_start_is_superseded_as_soon_as_the_log_contains_a_later_one() {
     assert!(leading(0, 3) && leading(1, 1));
     assert!(!leading(2, 3), "it was elected since, by a majority that does not have the entry");
     log.truncate_after(None).await.unwrap();
-    assert!(!superseded(5, 50), "it was taken back");
+    assert!(!superseded(5, 50), "the entry was truncated");
     log.close();
 }
 

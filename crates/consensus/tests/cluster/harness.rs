@@ -102,14 +102,10 @@ pub(crate) struct Running {
 
 impl Running {
     pub(crate) async fn start(settings: Settings, start: Start) -> Result<Self, StartError> {
-        Self::start_with_clock(SystemClock::clock(), settings, start).await
+        Self::start_with(SystemClock::clock(), settings, start).await
     }
 
-    async fn start_with_clock(
-        clock: Arc<dyn Clock>,
-        settings: Settings,
-        start: Start,
-    ) -> Result<Self, StartError> {
+    async fn start_with(clock: Arc<dyn Clock>, settings: Settings, start: Start) -> Result<Self, StartError> {
         let metrics = Metrics::register(&mut Registry::default(), clock.clone());
         let (replica, runner) = Replica::start(settings, clock.clone(), metrics, start).await?;
         let stop = CancellationToken::new();
@@ -151,15 +147,11 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Founds a cluster, and adds nodes until it has `size` voters.
     pub(crate) async fn of(size: usize, policy: SnapshotPolicy) -> Self {
-        Self::with_clock(SystemClock::clock, size, policy).await
+        Self::timed_by(SystemClock::clock, size, policy).await
     }
 
     /// Creates a cluster whose nodes use the given clocks.
-    pub(crate) async fn with_clock(
-        clock: fn() -> Arc<dyn Clock>,
-        size: usize,
-        policy: SnapshotPolicy,
-    ) -> Self {
+    pub(crate) async fn timed_by(clock: fn() -> Arc<dyn Clock>, size: usize, policy: SnapshotPolicy) -> Self {
         Self { policy, clock, ..Self::empty() }.grown_to(size).await
     }
 
@@ -197,7 +189,7 @@ impl Cluster {
             Some(_) => Start::Join(token(self.running().next().unwrap()).await),
         };
         let settings = self.settings(dir.path());
-        let node = Running::start_with_clock((self.clock)(), settings, start).await.unwrap();
+        let node = Running::start_with((self.clock)(), settings, start).await.unwrap();
         self.addresses.push(node.replica.address().to_owned());
         self.dirs.push(dir);
         self.nodes.push(Some(node));

@@ -21,6 +21,13 @@ async fn join(node: &Running, settings: Settings) -> Result<Running, StartError>
     Running::start(settings, Start::Join(token(&node.replica).await)).await
 }
 
+/// Resumes a directory, and returns the reason why the cluster rejects it.
+async fn rejection_of(settings: Settings) -> Mismatch {
+    let ended = Running::start(settings, Start::Resume).await.unwrap().ended().await;
+    let RunError::Expelled(Refusal::Card(mismatch)) = ended else { unreachable!("{ended:?}") };
+    mismatch
+}
+
 fn not_admitted(refused: Option<StartError>) -> Rejection {
     let Some(StartError::NotAdmitted { rejection, .. }) = refused else { unreachable!("{refused:?}") };
     rejection
@@ -112,7 +119,7 @@ async fn nodes_join_while_the_authority_is_replaced_and_waits_for_a_dead_node() 
     cluster.restart(2).await;
     until(cluster.node(0), "the authority is replaced", |node| !is_rotating(node)).await;
     let late = Running::start(settings(dirs[2].path()), Start::Join(meanwhile)).await;
-    assert_eq!(not_admitted(late.err()), Rejection::TokenUnknown, "it names the old root, too");
+    assert_eq!(not_admitted(late.err()), Rejection::TokenUnknown, "the token also names the old root");
     let fresh = token(cluster.node(0)).await;
     newcomers.push(Running::start(settings(dirs[2].path()), Start::Join(fresh)).await.unwrap());
     for (user, newcomer) in (1..).zip(&newcomers) {
@@ -212,7 +219,7 @@ async fn a_moved_node_does_not_vote_until_a_majority_records_its_start() {
     let elected = elected.await.is_ok();
     assert!(!elected && !moved.replica.status().takes_part, "{:?}", alone.status());
     cluster.restart(1).await;
-    tokio::time::timeout(TIMEOUT, moved.replica.takes_part()).await.expect("the others know");
+    tokio::time::timeout(TIMEOUT, moved.replica.takes_part()).await.expect("a majority records its start");
     create(&moved.replica, 1).await.unwrap();
     moved.stop().await;
 }
@@ -229,7 +236,7 @@ async fn a_taken_address_stops_a_member_but_a_taken_name_does_not() {
     create(&goes_on.replica, 2).await.unwrap();
     let name =
         |replica: &Replica| replica.state().membership.read().get(replica.node()).unwrap().name.to_string();
-    assert_eq!(name(&goes_on.replica), "node-3", "a name proves nothing, and is kept by who has it");
+    assert_eq!(name(&goes_on.replica), "node-3", "the other member keeps the name");
     goes_on.stop().await;
     let moved = Settings { advertise: Some(taken), ..own() };
     let ended = Running::start(moved, Start::Resume).await.unwrap().ended().await;
@@ -248,10 +255,7 @@ async fn a_copy_of_a_directory_is_refused_and_the_node_goes_on() {
     cluster.restart(2).await;
     create(cluster.node(2), 1).await.unwrap();
     wait_for_start(cluster.node(0), cluster.node(2).node(), 2).await;
-    let clone = Running::start(settings(copy.path()), Start::Resume).await.unwrap();
-    let RunError::Expelled(Refusal::Card(mismatch)) = clone.ended().await else {
-        unreachable!("it is refused")
-    };
+    let mismatch = rejection_of(settings(copy.path())).await;
     assert!(matches!(mismatch, Mismatch::Cloned(_) | Mismatch::RolledBack(_)), "{mismatch:?}");
     create(cluster.node(2), 2).await.unwrap();
     cluster.assert_replicas_agree().await;
@@ -271,10 +275,7 @@ async fn a_copy_that_finds_the_cluster_only_by_a_seed_is_refused_as_well() {
     cluster.restart_with_seeds(1, anywhere, &seeds).await;
     cluster.restart_with_seeds(2, anywhere, &seeds).await;
     wait_for_start(cluster.node(0), original, 2).await;
-    let clone = Running::start(Settings { seeds, ..settings(copy.path()) }, Start::Resume).await.unwrap();
-    let RunError::Expelled(Refusal::Card(mismatch)) = clone.ended().await else {
-        unreachable!("it is refused")
-    };
+    let mismatch = rejection_of(Settings { seeds, ..settings(copy.path()) }).await;
     assert!(matches!(mismatch, Mismatch::Cloned(_) | Mismatch::RolledBack(_)), "{mismatch:?}");
 }
 
@@ -285,10 +286,7 @@ async fn a_copy_of_a_node_that_runs_and_leads_by_now_is_refused_by_it() {
     let original = cluster.node(at).node();
     copy_dir(cluster.dirs[at].path(), copy.path());
     assert_eq!(transfer(cluster.node(at), Some(original)).await, Ok(original));
-    let clone = Running::start(settings(copy.path()), Start::Resume).await.unwrap();
-    let RunError::Expelled(Refusal::Card(mismatch)) = clone.ended().await else {
-        unreachable!("it is refused")
-    };
+    let mismatch = rejection_of(settings(copy.path())).await;
     assert_eq!(mismatch, Mismatch::Cloned(original));
     create(cluster.node(at), 1).await.unwrap();
     cluster.assert_replicas_agree().await;
@@ -306,10 +304,7 @@ async fn an_old_copy_that_was_put_back_is_refused() {
         wait_for_start(cluster.node(0), cluster.node(2).node(), user + 1).await;
         cluster.stop(2).await;
     }
-    let old = Running::start(settings(copy.path()), Start::Resume).await.unwrap();
-    let RunError::Expelled(Refusal::Card(mismatch)) = old.ended().await else {
-        unreachable!("it is refused")
-    };
+    let mismatch = rejection_of(settings(copy.path())).await;
     assert!(matches!(mismatch, Mismatch::RolledBack(_)), "{mismatch:?}");
 }
 

@@ -29,7 +29,7 @@ async fn write_and_wait(node: &Running) -> (Standing, Duration) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "campaign: a slow machine misses lease renewals"]
 async fn leases_survive_clock_jumps_and_the_barrier_waits_for_none() {
-    let cluster = Cluster::with_clock(JumpingClock::clock, 3, SnapshotPolicy::default()).await;
+    let cluster = Cluster::timed_by(JumpingClock::clock, 3, SnapshotPolicy::default()).await;
     all_fresh(&cluster).await;
     let started = cluster.nodes[0].as_ref().unwrap().clock.mono();
     while cluster.nodes[0].as_ref().unwrap().clock.mono().since(started) < Duration::from_secs(5) {

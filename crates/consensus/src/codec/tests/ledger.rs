@@ -206,17 +206,9 @@ fn others() -> Vec<(&'static str, Command)> {
 pub(super) fn default() -> PutBudget {
     let subject = Subject::EndUserDefault("acme".parse().unwrap());
     let (unit, kind, limit) = (Unit::Tokens, Kind::Lifetime, amount(5_008));
-    PutBudget {
-        spec: BudgetSpec {
-            subject,
-            unit,
-            kind,
-            limit,
-            auto_resolve: AutoResolve::Never,
-            reserve: Reserve::Bound,
-        },
-        expected: Expected::Absent,
-    }
+    let (auto_resolve, reserve) = (AutoResolve::Never, Reserve::Bound);
+    let spec = BudgetSpec { subject, unit, kind, limit, auto_resolve, reserve };
+    PutBudget { spec, expected: Expected::Absent }
 }
 
 pub(super) fn meet() -> Command {

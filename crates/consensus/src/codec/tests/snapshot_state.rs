@@ -98,7 +98,7 @@ fn check_the_ledger(state: &State) {
     let (session, amount) = (SessionId::new(1), Amount::ZERO);
     let (budget, window) = (BY_THE_MINUTE, THIS_MINUTE);
     let mark = Mark { session, budget, window, spent_bound: amount, settled: amount, overrun: amount };
-    assert!(ledger.may_learn_from(NodeId::new(1), &mark), "a journal that was not heard");
+    assert!(ledger.may_learn_from(NodeId::new(1), &mark), "the journal has not been reported");
     assert_eq!(ledger.budgets().filter_map(|(_, budget)| budget.origin()).count(), 1);
     assert_eq!(ledger.time_zones().count(), 1);
 }
@@ -143,14 +143,8 @@ fn puts() -> Vec<Ledger> {
     let calendar = Calendar::new(Period::Day, zone.name.clone(), Weekday::Monday);
     let put = |kind| {
         let (subject, limit) = (Subject::User("ann".parse().unwrap()), Amount::new(1_000));
-        let spec = BudgetSpec {
-            subject,
-            unit: Unit::Tokens,
-            kind,
-            limit,
-            auto_resolve: AutoResolve::Never,
-            reserve: Reserve::Bound,
-        };
+        let (auto_resolve, reserve) = (AutoResolve::Never, Reserve::Bound);
+        let spec = BudgetSpec { subject, unit: Unit::Tokens, kind, limit, auto_resolve, reserve };
         Ledger::PutBudget(PutBudget { spec, expected: Expected::Absent })
     };
     let minute = BudgetKind::Fixed(Period::Minute);

@@ -158,11 +158,8 @@ mod tests {
     }
 
     fn sample(at: MonoTime, ahead_ms: i64, unfit: Option<Unfit>) -> PeerSample {
-        PeerSample {
-            at,
-            ahead_ms,
-            pulse: Pulse { wall: LogTime::from_millis(0), unfit, disk: None, requests: None },
-        }
+        let pulse = Pulse { wall: LogTime::from_millis(0), unfit, disk: None, requests: None };
+        PeerSample { at, ahead_ms, pulse }
     }
 
     fn nodes(ids: &[u64]) -> BTreeSet<NodeId> {
@@ -173,8 +170,8 @@ mod tests {
     fn skew_is_measured_against_the_median_clock() {
         assert_eq!(skew(vec![3_000, 3_010], 3), Some(-3_000), "this one is behind both");
         assert_eq!(skew(vec![3_000, 10], 3), Some(-10), "another one is wrong");
-        assert_eq!(skew(vec![3_000], 2), None, "of two nobody knows which");
-        assert_eq!(skew(vec![3_000, 3_000], 7), None, "no majority was heard");
+        assert_eq!(skew(vec![3_000], 2), None, "either of two may be wrong");
+        assert_eq!(skew(vec![3_000, 3_000], 7), None, "no majority responded");
         assert_eq!(skew(vec![], 1), None);
     }
 

@@ -83,7 +83,7 @@ mod tests {
         known.record(&voters, at(5, 0), &responses(&[(2, at(5, 1)), (3, at(5, 1))]));
         assert_eq!(known.differing(), nodes(&[2, 3]));
         known.record(&voters, at(6, 0), &responses(&[]));
-        assert_eq!(known.differing(), nodes(&[2, 3]), "silence is no answer");
+        assert_eq!(known.differing(), nodes(&[2, 3]), "silence changes nothing");
         known.record(&voters, at(7, 0), &responses(&[(2, at(7, 0))]));
         assert_eq!(known.differing(), nodes(&[3]));
         known.record(&nodes(&[1, 2]), at(8, 0), &responses(&[]));
@@ -109,10 +109,7 @@ mod tests {
         let from_node_3 = responses(&[(3, at(9, 1))]);
         known.record(&voters, at(9, 0), &from_node_3);
         assert_eq!(known.differing(), nodes(&[2, 3]));
-        assert!(
-            !is_majority(&different(at(9, 0), &from_node_3), &voters),
-            "of 1 and 3 nobody knows which is wrong"
-        );
+        assert!(!is_majority(&different(at(9, 0), &from_node_3), &voters), "either 1 or 3 may be wrong");
     }
 
     #[test]
@@ -120,7 +117,7 @@ mod tests {
         let is_majority = |different, voters| is_majority(&nodes(different), &nodes(voters));
         assert!(is_majority(&[2, 3], &[1, 2, 3]));
         assert!(!is_majority(&[2], &[1, 2, 3]), "one of three is wrong itself");
-        assert!(!is_majority(&[2], &[1, 2]), "of two, nobody knows which");
+        assert!(!is_majority(&[2], &[1, 2]), "either of two may be wrong");
         assert!(is_majority(&[2], &[2]), "a learner follows the only voter");
         assert!(!is_majority(&[], &[1]));
     }

@@ -40,10 +40,8 @@ pub(crate) async fn run(leadership: Arc<Leadership>, quarantine: Arc<Quarantine>
     loop {
         tokio::time::sleep(INTERVAL).await;
         let members: BTreeSet<NodeId> = local.raft_addresses().into_keys().collect();
-        join_all(
-            members.iter().filter(|peer| **peer != local.id).map(|peer| poll_peer(health, *peer, &members)),
-        )
-        .await;
+        let others = members.iter().filter(|peer| **peer != local.id);
+        join_all(others.map(|peer| poll_peer(health, *peer, &members))).await;
         let now = local.clock.mono();
         health.stats.lock().refresh(now, &members);
         state.report_skew(health);

@@ -22,17 +22,17 @@ pub(crate) const REQUESTS_MAX: usize = 1_024;
 pub(crate) async fn run(
     local: Arc<LocalNode>,
     bound: RevocationBound,
-    mut requests: mpsc::Receiver<IndexReply>,
+    mut queue: mpsc::Receiver<IndexReply>,
 ) {
     let pace = Duration::from(bound.pace());
     let mut started: Option<MonoTime> = None;
-    while let Some(first) = requests.recv().await {
+    while let Some(first) = queue.recv().await {
         if let Some(started) = started {
             tokio::time::sleep(pace.saturating_sub(local.clock.mono().since(started))).await;
         }
         started = Some(local.clock.mono());
         let mut waiting = vec![first];
-        while let Ok(reply) = requests.try_recv() {
+        while let Ok(reply) = queue.try_recv() {
             waiting.push(reply);
         }
         let Some(index) = confirm(&local).await else { continue };

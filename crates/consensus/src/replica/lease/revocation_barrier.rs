@@ -67,13 +67,10 @@ pub(crate) fn record_departures(local: &LocalNode, leases: &LeaseState) {
 /// Returns `node` once it confirms that it has applied `index`.
 async fn applied_by(local: &LocalNode, node: NodeId, index: u64) -> NodeId {
     loop {
-        let response = match local.link(node) {
-            Some(link) => {
-                link.request(Lane::Control, &Request::Applied { index }, APPLY_TIMEOUT * 2).await.ok()
-            }
-            None => None,
-        };
-        if let Some(Response::Applied) = response {
+        let request = Request::Applied { index };
+        if let Some(link) = local.link(node)
+            && let Ok(Response::Applied) = link.request(Lane::Control, &request, APPLY_TIMEOUT * 2).await
+        {
             return node;
         }
         tokio::time::sleep(RETRY_DELAY).await;

@@ -103,16 +103,12 @@ impl Certificates {
     /// storing it.
     pub(crate) fn certify(&self, node: NodeId, key: PublicKey) -> Result<Certified, String> {
         let signer = self.signer().ok_or("the cluster has no certificate authority yet")?;
-        let now = self.local.clock.wall();
-        let lifetime = Lifetime { since: now, until: lifetime_end(&signer, now, self.lifetime) };
-        let certificate = trust::sign(&signer, (self.local.cluster, node), key, lifetime)
-            .map_err(|error| error.to_string())?;
-        Ok(Certified {
-            certificate,
-            issuer: signer.certificate,
-            since: lifetime.since,
-            until: lifetime.until,
-        })
+        let since = self.local.clock.wall();
+        // A certificate that outlived its root would be invalid.
+        let until = since.plus(self.lifetime).min(signer.until);
+        let signed = trust::sign(&signer, (self.local.cluster, node), key, Lifetime { since, until });
+        let certificate = signed.map_err(|error| error.to_string())?;
+        Ok(Certified { certificate, issuer: signer.certificate, since, until })
     }
 
     fn signer(&self) -> Option<Root> {
@@ -157,11 +153,6 @@ fn public_record(keys: &KeyMaterial) -> Result<Certificate, String> {
 fn is_due(keys: &KeyMaterial, now: LogTime, end: LogTime) -> bool {
     let is_old = now.since(keys.since).millis() / 2 >= keys.until.since(keys.since).millis() / 3;
     is_old && keys.until < end
-}
-
-/// Returns when a new certificate expires. It must not outlive its root, or it would be invalid.
-fn lifetime_end(root: &Root, now: LogTime, lifetime: Span) -> LogTime {
-    now.plus(lifetime).min(root.until)
 }
 
 #[cfg(test)]

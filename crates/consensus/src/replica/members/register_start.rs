@@ -169,12 +169,7 @@ impl Registration {
         };
         let in_raft = self.local.raft_addresses();
         // All members in an old log may have left, so addresses from handshakes are tried too.
-        let reported = self
-            .local
-            .registry
-            .peer_addresses()
-            .into_iter()
-            .map(|reported| (reported.node, reported.address));
+        let reported = self.local.registry.peer_addresses().into_iter().map(|peer| (peer.node, peer.address));
         let others: BTreeMap<_, _> =
             reported.chain(in_raft).filter(|(node, _)| *node != self.local.id).collect();
         // Ask all peers at once, because some may be silent. If the command arrives twice, the first one
@@ -185,15 +180,11 @@ impl Registration {
 
     /// Sends the request to a member, and follows one redirect to the leader.
     async fn send_via(&self, (node, address): (NodeId, &str), request: &Request) -> Option<Outcome> {
-        let mut response =
-            self.local.links.to(node, address).request(Lane::Control, request, ANNOUNCE_TIMEOUT).await;
+        let links = &self.local.links;
+        let mut response = links.to(node, address).request(Lane::Control, request, ANNOUNCE_TIMEOUT).await;
         if let Ok(Response::NotLeader(Some(hint))) = response {
-            response = self
-                .local
-                .links
-                .to(hint.node, &hint.address)
-                .request(Lane::Control, request, ANNOUNCE_TIMEOUT)
-                .await;
+            let leader = links.to(hint.node, &hint.address);
+            response = leader.request(Lane::Control, request, ANNOUNCE_TIMEOUT).await;
         }
         match response {
             Ok(Response::Proposed(outcomes)) => outcomes.into_iter().next(),

@@ -128,10 +128,8 @@ impl Bootstrap<'_> {
         let lifetime = Lifetime { since: now, until: now.plus(self.settings.certificates) };
         let keys = KeyMaterial::issue(&root, (cluster, FOUNDER), key, lifetime)?;
         let keys = KeyMaterial { founding: Some(root), ..keys };
-        Ok((
-            ClusterIdentity { cluster, node: FOUNDER, founder: true, lineage: FIRST_LINEAGE },
-            self.store_keys(keys)?,
-        ))
+        let place = ClusterIdentity { cluster, node: FOUNDER, founder: true, lineage: FIRST_LINEAGE };
+        Ok((place, self.store_keys(keys)?))
     }
 
     async fn join(
@@ -147,10 +145,8 @@ impl Bootstrap<'_> {
         let Joined { node, certified, roots, wall: _, lineage } = joined;
         let Certified { certificate, issuer, since, until } = certified;
         let keys = KeyMaterial { key, certificate, issuer, since, until, roots, founding: None };
-        Ok((
-            ClusterIdentity { cluster: token.cluster, node, founder: false, lineage },
-            self.store_keys(keys)?,
-        ))
+        let place = ClusterIdentity { cluster: token.cluster, node, founder: false, lineage };
+        Ok((place, self.store_keys(keys)?))
     }
 
     fn store_keys(&self, keys: KeyMaterial) -> Result<Keyring, StartError> {
@@ -174,6 +170,6 @@ fn generate_key() -> Result<trust::KeySeed, StartError> {
     trust::generate_key().map_err(|error| StartError::Random(error.to_string()))
 }
 
-fn random() -> Result<u64, StartError> {
+pub(super) fn random() -> Result<u64, StartError> {
     host::random().map_err(|error| StartError::Random(error.to_string()))
 }

@@ -106,6 +106,6 @@ mod tests {
         assert_eq!(off(10_000, 10_000, 0), 0);
         assert_eq!(off(14_000, 10_000, 4_000), 0, "it may have been read four seconds ago");
         assert_eq!(off(14_000, 10_000, 500), 3_500);
-        assert_eq!(off(10_000, 14_000, 4_000), 4_000, "nobody reads a clock before it is asked");
+        assert_eq!(off(10_000, 14_000, 4_000), 4_000, "it cannot have been read before the request");
     }
 }

@@ -1,7 +1,7 @@
 //! Starts a replica: binds the peer address, opens the log, establishes the identity and starts Raft.
 
 use super::bootstrap::{self, Bootstrap, Bootstrapped};
-use crate::host::{self, Host, Socket};
+use crate::host::{Host, Socket};
 use crate::metrics::Metrics;
 use crate::raft::{Peer, Types};
 use crate::replica::components::Components;
@@ -89,10 +89,6 @@ async fn listen(host: &Host, settings: &Settings) -> Result<(Box<dyn Socket>, St
     Ok((socket, address))
 }
 
-fn new_boot_id() -> Result<BootId, StartError> {
-    host::random().map(BootId::new).map_err(|error| StartError::Random(error.to_string()))
-}
-
 /// A node whose socket, log and identity are ready, but whose Raft has not started.
 struct OpenedNode {
     host: Host,
@@ -134,7 +130,7 @@ impl OpenedNode {
 
     /// Starts the transport and Raft, and builds the handle and the runner around them.
     async fn run(self) -> Result<(Replica, Runner), StartError> {
-        let (boot, snapshots) = (new_boot_id()?, self.snapshots()?);
+        let (boot, snapshots) = (BootId::new(bootstrap::random()?), self.snapshots()?);
         let (store, applied) = self.state_store(&snapshots);
         let (state, storage) = (store.state().clone(), self.storage(&store));
         let registry = Arc::new(self.register(boot, &state));
@@ -160,14 +156,8 @@ impl OpenedNode {
             metrics: self.metrics.clone(),
         };
         let (components, queues) = self.components(Arc::new(local), storage, takes_part);
-        let listener = Listener {
-            keyring,
-            registry,
-            rejections,
-            raft,
-            snapshots,
-            handler: PeerHandler(components.clone()),
-        };
+        let handler = PeerHandler(components.clone());
+        let listener = Listener { keyring, registry, rejections, raft, snapshots, handler };
         let replica = Replica(components.clone());
         Ok((replica, Runner { components, socket: self.socket, listener, links: link_tasks, queues }))
     }
@@ -177,7 +167,7 @@ impl OpenedNode {
         Storage { disk, dir, log, apply_error: store.apply_error(), overruled: store.overruled() }
     }
 
-    /// Starts Raft. A founder's first start also initialises the membership.
+    /// Starts Raft. At a founder's first start, also makes it the only member.
     async fn start_raft(
         &self,
         network: Network,
@@ -190,7 +180,13 @@ impl OpenedNode {
         let raft = Raft::new(place.node.get(), config, network, self.log.clone(), store).await;
         let raft = raft.map_err(|fatal| start_error(apply_error.get(), snapshots, &fatal))?;
         registry.attach(raft.clone());
-        initialize_founder(&raft, place, &self.profile.peer_address).await?;
+        let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
+        if place.founder && !raft.is_initialized().await.map_err(|error| failed(&error))? {
+            let peer = Peer { address: self.profile.peer_address.clone() };
+            raft.initialize(BTreeMap::from([(place.node.get(), peer)]))
+                .await
+                .map_err(|error| failed(&error))?;
+        }
         Ok(raft)
     }
 
@@ -233,10 +229,8 @@ impl OpenedNode {
             proposer,
             health,
         };
-        (
-            Arc::new(components),
-            Queues { pending: pending_queue, groups: group_queue, read_index: index_queue },
-        )
+        let queues = Queues { pending: pending_queue, groups: group_queue, read_index: index_queue };
+        (Arc::new(components), queues)
     }
 }
 
@@ -249,20 +243,6 @@ fn start_error(
     let unreadable = || snapshots.verify().err();
     let cause = apply_error.cloned().or_else(unreadable);
     cause.map_or_else(|| StartError::Raft(fatal.to_string()), StartError::Store)
-}
-
-/// Makes a founder the only member, unless Raft is already initialised.
-async fn initialize_founder(
-    raft: &Raft<Types, StateStore>,
-    place: ClusterIdentity,
-    address: &str,
-) -> Result<(), StartError> {
-    let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
-    if !place.founder || raft.is_initialized().await.map_err(|error| failed(&error))? {
-        return Ok(());
-    }
-    let members = BTreeMap::from([(place.node.get(), Peer { address: address.to_owned() })]);
-    raft.initialize(members).await.map_err(|error| failed(&error))
 }
 
 fn raft_config(settings: &Settings, cluster: ClusterId) -> Result<Config, StartError> {
