@@ -79,7 +79,6 @@ mod trust;
 mod watermark_journal;
 
 pub use codec::CodecError;
-
 pub use command::{Batch, Command, OpId, Outcome, Proposal};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::Underway;

@@ -19,7 +19,7 @@ use std::path::Path;
 pub fn confirm_moved(dir: &Path) -> Result<(), RecoveryError> {
     load_identity(dir)?;
     let disk = Host::machine().disk;
-    let _held = Database::open(&*disk, &dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
+    let _locked = Database::open(&*disk, &dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
     Journal::note_copied(&dir.join(JOURNAL))?;
     let (mut identity, _place) = load_identity(dir)?;
     identity.starts += MOVED;

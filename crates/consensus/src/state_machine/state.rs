@@ -510,14 +510,14 @@ mod tests {
         let (meta, frozen) = State::default().freeze();
         let state = &State::default();
         std::thread::scope(|scope| {
-            let held = state.idempotency.read();
+            let guard = state.idempotency.read();
             let restoring = scope.spawn(|| state.restore(&meta, frozen));
             // `try_read` fails once a writer is waiting for the lock.
             while !restoring.is_finished() && state.idempotency.try_read().is_some() {
                 std::thread::yield_now();
             }
             let seen = state.ledger.try_read().is_some();
-            drop(held);
+            drop(guard);
             restoring.join().unwrap();
             assert!(!seen);
         });
@@ -534,7 +534,7 @@ mod tests {
     #[test]
     fn log_time_is_readable_while_a_lock_blocks_the_writer() {
         let state = State::default();
-        let held = state.ledger.read();
+        let guard = state.ledger.read();
         std::thread::scope(|scope| {
             let applying = scope.spawn(|| {
                 let tick = Command::Ledger(quorate_ledger::Command::Tick);
@@ -544,7 +544,7 @@ mod tests {
             while state.time().millis() < 9 {
                 std::thread::yield_now();
             }
-            drop(held);
+            drop(guard);
             assert_eq!(applying.join().unwrap().len(), 1);
         });
     }
@@ -557,14 +557,14 @@ mod tests {
         let state = &state;
         std::thread::scope(|scope| {
             // This guard is dropped before the threads are joined, even if an assertion fails.
-            let held = state.ledger.write();
+            let guard = state.ledger.write();
             let freezing = scope.spawn(|| state.freeze());
             while state.progress.try_lock().is_some() {
                 std::thread::yield_now();
             }
             scope.spawn(move || sender.send((state.log_digest(), state.log_digest_at(DIGEST_VERSION, 0))));
             let received = received.recv_timeout(Duration::from_secs(10));
-            drop(held);
+            drop(guard);
             let (now, first) = received.expect("reading the digest does not wait for a snapshot");
             assert!(now.is_some() && now == first);
             assert!(freezing.join().unwrap().0.last_log_id.is_some());

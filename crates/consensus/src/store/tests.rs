@@ -157,7 +157,7 @@ async fn one_read_is_bounded_by_bytes_but_never_empty() {
 #[tokio::test]
 async fn a_directory_in_use_is_refused_as_locked() {
     let dir = TempDir::new().unwrap();
-    let _held = open(dir.path()).unwrap();
+    let _locked = open(dir.path()).unwrap();
     assert!(matches!(open(dir.path()), Err(StoreError::Locked { .. })));
 }
 

@@ -44,9 +44,9 @@ impl Node {
         Self::new(clock, keys, (cluster, node, "a:1"))
     }
 
-    fn new(clock: Arc<ManualClock>, keys: KeyMaterial, who: (u64, u64, &str)) -> Self {
+    fn new(clock: Arc<ManualClock>, keys: KeyMaterial, identity: (u64, u64, &str)) -> Self {
         let dir = TempDir::new().unwrap();
-        let (keyring, registry) = member(dir.path(), clock, keys, who);
+        let (keyring, registry) = member(dir.path(), clock, keys, identity);
         Self { credentials: Credentials::Member(keyring, registry), _dir: dir }
     }
 

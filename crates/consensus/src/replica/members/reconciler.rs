@@ -144,9 +144,9 @@ fn next_step(
 ) -> Option<Step> {
     let membership = &metrics.membership_config;
     let members: BTreeMap<u64, &Peer> = membership.nodes().map(|(id, peer)| (*id, peer)).collect();
-    let newcomer = table.iter().find(|(id, _)| !members.contains_key(id));
+    let added = table.iter().find(|(id, _)| !members.contains_key(id));
     let moved = table.iter().find(|(id, peer)| members.get(id).is_some_and(|known| known != peer));
-    if let Some((id, peer)) = newcomer {
+    if let Some((id, peer)) = added {
         return Some(Step::AddLearner(*id, peer.clone()));
     }
     if let Some((id, peer)) = moved {

@@ -102,7 +102,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "lease-from-later",
-        why: "a lease starts three seconds after its request and outlasts the revocation bound",
+        why: "a lease counts from three seconds after the question, and outlasts the bound",
         edits: &[Edit {
             file: "crates/lease/src/renewals.rs",
             right: "end: bound.lease_end(asked.0) };",
@@ -112,7 +112,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "watermark-unsynced",
-        why: "a node spends below a watermark that is not durable, so a crash lets the amount be granted again",
+        why: "what is spent below a watermark that is not on the disk is given out again after a crash",
         edits: &[Edit {
             file: "crates/gateway-funds/src/journal_writer.rs",
             right: "shared.journal.write(marks.begun, marks.written()).await.map_err(JournalFailure)?;
