@@ -59,7 +59,24 @@ impl Kind {
     }
 
     pub(super) const fn bytes_max(self) -> usize {
-        if matches!(self, Self::State | Self::StateV2 | Self::StateV3) { STATE_MAX } else { RECORD_MAX }
+        match self {
+            Self::State | Self::StateV2 | Self::StateV3 => STATE_MAX,
+            Self::Format
+            | Self::Vote
+            | Self::LogId
+            | Self::Entry
+            | Self::SnapshotMeta
+            | Self::Identity
+            | Self::Mark
+            | Self::Generation
+            | Self::MarkV2
+            | Self::Overspent
+            | Self::Begun
+            | Self::Certificate
+            | Self::Backup
+            | Self::Handshake
+            | Self::Frame => RECORD_MAX,
+        }
     }
 }
 

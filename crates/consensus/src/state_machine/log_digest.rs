@@ -187,14 +187,14 @@ mod tests {
         for sample in &entries {
             let entry = codec::decode(Kind::Entry, sample).unwrap();
             let stored = sum_of([codec::open(Kind::Entry, sample).unwrap(), &[0; 8]]);
-            assert_eq!(digest(&entry, &[]), stored, "raise HISTORY_VERSION: {entry:?}");
+            assert_eq!(digest(&entry, &[]), stored, "raise DIGEST_VERSION: {entry:?}");
         }
         let mut blank = Vec::new();
         codec::append(&mut blank, &entry(1));
         for sample in &outcomes {
             let outcomes: Vec<Outcome> = codec::decode(Kind::State, sample).unwrap();
             let stored = sum_of([&blank, codec::open(Kind::State, sample).unwrap()]);
-            assert_eq!(digest(&entry(1), &outcomes), stored, "raise HISTORY_VERSION: {outcomes:?}");
+            assert_eq!(digest(&entry(1), &outcomes), stored, "raise DIGEST_VERSION: {outcomes:?}");
         }
     }
 

@@ -159,7 +159,6 @@ struct Connection<H> {
 impl<H: RequestHandler> Connection<H> {
     /// Dispatches a request. Appends and snapshot chunks are processed in order, and all others concurrently.
     /// A quarantined node rejects Raft's requests (M2).
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the handler matches the other requests one by one")]
     async fn dispatch(&mut self, id: u64, request: Request) -> Result<(), FrameError> {
         while self.tasks.try_join_next().is_some() {}
         if request.needs_participation() && !self.listener.handler.takes_part() {
@@ -200,7 +199,23 @@ impl<H: RequestHandler> Connection<H> {
                     Err(response) => self.responses.send(id, &response).await,
                 }
             }
-            other => self.respond_concurrently(id, other).await,
+            Request::Append { .. }
+            | Request::Vote(_)
+            | Request::PreVote(_)
+            | Request::TransferLeader { .. }
+            | Request::Propose(_)
+            | Request::ReadIndex
+            | Request::Join { .. }
+            | Request::Renew { .. }
+            | Request::Applied { .. }
+            | Request::History { .. }
+            | Request::Certify { .. }
+            | Request::Sight
+            | Request::HandOver { .. }
+            | Request::Pulse
+            | Request::Tell(_)
+            | Request::Recognise(_)
+            | Request::Call(_) => self.respond_concurrently(id, request).await,
         }
         Ok(())
     }
