@@ -232,7 +232,7 @@ impl Rights {
         self.check_switch(old.spec.disabling_role(), user.disabling_role())?;
         self.check_models(old.spec.allowed_models.as_ref(), user.allowed_models.as_ref())?;
         self.check_guardrails_stay(catalog, &user.name, &place)?;
-        let left = catalog.tenants_of(&old.spec.place()).team.filter(|_| old.spec.team != user.team);
+        let left = catalog.tenants_of(&old.spec.parents()).team.filter(|_| old.spec.team != user.team);
         self.check_switch(left.and_then(|team| team.spec.disabling_role()), None)
     }
 

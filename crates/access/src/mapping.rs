@@ -120,7 +120,7 @@ pub fn home_of(catalog: &Catalog, mappings: &[&RoleMapping]) -> Owner {
 /// That is so if one of `all` mappings names their place, none of their `own` does, and those name another.
 #[must_use]
 pub fn new_home(catalog: &Catalog, user: &Name, all: &[RoleMapping], own: &[&RoleMapping]) -> Option<Owner> {
-    let place = catalog.users().get(user)?.spec.place();
+    let place = catalog.users().get(user)?.spec.parents();
     let names_place = |mapping: &RoleMapping| match &place.team {
         Some(team) => mapping.team.as_ref() == Some(team),
         None => place.organisation.is_some() && mapping.organisation == place.organisation,

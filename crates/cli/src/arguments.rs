@@ -63,7 +63,7 @@ Exit codes of a node (docs/errors/README.md has the fix for each):";
 
 /// Returns the help's list of exit codes, with those of a node taken from [`ExitCode`].
 fn exit_codes() -> String {
-    let of_nodes = ExitCode::ALL.map(|code| format!("\n  {}  {}", code.number(), code.line()));
+    let of_nodes = ExitCode::ALL.map(|code| format!("\n  {}  {}", code.number(), code.description()));
     format!("{EXIT_CODES}{}", of_nodes.concat())
 }
 

@@ -8,7 +8,7 @@ use crate::simulated_host::crash_trigger::CrashPoint;
 use crate::simulated_host::faulty_network::CrashKind;
 use crate::simulated_time::millis;
 use quorate_gateway::replica::Replica;
-use quorate_membership::{Ask, By, Command, Outcome, Plan, Report};
+use quorate_membership::{ChangeRequest, Command, Outcome, Plan, Report, Requester};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -188,8 +188,9 @@ impl World {
         let storage = &self.machines[index].storage;
         let copy = storage.copy_database(JOURNAL);
         tokio::time::sleep(span).await;
-        let ledger_generation =
-            self.furthest().map(|other| other.replica.state().ledger.read().journal_of(node_id(index)));
+        let ledger_generation = self
+            .furthest()
+            .map(|other| other.replica.state().ledger.read().journal_generation(node_id(index)));
         if !self.is_healed() && ledger_generation.is_some_and(|ledger_generation| ledger_generation > copied)
         {
             self.crash(index, CrashKind::Killed);
@@ -303,13 +304,13 @@ impl World {
             return;
         };
         let (replica, node) = (&*other.bridged, node_id(index));
-        if let Some(drain) = plan_command(replica, &Ask::Drain(node, None)).await {
+        if let Some(drain) = plan_command(replica, &ChangeRequest::Drain(node, None)).await {
             let boot = replica.membership().read().get(node).map(|record| record.boot).unwrap_or_default();
             let report = Command::Report { node, boot, report: Report::Drained };
             let _ = replica.propose_membership(drain, OPERATOR_TIMEOUT).await;
             let _ = replica.propose_membership(report, OPERATOR_TIMEOUT).await;
         }
-        let Some(removal) = plan_command(replica, &Ask::Remove(node)).await else {
+        let Some(removal) = plan_command(replica, &ChangeRequest::Remove(node)).await else {
             return self.story.tell(|| format!("node {} may not be removed now", index + 1));
         };
         // Planning took time. Once the faults are healed, a running node stays a member.
@@ -331,10 +332,10 @@ impl World {
 }
 
 /// Returns the command that carries out an operator's request, unless its plan has refusals.
-async fn plan_command(replica: &dyn Replica, request: &Ask) -> Option<Command> {
+async fn plan_command(replica: &dyn Replica, request: &ChangeRequest) -> Option<Command> {
     let view = replica.sight(OPERATOR_TIMEOUT).await.ok()?;
     replica.read_barrier(OPERATOR_TIMEOUT).await.ok()?;
     let plan = Plan::of(&replica.membership().read(), &view, request).ok()?;
-    let by = By { actor: "operator".to_owned(), reason: None };
-    plan.order(by).filter(|_| plan.refusals().next().is_none()).map(Command::Change)
+    let by = Requester { actor: "operator".to_owned(), reason: None };
+    plan.to_change(by).filter(|_| plan.refusals().next().is_none()).map(Command::Change)
 }

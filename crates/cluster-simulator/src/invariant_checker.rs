@@ -4,7 +4,7 @@
 use crate::coverage_states::Reached;
 use quorate_domain::{BudgetId, KeyId, NodeId, SessionId, WindowId};
 use quorate_ledger::{Budget, Ledger, Session, SessionState};
-use quorate_simulator::{Coverage, Overspending, Rates, Reserved, Violation};
+use quorate_simulator::{Coverage, OverspendOracle, RateLimitOracle, ReservationStamp, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -46,13 +46,13 @@ pub(crate) struct Checker {
     by_holding: BTreeMap<HoldingKey, TrueSpending>,
     /// The highest limit that each budget has had, or may have had.
     pub(crate) allowed: BTreeMap<BudgetId, u64>,
-    pub(crate) rates: Rates,
+    pub(crate) rates: RateLimitOracle,
     /// The rate limits that reserve estimates.
     pub(crate) by_estimate: BTreeSet<BudgetId>,
     /// The concurrency limits. For them, G1 means that no more requests run at once than the limit allows
     /// (I11).
     pub(crate) permits: BTreeSet<BudgetId>,
-    pub(crate) overspending: Overspending,
+    pub(crate) overspending: OverspendOracle,
     /// The nodes that were rolled back or removed. They may never report their overspend.
     pub(crate) lost: BTreeSet<NodeId>,
     pub(crate) waits: BTreeMap<usize, Wait>,
@@ -91,7 +91,7 @@ impl Checker {
             let of_window = self.by_holding.iter().filter(|((b, w, _), _)| (b, w) == (budget, window));
             let taken: u64 = of_window.map(|(_, spending)| spending.billed + spending.in_flight).sum();
             let allowed = self.allowed.get(budget).copied().unwrap_or(u64::MAX);
-            if taken > allowed && !self.rates.has(*budget) {
+            if taken > allowed && !self.rates.is_rate_limit(*budget) {
                 let what = format!("{taken} billed and reserved of {allowed}, budget {budget}");
                 self.violate("G1", what);
             }
@@ -102,7 +102,7 @@ impl Checker {
     pub(crate) fn billed(
         &mut self,
         holdings: &[(HoldingKey, u64)],
-        (node, stamps, actual): (NodeId, &BTreeMap<BudgetId, Reserved>, u64),
+        (node, stamps, actual): (NodeId, &BTreeMap<BudgetId, ReservationStamp>, u64),
     ) {
         for (key, reserved) in holdings {
             let then = stamps.get(&key.0).copied().unwrap_or_default();
@@ -113,7 +113,7 @@ impl Checker {
             spending.billed += actual.min(*reserved);
             spending.excess += actual.saturating_sub(*reserved);
             // A node whose session has ended reports the excess as overspend.
-            self.overspending.may_be_told(node, key.0, actual.saturating_sub(*reserved));
+            self.overspending.allow_session_excess(node, key.0, actual.saturating_sub(*reserved));
         }
     }
 
@@ -130,7 +130,7 @@ impl Checker {
     pub(crate) fn charged_in_full(
         &mut self,
         holdings: &[(HoldingKey, u64)],
-        (node, stamps): (NodeId, &BTreeMap<BudgetId, Reserved>),
+        (node, stamps): (NodeId, &BTreeMap<BudgetId, ReservationStamp>),
         (bound, actual): (u64, u64),
     ) {
         for (key, reserved) in holdings {
@@ -138,7 +138,7 @@ impl Checker {
             // If the budget reserves estimates, the bound can exceed the reservation too.
             let beyond = bound.saturating_sub(actual.max(*reserved));
             self.rates.assumed(key.0, then, beyond);
-            self.overspending.may_be_told(node, key.0, beyond);
+            self.overspending.allow_session_excess(node, key.0, beyond);
             self.by_holding.entry(*key).or_default().assumed += reserved.saturating_sub(actual);
         }
     }
@@ -193,7 +193,7 @@ impl Checker {
         };
         let overrun = account.overrun().get().max(self.by_holding.iter().map(excess).sum());
         let beyond = overrun + account.overspend().get();
-        let unreported = self.overspending.untold(budget, ledger);
+        let unreported = self.overspending.unreported(budget, ledger);
         i128::from(found.limit_at(ledger.time()).get()) - gone - i128::from(closed + beyond + unreported)
     }
 
@@ -341,7 +341,7 @@ fn left_by_others(
     unreserved: i128,
 ) -> i128 {
     let Some(account) = ledger.budget(budget).map(|found| found.current()) else { return unreserved };
-    let last_calls = account.line().filter(|(_, queued)| queued.is_last_call);
+    let last_calls = account.queue().filter(|(_, queued)| queued.is_last_call);
     let others = last_calls.filter(|(of, queued)| {
         let is_alike = *of == session && queued.need.get() == need;
         !(is_alike && std::mem::take(&mut may_be_own))

@@ -5,7 +5,7 @@ use crate::simulated_host::crash_trigger::CrashPoint;
 use crate::simulated_host::faulty_network::Latency;
 use quorate_domain::Refill;
 use quorate_ledger::Reserve;
-use quorate_simulator::Listed;
+use quorate_simulator::Shrinkable;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
@@ -192,7 +192,7 @@ fn jump(rng: &SeededRng, most_ms: u64) -> i64 {
     if rng.per_mille(500) { far } else { -far }
 }
 
-impl Listed for Plan {
+impl Shrinkable for Plan {
     fn lengths(&self) -> Vec<usize> {
         vec![self.faults.len(), self.requests.len(), self.limit_changes.len()]
     }

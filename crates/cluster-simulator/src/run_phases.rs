@@ -16,8 +16,8 @@ use quorate_catalog::{
 };
 use quorate_consensus::host::seed_this_thread;
 use quorate_domain::{BudgetId, KeyId, LogTime, NodeId, Period, Span, Subject, Unit};
-use quorate_ledger::{Budget, BudgetSpec, Central, Expected, Kind, Ledger, Outcome, Reserve};
-use quorate_membership::{By, Change as MemberChange, Order};
+use quorate_ledger::{Budget, BudgetSpec, Expected, Kind, Ledger, Outcome, RecallState, Reserve};
+use quorate_membership::{Change as MemberChange, ConditionalChange, Requester};
 use quorate_simulator::{Coverage, Violation};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -75,7 +75,7 @@ pub fn run(plan: &Plan, with_story: bool) -> Report {
         if tokio::time::timeout(RUN_MAX, world.clone().run_phases()).await.is_err() {
             world.violate("live", "the run does not end".to_owned());
         }
-        let history = world.furthest().and_then(|alive| alive.replica.state().history());
+        let history = world.furthest().and_then(|alive| alive.replica.state().log_digest());
         let entries = history.map_or(0, |history| history.applied);
         let lost: u64 =
             world.machines.iter().map(|machine| machine.storage.lost.load(Ordering::Relaxed)).sum();
@@ -178,8 +178,8 @@ impl World {
                 let table = alive.replica.state().membership.read();
                 (table.revision(), table.iter().map(|(id, _)| id).collect())
             };
-            let by = By { actor: "simulator".to_owned(), reason: None };
-            let order = Order { expected, by, change: MemberChange::Seat { voters } };
+            let by = Requester { actor: "simulator".to_owned(), reason: None };
+            let order = ConditionalChange { expected, by, change: MemberChange::Seat { voters } };
             let command = quorate_membership::Command::Change(order);
             let outcome = alive.bridged.propose_membership(command, WRITE_TIMEOUT).await;
             if let Ok(quorate_membership::Outcome::Done) = outcome {
@@ -279,12 +279,12 @@ impl World {
             if budget.next().is_some_and(|next| !next.outstanding().is_zero()) {
                 self.reach(Reached::GrantedAhead);
             }
-            let is_now = (account.window().id, account.line_length());
+            let is_now = (account.window().id, account.queue_len());
             let was = windows.insert(id, is_now);
             if was.is_some_and(|(window, waiting)| window != is_now.0 && waiting > 0) {
                 self.reach(Reached::RolledWithLine);
             }
-            self.reach_if(is_in_debt(budget) && account.line_length() > 0, Reached::WaitedForDebt);
+            self.reach_if(is_in_debt(budget) && account.queue_len() > 0, Reached::WaitedForDebt);
             if let Some(central) = account.central() {
                 self.cover_round(&ledger, central);
             }
@@ -302,13 +302,13 @@ impl World {
         if leader.is_some_and(|leader| now.since(leader.clock.wall()) > CLOCK_JUMP_THRESHOLD) {
             self.reach(Reached::LogTimeStood);
             let mut buckets = ledger.budgets().filter(|(_, budget)| budget.spec().kind.refill().is_some());
-            if buckets.any(|(_, bucket)| bucket.current().line_length() > 0) {
+            if buckets.any(|(_, bucket)| bucket.current().queue_len() > 0) {
                 self.reach(Reached::WaitedInStandingTime);
             }
         }
     }
 
-    fn cover_round(&self, ledger: &Ledger, central: &Central) {
+    fn cover_round(&self, ledger: &Ledger, central: &RecallState) {
         self.reach(Reached::CentralMode);
         self.reach_if(self.network.is_cut(), Reached::CentralModeWhileCut);
         if !central.is_under_way() {
@@ -434,7 +434,7 @@ impl World {
         let same = || {
             let histories: Vec<_> = all
                 .iter()
-                .map(|alive| alive.replica.state().history().map(|history| history.applied))
+                .map(|alive| alive.replica.state().log_digest().map(|history| history.applied))
                 .collect();
             histories.windows(2).all(|pair| pair[0] == pair[1])
         };

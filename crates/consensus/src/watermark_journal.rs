@@ -10,7 +10,7 @@ use crate::metrics::JournalMetrics;
 use crate::store::{Database, META, Writer};
 use crate::store_error::StoreError;
 use quorate_domain::{Amount, BudgetId, GroupId, LogTime, SessionId, WindowId};
-use quorate_ledger::{Begun, Mark};
+use quorate_ledger::{TimeMark, Watermark};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -38,7 +38,7 @@ pub struct Journal {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct JournalContents {
     /// See [`Journal::load`].
-    pub(crate) marks: Vec<Mark>,
+    pub(crate) marks: Vec<Watermark>,
     /// See [`Journal::load_overspent`].
     pub(crate) overspent: BTreeMap<BudgetId, Amount>,
     /// See [`Journal::is_copied`].
@@ -119,7 +119,7 @@ impl Journal {
     ///
     /// # Errors
     /// Fails if a record is damaged.
-    pub fn load(&self) -> Result<Vec<Mark>, StoreError> {
+    pub fn load(&self) -> Result<Vec<Watermark>, StoreError> {
         marks_in(&self.database)
     }
 
@@ -171,7 +171,7 @@ impl Journal {
     ///
     /// # Errors
     /// Fails if this or an earlier write failed. Nothing is written after a failure.
-    pub async fn write(&self, begun: Begun, marks: Vec<Mark>) -> Result<(), StoreError> {
+    pub async fn write(&self, begun: TimeMark, marks: Vec<Watermark>) -> Result<(), StoreError> {
         let stored = BegunV1 { session: begun.session.get(), upto: begun.upto.millis() };
         let value = codec::encode(Kind::Begun, &stored);
         let begun = Write::Put { table: META, key: BEGUN.to_vec(), value };
@@ -224,7 +224,7 @@ impl Journal {
     }
 }
 
-fn marks_in(database: &Database) -> Result<Vec<Mark>, StoreError> {
+fn marks_in(database: &Database) -> Result<Vec<Watermark>, StoreError> {
     let begun = stored_begun(database)?;
     let mut marks = Vec::new();
     database.raw.scan(MARKS, &[], &mut |key, value| {
@@ -256,11 +256,11 @@ fn stored_generation(database: &Database) -> Result<u64, StoreError> {
 }
 
 /// Reads the time up to which windows had begun. A journal of another release may lack this record.
-fn stored_begun(database: &Database) -> Result<Option<Begun>, StoreError> {
+fn stored_begun(database: &Database) -> Result<Option<TimeMark>, StoreError> {
     let Some(bytes) = database.get(META, BEGUN)? else { return Ok(None) };
     let stored: BegunV1 =
         codec::decode(Kind::Begun, &bytes).map_err(|error| StoreError::from_codec(&database.dir, &error))?;
-    Ok(Some(Begun { session: SessionId::new(stored.session), upto: LogTime::from_millis(stored.upto) }))
+    Ok(Some(TimeMark { session: SessionId::new(stored.session), upto: LogTime::from_millis(stored.upto) }))
 }
 
 fn session_key(session: SessionId) -> Vec<u8> {
@@ -278,7 +278,7 @@ fn mark_key(session: SessionId, budget: BudgetId, window: WindowId) -> Vec<u8> {
     key
 }
 
-fn put(mark: &Mark) -> Write {
+fn put(mark: &Watermark) -> Write {
     let key = mark_key(mark.session, mark.budget, mark.window);
     let stored = MarkV2 {
         spent_bound: mark.spent_bound.get(),
@@ -288,10 +288,10 @@ fn put(mark: &Mark) -> Write {
     Write::Put { table: MARKS, key, value: codec::encode(Kind::MarkV2, &stored) }
 }
 
-fn read(database: &Database, key: &[u8], value: &[u8]) -> Result<Mark, StoreError> {
+fn read(database: &Database, key: &[u8], value: &[u8]) -> Result<Watermark, StoreError> {
     let stored = stored(value).map_err(|error| StoreError::from_codec(&database.dir, &error))?;
     let number = |from| number(database, key, from);
-    Ok(Mark {
+    Ok(Watermark {
         session: SessionId::new(number(2)?),
         budget: BudgetId::new(number(10)?),
         window: WindowId::beginning(LogTime::from_millis(number(18)?)),
@@ -327,8 +327,8 @@ mod tests {
         Journal::open(dir.path(), JournalMetrics::register(&mut registry, ManualClock::at(0))).unwrap()
     }
 
-    fn mark(session: u64, budget: u64, spent: u64) -> Mark {
-        Mark {
+    fn mark(session: u64, budget: u64, spent: u64) -> Watermark {
+        Watermark {
             session: SessionId::new(session),
             budget: BudgetId::new(budget),
             window: WindowId::beginning(LogTime::from_millis(60_000)),
@@ -338,8 +338,8 @@ mod tests {
         }
     }
 
-    fn begun(session: u64, upto: u64) -> Begun {
-        Begun { session: SessionId::new(session), upto: LogTime::from_millis(upto) }
+    fn begun(session: u64, upto: u64) -> TimeMark {
+        TimeMark { session: SessionId::new(session), upto: LogTime::from_millis(upto) }
     }
 
     #[tokio::test]

@@ -8,7 +8,7 @@ use quorate_catalog::{KeyringError, Rejection};
 use quorate_domain::{NodeId, SessionId};
 use quorate_gateway_replica::{MembershipError, TransferError, Unavailable};
 use quorate_identity::SsoError;
-use quorate_membership::{Rejection as Membership, Unsuitable};
+use quorate_membership::{Rejection as Membership, RootImportError};
 use serde_json::json;
 
 /// An error of the admin API.
@@ -93,7 +93,7 @@ pub enum AdminError {
     TransferError(#[from] TransferError),
     /// The supplied certificate authority does not meet the requirements.
     #[error("nothing was changed: {0}")]
-    Unsuitable(Unsuitable),
+    Unsuitable(RootImportError),
     /// The certificate authority has expired, so it cannot be rotated without downtime.
     #[error(
         "nothing was changed: the certificate authority has expired, so nodes would reject \

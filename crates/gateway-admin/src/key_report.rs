@@ -4,7 +4,7 @@ use crate::budgets::report_json::holder_json;
 use crate::json_response;
 use crate::records::scope;
 use crate::records::spend::amount_fields;
-use quorate_catalog::{ApiKey, Claim, EndUser, Owner};
+use quorate_catalog::{ApiKey, Attribution, EndUser, Owner};
 use quorate_domain::{Clock, KeyId, MonoTime, Name, Period, Subject, Window};
 use quorate_gateway_replica::Replica;
 use quorate_records::{ClusterRecords, Field, Filter, SpendQuery, Tenant, Text, TimeRange};
@@ -51,7 +51,7 @@ impl KeyReports {
         let is_allowed = |route: &&Name| catalog.allows_route(key, route.as_str());
         let models: Vec<_> = catalog.routes().keys().filter(is_allowed).cloned().collect();
         let owner = catalog.complete_owner(&key.spec.owner);
-        let claim = |route: &Name| Claim {
+        let claim = |route: &Name| Attribution {
             route: route.clone(),
             tags: key.spec.request_tags.clone(),
             end_user: EndUser::Unsaid,

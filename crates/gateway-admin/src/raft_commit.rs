@@ -15,7 +15,7 @@ use quorate_catalog::{
 };
 use quorate_domain::{NodeId, Revision, Subject};
 use quorate_gateway_replica::Unavailable;
-use quorate_lease::Standing;
+use quorate_lease::RevocationStatus;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -200,9 +200,9 @@ impl Admin {
     /// Waits until every node has applied what this one has, or has lost its lease. Returns those that lost it.
     pub(crate) async fn wait_for_all_nodes(&self) -> Result<BTreeSet<NodeId>, AdminError> {
         match self.replica()?.everywhere(self.clock.mono()).await {
-            Standing::Acknowledged => Ok(BTreeSet::new()),
-            Standing::WaitedOut(silent) => Ok(silent),
-            Standing::Open(_) => Err(Unavailable::TimedOut.into()),
+            RevocationStatus::Acknowledged => Ok(BTreeSet::new()),
+            RevocationStatus::WaitedOut(silent) => Ok(silent),
+            RevocationStatus::Open(_) => Err(Unavailable::TimedOut.into()),
         }
     }
 

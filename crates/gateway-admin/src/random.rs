@@ -17,7 +17,7 @@ pub(crate) fn hex<const N: usize>() -> Result<String, AdminError> {
 /// Returns the secret of a new key or login, with an id that is unused on this replica, and the secret's digest.
 pub(crate) fn secret(catalog: &Catalog) -> Result<(ApiKeyText, Digest), AdminError> {
     loop {
-        let id = ApiKeyText::draw_id(u64::from_le_bytes(bytes()?));
+        let id = ApiKeyText::id_from_random(u64::from_le_bytes(bytes()?));
         if catalog.key(id).is_none() && !catalog.access().logins.contains_key(&id) {
             let text = ApiKeyText::mint(id, &bytes()?);
             return catalog

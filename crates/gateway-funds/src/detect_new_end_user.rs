@@ -15,7 +15,7 @@ pub struct NewEndUser {
 impl NewEndUser {
     pub(crate) fn find(ledger: &Ledger, subject: &Subject) -> Option<Self> {
         let Subject::EndUser(organisation, end_user) = subject else { return None };
-        ledger.unmet(organisation, end_user).next()?;
+        ledger.missing_templates(organisation, end_user).next()?;
         Some(Self { organisation: organisation.clone(), end_user: end_user.clone() })
     }
 }

@@ -29,7 +29,7 @@ pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(),
         let Some(wallet) = shared.wallet.load_full() else { continue };
         flush(shared, &wallet).await?;
         let request_queued = shared.request_queued.notified();
-        if wallet.has_line() {
+        if wallet.has_queued() {
             // Requests that are still queued need a higher watermark at their next budget, or a grant.
             if wallet.needs_flush() {
                 shared.wake_journal_writer.notify_one();

@@ -8,7 +8,7 @@ use crate::session_open;
 use crate::shared_state::Shared;
 use quorate_domain::MonoTime;
 use quorate_ledger::{Command, Outcome, Sync};
-use quorate_wallet::{Speech, Wallet};
+use quorate_wallet::{SyncMessage, Wallet};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -29,7 +29,7 @@ pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(),
             () = shared.wake_ledger_sync.notified() => {}
             () = tokio::time::sleep(next_check_in(shared, &wallet)) => {}
             // A new entry may have started a round or granted what a queued request needs.
-            Ok(()) = applied.changed(), if wallet.has_line() || wallet.is_active() => {}
+            Ok(()) = applied.changed(), if wallet.has_queued() || wallet.is_active() => {}
             () = stop.cancelled() => return Ok(()),
         }
         applied.borrow_and_update();
@@ -58,7 +58,7 @@ async fn sync_once(shared: &Shared, wallet: &Wallet) {
     reject_queued(shared, wallet, None);
     let now = shared.clock.mono();
     let is_due = is_urgent || wallet.is_report_due(now, REPORT_INTERVAL);
-    let message = wallet.speech(&shared.replica.ledger().read(), is_due, now);
+    let message = wallet.next_sync(&shared.replica.ledger().read(), is_due, now);
     let result = {
         let call = async {
             let (result, ()) = tokio::join!(
@@ -104,10 +104,10 @@ pub(crate) fn follow(shared: &Shared, wallet: &Wallet) -> bool {
 ///
 /// If `as_of` is given, the replica contains everything that was committed before that instant.
 fn reject_queued(shared: &Shared, wallet: &Wallet, as_of: Option<MonoTime>) {
-    if !wallet.has_line() {
+    if !wallet.has_queued() {
         return;
     }
-    let rejected = wallet.turn_away(&shared.replica.ledger().read(), as_of, shared.clock.mono());
+    let rejected = wallet.reject_queued(&shared.replica.ledger().read(), as_of, shared.clock.mono());
     for (id, refusal) in rejected {
         shared.waiters.reject(wallet, id, refusal);
     }
@@ -119,7 +119,7 @@ fn reject_queued(shared: &Shared, wallet: &Wallet, as_of: Option<MonoTime>) {
 /// it tests whether the ledger is reachable. It adds no log entry, and one barrier serves the whole queue.
 async fn read_barrier_if_needed(shared: &Shared, wallet: &Wallet) {
     let since = shared.clock.mono();
-    let may_be_cut_off = wallet.has_line() && !shared.replica.lease().is_fresh(since);
+    let may_be_cut_off = wallet.has_queued() && !shared.replica.lease().is_fresh(since);
     if !may_be_cut_off && !wallet.needs_barrier(&shared.replica.ledger().read(), since) {
         return;
     }
@@ -143,7 +143,7 @@ enum SyncResult {
     Unreachable,
 }
 
-async fn send_if_any(shared: &Shared, wallet: &Wallet, message: Option<&Speech>) -> SyncResult {
+async fn send_if_any(shared: &Shared, wallet: &Wallet, message: Option<&SyncMessage>) -> SyncResult {
     let Some(message) = message else { return SyncResult::Accepted };
     let result = send(shared, wallet, message).await;
     shared.wake_journal_writer.notify_one();
@@ -151,7 +151,7 @@ async fn send_if_any(shared: &Shared, wallet: &Wallet, message: Option<&Speech>)
 }
 
 /// Sends one sync message and applies the ledger's response to the wallet.
-async fn send(shared: &Shared, wallet: &Wallet, message: &Speech) -> SyncResult {
+async fn send(shared: &Shared, wallet: &Wallet, message: &SyncMessage) -> SyncResult {
     let sent = shared.clock.mono();
     let sync = Sync { generation: shared.journal.generation(), ..message.sync.clone() };
     let response = shared.replica.propose_ledger(Command::Sync(sync), SYNC_TIMEOUT).await;
@@ -161,7 +161,7 @@ async fn send(shared: &Shared, wallet: &Wallet, message: &Speech) -> SyncResult 
     }
     match response {
         Ok(Outcome::Synced { answers }) => {
-            wallet.heard(message, &answers, sent, shared.clock.mono());
+            wallet.apply_sync_response(message, &answers, sent, shared.clock.mono());
             SyncResult::Accepted
         }
         Ok(other) => {
@@ -171,7 +171,7 @@ async fn send(shared: &Shared, wallet: &Wallet, message: &Speech) -> SyncResult 
         }
         Err(unavailable) => {
             tracing::debug!(%unavailable, "the ledger is unreachable");
-            wallet.unheard(message);
+            wallet.sync_failed(message);
             SyncResult::Unreachable
         }
     }
@@ -191,7 +191,7 @@ pub(crate) enum ReportProgress {
 /// Reports as much of the unreported state as fits into one message.
 pub(crate) async fn report(shared: &Shared, wallet: &Wallet) -> ReportProgress {
     follow(shared, wallet);
-    let message = wallet.speech(&shared.replica.ledger().read(), true, shared.clock.mono());
+    let message = wallet.next_sync(&shared.replica.ledger().read(), true, shared.clock.mono());
     match send_if_any(shared, wallet, message.as_ref()).await {
         SyncResult::SessionEnded => ReportProgress::All,
         SyncResult::Accepted if wallet.is_at_rest() => ReportProgress::All,

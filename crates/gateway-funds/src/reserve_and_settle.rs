@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, Clock, Span, Subject, Tokens, Unit};
 use quorate_gateway_replica::{Journal, Replica};
 use quorate_ledger::Reserve;
-use quorate_wallet::{Charge, Cost, Need, Overrun, Refusal, Reservation, TallyStore, Wallet, Withheld};
+use quorate_wallet::{Charge, Cost, Need, Overrun, Refusal, Reservation, ReserveError, TallyStore, Wallet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -95,16 +95,16 @@ impl Funds {
     #[must_use]
     pub fn is_new_end_user(&self, new_user: &NewEndUser) -> bool {
         let ledger = self.shared.replica.ledger().read();
-        ledger.unmet(&new_user.organisation, &new_user.end_user).next().is_some()
+        ledger.missing_templates(&new_user.organisation, &new_user.end_user).next().is_some()
     }
 
     /// Reserves the maximum of `need` from this node's grants, without waiting.
     ///
     /// # Errors
-    /// [`Withheld`] gives the reason. [`Funds::reserve`] may still succeed.
-    pub fn try_reserve(&self, budgets: &[Charge], need: &Need) -> Result<Reservation, Withheld> {
+    /// [`ReserveError`] gives the reason. [`Funds::reserve`] may still succeed.
+    pub fn try_reserve(&self, budgets: &[Charge], need: &Need) -> Result<Reservation, ReserveError> {
         let wallet = self.shared.wallet.load();
-        let wallet = wallet.as_ref().ok_or(Withheld::Fenced)?;
+        let wallet = wallet.as_ref().ok_or(ReserveError::Fenced)?;
         let reservation = wallet.reserve(budgets, *need, self.shared.clock.mono());
         if wallet.needs_flush() {
             self.shared.wake_journal_writer.notify_one();
@@ -129,8 +129,8 @@ impl Funds {
     ) -> Result<Reservation, Refusal> {
         match self.try_reserve(budgets, need) {
             Ok(reservation) => Ok(reservation),
-            Err(Withheld::Short(_)) => self.reserve_queued(budgets, need, wait_timeout).await,
-            Err(Withheld::Fenced) => Err(Refusal::Unavailable),
+            Err(ReserveError::Short(_)) => self.reserve_queued(budgets, need, wait_timeout).await,
+            Err(ReserveError::Fenced) => Err(Refusal::Unavailable),
         }
     }
 
@@ -248,7 +248,7 @@ impl Funds {
     }
 
     fn notify_released(&self, is_recalled: bool) {
-        let has_line = self.shared.wallet.load().as_ref().is_some_and(|wallet| wallet.has_line());
+        let has_line = self.shared.wallet.load().as_ref().is_some_and(|wallet| wallet.has_queued());
         if is_recalled || has_line {
             // The released amount can serve queued requests, on this node or another.
             self.shared.wake_journal_writer.notify_one();

@@ -33,7 +33,7 @@ pub(crate) async fn close(shared: &Shared, grace: Duration) -> Result<(), Journa
             match shared.replica.propose_ledger(close, SESSION_CALL_TIMEOUT).await {
                 // The ledger made a grant whose response never arrived.
                 Ok(Outcome::Rejected(Rejection::StillHolding(_))) => {
-                    wallet.search_at_once();
+                    wallet.scan_at_once();
                     ledger_sync::follow(shared, &wallet);
                     wallet.give_back_all();
                 }

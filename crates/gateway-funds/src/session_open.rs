@@ -5,7 +5,7 @@ use crate::ledger_timeouts::{SESSION_CALL_TIMEOUT, SESSION_RETRY_DELAY};
 use crate::shared_state::Shared;
 use quorate_domain::NodeId;
 use quorate_gateway_replica::Unavailable;
-use quorate_ledger::{Command, Evidence, Ledger, Mark, OpenSession, Outcome, TellMarks};
+use quorate_ledger::{Command, Evidence, Ledger, OpenSession, Outcome, UploadWatermarks, Watermark};
 use quorate_wallet::{FinalTally, Overdrafts, Wallet};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -15,7 +15,7 @@ const MARKS_PER_ENTRY: usize = 8_000;
 
 /// The journal's record of earlier sessions.
 struct JournalContents {
-    marks: Vec<Mark>,
+    marks: Vec<Watermark>,
     is_copied: bool,
     tally: Option<FinalTally>,
 }
@@ -43,7 +43,8 @@ pub(crate) async fn open(
         };
         match outcome {
             Ok(Outcome::SessionOpened { session }) => {
-                let ledger_generation = shared.replica.ledger().read().journal_of(shared.replica.node());
+                let ledger_generation =
+                    shared.replica.ledger().read().journal_generation(shared.replica.node());
                 shared.journal.forget_before(session, ledger_generation).await.map_err(JournalFailure)?;
                 let wallet = Arc::new(Wallet::overdrawing(session, restore_overdrafts(shared).await?));
                 if let Some(store) = shared.tally_store.get() {
@@ -101,7 +102,7 @@ async fn try_open(shared: &Shared, journalled: &JournalContents) -> Result<Outco
         let ledger = shared.replica.ledger().read();
         let mut marks = relevant_marks(&journalled.marks, node, &ledger);
         tighten(&mut marks, journalled.tally.as_ref(), &ledger);
-        (ledger.latest_session(node), marks, ledger.journal_of(node))
+        (ledger.latest_session(node), marks, ledger.journal_generation(node))
     };
     if generation < ledger_generation {
         tracing::error!(
@@ -113,7 +114,7 @@ async fn try_open(shared: &Shared, journalled: &JournalContents) -> Result<Outco
     let boot = shared.replica.boot();
     let (batches, marks) = split_marks(&marks);
     for batch in batches {
-        let batch = TellMarks { node, boot, marks: batch.to_vec() };
+        let batch = UploadWatermarks { node, boot, marks: batch.to_vec() };
         shared.replica.propose_ledger(Command::TellMarks(batch), SESSION_CALL_TIMEOUT).await?;
     }
     let marks = marks.to_vec();
@@ -128,7 +129,7 @@ async fn try_open(shared: &Shared, journalled: &JournalContents) -> Result<Outco
 }
 
 /// Lowers the marks to the tally, if that belongs to a session of this ledger.
-fn tighten(marks: &mut [Mark], tally: Option<&FinalTally>, ledger: &Ledger) {
+fn tighten(marks: &mut [Watermark], tally: Option<&FinalTally>, ledger: &Ledger) {
     match tally.filter(|tally| ledger.session(tally.session).is_some_and(|it| it.boot == tally.boot)) {
         Some(tally) => tally.tighten(marks),
         None if marks.iter().any(|mark| mark.spent_bound > mark.settled) => {
@@ -139,7 +140,7 @@ fn tighten(marks: &mut [Mark], tally: Option<&FinalTally>, ledger: &Ledger) {
 }
 
 /// Splits marks into full batches to send before `OpenSession`, and the remainder to send with it.
-fn split_marks(marks: &[Mark]) -> (impl Iterator<Item = &[Mark]>, &[Mark]) {
+fn split_marks(marks: &[Watermark]) -> (impl Iterator<Item = &[Watermark]>, &[Watermark]) {
     let before = marks.len().saturating_sub(1) / MARKS_PER_ENTRY * MARKS_PER_ENTRY;
     let (batches, rest) = marks.split_at(before);
     (batches.chunks(MARKS_PER_ENTRY), rest)
@@ -147,7 +148,7 @@ fn split_marks(marks: &[Mark]) -> (impl Iterator<Item = &[Mark]>, &[Mark]) {
 
 /// Returns the marks that can tell the ledger something new. A node that has run for months has marks for
 /// thousands of windows that were settled long ago.
-fn relevant_marks(journalled: &[Mark], node: NodeId, ledger: &Ledger) -> Vec<Mark> {
+fn relevant_marks(journalled: &[Watermark], node: NodeId, ledger: &Ledger) -> Vec<Watermark> {
     journalled.iter().filter(|mark| ledger.may_learn_from(node, mark)).copied().collect()
 }
 
@@ -155,11 +156,11 @@ fn relevant_marks(journalled: &[Mark], node: NodeId, ledger: &Ledger) -> Vec<Mar
 mod tests {
     use super::*;
     use quorate_domain::{Amount, BootId, LogTime, SessionId, Unit, WindowId};
-    use quorate_ledger::{Answer, Ask, BudgetSpec, Expected, Kind, PutBudget, Sync, Urgency};
+    use quorate_ledger::{BudgetSpec, Expected, GrantRequest, GrantResponse, Kind, PutBudget, Sync, Urgency};
 
     #[test]
     fn marks_are_split_into_batches_that_fit_a_log_entry_and_none_is_lost() {
-        let mark = |budget| Mark {
+        let mark = |budget| Watermark {
             session: SessionId::new(1),
             budget: quorate_domain::BudgetId::new(budget),
             window: WindowId::LIFETIME,
@@ -168,7 +169,7 @@ mod tests {
             overrun: Amount::ZERO,
         };
         for (count, batch_count) in [(0, 0), (1, 0), (8_000, 0), (8_001, 1), (16_000, 1), (100_000, 12)] {
-            let marks: Vec<Mark> = (0..count).map(mark).collect();
+            let marks: Vec<Watermark> = (0..count).map(mark).collect();
             let (batches, rest) = split_marks(&marks);
             let batches: Vec<_> = batches.collect();
             assert_eq!(batches.len(), batch_count, "{count}");
@@ -204,16 +205,21 @@ mod tests {
         };
         ledger.apply(LogTime::from_millis(1), Command::OpenSession(open));
         let (session, budget) = (SessionId::new(1), quorate_domain::BudgetId::new(1));
-        let ask =
-            Ask { budget, window: None, places: vec![], want: Amount::new(10), urgency: Urgency::CanWait };
+        let ask = GrantRequest {
+            budget,
+            window: None,
+            places: vec![],
+            want: Amount::new(10),
+            urgency: Urgency::CanWait,
+        };
         let sync =
             Sync { session, sequence: 1, generation: 0, reports: vec![], asks: vec![ask], overspent: vec![] };
         let Outcome::Synced { answers } = ledger.apply(LogTime::from_millis(1), Command::Sync(sync)) else {
             panic!("the ledger accepts a sync from a live session");
         };
-        assert!(matches!(answers[0], Answer::Holds { .. }));
+        assert!(matches!(answers[0], GrantResponse::Holds { .. }));
         let bound = Amount::new(10);
-        let mark = Mark {
+        let mark = Watermark {
             session,
             budget,
             window: WindowId::LIFETIME,
@@ -221,8 +227,9 @@ mod tests {
             settled: Amount::ZERO,
             overrun: Amount::ZERO,
         };
-        let of_another_window = Mark { window: WindowId::beginning(LogTime::from_millis(60_000)), ..mark };
-        let of_another_session = Mark { session: SessionId::new(9), ..mark };
+        let of_another_window =
+            Watermark { window: WindowId::beginning(LogTime::from_millis(60_000)), ..mark };
+        let of_another_session = Watermark { session: SessionId::new(9), ..mark };
         assert_eq!(
             relevant_marks(&[of_another_window, mark, of_another_session], NodeId::new(1), &ledger),
             [mark]

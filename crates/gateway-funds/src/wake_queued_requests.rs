@@ -121,7 +121,7 @@ impl Drop for Waiter<'_> {
         // Cancel a reservation that was never received, before the journal writer looks at what is free.
         self.receiver.close();
         drop(self.receiver.try_recv());
-        if self.wallet.has_line() {
+        if self.wallet.has_queued() {
             // It may now be another request's turn, or this one may have taken the headroom raised for another.
             self.wake_journal_writer.notify_one();
         }

@@ -15,12 +15,12 @@ use quorate_gateway_replica::{
     BoxFuture, ClusterStatus, Journal, MembershipError, Replica, TransferError, Unavailable,
 };
 use quorate_idempotency::Records;
-use quorate_lease::{Lease, RevocationBound, Standing};
+use quorate_lease::{Lease, RevocationBound, RevocationStatus};
 use quorate_ledger::{
-    Begun, BudgetSpec, Command, Evidence, Expected, Kind, Ledger, Mark, OpenSession, Outcome, Overspent,
-    PutBudget, Sync,
+    BudgetSpec, Command, Evidence, Expected, Kind, Ledger, OpenSession, Outcome, Overspent, PutBudget, Sync,
+    TimeMark, Watermark,
 };
-use quorate_membership::{BroughtRoot, JoinToken, Membership, Sight};
+use quorate_membership::{ImportedRoot, JoinToken, LeaderView, Membership};
 use quorate_wallet::Cost;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ struct TestReplica {
 
 #[derive(Default)]
 struct MemoryJournal {
-    marks: parking_lot::Mutex<Vec<Mark>>,
+    marks: parking_lot::Mutex<Vec<Watermark>>,
     overspent: parking_lot::Mutex<BTreeMap<BudgetId, Amount>>,
 }
 
@@ -189,7 +189,7 @@ impl Replica for TestReplica {
         Box::pin(async { Err(MembershipError::Failed("joining is not supported".to_owned())) })
     }
 
-    fn rotate_root(&self, _supplied: Option<BroughtRoot>) -> BoxFuture<'_, Result<(), MembershipError>> {
+    fn rotate_root(&self, _supplied: Option<ImportedRoot>) -> BoxFuture<'_, Result<(), MembershipError>> {
         Box::pin(async { Err(MembershipError::Failed("certificates are not supported".to_owned())) })
     }
 
@@ -214,8 +214,8 @@ impl Replica for TestReplica {
         RevocationBound::DEFAULT.span()
     }
 
-    fn everywhere(&self, _since: MonoTime) -> BoxFuture<'_, Standing> {
-        Box::pin(async { Standing::Acknowledged })
+    fn everywhere(&self, _since: MonoTime) -> BoxFuture<'_, RevocationStatus> {
+        Box::pin(async { RevocationStatus::Acknowledged })
     }
 
     fn snapshot(&self) -> BoxFuture<'_, Result<Vec<Bytes>, Unavailable>> {
@@ -226,7 +226,7 @@ impl Replica for TestReplica {
         panic!("not used by these tests")
     }
 
-    fn sight(&self, _timeout: Duration) -> BoxFuture<'_, Result<Sight, Unavailable>> {
+    fn sight(&self, _timeout: Duration) -> BoxFuture<'_, Result<LeaderView, Unavailable>> {
         Box::pin(async { Err(Unavailable::NoQuorum) })
     }
 
@@ -259,7 +259,7 @@ impl Journal for MemoryJournal {
         1
     }
 
-    fn load(&self) -> Result<Vec<Mark>, String> {
+    fn load(&self) -> Result<Vec<Watermark>, String> {
         Ok(self.marks.lock().clone())
     }
 
@@ -267,7 +267,7 @@ impl Journal for MemoryJournal {
         Ok(false)
     }
 
-    fn write(&self, _begun: Begun, marks: Vec<Mark>) -> BoxFuture<'_, Result<(), String>> {
+    fn write(&self, _begun: TimeMark, marks: Vec<Watermark>) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_micros(500)).await;
             self.marks.lock().extend(marks);

@@ -1,7 +1,7 @@
 //! The status of the cluster and its members, as one node reports it.
 
 use quorate_domain::NodeId;
-use quorate_membership::{DiskUse, Membership, Presence, SILENT, Strength, Unfit};
+use quorate_membership::{DiskUse, Membership, Presence, UNREACHABLE_AFTER, Unfit, VoterCount};
 
 /// The cluster's status as seen by one node.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -43,9 +43,10 @@ pub struct ClusterStatus {
 impl ClusterStatus {
     /// Counts the voters by presence, judged by whether the reporting node has heard from them recently.
     #[must_use]
-    pub fn strength(&self, table: &Membership) -> Strength {
+    pub fn strength(&self, table: &Membership) -> VoterCount {
         let is_reachable = |member: &MemberStatus| {
-            member.node == self.node || member.silent_ms.is_some_and(|silent| silent < SILENT.millis())
+            member.node == self.node
+                || member.silent_ms.is_some_and(|silent| silent < UNREACHABLE_AFTER.millis())
         };
         let voters = self.members.iter().filter(|member| member.is_voter);
         voters.map(|member| Presence::of(table, member.node, |_| is_reachable(member))).collect()

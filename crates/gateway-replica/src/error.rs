@@ -1,6 +1,6 @@
 //! Errors of consensus operations.
 
-use quorate_membership::{Rejection, Unsuitable};
+use quorate_membership::{Rejection, RootImportError};
 
 /// The reason why a consensus operation did not complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,7 +35,7 @@ pub enum MembershipError {
     },
     /// The supplied root certificate cannot serve as the cluster's root.
     #[error(transparent)]
-    Unsuitable(#[from] Unsuitable),
+    Unsuitable(#[from] RootImportError),
     /// The cluster's certificate authority has expired, so nodes would reject each other on reconnecting.
     #[error("the cluster's certificate authority has expired")]
     AuthorityEnded,

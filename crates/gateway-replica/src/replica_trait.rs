@@ -10,9 +10,9 @@ use quorate_audit::{AuditLog, Note};
 use quorate_catalog::Catalog;
 use quorate_domain::{BootId, Clock, LogTime, MonoTime, NodeId, Span};
 use quorate_idempotency::Records;
-use quorate_lease::{Lease, Standing};
+use quorate_lease::{Lease, RevocationStatus};
 use quorate_ledger::Ledger;
-use quorate_membership::{BroughtRoot, JoinToken, Membership, Sight};
+use quorate_membership::{ImportedRoot, JoinToken, LeaderView, Membership};
 use std::time::Duration;
 use tokio::sync::{broadcast, watch};
 
@@ -116,7 +116,7 @@ pub trait Replica: Send + Sync + 'static {
     ) -> BoxFuture<'_, Result<JoinToken, MembershipError>>;
 
     /// Starts rotating the cluster's root certificate, to `supplied` or else to a generated one.
-    fn rotate_root(&self, supplied: Option<BroughtRoot>) -> BoxFuture<'_, Result<(), MembershipError>>;
+    fn rotate_root(&self, supplied: Option<ImportedRoot>) -> BoxFuture<'_, Result<(), MembershipError>>;
 
     /// Waits until the local copies contain everything that any node acknowledged before the call.
     fn read_barrier(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Unavailable>>;
@@ -134,7 +134,7 @@ pub trait Replica: Send + Sync + 'static {
     /// expired, so that no node still uses what the change removed.
     ///
     /// The change must have been committed at or before `since`, and the local copy must contain it.
-    fn everywhere(&self, since: MonoTime) -> BoxFuture<'_, Standing>;
+    fn everywhere(&self, since: MonoTime) -> BoxFuture<'_, RevocationStatus>;
 
     /// Returns the whole local state as the chunks of a snapshot file. It contains every secret of the
     /// cluster.
@@ -144,7 +144,7 @@ pub trait Replica: Send + Sync + 'static {
     fn status(&self) -> ClusterStatus;
 
     /// Fetches the leader's view of the members.
-    fn sight(&self, timeout: Duration) -> BoxFuture<'_, Result<Sight, Unavailable>>;
+    fn sight(&self, timeout: Duration) -> BoxFuture<'_, Result<LeaderView, Unavailable>>;
 
     /// Gossips a short-lived message to all other nodes.
     ///

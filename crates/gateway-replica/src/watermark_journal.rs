@@ -2,7 +2,7 @@
 
 use crate::boxed_future::BoxFuture;
 use quorate_domain::{Amount, BudgetId, SessionId, WindowId};
-use quorate_ledger::{Begun, Mark};
+use quorate_ledger::{TimeMark, Watermark};
 
 /// The node's durable journal of watermarks and overspend.
 pub trait Journal: Send + Sync + 'static {
@@ -14,7 +14,7 @@ pub trait Journal: Send + Sync + 'static {
     ///
     /// # Errors
     /// The journal cannot be read.
-    fn load(&self) -> Result<Vec<Mark>, String>;
+    fn load(&self) -> Result<Vec<Watermark>, String>;
 
     /// Returns whether the journal came with a copy of the node's data directory and its sessions are still
     /// unsettled. The original may have spent more since the copy was made.
@@ -26,7 +26,7 @@ pub trait Journal: Send + Sync + 'static {
     /// Writes the marks and which windows have begun, and returns once both are durable.
     ///
     /// An error means that the disk cannot be trusted, and the node must stop.
-    fn write(&self, begun: Begun, marks: Vec<Mark>) -> BoxFuture<'_, Result<(), String>>;
+    fn write(&self, begun: TimeMark, marks: Vec<Watermark>) -> BoxFuture<'_, Result<(), String>>;
 
     /// Loads an upper bound on the node's overspend for each budget, over all of its sessions.
     ///

@@ -14,7 +14,7 @@ use quorate_gateway_funds::Funds;
 use quorate_gateway_replica::Replica;
 use quorate_identity::ClientTokens;
 use quorate_records::{ClusterRecords, Store};
-use quorate_routing::Standing;
+use quorate_routing::TargetStatus;
 use quorate_upstream::Upstream;
 use std::sync::Arc;
 use std::time::Duration;
@@ -180,12 +180,12 @@ impl Proxy {
                 .last_prepared(&provider)
                 .map(|it| targets.health.standing(model, it.credentials()))
             {
-                Some(Standing::Down) => "down",
-                Some(Standing::CoolingDown) => "cooling_down",
-                Some(Standing::Healthy) | None if outages.iter().any(|(name, _)| *name == provider) => {
+                Some(TargetStatus::Down) => "down",
+                Some(TargetStatus::CoolingDown) => "cooling_down",
+                Some(TargetStatus::Healthy) | None if outages.iter().any(|(name, _)| *name == provider) => {
                     "failing"
                 }
-                Some(Standing::Healthy) => "healthy",
+                Some(TargetStatus::Healthy) => "healthy",
                 None => "unused",
             };
             ModelHealth { model: model.spec.name.clone(), provider, state }

@@ -6,7 +6,7 @@
 use crate::billing::PromptOverheads;
 use crate::node_context::NodeContext;
 use crate::targets::Targets;
-use quorate_routing::{About, Notice};
+use quorate_routing::{CooldownNotice, NoticeSubject};
 use tokio::sync::broadcast::error::RecvError;
 
 /// Applies messages until the replica stops.
@@ -28,21 +28,23 @@ fn apply(node: &NodeContext, targets: &Targets, overheads: &PromptOverheads, mes
         targets.reasoning_origins.apply(origin);
     } else if let Ok(overhead) = serde_json::from_slice(message) {
         overheads.raise(&overhead);
-    } else if let Ok(cooldown) = serde_json::from_slice::<Notice>(message)
+    } else if let Ok(cooldown) = serde_json::from_slice::<CooldownNotice>(message)
         && exists(node, &cooldown.about)
     {
         node.metrics.pause_received();
-        targets.health.update(|health| health.heard(&cooldown, node.now()));
+        targets.health.update(|health| health.apply_notice(&cooldown, node.now()));
         tracing::debug!(about = ?cooldown.about, "applying a provider's cooldown from another node");
     }
 }
 
-fn exists(node: &NodeContext, about: &About) -> bool {
+fn exists(node: &NodeContext, about: &NoticeSubject) -> bool {
     let catalog = node.catalog();
     match about {
-        About::Provider(name) => catalog.provider(name.as_str()).is_some(),
-        About::Model(name) | About::Credential(_, Some(name)) => catalog.model(name.as_str()).is_some(),
+        NoticeSubject::Provider(name) => catalog.provider(name.as_str()).is_some(),
+        NoticeSubject::Model(name) | NoticeSubject::Credential(_, Some(name)) => {
+            catalog.model(name.as_str()).is_some()
+        }
         // A credential's id is a hash, so the catalogue cannot tell whose it is.
-        About::Credential(_, None) => true,
+        NoticeSubject::Credential(_, None) => true,
     }
 }

@@ -18,7 +18,7 @@ pub(crate) use reasoning_affinity::ReasoningOrigins;
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Label};
 use load_tracker::Loads;
-use quorate_routing::Repeats;
+use quorate_routing::RetryBudget;
 use std::sync::Arc;
 
 /// Everything that this node knows about targets.
@@ -29,7 +29,7 @@ pub(crate) struct Targets {
     pub(crate) loads: Loads,
     pub(crate) reasoning_origins: Arc<ReasoningOrigins>,
     /// Limits retries at the same target to a share of all requests.
-    pub(crate) retry_budget: Repeats,
+    pub(crate) retry_budget: RetryBudget,
 }
 
 impl Targets {
@@ -40,7 +40,7 @@ impl Targets {
             health: TargetHealth::new(node),
             loads: Loads::default(),
             reasoning_origins: Arc::default(),
-            retry_budget: Repeats::default(),
+            retry_budget: RetryBudget::default(),
         }
     }
 

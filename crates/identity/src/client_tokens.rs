@@ -151,7 +151,7 @@ impl ClientTokens {
             return Ok(if is_settled { TokenKey::Known(key) } else { TokenKey::New(updates) });
         }
         let no_key = || SsoError::Unavailable("this node cannot create a key".to_owned());
-        let id = ApiKeyText::draw_id(u64::from_le_bytes(
+        let id = ApiKeyText::id_from_random(u64::from_le_bytes(
             generate(&SystemRandom::new()).map_err(|_| no_key())?.expose(),
         ));
         // Otherwise every request would add a rejected entry to the log.

@@ -9,6 +9,8 @@ pub use crate::AutopilotAction as Wish;
 #[doc(hidden)]
 pub use crate::CAUGHT_UP_LAG as CAUGHT_UP;
 #[doc(hidden)]
+pub use crate::ChangeRequest as Ask;
+#[doc(hidden)]
 pub use crate::ConditionalChange as Order;
 #[doc(hidden)]
 pub use crate::DiskPressure as Fill;
@@ -34,8 +36,6 @@ pub use crate::NodeView as Seen;
 pub use crate::PeerIdentity as Card;
 #[doc(hidden)]
 pub use crate::PendingRoot as Next;
-#[doc(hidden)]
-pub use crate::PlanRequest as Ask;
 #[doc(hidden)]
 pub use crate::Requester as By;
 #[doc(hidden)]

@@ -9,7 +9,7 @@
 //! | `state_machine` | Holds the table, [`Membership`], and applies committed commands to it |
 //! | `model` | Defines commands, node records, join tokens, certificates and events |
 //!
-//! An operator's [`PlanRequest`] becomes a [`Plan`], which lists its safety checks and its fault tolerance.
+//! An operator's [`ChangeRequest`] becomes a [`Plan`], which lists its safety checks and its fault tolerance.
 //! [`Plan::to_change`] turns it into a [`ConditionalChange`] for the log. The leader also proposes the
 //! changes that [`autopilot_action`] returns. Raft's configuration then follows [`Membership::voters`].
 //!
@@ -43,7 +43,7 @@ pub use model::node_record::{
 };
 pub use model::rejection::Rejection;
 pub use policy::autopilot::{AutopilotAction, autopilot_action};
-pub use policy::change_plan::{Plan, PlanRequest, Tolerance};
+pub use policy::change_plan::{ChangeRequest, Plan, Tolerance};
 pub use policy::check_verdict::{Check, Verdict};
 pub use policy::fault_tolerance::{Presence, UNREACHABLE_AFTER, VoterCount};
 pub use policy::leader_choice::{Objection, next_leader, objection};

@@ -9,7 +9,7 @@ use quorate_catalog::KeyringError;
 use quorate_consensus::{Refusal, RunError, StartError, StoreError};
 use quorate_gateway::JournalFailure;
 use quorate_identity::SsoError;
-use quorate_membership::{Mismatch, Rejection};
+use quorate_membership::{IdentityMismatch, Rejection};
 use std::io::{self, ErrorKind};
 
 const REJOIN: &str =
@@ -80,11 +80,11 @@ const fn code_of_store(error: &StoreError) -> ExitCode {
 const fn code_of_refusal(refusal: &Refusal) -> ExitCode {
     match refusal {
         Refusal::Card(mismatch) => match mismatch {
-            Mismatch::Cluster { .. } | Mismatch::Lineage { .. } => ExitCode::OtherCluster,
-            Mismatch::Removed(_) => ExitCode::Removed,
-            Mismatch::OtherStorage { .. } | Mismatch::Cloned(_) => ExitCode::Cloned,
-            Mismatch::RolledBack(_) | Mismatch::LostEntries(_) => ExitCode::Damaged,
-            Mismatch::Level { .. } => ExitCode::Level,
+            IdentityMismatch::Cluster { .. } | IdentityMismatch::Lineage { .. } => ExitCode::OtherCluster,
+            IdentityMismatch::Removed(_) => ExitCode::Removed,
+            IdentityMismatch::OtherStorage { .. } | IdentityMismatch::Cloned(_) => ExitCode::Cloned,
+            IdentityMismatch::RolledBack(_) | IdentityMismatch::LostEntries(_) => ExitCode::Damaged,
+            IdentityMismatch::Level { .. } => ExitCode::Level,
         },
         Refusal::Version { .. } => ExitCode::Level,
         Refusal::Node { .. } | Refusal::Authority => ExitCode::Configuration,
@@ -219,18 +219,18 @@ const fn refusal_advice(refusal: &Refusal) -> &'static str {
     }
 }
 
-const fn mismatch_advice(mismatch: &Mismatch) -> &'static str {
+const fn mismatch_advice(mismatch: &IdentityMismatch) -> &'static str {
     match mismatch {
-        Mismatch::Cluster { .. } => {
+        IdentityMismatch::Cluster { .. } => {
             "correct the join token or node.data_dir: one of them belongs to another cluster"
         }
-        Mismatch::Lineage { .. } | Mismatch::Removed(_) => REJOIN,
-        Mismatch::OtherStorage { .. } | Mismatch::Cloned(_) => {
+        IdentityMismatch::Lineage { .. } | IdentityMismatch::Removed(_) => REJOIN,
+        IdentityMismatch::OtherStorage { .. } | IdentityMismatch::Cloned(_) => {
             "keep one copy of the data directory, and stop the process that uses the other; to add a node, \
              start it with an empty data_dir and a join token"
         }
-        Mismatch::RolledBack(_) | Mismatch::LostEntries(_) => REPLACE,
-        Mismatch::Level { .. } => "install a release of quorate that supports the format level",
+        IdentityMismatch::RolledBack(_) | IdentityMismatch::LostEntries(_) => REPLACE,
+        IdentityMismatch::Level { .. } => "install a release of quorate that supports the format level",
     }
 }
 
@@ -330,24 +330,26 @@ mod tests {
         }
     }
 
-    fn documented_mismatch(mismatch: &Mismatch) -> &'static str {
+    fn documented_mismatch(mismatch: &IdentityMismatch) -> &'static str {
         match mismatch {
-            Mismatch::Cluster { .. } => "node at ADDRESS refuses: it belongs to cluster A, not to B",
-            Mismatch::Lineage { .. } => {
+            IdentityMismatch::Cluster { .. } => "node at ADDRESS refuses: it belongs to cluster A, not to B",
+            IdentityMismatch::Lineage { .. } => {
                 "node at ADDRESS refuses: the cluster was recovered without this node: it is at lineage N, not at M"
             }
-            Mismatch::Removed(_) => "node at ADDRESS refuses: node N was removed from the cluster",
-            Mismatch::OtherStorage { .. } => "node at ADDRESS refuses: node N has another data directory: S",
-            Mismatch::Cloned(_) => {
+            IdentityMismatch::Removed(_) => "node at ADDRESS refuses: node N was removed from the cluster",
+            IdentityMismatch::OtherStorage { .. } => {
+                "node at ADDRESS refuses: node N has another data directory: S"
+            }
+            IdentityMismatch::Cloned(_) => {
                 "node at ADDRESS refuses: another process has started with the data directory of node N, or with a copy of it"
             }
-            Mismatch::LostEntries(_) => {
+            IdentityMismatch::LostEntries(_) => {
                 "node at ADDRESS refuses: the data directory of node N lacks entries that it had stored: it was restored from an old copy"
             }
-            Mismatch::RolledBack(_) => {
+            IdentityMismatch::RolledBack(_) => {
                 "node at ADDRESS refuses: the data directory of node N is older than the cluster's record of it: it was restored from an old copy"
             }
-            Mismatch::Level { .. } => {
+            IdentityMismatch::Level { .. } => {
                 "node at ADDRESS refuses: the cluster is at format level N, but this node's binary supports levels A to B"
             }
         }
@@ -442,14 +444,14 @@ mod tests {
             StartError::Raft(text()),
         ]);
         let mismatches = [
-            Mismatch::Cluster { expected, actual },
-            Mismatch::Lineage { expected: 1, actual: 2 },
-            Mismatch::Removed(one),
-            Mismatch::OtherStorage { node: one, storage: StorageId::new(5) },
-            Mismatch::Cloned(one),
-            Mismatch::RolledBack(one),
-            Mismatch::LostEntries(one),
-            Mismatch::Level { level: 2, known: Levels { min: 1, max: 1 } },
+            IdentityMismatch::Cluster { expected, actual },
+            IdentityMismatch::Lineage { expected: 1, actual: 2 },
+            IdentityMismatch::Removed(one),
+            IdentityMismatch::OtherStorage { node: one, storage: StorageId::new(5) },
+            IdentityMismatch::Cloned(one),
+            IdentityMismatch::RolledBack(one),
+            IdentityMismatch::LostEntries(one),
+            IdentityMismatch::Level { level: 2, known: Levels { min: 1, max: 1 } },
         ];
         errors.extend(mismatches.map(|mismatch| refused(mismatch.into())));
         let rejections = [

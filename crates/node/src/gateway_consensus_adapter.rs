@@ -9,9 +9,9 @@ use quorate_gateway::replica::{
     self, ClusterStatus, Eventually, HistoryStatus, MemberStatus, NotChanged, NotHandedOver, Unavailable,
 };
 use quorate_idempotency::Records;
-use quorate_lease::{Lease, Standing};
-use quorate_ledger::{Begun, Ledger, Mark};
-use quorate_membership::{BroughtRoot, JoinToken, Membership, Sight};
+use quorate_lease::{Lease, RevocationStatus};
+use quorate_ledger::{Ledger, TimeMark, Watermark};
+use quorate_membership::{ImportedRoot, JoinToken, LeaderView, Membership};
 use std::time::Duration;
 use tokio::sync::{broadcast, watch};
 
@@ -169,7 +169,7 @@ impl replica::Replica for ReplicaAdapter {
         Box::pin(async move { self.0.create_token(ttl, uses, actor).await.map_err(convert_change_error) })
     }
 
-    fn rotate_root(&self, brought: Option<BroughtRoot>) -> Eventually<'_, Result<(), NotChanged>> {
+    fn rotate_root(&self, brought: Option<ImportedRoot>) -> Eventually<'_, Result<(), NotChanged>> {
         Box::pin(async move { self.0.rotate_root(brought).await.map_err(convert_change_error) })
     }
 
@@ -191,8 +191,8 @@ impl replica::Replica for ReplicaAdapter {
         self.0.lease().1
     }
 
-    fn everywhere(&self, since: MonoTime) -> Eventually<'_, Standing> {
-        Box::pin(self.0.everywhere(since))
+    fn everywhere(&self, since: MonoTime) -> Eventually<'_, RevocationStatus> {
+        Box::pin(self.0.revocation_barrier(since))
     }
 
     fn snapshot(&self) -> Eventually<'_, Result<Vec<Bytes>, Unavailable>> {
@@ -236,16 +236,16 @@ impl replica::Replica for ReplicaAdapter {
         }
     }
 
-    fn sight(&self, timeout: Duration) -> Eventually<'_, Result<Sight, Unavailable>> {
-        Box::pin(async move { self.0.sight(timeout).await.map_err(|error| convert_read_error(&error)) })
+    fn sight(&self, timeout: Duration) -> Eventually<'_, Result<LeaderView, Unavailable>> {
+        Box::pin(async move { self.0.leader_view(timeout).await.map_err(|error| convert_read_error(&error)) })
     }
 
     fn tell(&self, news: Vec<u8>) {
-        self.0.tell(news);
+        self.0.gossip(news);
     }
 
     fn news(&self) -> broadcast::Receiver<Vec<u8>> {
-        self.0.news()
+        self.0.subscribe_gossip()
     }
 
     fn transfer_leadership(&self, to: Option<NodeId>) -> Eventually<'_, Result<NodeId, NotHandedOver>> {
@@ -294,7 +294,7 @@ impl replica::Journal for JournalAdapter {
         self.0.generation()
     }
 
-    fn load(&self) -> Result<Vec<Mark>, String> {
+    fn load(&self) -> Result<Vec<Watermark>, String> {
         self.0.load().map_err(|error| error.to_string())
     }
 
@@ -302,7 +302,7 @@ impl replica::Journal for JournalAdapter {
         self.0.is_copied().map_err(|error| error.to_string())
     }
 
-    fn write(&self, begun: Begun, marks: Vec<Mark>) -> Eventually<'_, Result<(), String>> {
+    fn write(&self, begun: TimeMark, marks: Vec<Watermark>) -> Eventually<'_, Result<(), String>> {
         Box::pin(async move { self.0.write(begun, marks).await.map_err(|error| error.to_string()) })
     }
 

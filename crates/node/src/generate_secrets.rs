@@ -12,7 +12,7 @@ pub fn mint_key() -> Result<Secret<String>> {
     let random = random_bytes::<40>()?;
     let (id, secret) = random.split_first_chunk::<8>().ok_or_else(|| anyhow!("too few random bytes"))?;
     let secret = secret.try_into()?;
-    let text = ApiKeyText::mint(ApiKeyText::draw_id(u64::from_le_bytes(*id)), secret);
+    let text = ApiKeyText::mint(ApiKeyText::id_from_random(u64::from_le_bytes(*id)), secret);
     Ok(Secret::new(text.expose().to_owned()))
 }
 

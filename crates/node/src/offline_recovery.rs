@@ -6,7 +6,9 @@ use crate::data_dir::copy_detection::DirLocation;
 use crate::data_dir::rejection_marker;
 use crate::{ExitCode, SystemClock};
 use quorate_consensus::StoreError;
-use quorate_consensus::recovery::{self, Applied, Contents, Plan, RecoveryError, Restored, Verified, Wanted};
+use quorate_consensus::recovery::{
+    self, Applied, Contents, Plan, RecoveryError, RestoreOptions, Restored, Verified,
+};
 use quorate_domain::{Clock, Name};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -43,7 +45,7 @@ pub fn restore_snapshot(
     (name, peer_address): (Name, String),
 ) -> Result<Restored, OfflineError> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
-    let restored = recovery::restore(file, data_dir, Wanted { name, peer_address }, &clock);
+    let restored = recovery::restore(file, data_dir, RestoreOptions { name, peer_address }, &clock);
     restored.map_err(|error| {
         if let RecoveryError::Store(error) = &error { snapshot_file_error(error) } else { error.into() }
     })

@@ -4,7 +4,7 @@ use quorate_cache::{BoxFuture, Cache, Peers, Settings};
 use quorate_catalog::CacheOrigin;
 use quorate_consensus::Replica;
 use quorate_domain::{Clock, NodeId, Revision};
-use quorate_membership::Standing;
+use quorate_membership::NodeState;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ struct ReplicaPeers(Replica);
 impl Peers for ReplicaPeers {
     fn serving(&self) -> Vec<u64> {
         let members = self.0.state().membership.read();
-        let serving = members.iter().filter(|(_, it)| it.standing == Standing::Serving);
+        let serving = members.iter().filter(|(_, it)| it.standing == NodeState::Serving);
         serving.map(|(node, _)| node.get()).collect()
     }
 

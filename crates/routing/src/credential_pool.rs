@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 /// The inputs with which a request chooses among a provider's credentials.
 #[derive(Clone, Copy, Debug)]
-pub struct CredentialChoice<'a> {
+pub struct CredentialCriteria<'a> {
     /// The request's session affinity. A session keeps one credential, whose account has its prompts cached.
     pub affinity: Affinity,
     /// The credentials that the request has already tried. Untried ones are preferred.
@@ -28,7 +28,7 @@ impl CredentialBreakers {
         &self,
         credentials: &[CredentialId],
         model: &Name,
-        choice: CredentialChoice<'_>,
+        choice: CredentialCriteria<'_>,
         now: MonoTime,
     ) -> Result<usize, CoolDown> {
         let order = |id: CredentialId| (choice.tried.contains(&id), choice.affinity.distance_to(id));

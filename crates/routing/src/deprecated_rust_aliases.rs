@@ -1,7 +1,7 @@
 //! Earlier public names, kept so that dependent code still compiles.
 
 use crate::{
-    Affinity, Cause, CooldownNotice, Health, Plan, ProviderPreferences, SeededRng, TargetHealth, TargetKey,
+    Affinity, Cause, CooldownNotice, Health, Plan, ProviderPreferences, SeededRng, TargetKey, TargetStatus,
 };
 use quorate_domain::{CredentialId, MonoTime, Name};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use std::time::Duration;
 #[doc(hidden)]
 pub use crate::CooldownNotice as Notice;
 #[doc(hidden)]
-pub use crate::CredentialChoice as Turn;
+pub use crate::CredentialCriteria as Turn;
 #[doc(hidden)]
 pub use crate::FailureEffects as Learned;
 #[doc(hidden)]
@@ -23,11 +23,11 @@ pub use crate::SeededRng as Lots;
 #[doc(hidden)]
 pub use crate::TargetChoice as Choice;
 #[doc(hidden)]
-pub use crate::TargetHealth as Standing;
-#[doc(hidden)]
 pub use crate::TargetKey as Whom;
 #[doc(hidden)]
 pub use crate::TargetStats as Outlook;
+#[doc(hidden)]
+pub use crate::TargetStatus as Standing;
 
 impl Affinity {
     /// Forwards to [`Affinity::from_random`].
@@ -71,7 +71,7 @@ impl Health {
     /// Forwards to [`Health::status`].
     #[deprecated(note = "renamed to `status`")]
     #[must_use]
-    pub fn standing(&self, key: TargetKey<'_>, now: MonoTime) -> TargetHealth {
+    pub fn standing(&self, key: TargetKey<'_>, now: MonoTime) -> TargetStatus {
         self.status(key, now)
     }
 }

@@ -29,7 +29,7 @@ mod target_order;
 
 pub use attempt_failure::{AttemptFailure, Cause};
 pub use circuit_breaker::{CoolDown, StreamPart};
-pub use credential_pool::CredentialChoice;
+pub use credential_pool::CredentialCriteria;
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{
     About, Choice, Learned, Lots, Notice, Outlook, Repeats, Standing, Turn, Whom, Wishes,
@@ -41,5 +41,5 @@ pub use provider_preferences::{Breadth, ProviderPreferences, Sort};
 pub use retry_budget::RetryBudget;
 pub use seeded_rng::SeededRng;
 pub use session_affinity::Affinity;
-pub use target_health::{CooldownNotice, FailureEffects, Health, NoticeSubject, TargetHealth, TargetKey};
+pub use target_health::{CooldownNotice, FailureEffects, Health, NoticeSubject, TargetKey, TargetStatus};
 pub use target_order::{TargetChoice, TargetStats};

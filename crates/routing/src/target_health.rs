@@ -3,14 +3,14 @@
 use crate::attempt_failure::Blame;
 use crate::circuit_breaker::{Breaker, CoolDown, StreamPart};
 use crate::credential_pool::CredentialBreakers;
-use crate::{Affinity, AttemptFailure, Cause, CredentialChoice};
+use crate::{Affinity, AttemptFailure, Cause, CredentialCriteria};
 use quorate_domain::{CredentialId, MonoTime, Name, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The health of a target, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TargetHealth {
+pub enum TargetStatus {
     /// The target can be used.
     Healthy,
     /// Its provider fails its health checks. It is tried only after the healthy targets.
@@ -81,12 +81,12 @@ const FAILED_CHECKS_MIN: u8 = 2;
 impl Health {
     /// Returns a target's health at `now`.
     #[must_use]
-    pub fn status(&self, key: TargetKey<'_>, now: MonoTime) -> TargetHealth {
-        let choice = CredentialChoice { affinity: Affinity::from_random(0), tried: &[] };
+    pub fn status(&self, key: TargetKey<'_>, now: MonoTime) -> TargetStatus {
+        let choice = CredentialCriteria { affinity: Affinity::from_random(0), tried: &[] };
         match self.choose(key, choice, now) {
-            Ok(_) if self.is_down(key.provider) => TargetHealth::Down,
-            Ok(_) => TargetHealth::Healthy,
-            Err(_) => TargetHealth::CoolingDown,
+            Ok(_) if self.is_down(key.provider) => TargetStatus::Down,
+            Ok(_) => TargetStatus::Healthy,
+            Err(_) => TargetStatus::CoolingDown,
         }
     }
 
@@ -97,7 +97,7 @@ impl Health {
     pub fn enter(
         &mut self,
         key: TargetKey<'_>,
-        choice: CredentialChoice<'_>,
+        choice: CredentialCriteria<'_>,
         now: MonoTime,
     ) -> Result<usize, CoolDown> {
         let index = self.choose(key, choice, now)?;
@@ -111,7 +111,7 @@ impl Health {
     fn choose(
         &self,
         key: TargetKey<'_>,
-        choice: CredentialChoice<'_>,
+        choice: CredentialCriteria<'_>,
         now: MonoTime,
     ) -> Result<usize, CoolDown> {
         self.check(key, now)?;

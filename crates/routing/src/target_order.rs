@@ -1,7 +1,7 @@
 //! Load balancing: sorts a route's targets for one request by health, preference and the route's strategy.
 
 use crate::session_affinity::Affinity;
-use crate::{Breadth, SeededRng, TargetHealth};
+use crate::{Breadth, SeededRng, TargetStatus};
 use quorate_catalog::{RouteSpec, Strategy, Target};
 use quorate_domain::Name;
 
@@ -11,7 +11,7 @@ pub struct TargetStats {
     /// Whether the prompt certainly exceeds its context window.
     pub is_too_small: bool,
     /// Its health on this node.
-    pub standing: TargetHealth,
+    pub standing: TargetStatus,
     /// Its rank in the request's provider preferences. Lower is better.
     pub rank: usize,
     /// The strategy's metric: time to first content, requests in flight, or cost. Lower is better. It is
@@ -96,7 +96,7 @@ impl TargetOrder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     is_too_small: bool,
-    standing: TargetHealth,
+    standing: TargetStatus,
     rank: usize,
     /// The amount by which the prompt's difficulty exceeds the target's maximum.
     excess: u8,
@@ -124,7 +124,7 @@ impl TargetChoice {
         stats: impl Fn(&Name) -> Option<TargetStats>,
     ) -> TargetOrder {
         let affinity = self.affinity.unwrap_or_else(|| Affinity::from_random(self.lots.draw()));
-        let (standing, score) = (TargetHealth::Healthy, Score::Unknown);
+        let (standing, score) = (TargetStatus::Healthy, Score::Unknown);
         let blank = Candidate { is_too_small: false, standing, rank: 0, excess: 0, score, index: 0 };
         let mut candidates = [blank; RouteSpec::TARGETS_MAX];
         let mut length = 0;
@@ -132,7 +132,7 @@ impl TargetChoice {
             let Some(TargetStats { is_too_small, standing, rank, measure }) = stats(&target.model) else {
                 continue;
             };
-            let standing = if self.is_bound_to_first() { TargetHealth::Healthy } else { standing };
+            let standing = if self.is_bound_to_first() { TargetStatus::Healthy } else { standing };
             let excess = self.excess(target);
             let score = self.score(target, measure, affinity);
             candidates[length] = Candidate { is_too_small, standing, rank, excess, score, index };

@@ -18,7 +18,7 @@ use crate::session_state::SessionState;
 use crossbeam::utils::CachePadded;
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, Span, Window, WindowId};
-use quorate_ledger::{Heard, Spell, View};
+use quorate_ledger::{RecallAck, RecallView, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -92,7 +92,7 @@ struct Balances {
     recall: Option<Recall>,
     reported: Statement,
     /// The latest recall acknowledgement that the ledger has received.
-    acknowledged: Option<Heard>,
+    acknowledged: Option<RecallAck>,
     watermark_sizer: SliceSizer,
     grant_sizer: SliceSizer,
 }
@@ -100,7 +100,7 @@ struct Balances {
 /// The state that replaces the headroom while an account is recalled.
 #[derive(Debug)]
 struct Recall {
-    round_view: Spell,
+    round_view: RecallView,
     /// W − (U + I).
     room: Amount,
     /// The grants designated for this node's queued requests.
@@ -123,7 +123,7 @@ pub struct Statement {
     /// The amount billed above reservations.
     pub overrun: Amount,
     /// The acknowledgement of a recall round, if one is due.
-    pub heard: Option<Heard>,
+    pub heard: Option<RecallAck>,
 }
 
 /// The effect of applying a view.
@@ -362,7 +362,7 @@ impl Account {
     }
 
     /// Stops reservations from the headroom, and moves the headroom into the recall's state.
-    fn begin_recall(&self, round_view: Spell) -> Recall {
+    fn begin_recall(&self, round_view: RecallView) -> Recall {
         let room = self.headroom.swap(RECALLED, Ordering::AcqRel);
         Recall { round_view, room: Amount::new(room), designated: BTreeMap::new() }
     }
@@ -520,10 +520,10 @@ impl Balances {
 
     /// Returns the acknowledgement for a round that awaits one. It is true at any instant, because a recalled
     /// account keeps nothing free.
-    fn recall_ack(&self) -> Option<Heard> {
+    fn recall_ack(&self) -> Option<RecallAck> {
         let round_view =
             self.recall.as_ref().map(|recall| recall.round_view).filter(|round_view| round_view.is_asked)?;
-        Some(Heard { round: round_view.round, granted: self.granted })
+        Some(RecallAck { round: round_view.round, granted: self.granted })
     }
 
     /// During a recall, returns everything that is not reserved or designated, and yields the amount (G2).

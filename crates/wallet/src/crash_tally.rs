@@ -9,7 +9,7 @@
 
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BootId, BudgetId, LogTime, SessionId, WindowId};
-use quorate_ledger::Mark;
+use quorate_ledger::Watermark;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -141,7 +141,7 @@ impl FinalTally {
     }
 
     /// Lowers the session's watermarks to the amounts that it had actually reserved and settled (G4).
-    pub fn tighten(&self, marks: &mut [Mark]) {
+    pub fn tighten(&self, marks: &mut [Watermark]) {
         for mark in marks.iter_mut().filter(|mark| mark.session == self.session) {
             let totals = self.lines.get(&(mark.budget, mark.window)).copied().unwrap_or_default();
             mark.spent_bound = mark.spent_bound.min(totals.taken);

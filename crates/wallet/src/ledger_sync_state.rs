@@ -1,7 +1,7 @@
 //! The state that a wallet keeps from one sync message to the next.
 
 use quorate_domain::{BudgetId, MonoTime, Round, WindowId};
-use quorate_ledger::Place;
+use quorate_ledger::QueueEntry;
 use std::collections::BTreeMap;
 
 /// The record of the messages sent so far, and of the recall rounds being awaited.
@@ -11,7 +11,7 @@ pub(crate) struct SyncState {
     pub(crate) last_report: MonoTime,
     pub(crate) scan: LostGrantScan,
     /// The queue entries last sent for each budget. `None` means that the ledger's copy is unknown.
-    pub(crate) sent_entries: BTreeMap<BudgetId, Option<Vec<Place>>>,
+    pub(crate) sent_entries: BTreeMap<BudgetId, Option<Vec<QueueEntry>>>,
     /// The time of the last grant request for each rate limit.
     pub(crate) rate_limit_polls: BTreeMap<BudgetId, MonoTime>,
     pub(crate) prefetch: PrefetchState,

@@ -7,7 +7,7 @@
 use crate::reservation::Part;
 use crate::{Account, Charge, Need, Reservation};
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, Round, Span, WindowId};
-use quorate_ledger::{Ledger, Patience, Prospect};
+use quorate_ledger::{Availability, Ledger, WaitLimit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -81,18 +81,18 @@ impl QueuedRequest {
 
     /// Returns the time for which it can count on a refill. That is its whole wait timeout, measured from any
     /// instant after its arrival, and zero at its last call.
-    pub(crate) fn wait_limit(&self, ahead: Amount, now: MonoTime) -> Patience {
+    pub(crate) fn wait_limit(&self, ahead: Amount, now: MonoTime) -> WaitLimit {
         let all = || Span::of(self.deadline.since(self.since));
-        Patience { within: if self.is_last_call(now) { Span::default() } else { all() }, ahead }
+        WaitLimit { within: if self.is_last_call(now) { Span::default() } else { all() }, ahead }
     }
 
     /// Returns whether the replica shows that it may still get `amount`, after the `ahead` that earlier
     /// requests need.
     pub(crate) fn may_obtain(&self, amount: Amount, ahead: Amount, ledger: &Ledger, now: MonoTime) -> bool {
         let Some(charge) = self.waits_at() else { return true };
-        match ledger.prospect(charge.budget, amount, self.wait_limit(ahead, now), None) {
-            Some((Prospect::TooBig | Prospect::Spent | Prospect::InDoubt, _)) => false,
-            Some((Prospect::Held { .. } | Prospect::Open, _)) | None => true,
+        match ledger.availability(charge.budget, amount, self.wait_limit(ahead, now), None) {
+            Some((Availability::TooBig | Availability::Spent | Availability::InDoubt, _)) => false,
+            Some((Availability::Held { .. } | Availability::Open, _)) | None => true,
         }
     }
 

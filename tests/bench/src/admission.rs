@@ -8,7 +8,7 @@ use crate::process::MEASURED_CORE;
 use anyhow::{Context, Result, ensure};
 use parking_lot::RwLock;
 use quorate_catalog::{
-    Actor, ApiKeyText, Apply, Catalog, Change, Claim, EndUser, Expected, Founding, KeySpec, NewKey,
+    Actor, ApiKeyText, Apply, Attribution, Catalog, Change, EndUser, Expected, Founding, KeySpec, NewKey,
     OrganisationSpec, Outcome, Owner, Pepper, Role, TeamSpec,
 };
 use quorate_domain::{
@@ -60,7 +60,7 @@ pub(crate) fn of_a_process() -> Result<AdmissionTimes> {
 /// Measures and prints the times as JSON.
 pub(crate) async fn measure() -> Result<()> {
     let (replica, text) = replica()?;
-    let claim = Claim { route: Name::parse("chat")?, tags: Tags::default(), end_user: EndUser::Unsaid };
+    let claim = Attribution { route: Name::parse("chat")?, tags: Tags::default(), end_user: EndUser::Unsaid };
     let replica = Arc::new(replica);
     let (funds, treasurer) = Funds::new(replica.clone(), Arc::new(Memory), Arc::new(SystemClock::start()));
     let stop = CancellationToken::new();
@@ -81,7 +81,7 @@ struct Desk<'a> {
     replica: &'a Local,
     funds: Funds,
     text: &'a str,
-    claim: Claim,
+    claim: Attribution,
 }
 
 impl Desk<'_> {

@@ -13,8 +13,8 @@ use futures_util::FutureExt as _;
 use parking_lot::{Mutex, RwLock};
 use prometheus_client::registry::Registry;
 use quorate_catalog::{
-    Actor, ApiKeyText, Apply, Catalog, Change, Claim, EndUser, Founding, KeySpec, NewKey, Outcome, Pepper,
-    Role,
+    Actor, ApiKeyText, Apply, Attribution, Catalog, Change, EndUser, Founding, KeySpec, NewKey, Outcome,
+    Pepper, Role,
 };
 use quorate_consensus::{Journal, JournalMetrics};
 use quorate_domain::{
@@ -24,7 +24,7 @@ use quorate_domain::{
 use quorate_gateway::Funds;
 use quorate_gateway::replica::Replica as _;
 use quorate_ledger::{AutoResolve, BudgetSpec, Command, Expected, Kind, Ledger, PutBudget, Reserve};
-use quorate_node::BridgedJournal;
+use quorate_node::JournalAdapter;
 use quorate_wallet::{Charge, Cost};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -112,7 +112,8 @@ struct Load {
 impl Load {
     fn run(&self, keys: u64) -> Result<()> {
         let pairs = self.texts.len() * self.seats.len();
-        let claim = Claim { route: Name::parse("chat")?, tags: Tags::default(), end_user: EndUser::Unsaid };
+        let claim =
+            Attribution { route: Name::parse("chat")?, tags: Tags::default(), end_user: EndUser::Unsaid };
         let (start, end) = (clock::now(), EDGES.end * 60_000 - 60_000 + 20_000);
         let gap = USED_EVERY.div_f64(keys as f64 * self.seats.len() as f64);
         let mut written = Written::default();
@@ -142,7 +143,7 @@ impl Load {
 
     /// What the request path does between the head of a request and the provider, but for parsing the body. Who has to wait does so
     /// elsewhere.
-    fn admit(&self, key: usize, seat: usize, claim: &Claim, second: i64) -> Result<()> {
+    fn admit(&self, key: usize, seat: usize, claim: &Attribution, second: i64) -> Result<()> {
         let begun = clock::now();
         let funds = &self.seats[seat];
         let now = self.local.ledger().read().time();
@@ -243,8 +244,8 @@ fn apply(catalog: &mut Catalog, command: quorate_catalog::Command) -> Result<()>
 }
 
 /// The journal of a node, on a disk.
-fn journal(folder: &Path, clock: &Arc<SystemClock>) -> Result<BridgedJournal> {
+fn journal(folder: &Path, clock: &Arc<SystemClock>) -> Result<JournalAdapter> {
     std::fs::create_dir_all(folder)?;
     let metrics = JournalMetrics::register(&mut Registry::default(), clock.clone());
-    Ok(BridgedJournal(Journal::open(folder, metrics)?))
+    Ok(JournalAdapter(Journal::open(folder, metrics)?))
 }

@@ -8,9 +8,9 @@ use quorate_gateway::replica::{
     ClusterStatus, Eventually, Journal, NotChanged, NotHandedOver, Replica, Unavailable,
 };
 use quorate_idempotency::Records;
-use quorate_lease::{Lease, RevocationBound, Standing};
-use quorate_ledger::{Begun, Command, Ledger, Mark};
-use quorate_membership::{BroughtRoot, JoinToken, Membership, Sight};
+use quorate_lease::{Lease, RevocationBound, RevocationStatus};
+use quorate_ledger::{Command, Ledger, TimeMark, Watermark};
+use quorate_membership::{ImportedRoot, JoinToken, LeaderView, Membership};
 use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -178,7 +178,7 @@ impl Replica for Local {
         Box::pin(async { Err(NotChanged::Failed("nobody joins here".to_owned())) })
     }
 
-    fn rotate_root(&self, _brought: Option<BroughtRoot>) -> Eventually<'_, Result<(), NotChanged>> {
+    fn rotate_root(&self, _brought: Option<ImportedRoot>) -> Eventually<'_, Result<(), NotChanged>> {
         Box::pin(async { Err(NotChanged::Failed("nobody has a certificate here".to_owned())) })
     }
 
@@ -198,8 +198,8 @@ impl Replica for Local {
         RevocationBound::DEFAULT.span()
     }
 
-    fn everywhere(&self, _since: MonoTime) -> Eventually<'_, Standing> {
-        Box::pin(async { Standing::Acknowledged })
+    fn everywhere(&self, _since: MonoTime) -> Eventually<'_, RevocationStatus> {
+        Box::pin(async { RevocationStatus::Acknowledged })
     }
 
     fn snapshot(&self) -> Eventually<'_, Result<Vec<Bytes>, Unavailable>> {
@@ -226,7 +226,7 @@ impl Replica for Local {
         }
     }
 
-    fn sight(&self, _limit: Duration) -> Eventually<'_, Result<Sight, Unavailable>> {
+    fn sight(&self, _limit: Duration) -> Eventually<'_, Result<LeaderView, Unavailable>> {
         Box::pin(ready(Err(Unavailable::NoQuorum)))
     }
 
@@ -243,7 +243,7 @@ impl Journal for Memory {
         1
     }
 
-    fn load(&self) -> Result<Vec<Mark>, String> {
+    fn load(&self) -> Result<Vec<Watermark>, String> {
         Ok(Vec::new())
     }
 
@@ -251,7 +251,7 @@ impl Journal for Memory {
         Ok(false)
     }
 
-    fn write(&self, _begun: Begun, _marks: Vec<Mark>) -> Eventually<'_, Result<(), String>> {
+    fn write(&self, _begun: TimeMark, _marks: Vec<Watermark>) -> Eventually<'_, Result<(), String>> {
         Box::pin(ready(Ok(())))
     }
 

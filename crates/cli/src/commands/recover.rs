@@ -71,11 +71,11 @@ impl RecoverVerb {
         match self {
             Self::Plan { data_dir, out, yes } => {
                 let plan = Recovery::plan(&data_dir)?;
-                output.sentence(plan.told().trim_end(), &json!(plan));
+                output.sentence(plan.to_text().trim_end(), &json!(plan));
                 if !yes {
                     confirm_by_typing("the cluster's id", &plan.cluster, "to write the plan")?;
                 }
-                Recovery::keep(&plan, &out)?;
+                Recovery::write_plan(&plan, &out)?;
                 tell(&format!(
                     "next: quorate recover apply {} --data-dir {}",
                     out.display(),
@@ -83,9 +83,9 @@ impl RecoverVerb {
                 ));
                 Ok(())
             }
-            Self::Apply { plan, data_dir } => apply(&Recovery::read(&plan)?, &data_dir, output),
+            Self::Apply { plan, data_dir } => apply(&Recovery::read_plan(&plan)?, &data_dir, output),
             Self::Moved { data_dir, yes } => {
-                if let Some(refusal) = Recovery::refusal(&data_dir) {
+                if let Some(refusal) = Recovery::rejection_reason(&data_dir) {
                     tell(&format!("the cluster refused this directory: {refusal}"));
                 }
                 if !yes {
@@ -95,7 +95,7 @@ impl RecoverVerb {
                         "to confirm that no newer copy exists and no other copy is in use",
                     )?;
                 }
-                Recovery::moved(&data_dir)?;
+                Recovery::confirm_move(&data_dir)?;
                 let response = json!({ "data_dir": data_dir, "moved": true });
                 output
                     .sentence(&format!("{} is confirmed as the latest copy", data_dir.display()), &response);

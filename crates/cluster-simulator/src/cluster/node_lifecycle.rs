@@ -20,9 +20,9 @@ use quorate_domain::{BootId, Clock, NodeId, SessionId, Span};
 use quorate_gateway::simulator_exports::{Admission, BudgetQueue, NodeContext};
 use quorate_gateway::{Funds, FundsWorker};
 use quorate_lease::RevocationBound;
-use quorate_ledger::Mark;
-use quorate_membership::{JoinToken, Levels, Mismatch};
-use quorate_node::{BridgedJournal, BridgedReplica, keep_time};
+use quorate_ledger::Watermark;
+use quorate_membership::{IdentityMismatch, JoinToken, Levels};
+use quorate_node::{JournalAdapter, ReplicaAdapter, run_log_ticker};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -65,9 +65,9 @@ impl World {
             (Err(error), _) => return self.violate("start", error.to_string()),
             (_, Err(error)) => return self.violate("start", format!("node {}: {error}", process.node + 1)),
         };
-        let bridged: Arc<dyn quorate_gateway::replica::Replica> = Arc::new(BridgedReplica(replica.clone()));
+        let bridged: Arc<dyn quorate_gateway::replica::Replica> = Arc::new(ReplicaAdapter(replica.clone()));
         self.cover_journal(&journal, replica.node());
-        let bridge = Arc::new(BridgedJournal(journal.clone()));
+        let bridge = Arc::new(JournalAdapter(journal.clone()));
         let (funds, worker) = Funds::new(bridged.clone(), bridge, clock.clone());
         funds.keep_tally_in(self.machines[process.node].memory.lock().clone());
         let metrics = quorate_gateway::Metrics::new(&mut Registry::default());
@@ -94,7 +94,7 @@ impl World {
             process.spawn(self.clone().adopt_copy(alive.clone()));
         }
         process.spawn(self.clone().run_funds(alive.clone(), worker));
-        let ticker = keep_time(alive.bridged.clone(), alive.clock.clone(), alive.stop_funds.clone());
+        let ticker = run_log_ticker(alive.bridged.clone(), alive.clock.clone(), alive.stop_funds.clone());
         process.spawn(ticker);
         process.spawn(self.clone().check_applied(alive.clone()));
         self.story.tell(|| format!("node {} serves as {}", process.node + 1, alive.replica.node()));
@@ -226,11 +226,11 @@ impl World {
     fn cover_journal(&self, journal: &Journal, node: NodeId) {
         let (Some(other), Ok(marks)) = (self.furthest(), journal.load()) else { return };
         let ledger = other.replica.state().ledger.read();
-        if journal.generation() < ledger.journal_of(node) {
+        if journal.generation() < ledger.journal_generation(node) {
             self.reach(Reached::DiskRolledBack);
             return;
         }
-        let is_above = |mark: &Mark| {
+        let is_above = |mark: &Watermark| {
             let account = ledger.budget(mark.budget).and_then(|budget| budget.account(mark.window));
             let holding = account.and_then(|account| account.holding(mark.session));
             holding.is_some_and(|holding| mark.spent_bound.saturating_add(holding.returned) > holding.granted)
@@ -245,16 +245,18 @@ impl World {
         match ended {
             Ok(()) => {}
             Err(error) if !alive.process.is_alive() => drop(error),
-            Err(RunError::Expelled(Refusal::Card(Mismatch::Removed(_))))
+            Err(RunError::Expelled(Refusal::Card(IdentityMismatch::Removed(_))))
                 if self.state(alive.process.node).is_out => {}
             Err(RunError::Expelled(Refusal::Card(
-                Mismatch::RolledBack(_) | Mismatch::LostEntries(_) | Mismatch::Cloned(_),
+                IdentityMismatch::RolledBack(_)
+                | IdentityMismatch::LostEntries(_)
+                | IdentityMismatch::Cloned(_),
             ))) if self.is_copy(alive.process.node) => {
                 self.reach(Reached::OldCopyRefused);
                 let (world, index, boot) = (self.clone(), alive.process.node, alive.bridged.boot());
                 self.spawn(async move { world.put_newer_back(index, boot) });
             }
-            Err(RunError::Expelled(Refusal::Card(Mismatch::RolledBack(_))))
+            Err(RunError::Expelled(Refusal::Card(IdentityMismatch::RolledBack(_))))
                 if self.has_registered_refused_copy(&alive) =>
             {
                 let (world, index) = (self.clone(), alive.process.node);
@@ -285,7 +287,7 @@ impl World {
         let mut since_hash = 0;
         while applied.changed().await.is_ok() {
             let log_index = *applied.borrow_and_update();
-            let Some(history) = alive.replica.state().history() else { continue };
+            let Some(history) = alive.replica.state().log_digest() else { continue };
             self.story.mix(&[index as u64, log_index, u64::from(history.sha256[0])]);
             self.checker.lock().check_log_digest(index, history.applied, history.sha256);
             since_hash += 1;

@@ -163,7 +163,7 @@ impl World {
     pub(crate) fn furthest(&self) -> Option<Arc<LiveNode>> {
         self.all_alive()
             .into_iter()
-            .max_by_key(|alive| alive.replica.state().history().map(|history| history.applied))
+            .max_by_key(|alive| alive.replica.state().log_digest().map(|history| history.applied))
     }
 
     /// Returns the term and the index of each node that considers itself the leader, in ascending order.
@@ -217,7 +217,7 @@ impl World {
     pub(crate) fn observe_rate_limits(&self) {
         if let Some(furthest) = self.furthest() {
             let ledger = furthest.replica.state().ledger.read();
-            self.checker.lock().rates.follow(&ledger);
+            self.checker.lock().rates.observe(&ledger);
         }
     }
 
@@ -225,7 +225,7 @@ impl World {
         if let Some(furthest) = self.furthest() {
             let mut held: BTreeMap<BudgetId, u64> = BTreeMap::new();
             let wallets = self.all_alive().into_iter().filter_map(|alive| alive.funds.wallet());
-            for (budget, _, amount) in wallets.flat_map(|wallet| wallet.held_in_line()) {
+            for (budget, _, amount) in wallets.flat_map(|wallet| wallet.held_by_queue()) {
                 *held.entry(budget).or_default() += amount.get();
             }
             let ledger = furthest.replica.state().ledger.read();
@@ -249,7 +249,7 @@ impl World {
     fn has_overspent(&self, index: usize) -> bool {
         let Some(furthest) = self.furthest() else { return false };
         let ledger = furthest.replica.state().ledger.read();
-        self.checker.lock().overspending.untold_by(node_id(index), &ledger) > 0
+        self.checker.lock().overspending.unreported_by(node_id(index), &ledger) > 0
     }
 
     /// Ends the process on a machine, and applies the crash to its memory and its disk.

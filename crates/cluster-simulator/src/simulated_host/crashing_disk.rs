@@ -5,7 +5,8 @@ use crate::simulated_host::crash_trigger::{CrashTrigger, Database};
 use crate::simulated_host::node_process::Process;
 use parking_lot::Mutex;
 use quorate_consensus::host::{
-    BoxedFuture, Content, Disk, Durability, Hands, Job, Room, Table, Tables, Visit, Write,
+    BoxedFuture, Disk, DiskFile, DiskSpace, Durability, Job, RecordVisitor, Table, Tables, Write,
+    WriterHandle,
 };
 use quorate_consensus::{StoreError, WriterWork};
 use std::collections::{BTreeMap, BTreeSet};
@@ -236,7 +237,7 @@ impl Tables for OpenDatabase {
         self.with_state(|state| state.current.get(&(table, key.to_vec())).cloned())
     }
 
-    fn scan(&self, table: Table, from: &[u8], visit: Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, from: &[u8], visit: RecordVisitor<'_>) -> Result<(), StoreError> {
         let records: Vec<_> = self.with_state(|state| {
             let records = state.current.range((table, from.to_vec())..);
             let records = records.take_while(|((of, _), _)| *of == table);
@@ -274,7 +275,7 @@ struct OpenFile {
     bytes: Arc<Mutex<FileState>>,
 }
 
-impl Content for OpenFile {
+impl DiskFile for OpenFile {
     fn size(&self) -> io::Result<u64> {
         self.disk.image(|_| Ok(self.bytes.lock().all.len() as u64))
     }
@@ -312,7 +313,7 @@ struct WriterTask {
     database: Database,
 }
 
-impl Hands for WriterTask {
+impl WriterHandle for WriterTask {
     fn wake(&self) {
         self.trigger.set_write_pending(self.database, true);
         self.wake_up.notify_one();
@@ -348,7 +349,7 @@ impl Disk for NodeDisk {
         Ok(Box::new(OpenDatabase { disk: self.clone(), dir: dir.to_owned() }))
     }
 
-    fn start_writer(&self, name: &str, work: WriterWork) -> io::Result<Box<dyn Hands>> {
+    fn start_writer(&self, name: &str, work: WriterWork) -> io::Result<Box<dyn WriterHandle>> {
         let (wake_up, database) = (Arc::new(Notify::new()), Database::of_writer(name));
         self.process.spawn(self.clone().write(work, (wake_up.clone(), database)));
         Ok(Box::new(WriterTask { wake_up, trigger: self.storage.trigger.clone(), database }))
@@ -375,7 +376,7 @@ impl Disk for NodeDisk {
         })
     }
 
-    fn create(&self, path: &Path) -> io::Result<Box<dyn Content>> {
+    fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let is_received = !self.is_building.load(Ordering::Relaxed);
         let bytes: Arc<Mutex<FileState>> = Arc::default();
         self.image(|image| {
@@ -390,7 +391,7 @@ impl Disk for NodeDisk {
         Ok(Box::new(OpenFile { disk: self.clone(), bytes }))
     }
 
-    fn open(&self, path: &Path) -> io::Result<Box<dyn Content>> {
+    fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let bytes = self.image(|image| image.names.get(path).cloned().ok_or_else(absent))?;
         Ok(Box::new(OpenFile { disk: self.clone(), bytes }))
     }
@@ -421,8 +422,8 @@ impl Disk for NodeDisk {
     }
 
     /// Reports unlimited space, because simulated disks are never full.
-    fn room(&self, _dir: &Path) -> io::Result<Room> {
-        Ok(Room { used: 0, left: u64::MAX })
+    fn room(&self, _dir: &Path) -> io::Result<DiskSpace> {
+        Ok(DiskSpace { used: 0, left: u64::MAX })
     }
 }
 

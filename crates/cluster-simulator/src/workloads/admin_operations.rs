@@ -12,7 +12,7 @@ use quorate_catalog::{
 };
 use quorate_domain::{Amount, BudgetId, KeyId, Name, NodeId, Revision, Secret, Subject, Unit};
 use quorate_gateway::replica::Unavailable;
-use quorate_lease::Standing;
+use quorate_lease::RevocationStatus;
 use quorate_ledger::{
     AutoResolve, BudgetSpec, Command, Expected, Kind, Ledger, Outcome, PutBudget, Rejection, Reserve,
 };
@@ -41,7 +41,7 @@ pub(crate) fn pepper() -> Secret<[u8; 32]> {
 /// Returns the API key with this number.
 pub(crate) fn key_text(number: u64) -> ApiKeyText {
     let secret = [u8::try_from(number % 250).unwrap_or(0); 32];
-    ApiKeyText::mint(ApiKeyText::draw_id(0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(number + 1)), &secret)
+    ApiKeyText::mint(ApiKeyText::id_from_random(0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(number + 1)), &secret)
 }
 
 /// Returns the changes that create the route of all requests. Its provider is never called.
@@ -339,9 +339,9 @@ impl World {
             self.checker.lock().revocations.entry(id).or_default().returned = Some(self.at());
         }
         self.reach(match status {
-            Standing::Acknowledged => Reached::RevokedEverywhere,
-            Standing::WaitedOut(_) => Reached::RevocationWaitedOut,
-            Standing::Open(_) => return,
+            RevocationStatus::Acknowledged => Reached::RevokedEverywhere,
+            RevocationStatus::WaitedOut(_) => Reached::RevocationWaitedOut,
+            RevocationStatus::Open(_) => return,
         });
     }
 }

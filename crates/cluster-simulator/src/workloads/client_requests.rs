@@ -8,11 +8,11 @@ use crate::random_plan::{Provider, ROUTE, RequestPlan};
 use crate::workloads::reserve_or_overspend::PendingOverspend;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
-use quorate_catalog::{Claim, EndUser};
+use quorate_catalog::{Attribution, EndUser};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Tags, Tokens, Unit};
 use quorate_gateway::simulator_exports::{NotReserved, Payer, SendGuard, Settlement};
 use quorate_gateway::{Cause, Refusal, RequestError};
-use quorate_simulator::Reserved;
+use quorate_simulator::ReservationStamp;
 use quorate_wallet::{Charge, Cost, Need, Reservation};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ struct ReservedRequest {
     holdings: InFlight,
     permits: InFlight,
     bound: u64,
-    stamps: BTreeMap<BudgetId, Reserved>,
+    stamps: BTreeMap<BudgetId, ReservationStamp>,
 }
 
 /// The checker's record of a request that a provider is working on.
@@ -66,7 +66,7 @@ struct SentRequest {
     overspend: PendingOverspend,
     /// The request's bound, after any lowering.
     bound: u64,
-    stamps: BTreeMap<BudgetId, Reserved>,
+    stamps: BTreeMap<BudgetId, ReservationStamp>,
 }
 
 /// Amounts that count as reserved until they are dropped or billed.
@@ -228,7 +228,7 @@ impl World {
             Cause::InDoubt => Reached::DeniedInDoubt,
             Cause::Held => Reached::DeniedHeld,
         });
-        if checker.rates.has(budget) {
+        if checker.rates.is_rate_limit(budget) {
             checker.reach(Reached::DeniedOfBucket);
         }
         if checker.permits.contains(&budget) {
@@ -400,7 +400,7 @@ async fn admit(alive: &LiveNode, key: &str) -> Result<Payer, RequestError> {
 }
 
 /// Returns the attribution of every request: the route, with no tags and no end user.
-fn no_attribution() -> Claim {
+fn no_attribution() -> Attribution {
     let route = ROUTE.parse().expect("letters are a name");
-    Claim { route, tags: Tags::default(), end_user: EndUser::Unsaid }
+    Attribution { route, tags: Tags::default(), end_user: EndUser::Unsaid }
 }

@@ -24,7 +24,9 @@ impl PendingOverspend {
     fn new(world: &Arc<World>, alive: &LiveNode, amounts: Vec<(BudgetId, u64)>) -> Self {
         let node = alive.replica.node();
         let mut checker = world.checker.lock();
-        amounts.iter().for_each(|(budget, amount)| checker.overspending.foreseen(node, *budget, *amount));
+        amounts
+            .iter()
+            .for_each(|(budget, amount)| checker.overspending.record_in_flight(node, *budget, *amount));
         drop(checker);
         Self { world: world.clone(), node, amounts }
     }
@@ -59,7 +61,7 @@ impl Drop for PendingOverspend {
         let mut checker = self.world.checker.lock();
         for (budget, amount) in &self.amounts {
             checker.overspending.never_sent(self.node, *budget, *amount);
-            checker.overspending.may_be_told_unsent(self.node, *budget, *amount);
+            checker.overspending.allow_unsent(self.node, *budget, *amount);
         }
     }
 }

@@ -6,7 +6,7 @@ use super::read_data_dir::{JOURNAL, RAFT, load_identity};
 use crate::host::Host;
 use crate::store::{Database, LOG, META, StoredLog};
 use crate::watermark_journal::Journal;
-use quorate_membership::MOVED;
+use quorate_membership::STARTS_PER_MOVE;
 use std::path::Path;
 
 /// Records the operator's assurance that `dir` is the latest copy of its node and that no other copy runs.
@@ -22,6 +22,6 @@ pub fn confirm_moved(dir: &Path) -> Result<(), RecoveryError> {
     let _locked = Database::open(&*disk, &dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
     Journal::note_copied(&dir.join(JOURNAL))?;
     let (mut identity, _place) = load_identity(dir)?;
-    identity.starts += MOVED;
+    identity.starts += STARTS_PER_MOVE;
     Ok(identity.store(&*disk, dir)?)
 }

@@ -20,8 +20,8 @@ use quorate_domain::{
     Unit, WindowId,
 };
 use quorate_ledger::{
-    Ask, AutoResolve, BudgetSpec, Command as LedgerCommand, Evidence, Expected, Kind, Mark, OpenSession,
-    PutBudget, Reserve, SessionState, SpendingReport, Sync, Urgency,
+    AutoResolve, BudgetSpec, Command as LedgerCommand, Evidence, Expected, GrantRequest, Kind, OpenSession,
+    PutBudget, Reserve, SessionState, SpendingReport, Sync, Urgency, Watermark,
 };
 use quorate_membership::{
     Admission, Command as MemberCommand, Founding, NewToken, Profile, Root, StorageId, TokenId,
@@ -110,10 +110,14 @@ fn session_of(node: u64) -> Command {
 /// Returns a sync in which the session requests `need`, which the ledger grants.
 fn ask(session: u64, sequence: u64, need: u64) -> Command {
     let amount = Amount::new(need);
-    let place =
-        quorate_ledger::Place { id: PlaceId::new(sequence), need: amount, most: amount, is_last_call: false };
+    let place = quorate_ledger::QueueEntry {
+        id: PlaceId::new(sequence),
+        need: amount,
+        most: amount,
+        is_last_call: false,
+    };
     let (want, urgency) = (Amount::new(need), Urgency::CanWait);
-    let asks = vec![Ask { budget: BUDGET, window: None, places: vec![place], want, urgency }];
+    let asks = vec![GrantRequest { budget: BUDGET, window: None, places: vec![place], want, urgency }];
     let session = SessionId::new(session);
     let sync = Sync { session, sequence, generation: 0, reports: vec![], asks, overspent: vec![] };
     Command::Ledger(LedgerCommand::Sync(sync))
@@ -175,13 +179,13 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
-fn mark(session: u64, spent_bound: u64, settled: u64, overrun: u64) -> Mark {
+fn mark(session: u64, spent_bound: u64, settled: u64, overrun: u64) -> Watermark {
     let [spent_bound, settled, overrun] = [spent_bound, settled, overrun].map(Amount::new);
     let (session, window) = (SessionId::new(session), WindowId::LIFETIME);
-    Mark { session, budget: BUDGET, window, spent_bound, settled, overrun }
+    Watermark { session, budget: BUDGET, window, spent_bound, settled, overrun }
 }
 
-fn journal(marks: &[Mark]) -> JournalContents {
+fn journal(marks: &[Watermark]) -> JournalContents {
     JournalContents { marks: marks.to_vec(), ..JournalContents::default() }
 }
 
@@ -295,7 +299,7 @@ fn spending_from_grants_missing_in_the_log_is_counted() {
     let own = NodeId::new(1);
     let mark = |session, spent| mark(session, spent, 0, 0);
 
-    let beyond = |marks: &[Mark]| UnloggedSpend::of(&state, own, &journal(marks));
+    let beyond = |marks: &[Watermark]| UnloggedSpend::of(&state, own, &journal(marks));
     assert_eq!(beyond(&[mark(1, held(1))]).spent, BTreeMap::new(), "all of it is in the copy");
     let more = beyond(&[mark(1, held(1) + 5)]);
     assert_eq!(more.spent, BTreeMap::from([(BUDGET, Amount::new(5))]));
@@ -321,7 +325,7 @@ fn overrun_of_grants_missing_in_the_log_is_counted() {
     let (state, own) = (populated_state(), NodeId::new(1));
     let mark = |session, overrun| mark(session, 1, 1, overrun);
 
-    let overspend = |marks: &[Mark]| {
+    let overspend = |marks: &[Watermark]| {
         apply_all(&state, UnloggedSpend::of(&state, own, &journal(marks)).commands(&state, own));
         state.ledger.read().report(BUDGET).unwrap().overspend.get()
     };

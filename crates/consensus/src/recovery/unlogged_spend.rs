@@ -7,7 +7,7 @@
 use crate::state_machine::State;
 use crate::watermark_journal::JournalContents;
 use quorate_domain::{Amount, BootId, BudgetId, NodeId, Unit};
-use quorate_ledger::{Command, Evidence, Holding, Ledger, Mark, OpenSession, Outcome, Overspent, Sync};
+use quorate_ledger::{Command, Evidence, Holding, Ledger, OpenSession, Outcome, Overspent, Sync, Watermark};
 use std::collections::BTreeMap;
 
 /// Upper bounds, by budget, on the spending that the log does not cover.
@@ -17,7 +17,7 @@ pub(super) struct UnloggedSpend {
     /// The overspend that the journal already records. The node continues counting from these totals.
     overspent: BTreeMap<BudgetId, Amount>,
     /// The journal's watermarks for grants that the log does hold.
-    known: Vec<Mark>,
+    known: Vec<Watermark>,
 }
 
 impl UnloggedSpend {
@@ -28,7 +28,7 @@ impl UnloggedSpend {
         let mut spent = BTreeMap::<BudgetId, Amount>::new();
         // A session that has ended in the surviving log received no later grant.
         let is_open =
-            |mark: &&Mark| mark.session > latest || (mark.session == latest && ledger.is_live(latest));
+            |mark: &&Watermark| mark.session > latest || (mark.session == latest && ledger.is_live(latest));
         for mark in journal.marks.iter().filter(is_open) {
             let Some(granted) = net_granted(&ledger, mark) else { continue };
             // When the node starts, its journal settles the holdings that the ledger knows, including their
@@ -73,7 +73,7 @@ impl UnloggedSpend {
             total: before(budget).saturating_add(*more),
         };
         let overspent: Vec<_> = self.spent.iter().map(total).collect();
-        let generation = ledger.journal_of(node);
+        let generation = ledger.journal_generation(node);
         let sync = Sync { session, sequence: 0, generation, reports: vec![], asks: vec![], overspent };
         opening.into_iter().chain([Command::Sync(sync)]).collect()
     }
@@ -81,7 +81,7 @@ impl UnloggedSpend {
 
 /// Returns how much the watermark's session can have spent in its window according to the ledger. Returns
 /// `None` if the ledger cannot be missing any of that watermark's spending.
-fn net_granted(ledger: &Ledger, mark: &Mark) -> Option<Amount> {
+fn net_granted(ledger: &Ledger, mark: &Watermark) -> Option<Amount> {
     let budget = ledger.budget(mark.budget).filter(|budget| budget.spec().unit != Unit::Permits)?;
     let account = budget.accounts().chain(budget.next()).find(|account| account.window().id == mark.window);
     let Some(account) = account else {

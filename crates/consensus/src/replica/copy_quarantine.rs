@@ -51,7 +51,7 @@ use crate::transport::{Lane, Refusal, Rejections, Request};
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_domain::NodeId;
-use quorate_membership::Introduction;
+use quorate_membership::NodeStarted;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -170,7 +170,7 @@ impl Quarantine {
 ///
 /// The copy checks this too. However, it may be unable to reach its original, or may have checked while the
 /// original was paused.
-pub(super) async fn original_responds(local: &LocalNode, start: &Introduction) -> bool {
+pub(super) async fn original_responds(local: &LocalNode, start: &NodeStarted) -> bool {
     let known = {
         let members = local.state.membership.read();
         let other = members.get(start.node).filter(|known| known.boot != start.boot);

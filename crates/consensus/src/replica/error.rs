@@ -3,7 +3,7 @@
 use crate::store_error::StoreError;
 use crate::transport::Refusal;
 use quorate_domain::{ClusterId, NodeId, Span};
-use quorate_membership::{Objection, Rejection, Unsuitable};
+use quorate_membership::{Objection, Rejection, RootImportError};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -165,7 +165,7 @@ pub enum ChangeError {
     Certificate(String),
     /// The imported root certificate cannot serve as the cluster's authority.
     #[error(transparent)]
-    Unsuitable(#[from] Unsuitable),
+    Unsuitable(#[from] RootImportError),
     /// The certificate authority has expired, so nodes cannot open new connections to each other.
     #[error("the cluster's certificate authority has expired")]
     AuthorityEnded,

@@ -14,9 +14,9 @@ use crate::transport::{Lane, Request, Response};
 use crate::{host, trust};
 use openraft::ReadPolicy;
 use quorate_domain::{BootId, ClusterId, MonoTime, NodeId, Secret, Span};
-use quorate_lease::{Lease, Standing};
+use quorate_lease::{Lease, RevocationStatus};
 use quorate_membership::{
-    self as membership, BroughtRoot, JoinToken, NewToken, Rejection, Root, Sight, TokenId,
+    self as membership, ImportedRoot, JoinToken, LeaderView, NewToken, Rejection, Root, TokenId,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,7 +71,7 @@ impl Replica {
     ///
     /// The revocation must have been committed at or before `since` on this node's clock, and this node must
     /// have applied it.
-    pub async fn revocation_barrier(&self, since: MonoTime) -> Standing {
+    pub async fn revocation_barrier(&self, since: MonoTime) -> RevocationStatus {
         revocation_barrier::wait(&self.0.local, &self.0.leases, since).await
     }
 
@@ -235,7 +235,7 @@ impl Replica {
     /// # Errors
     /// Fails if the imported root is unsuitable, the command cannot be written, a rotation is in progress, or
     /// the current root has expired in a cluster of several nodes.
-    pub async fn rotate_root(&self, imported: Option<BroughtRoot>) -> Result<(), ChangeError> {
+    pub async fn rotate_root(&self, imported: Option<ImportedRoot>) -> Result<(), ChangeError> {
         if self.has_authority_expired() {
             return Err(ChangeError::AuthorityEnded);
         }
@@ -295,7 +295,7 @@ impl Replica {
     ///
     /// # Errors
     /// Fails if no leader responds in time.
-    pub async fn leader_view(&self, within: Duration) -> Result<Sight, ReadError> {
+    pub async fn leader_view(&self, within: Duration) -> Result<LeaderView, ReadError> {
         let received = async {
             loop {
                 match self.request_leader_view().await {
@@ -308,7 +308,7 @@ impl Replica {
         tokio::time::timeout(within, received).await.unwrap_or(Err(ReadError::Unavailable))
     }
 
-    async fn request_leader_view(&self) -> Option<Sight> {
+    async fn request_leader_view(&self) -> Option<LeaderView> {
         let local = &self.0.local;
         let leader = local.leader()?;
         if leader == local.id {

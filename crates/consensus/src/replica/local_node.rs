@@ -63,7 +63,7 @@ impl LocalNode {
         let (ever, table) = {
             let members = self.state.membership.read();
             (
-                members.ever().collect::<BTreeSet<_>>(),
+                members.issued_ids().collect::<BTreeSet<_>>(),
                 members.iter().map(|(id, _)| id).collect::<BTreeSet<_>>(),
             )
         };

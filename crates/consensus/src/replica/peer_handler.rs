@@ -15,7 +15,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::raft::TransferLeaderRequest;
 use quorate_domain::{NodeId, Secret, Span};
 use quorate_membership::{
-    self as membership, Admission, Introduction, Profile, Rejection, StorageId, TokenId,
+    self as membership, Admission, NodeStarted, Profile, Rejection, StorageId, TokenId,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -171,7 +171,7 @@ impl PeerHandler {
 
     /// Records the start of a node whose directory was copied or moved (M2). This node must be the leader,
     /// the original must be silent, and the other voters must form a majority.
-    pub(super) async fn record_copied_start(&self, start: Introduction) -> Response {
+    pub(super) async fn record_copied_start(&self, start: NodeStarted) -> Response {
         let local = &self.0.local;
         if !local.is_leader() {
             return self.not_leader();

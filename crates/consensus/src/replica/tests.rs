@@ -13,7 +13,9 @@ use crate::trust::{CERTIFICATE_LIFETIME, JoinCredentials, LocalIdentity};
 use crate::{Command, Metrics, Outcome};
 use prometheus_client::registry::Registry;
 use quorate_domain::{BootId, Clock, GroupId, NodeId, Span};
-use quorate_membership::{Card, Introduction, MOVED, Mismatch, Rejection, StorageId, TokenId};
+use quorate_membership::{
+    IdentityMismatch, NodeStarted, PeerIdentity, Rejection, STARTS_PER_MOVE, StorageId, TokenId,
+};
 use rustls::pki_types::ServerName;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -80,11 +82,11 @@ async fn the_leader_rejects_a_copy_whose_original_responds() {
     let service = PeerHandler(replica.0.clone());
     let is_refused = async |starts, boot| {
         let start =
-            Introduction { node, storage, starts, boot, profile: replica.0.registration.profile.clone() };
+            NodeStarted { node, storage, starts, boot, profile: replica.0.registration.profile.clone() };
         let cloned = Outcome::Membership(quorate_membership::Outcome::Rejected(Rejection::Cloned));
         matches!(service.record_copied_start(start).await, Response::Proposed(outcomes) if outcomes == [cloned])
     };
-    assert!(is_refused(starts + MOVED, BootId::new(!boot.get())).await);
+    assert!(is_refused(starts + STARTS_PER_MOVE, BootId::new(!boot.get())).await);
     assert!(!is_refused(starts, boot).await, "a repeated request is not a copy");
 }
 
@@ -185,9 +187,9 @@ async fn a_caller_without_a_certificate_gets_no_card_and_cannot_stop_the_node() 
     let tls = tokio_rustls::TlsConnector::from(join_credentials(&replica).client);
     let mut stream = tls.connect(ServerName::try_from("quorate.internal").unwrap(), stream).await.unwrap();
     stream.write_all(&codec::encode(Kind::Handshake, &3_u16)).await.unwrap();
-    let hello = (GroupId::default(), None::<NodeId>, None::<Card>);
+    let hello = (GroupId::default(), None::<NodeId>, None::<PeerIdentity>);
     stream.write_all(&codec::encode(Kind::Handshake, &hello)).await.unwrap();
-    let refusal = Refusal::Card(Mismatch::Removed(replica.node()));
+    let refusal = Refusal::Card(IdentityMismatch::Removed(replica.node()));
     stream.write_all(&codec::encode(Kind::Handshake, &Err::<(), _>(refusal))).await.unwrap();
     let mut received = Vec::new();
     // The server closes the connection without a TLS close notification.

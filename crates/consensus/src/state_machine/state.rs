@@ -467,10 +467,10 @@ mod tests {
 
     #[test]
     fn a_record_knows_by_the_ledger_that_its_owner_is_gone_also_after_a_snapshot() {
-        use quorate_idempotency::{Begin, Command as Request, Digest, Name, Outcome as Reply, Owner};
+        use quorate_idempotency::{Begin, Command as Request, Digest, Outcome as Reply, Owner, RecordId};
         use quorate_ledger::{Command as Ledger, Evidence, OpenSession};
         let (name, fingerprint) =
-            (Name { key: KeyId::new(1), text: Digest::of(&[b"a"]) }, Digest::of(&[b"body"]));
+            (RecordId { key: KeyId::new(1), text: Digest::of(&[b"a"]) }, Digest::of(&[b"body"]));
         let begin = |session, number| {
             let owner = Owner { session: SessionId::new(session), boot: BootId::new(1), number };
             let keep = Span::from_millis(1_000);
@@ -488,7 +488,7 @@ mod tests {
         };
         let found = |state: &State| {
             let (ledger, records) = (state.ledger.read(), state.idempotency.read());
-            format!("{:?}", records.look(&name, &fingerprint, &|session| ledger.is_live(session)))
+            format!("{:?}", records.lookup(&name, &fingerprint, &|session| ledger.is_live(session)))
         };
         let state = State::default();
         assert_eq!(outcome_of(&state, 1, 1, begin(1, 1)), Outcome::Idempotency(Reply::OwnerGone));

@@ -8,7 +8,7 @@ use crate::command::Command;
 use crate::raft;
 use openraft::EntryPayload;
 use quorate_domain::{BootId, NodeId};
-use quorate_membership::{self as membership, Introduction, StorageId, is_rolled_back};
+use quorate_membership::{self as membership, NodeStarted, StorageId, is_rolled_back};
 
 /// A node's start, as a log entry records it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl NodeStarts {
         let EntryPayload::Normal(batch) = &entry.payload else { return };
         for proposal in &*batch.proposals {
             if let Command::Membership(membership::Command::Introduce(introduction)) = &proposal.command {
-                let Introduction { node, storage, starts, boot, .. } = *introduction;
+                let NodeStarted { node, storage, starts, boot, .. } = *introduction;
                 let start = LoggedStart { storage, starts, boot, by: entry.log_id.leader_id };
                 self.0.push((entry.log_id.index, node, start));
             }
@@ -67,13 +67,13 @@ pub(crate) mod tests {
     use super::*;
     use crate::command::{Batch, Proposal};
     use quorate_domain::LogTime;
-    use quorate_membership::MOVED;
+    use quorate_membership::STARTS_PER_MOVE;
 
     /// Returns an entry that records a start of node 3.
     pub(crate) fn started(index: u64, (starts, boot): (u64, u64)) -> raft::Entry {
         let profile = crate::trust::tests::profile_at("a:1");
         let (node, storage, boot) = (NodeId::new(3), StorageId::new(3), BootId::new(boot));
-        let introduction = Introduction { node, storage, starts, boot, profile };
+        let introduction = NodeStarted { node, storage, starts, boot, profile };
         let command = Command::Membership(membership::Command::Introduce(introduction));
         let proposals = vec![Proposal { origin: None, command }].into();
         let log_id = raft::LogId::new(raft::LeaderId { term: 1, node_id: 1 }, index);
@@ -101,12 +101,12 @@ pub(crate) mod tests {
         let latest = |starts: &NodeStarts| {
             starts.latest(NodeId::new(3), Some((StorageId::new(3), 5))).map(|start| start.boot.get())
         };
-        starts.record(&started(4, (3 + 2 * MOVED, 30)));
+        starts.record(&started(4, (3 + 2 * STARTS_PER_MOVE, 30)));
         assert_eq!(latest(&starts), None);
         starts.record(&started(5, (6, 60)));
-        starts.record(&started(6, (5 + MOVED, 50)));
+        starts.record(&started(6, (5 + STARTS_PER_MOVE, 50)));
         assert_eq!(latest(&starts), Some(60), "the previous start made that copy outdated");
-        starts.record(&started(7, (6 + MOVED, 61)));
+        starts.record(&started(7, (6 + STARTS_PER_MOVE, 61)));
         assert_eq!(latest(&starts), Some(61));
     }
 }

@@ -12,7 +12,7 @@ use crate::codec::{self, CodecError, HEADER_LEN, Kind};
 use crate::host::Stream;
 use crate::trust::{self, JoinCredentials, Keyring, PeerAddress, PeerBoot, PeerRegistry, StoredIndexes};
 use quorate_domain::{ClusterId, GroupId, NodeId};
-use quorate_membership::{Card, Mismatch};
+use quorate_membership::{IdentityMismatch, PeerIdentity};
 use rustls::ClientConfig;
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde::de::DeserializeOwned;
@@ -74,7 +74,7 @@ pub enum Refusal {
     },
     /// The node's identity contradicts the cluster's records.
     #[error(transparent)]
-    Card(#[from] Mismatch),
+    Card(#[from] IdentityMismatch),
     /// The certificate names the right cluster, but no trusted root signed it. The authority has been
     /// replaced.
     #[error("its certificate was signed by a certificate authority of this cluster that is not known here")]
@@ -87,15 +87,15 @@ impl Refusal {
     pub(crate) const fn is_final(&self) -> bool {
         match self {
             Self::Card(mismatch) => match mismatch {
-                Mismatch::Lineage { .. }
-                | Mismatch::Removed(_)
-                | Mismatch::OtherStorage { .. }
-                | Mismatch::Cloned(_)
-                | Mismatch::RolledBack(_)
-                | Mismatch::LostEntries(_)
-                | Mismatch::Level { .. } => true,
+                IdentityMismatch::Lineage { .. }
+                | IdentityMismatch::Removed(_)
+                | IdentityMismatch::OtherStorage { .. }
+                | IdentityMismatch::Cloned(_)
+                | IdentityMismatch::RolledBack(_)
+                | IdentityMismatch::LostEntries(_)
+                | IdentityMismatch::Level { .. } => true,
                 // A node of another cluster may have taken a member's address.
-                Mismatch::Cluster { .. } => false,
+                IdentityMismatch::Cluster { .. } => false,
             },
             Self::Version { .. } | Self::Certificate { .. } | Self::Node { .. } | Self::Authority => false,
         }
@@ -149,13 +149,13 @@ struct Hello {
     group: GroupId,
     expects: Option<NodeId>,
     /// `None` if the client wants to join.
-    card: Option<Card>,
+    card: Option<PeerIdentity>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Verdict {
     /// Carries the server's card if the client sent one.
-    Welcome(Option<Card>),
+    Welcome(Option<PeerIdentity>),
     Refused(Refusal),
 }
 
@@ -222,8 +222,8 @@ async fn call_as_member(
 async fn send_hello(
     stream: &mut Stream,
     expects: Option<NodeId>,
-    card: Option<Card>,
-) -> Result<Option<Card>, HandshakeError> {
+    card: Option<PeerIdentity>,
+) -> Result<Option<PeerIdentity>, HandshakeError> {
     send(stream, &PROTOCOL).await?;
     send(stream, &Hello { group: GroupId::default(), expects, card }).await?;
     match receive(stream).await.map_err(explain_alert)? {
@@ -267,7 +267,7 @@ async fn refuse<T>(stream: &mut Stream, refusal: Refusal) -> Result<T, Handshake
     Err(HandshakeError::Refuses(refusal))
 }
 
-fn peer_address(card: Card) -> PeerAddress {
+fn peer_address(card: PeerIdentity) -> PeerAddress {
     PeerAddress { node: card.node, starts: card.starts, address: card.address }
 }
 
@@ -310,12 +310,12 @@ fn leaf_certificate(chain: Option<&[CertificateDer<'_>]>) -> Option<Vec<u8>> {
 fn check_server(
     registry: &PeerRegistry,
     expects: Option<NodeId>,
-    (card, stored): (&Card, &StoredIndexes),
+    (card, stored): (&PeerIdentity, &StoredIndexes),
     certificate: &[u8],
 ) -> Result<(), Refusal> {
     let expected = registry.identity.cluster;
     if card.cluster != expected {
-        return Err(Mismatch::Cluster { expected, actual: card.cluster }.into());
+        return Err(IdentityMismatch::Cluster { expected, actual: card.cluster }.into());
     }
     check_certificate(card, certificate)?;
     if let Some(expected) = expects.filter(|expected| *expected != card.node) {
@@ -329,7 +329,11 @@ fn check_server(
 fn check_cluster(cluster: ClusterId, certificate: &[u8]) -> Result<(), Refusal> {
     let not_a_node = || Refusal::Certificate { cause: "it is not a node certificate".to_owned() };
     let actual = trust::cluster_in(certificate).ok_or_else(not_a_node)?;
-    if actual == cluster { Ok(()) } else { Err(Mismatch::Cluster { expected: cluster, actual }.into()) }
+    if actual == cluster {
+        Ok(())
+    } else {
+        Err(IdentityMismatch::Cluster { expected: cluster, actual }.into())
+    }
 }
 
 /// Checks the client's card (M2), and that it dialled the right node.
@@ -350,7 +354,7 @@ fn check_client(
 }
 
 /// Checks that the certificate belongs to the node that the card names.
-fn check_certificate(card: &Card, certificate: &[u8]) -> Result<(), Refusal> {
+fn check_certificate(card: &PeerIdentity, certificate: &[u8]) -> Result<(), Refusal> {
     if trust::is_certificate_of(certificate, card.cluster, card.node) {
         return Ok(());
     }
@@ -361,7 +365,7 @@ fn check_certificate(card: &Card, certificate: &[u8]) -> Result<(), Refusal> {
 fn explain_tls_error(error: io::Error, expected: ClusterId) -> HandshakeError {
     let refusal = match rustls_error(&error) {
         Some(rustls::Error::InvalidCertificate(cause)) => match trust::foreign_cluster(cause) {
-            Some(actual) if actual != expected => Mismatch::Cluster { expected, actual }.into(),
+            Some(actual) if actual != expected => IdentityMismatch::Cluster { expected, actual }.into(),
             Some(_) => Refusal::Authority,
             None => Refusal::Certificate { cause: cause.to_string() },
         },

@@ -11,7 +11,7 @@ use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,
 };
 use quorate_domain::{LogTime, NodeId, Secret, Span};
-use quorate_membership::{DiskUse, Introduction, Profile, Rejection, Sight, StorageId, TokenId, Unfit};
+use quorate_membership::{DiskUse, LeaderView, NodeStarted, Profile, Rejection, StorageId, TokenId, Unfit};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -56,7 +56,7 @@ pub(crate) enum Request {
     /// Carries a gossip message. Nothing depends on its delivery.
     Tell(Vec<u8>),
     /// Asks the leader to record the start of the sender, whose directory was copied or moved.
-    Recognise(Introduction),
+    Recognise(NodeStarted),
     /// Carries a message for the handler that the peer's owner has set. Only releases that know level 3 can
     /// decode it.
     Call(Chunk),
@@ -122,7 +122,7 @@ pub(crate) enum Response {
     Certified(Certified),
     /// The joining node is rejected for this reason.
     NotAdmitted(Rejection),
-    Sight(Sight),
+    Sight(LeaderView),
     /// The new leader.
     HandedOver(NodeId),
     Pulse(Pulse, Vec<PeerAddress>),

@@ -4,7 +4,7 @@
 use super::handshake::{HandshakeError, Refusal};
 use crate::Metrics;
 use prometheus_client::metrics::counter::Counter;
-use quorate_membership::Mismatch;
+use quorate_membership::IdentityMismatch;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -29,20 +29,22 @@ impl Rejections {
     pub(super) fn record(&self, error: &HandshakeError) {
         match error {
             HandshakeError::Refused(refusal) if refusal.is_final() => {
-                let lacks_entries = matches!(refusal, Refusal::Card(Mismatch::LostEntries(_)));
+                let lacks_entries = matches!(refusal, Refusal::Card(IdentityMismatch::LostEntries(_)));
                 let slot = if lacks_entries { &self.lost_entries } else { &self.fatal };
                 let first = |kept: &mut Option<_>| kept.is_none() && kept.replace(refusal.clone()).is_none();
                 slot.send_if_modified(first);
             }
             HandshakeError::Refuses(Refusal::Card(
-                Mismatch::Cloned(_)
-                | Mismatch::OtherStorage { .. }
-                | Mismatch::RolledBack(_)
-                | Mismatch::LostEntries(_),
+                IdentityMismatch::Cloned(_)
+                | IdentityMismatch::OtherStorage { .. }
+                | IdentityMismatch::RolledBack(_)
+                | IdentityMismatch::LostEntries(_),
             )) => {
                 self.copies.inc();
             }
-            HandshakeError::Refuses(Refusal::Card(Mismatch::Cluster { .. } | Mismatch::Lineage { .. })) => {
+            HandshakeError::Refuses(Refusal::Card(
+                IdentityMismatch::Cluster { .. } | IdentityMismatch::Lineage { .. },
+            )) => {
                 self.other_clusters.inc();
             }
             HandshakeError::Refused(_)

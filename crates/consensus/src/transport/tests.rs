@@ -14,7 +14,7 @@ use crate::trust::{JoinCredentials, KeyMaterial};
 use bytes::BytesMut;
 use futures_util::StreamExt as _;
 use quorate_domain::{Clock, ClusterId, NodeId};
-use quorate_membership::{Mismatch, Root};
+use quorate_membership::{IdentityMismatch, Root};
 use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -111,7 +111,7 @@ async fn a_joining_node_accepts_only_the_cluster_of_its_token() {
     called.unwrap();
     assert_eq!(accepted.unwrap().1, Peer::Joining);
     let (called, _) = handshake_between(&joining(&other, 8), &node, None).await;
-    let foreign = Mismatch::Cluster { expected: ClusterId::new(8), actual: ClusterId::new(9) };
+    let foreign = IdentityMismatch::Cluster { expected: ClusterId::new(8), actual: ClusterId::new(9) };
     assert!(matches!(called, Err(HandshakeError::Refuses(Refusal::Card(refusal))) if refusal == foreign));
 }
 
@@ -137,7 +137,7 @@ async fn another_cluster_node_or_certificate_is_refused_by_name() {
     assert!(matches!(accepted, Err(HandshakeError::Refuses(known)) if known == node));
 
     let (called, _) = handshake_between(&Node::of(&root_of(8), 8, 1).credentials, &two, Some(2)).await;
-    let foreign = Mismatch::Cluster { expected: ClusterId::new(8), actual: ClusterId::new(9) };
+    let foreign = IdentityMismatch::Cluster { expected: ClusterId::new(8), actual: ClusterId::new(9) };
     assert!(matches!(called, Err(HandshakeError::Refuses(Refusal::Card(refusal))) if refusal == foreign));
 
     // The client trusts the cluster's root, but another root signed its certificate.

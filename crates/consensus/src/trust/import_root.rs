@@ -5,7 +5,7 @@ use super::issue_certificates::{self, Lifetime, PublicKey};
 use super::keyring::{provider, unix};
 use super::verify_chain::{ChainVerifier, Trusted};
 use quorate_domain::{ClusterId, LogTime, NodeId, Secret};
-use quorate_membership::{AUTHORITY_LEFT_MIN, BroughtRoot, Root, Unsuitable};
+use quorate_membership::{AUTHORITY_LEFT_MIN, ImportedRoot, Root, RootImportError};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use rustls::{CertificateError, Error};
@@ -17,28 +17,33 @@ const TRIAL_KEY: PublicKey = [1; 32];
 const TRIAL_NODE: NodeId = NodeId::new(1);
 
 /// Parses and validates an imported root, and test-signs a node certificate with it.
-pub(crate) fn accept(imported: &BroughtRoot, cluster: ClusterId, now: LogTime) -> Result<Root, Unsuitable> {
+pub(crate) fn accept(
+    imported: &ImportedRoot,
+    cluster: ClusterId,
+    now: LogTime,
+) -> Result<Root, RootImportError> {
     let certificate = CertificateDer::from_pem_slice(imported.certificate.as_bytes());
-    let certificate = certificate.map_err(|_| Unsuitable::Certificate)?;
-    let (_, read) = x509_parser::parse_x509_certificate(&certificate).map_err(|_| Unsuitable::Certificate)?;
+    let certificate = certificate.map_err(|_| RootImportError::Certificate)?;
+    let (_, read) =
+        x509_parser::parse_x509_certificate(&certificate).map_err(|_| RootImportError::Certificate)?;
     let key = PrivatePkcs8KeyDer::from_pem_slice(imported.key.expose().as_bytes());
-    let key = key.map_err(|_| Unsuitable::Key)?.secret_pkcs8_der().to_vec();
-    let pair = issue_certificates::pair(&key).map_err(|_| Unsuitable::Key)?;
+    let key = key.map_err(|_| RootImportError::Key)?.secret_pkcs8_der().to_vec();
+    let pair = issue_certificates::pair(&key).map_err(|_| RootImportError::Key)?;
     if read.public_key().subject_public_key.data != pair.public_key_raw() {
-        return Err(Unsuitable::OtherKey);
+        return Err(RootImportError::OtherKey);
     }
     if !may_sign(&read) {
-        return Err(Unsuitable::NoAuthority);
+        return Err(RootImportError::NoAuthority);
     }
     let (since, until) = (time(read.validity().not_before), time(read.validity().not_after));
     if now < since {
-        return Err(Unsuitable::NotYetValid);
+        return Err(RootImportError::NotYetValid);
     }
     if now >= until {
-        return Err(Unsuitable::Expired);
+        return Err(RootImportError::Expired);
     }
     if now.plus(AUTHORITY_LEFT_MIN) > until {
-        return Err(Unsuitable::EndsSoon);
+        return Err(RootImportError::EndsSoon);
     }
     let root = Root { certificate: certificate.to_vec(), key: Secret::new(key), since, until };
     check_trial_certificate(&root, cluster, now)?;
@@ -56,18 +61,18 @@ fn time(time: ASN1Time) -> LogTime {
 
 /// Signs a trial certificate and verifies it as a joining node would. This finds name constraints and other
 /// defects that only verification reveals.
-fn check_trial_certificate(root: &Root, cluster: ClusterId, now: LogTime) -> Result<(), Unsuitable> {
+fn check_trial_certificate(root: &Root, cluster: ClusterId, now: LogTime) -> Result<(), RootImportError> {
     let lifetime = Lifetime { since: now, until: root.until };
     let signed = issue_certificates::sign(root, (cluster, TRIAL_NODE), TRIAL_KEY, lifetime);
-    let signed = CertificateDer::from(signed.map_err(|_| Unsuitable::Subject)?);
+    let signed = CertificateDer::from(signed.map_err(|_| RootImportError::Subject)?);
     let issuer = CertificateDer::from(root.certificate.as_slice());
     let verifier = ChainVerifier::new(Trusted::Pinned(vec![root.id()]), &provider());
     match verifier.check(&signed, &[issuer], unix(now)) {
         Ok(()) => Ok(()),
         // The key is the root's own, so the issuer name must differ: rcgen keeps only one attribute of each
         // kind.
-        Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Err(Unsuitable::Subject),
-        Err(error) => Err(Unsuitable::Disbelieved(error.to_string())),
+        Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Err(RootImportError::Subject),
+        Err(error) => Err(RootImportError::Disbelieved(error.to_string())),
     }
 }
 
@@ -99,9 +104,9 @@ mod tests {
         params
     }
 
-    fn signed(params: &CertificateParams, key: &KeyPair, by: &Issuer<'_, KeyPair>) -> BroughtRoot {
+    fn signed(params: &CertificateParams, key: &KeyPair, by: &Issuer<'_, KeyPair>) -> ImportedRoot {
         let certificate = params.signed_by(key, by).unwrap().pem();
-        BroughtRoot { certificate, key: Secret::new(key.serialize_pem()) }
+        ImportedRoot { certificate, key: Secret::new(key.serialize_pem()) }
     }
 
     fn company() -> CertifiedIssuer<'static, KeyPair> {
@@ -110,12 +115,12 @@ mod tests {
         CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
     }
 
-    fn accepted(imported: &BroughtRoot) -> Result<Root, Unsuitable> {
+    fn accepted(imported: &ImportedRoot) -> Result<Root, RootImportError> {
         accept(imported, CLUSTER, LogTime::from_millis(NOW))
     }
 
     /// Returns the reason why a valid authority is rejected after `change`.
-    fn refused(change: impl Fn(&mut CertificateParams)) -> Unsuitable {
+    fn refused(change: impl Fn(&mut CertificateParams)) -> RootImportError {
         let mut params = params("quorate");
         change(&mut params);
         accepted(&signed(&params, &KeyPair::generate().unwrap(), &company())).unwrap_err()
@@ -144,23 +149,26 @@ mod tests {
 
     #[test]
     fn a_root_that_would_break_peer_connections_is_rejected() {
-        assert_eq!(refused(|params| params.is_ca = IsCa::ExplicitNoCa), Unsuitable::NoAuthority);
-        assert_eq!(refused(|params| params.is_ca = IsCa::NoCa), Unsuitable::NoAuthority);
+        assert_eq!(refused(|params| params.is_ca = IsCa::ExplicitNoCa), RootImportError::NoAuthority);
+        assert_eq!(refused(|params| params.is_ca = IsCa::NoCa), RootImportError::NoAuthority);
         let only_crls = refused(|params| params.key_usages = vec![KeyUsagePurpose::CrlSign]);
-        assert_eq!(only_crls, Unsuitable::NoAuthority);
-        assert_eq!(refused(|params| params.not_after = at(NOW)), Unsuitable::Expired);
-        assert_eq!(refused(|params| params.not_after = at(NOW + 30 * DAY - 1_000)), Unsuitable::EndsSoon);
-        assert_eq!(refused(|params| params.not_before = at(NOW + 1_000)), Unsuitable::NotYetValid);
+        assert_eq!(only_crls, RootImportError::NoAuthority);
+        assert_eq!(refused(|params| params.not_after = at(NOW)), RootImportError::Expired);
+        assert_eq!(
+            refused(|params| params.not_after = at(NOW + 30 * DAY - 1_000)),
+            RootImportError::EndsSoon
+        );
+        assert_eq!(refused(|params| params.not_before = at(NOW + 1_000)), RootImportError::NotYetValid);
         let twice = refused(|params| {
             params.distinguished_name.push(DnType::OrganizationalUnitName, "search");
             params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 11]), "europe");
         });
-        assert_eq!(twice, Unsuitable::Subject);
+        assert_eq!(twice, RootImportError::Subject);
         let elsewhere = refused(|params| {
             let permitted_subtrees = vec![GeneralSubtree::DnsName("acme.example".to_owned())];
             params.name_constraints = Some(NameConstraints { permitted_subtrees, excluded_subtrees: vec![] });
         });
-        assert!(matches!(elsewhere, Unsuitable::Disbelieved(_)), "{elsewhere}");
+        assert!(matches!(elsewhere, RootImportError::Disbelieved(_)), "{elsewhere}");
     }
 
     #[test]
@@ -170,12 +178,12 @@ mod tests {
         let (one, other) = (import(), import());
         let with = |certificate: &str, key: &str| {
             let (certificate, key) = (certificate.to_owned(), Secret::new(key.to_owned()));
-            accepted(&BroughtRoot { certificate, key }).unwrap_err()
+            accepted(&ImportedRoot { certificate, key }).unwrap_err()
         };
-        assert_eq!(with(&one.certificate, other.key.expose()), Unsuitable::OtherKey);
-        assert_eq!(with(one.key.expose(), one.key.expose()), Unsuitable::Certificate);
-        assert_eq!(with(&one.certificate, &one.certificate), Unsuitable::Key);
+        assert_eq!(with(&one.certificate, other.key.expose()), RootImportError::OtherKey);
+        assert_eq!(with(one.key.expose(), one.key.expose()), RootImportError::Certificate);
+        assert_eq!(with(&one.certificate, &one.certificate), RootImportError::Key);
         let encrypted = one.key.expose().replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
-        assert_eq!(with(&one.certificate, &encrypted), Unsuitable::Key);
+        assert_eq!(with(&one.certificate, &encrypted), RootImportError::Key);
     }
 }

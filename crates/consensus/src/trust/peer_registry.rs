@@ -7,7 +7,7 @@ use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use parking_lot::Mutex;
 use quorate_domain::{BootId, ClusterId, NodeId};
-use quorate_membership::{Card, Levels, Mismatch, StorageId, judge};
+use quorate_membership::{IdentityMismatch, Levels, PeerIdentity, StorageId, verify_peer};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -36,8 +36,8 @@ pub(crate) struct PeerBoot {
     pub(crate) leader_id: Option<LeaderId>,
 }
 
-impl From<&Card> for PeerBoot {
-    fn from(card: &Card) -> Self {
+impl From<&PeerIdentity> for PeerBoot {
+    fn from(card: &PeerIdentity) -> Self {
         Self { node: card.node, starts: card.starts, boot: card.boot, leader_id: None }
     }
 }
@@ -81,10 +81,10 @@ impl PeerRegistry {
     }
 
     /// Returns this node's current card.
-    pub(crate) fn card(&self) -> Card {
+    pub(crate) fn card(&self) -> PeerIdentity {
         let LocalIdentity { cluster, lineage: _, node, storage, starts, boot, levels } = self.identity;
         let applied = self.state.log_digest().map_or(0, |at| at.applied);
-        Card {
+        PeerIdentity {
             cluster,
             lineage: self.lineage(),
             node,
@@ -151,9 +151,13 @@ impl PeerRegistry {
 
     /// Checks a peer's card against this replica's state. `stored` must have been read before the card was
     /// built.
-    pub(crate) fn check_peer(&self, card: &Card, stored: &StoredIndexes) -> Result<(), Mismatch> {
+    pub(crate) fn check_peer(
+        &self,
+        card: &PeerIdentity,
+        stored: &StoredIndexes,
+    ) -> Result<(), IdentityMismatch> {
         if card.cluster == self.identity.cluster && card.lineage < self.lineage() {
-            return Err(Mismatch::Lineage { expected: card.lineage, actual: self.lineage() });
+            return Err(IdentityMismatch::Lineage { expected: card.lineage, actual: self.lineage() });
         }
         let (is_gone, lineage) = (self.is_gone(card.node), self.lineage());
         let members = self.state.membership.read();
@@ -164,9 +168,9 @@ impl PeerRegistry {
         let is_known = members.get(node).is_some_and(|own| own.boot == boot);
         let is_ours = (card.cluster, card.lineage, card.node) == (cluster, lineage, node);
         if is_ours && card.boot != boot && is_known {
-            return Err(Mismatch::Cloned(node));
+            return Err(IdentityMismatch::Cloned(node));
         }
-        judge(card, self.identity.cluster, &members, (is_gone, stored.0.get(&card.node).copied()))
+        verify_peer(card, self.identity.cluster, &members, (is_gone, stored.0.get(&card.node).copied()))
     }
 
     /// Returns the newest lineage known. The replicated state reaches the directory's lineage only at the end

@@ -9,7 +9,7 @@ use crate::store::node_starts::tests::started;
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _};
 use prometheus_client::registry::Registry;
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, MonoTime, NodeId, Span};
-use quorate_membership::{Card, Levels, Mismatch, Profile, Root, RootId, StorageId};
+use quorate_membership::{IdentityMismatch, Levels, PeerIdentity, Profile, Root, RootId, StorageId};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -112,7 +112,7 @@ async fn a_start_is_superseded_as_soon_as_the_log_contains_a_later_one() {
     let (_, registry) =
         member(dir.path(), ManualClock::at(NOW), key_material(&root_of(9), 9, 2), (9, 2, "a:1"));
     let superseded = |starts, boot| {
-        let card = Card { node: NodeId::new(3), starts, boot: BootId::new(boot), ..registry.card() };
+        let card = PeerIdentity { node: NodeId::new(3), starts, boot: BootId::new(boot), ..registry.card() };
         registry.is_superseded(PeerBoot::from(&card))
     };
     assert!(!superseded(5, 50));
@@ -122,7 +122,7 @@ async fn a_start_is_superseded_as_soon_as_the_log_contains_a_later_one() {
     assert!(superseded(6, 61), "another copy");
     assert!(!superseded(6, 60) && !superseded(7, 70));
     let leading = |term, node_id| {
-        let mut peer = PeerBoot::from(&Card { node: NodeId::new(3), starts: 5, ..registry.card() });
+        let mut peer = PeerBoot::from(&PeerIdentity { node: NodeId::new(3), starts: 5, ..registry.card() });
         peer.leader_id = Some(crate::raft::LeaderId { term, node_id });
         registry.is_superseded(peer)
     };
@@ -181,6 +181,9 @@ fn a_node_that_joined_a_recovered_cluster_is_of_its_lineage_before_its_replica_k
     let registry = PeerRegistry::new(identity, "a:1".to_owned(), Arc::new(State::default()), log);
     assert_eq!((older.lineage, registry.card().lineage), (1, 2));
     let stored = registry.stored_indexes();
-    assert_eq!(registry.check_peer(&older, &stored), Err(Mismatch::Lineage { expected: 1, actual: 2 }));
+    assert_eq!(
+        registry.check_peer(&older, &stored),
+        Err(IdentityMismatch::Lineage { expected: 1, actual: 2 })
+    );
     assert_eq!(registry.check_peer(&registry.card(), &stored), Ok(()));
 }

@@ -9,7 +9,8 @@ use quorate_domain::{Amount, Clock, LogTime, MonoTime, Name, NodeId, Span, Subje
 use quorate_lease::RevocationBound;
 use quorate_ledger::{BudgetSpec, Expected, Kind, PutBudget};
 use quorate_membership::{
-    self as membership, Ask, By, Change, JoinToken, Levels, Membership, Order, Plan, Report,
+    self as membership, Change, ChangeRequest, ConditionalChange, JoinToken, Levels, Membership, Plan,
+    Report, Requester,
 };
 use std::net::SocketAddr;
 use std::path::Path;
@@ -277,8 +278,12 @@ pub(crate) async fn change(node: &Replica, change: impl Fn(&Membership) -> Chang
         node.read_barrier(TIMEOUT).await.unwrap();
         let order = {
             let (table, by) =
-                (node.state().membership.read(), By { actor: "a test".to_owned(), reason: None });
-            membership::Command::Change(Order { expected: table.revision(), by, change: change(&table) })
+                (node.state().membership.read(), Requester { actor: "a test".to_owned(), reason: None });
+            membership::Command::Change(ConditionalChange {
+                expected: table.revision(),
+                by,
+                change: change(&table),
+            })
         };
         let outcome = node.propose_within(Command::Membership(order), TIMEOUT).await.unwrap();
         if outcome == Outcome::Membership(membership::Outcome::Done) {
@@ -290,16 +295,16 @@ pub(crate) async fn change(node: &Replica, change: impl Fn(&Membership) -> Chang
 /// Drains and removes a node through plans, as an operator would. No gateway runs here, so the test reports
 /// the drain on the node's behalf.
 pub(crate) async fn remove(node: &Replica, gone: NodeId) {
-    carry_out(node, &Ask::Drain(gone, None)).await;
+    carry_out(node, &ChangeRequest::Drain(gone, None)).await;
     let boot = node.state().membership.read().get(gone).unwrap().boot;
     let drained = membership::Command::Report { node: gone, boot, report: Report::Drained };
     node.propose_within(Command::Membership(drained), TIMEOUT).await.unwrap();
-    carry_out(node, &Ask::Remove(gone)).await;
+    carry_out(node, &ChangeRequest::Remove(gone)).await;
     wait(node, "the node has left", |status| !ids(status).contains(&gone)).await;
 }
 
 /// Plans the request until the plan has no refusals, and applies it.
-async fn carry_out(node: &Replica, ask: &Ask) {
+async fn carry_out(node: &Replica, ask: &ChangeRequest) {
     let mut refused = Vec::new();
     let done = tokio::time::timeout(TIMEOUT, async {
         loop {
@@ -307,8 +312,8 @@ async fn carry_out(node: &Replica, ask: &Ask) {
             node.read_barrier(TIMEOUT).await.unwrap();
             let plan = Plan::of(&node.state().membership.read(), &view, ask).unwrap();
             refused = plan.refusals().map(str::to_owned).collect();
-            let by = By { actor: "a test".to_owned(), reason: None };
-            let order = plan.order(by).filter(|_| refused.is_empty());
+            let by = Requester { actor: "a test".to_owned(), reason: None };
+            let order = plan.to_change(by).filter(|_| refused.is_empty());
             let Some(order) = order.map(membership::Command::Change) else { continue };
             let outcome = node.propose_within(Command::Membership(order), TIMEOUT).await.unwrap();
             if outcome == Outcome::Membership(membership::Outcome::Done) {

@@ -7,7 +7,7 @@ use quorate_consensus::{
     Refusal, Replica, Role, RunError, Settings, SnapshotPolicy, Start, StartError, StoreError,
 };
 use quorate_domain::{NodeId, Secret, Span};
-use quorate_membership::{JoinToken, Mismatch, Rejection, RootId};
+use quorate_membership::{IdentityMismatch, JoinToken, Rejection, RootId};
 use std::path::Path;
 use tempfile::TempDir;
 
@@ -22,7 +22,7 @@ async fn join(node: &Running, settings: Settings) -> Result<Running, StartError>
 }
 
 /// Resumes a directory, and returns the reason why the cluster rejects it.
-async fn rejection_of(settings: Settings) -> Mismatch {
+async fn rejection_of(settings: Settings) -> IdentityMismatch {
     let ended = Running::start(settings, Start::Resume).await.unwrap().ended().await;
     let RunError::Expelled(Refusal::Card(mismatch)) = ended else { unreachable!("{ended:?}") };
     mismatch
@@ -68,8 +68,10 @@ async fn a_token_whose_seed_is_another_cluster_says_which() {
     let mut token =
         JoinToken { seeds: vec![foreign.replica.address().to_owned()], ..token(&node.replica).await };
     let refused = Running::start(settings(fresh.path()), Start::Join(token.clone())).await.err();
-    let Some(StartError::Refused { refusal: Refusal::Card(Mismatch::Cluster { expected, actual }), .. }) =
-        refused
+    let Some(StartError::Refused {
+        refusal: Refusal::Card(IdentityMismatch::Cluster { expected, actual }),
+        ..
+    }) = refused
     else {
         unreachable!("{refused:?}");
     };
@@ -256,7 +258,10 @@ async fn a_copy_of_a_directory_is_refused_and_the_node_goes_on() {
     create(cluster.node(2), 1).await.unwrap();
     wait_for_start(cluster.node(0), cluster.node(2).node(), 2).await;
     let mismatch = rejection_of(settings(copy.path())).await;
-    assert!(matches!(mismatch, Mismatch::Cloned(_) | Mismatch::RolledBack(_)), "{mismatch:?}");
+    assert!(
+        matches!(mismatch, IdentityMismatch::Cloned(_) | IdentityMismatch::RolledBack(_)),
+        "{mismatch:?}"
+    );
     create(cluster.node(2), 2).await.unwrap();
     cluster.assert_replicas_agree().await;
 }
@@ -276,7 +281,10 @@ async fn a_copy_that_finds_the_cluster_only_by_a_seed_is_refused_as_well() {
     cluster.restart_with_seeds(2, anywhere, &seeds).await;
     wait_for_start(cluster.node(0), original, 2).await;
     let mismatch = rejection_of(Settings { seeds, ..settings(copy.path()) }).await;
-    assert!(matches!(mismatch, Mismatch::Cloned(_) | Mismatch::RolledBack(_)), "{mismatch:?}");
+    assert!(
+        matches!(mismatch, IdentityMismatch::Cloned(_) | IdentityMismatch::RolledBack(_)),
+        "{mismatch:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -287,7 +295,7 @@ async fn a_copy_of_a_node_that_runs_and_leads_by_now_is_refused_by_it() {
     copy_dir(cluster.dirs[at].path(), copy.path());
     assert_eq!(transfer(cluster.node(at), Some(original)).await, Ok(original));
     let mismatch = rejection_of(settings(copy.path())).await;
-    assert_eq!(mismatch, Mismatch::Cloned(original));
+    assert_eq!(mismatch, IdentityMismatch::Cloned(original));
     create(cluster.node(at), 1).await.unwrap();
     cluster.assert_replicas_agree().await;
 }
@@ -305,7 +313,7 @@ async fn an_old_copy_that_was_put_back_is_refused() {
         cluster.stop(2).await;
     }
     let mismatch = rejection_of(settings(copy.path())).await;
-    assert!(matches!(mismatch, Mismatch::RolledBack(_)), "{mismatch:?}");
+    assert!(matches!(mismatch, IdentityMismatch::RolledBack(_)), "{mismatch:?}");
 }
 
 /// Waits until `node` has recorded at least `starts` starts of `other`.
@@ -348,7 +356,7 @@ async fn a_removed_node_leaves_and_its_id_is_not_given_again() {
     remove(cluster.node(leader), id).await;
     let ended = cluster.nodes[gone].take().unwrap().ended().await;
     let is_expected =
-        matches!(ended, RunError::Expelled(Refusal::Card(Mismatch::Removed(node))) if node == id);
+        matches!(ended, RunError::Expelled(Refusal::Card(IdentityMismatch::Removed(node))) if node == id);
     assert!(is_expected, "{ended:?}");
     assert!(!ids(&cluster.node(leader).status()).contains(&id));
 

@@ -3,7 +3,7 @@
 use crate::harness::{Cluster, JumpingClock, Running, TIMEOUT, create, eventually, remove};
 use quorate_consensus::{Replica, SnapshotPolicy};
 use quorate_domain::{Clock, Span};
-use quorate_lease::{RevocationBound, Standing};
+use quorate_lease::{RevocationBound, RevocationStatus};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ async fn all_fresh(cluster: &Cluster) {
 
 /// Writes a change and waits at the revocation barrier. Returns the barrier's result and the time that it
 /// took.
-async fn write_and_wait(node: &Running) -> (Standing, Duration) {
+async fn write_and_wait(node: &Running) -> (RevocationStatus, Duration) {
     create(&node.replica, node.replica.node().get()).await.unwrap();
     let committed = node.clock.mono();
     node.replica.read_barrier(TIMEOUT).await.unwrap();
@@ -40,7 +40,7 @@ async fn leases_survive_clock_jumps_and_the_barrier_waits_for_none() {
     }
     for node in cluster.nodes.iter().flatten() {
         let (status, _) = write_and_wait(node).await;
-        assert_eq!(status, Standing::Acknowledged);
+        assert_eq!(status, RevocationStatus::Acknowledged);
     }
 }
 
@@ -56,7 +56,7 @@ async fn a_partitioned_leader_holds_no_lease_when_the_barrier_returns() {
     let others = cluster.nodes.iter().flatten().next().unwrap();
     let (status, took) = write_and_wait(others).await;
     assert!(!is_fresh(&old, &*clock), "G3: the old leader is fresh after a withdrawal returned");
-    assert_eq!(status, Standing::WaitedOut(BTreeSet::from([old.node()])));
+    assert_eq!(status, RevocationStatus::WaitedOut(BTreeSet::from([old.node()])));
     assert!(took >= Duration::from(RevocationBound::DEFAULT.span()), "{took:?}");
     for node in cluster.nodes.iter().flatten() {
         assert!(is_fresh(&node.replica, &*node.clock), "one election must not end a lease");
@@ -74,7 +74,7 @@ async fn the_barrier_waits_out_the_lease_of_a_removed_node() {
     let removed = running.cut_off();
     remove(cluster.node(leader), removed.node()).await;
     let (status, _) = write_and_wait(cluster.nodes[leader].as_ref().unwrap()).await;
-    assert_eq!(status, Standing::WaitedOut(BTreeSet::from([removed.node()])));
+    assert_eq!(status, RevocationStatus::WaitedOut(BTreeSet::from([removed.node()])));
     assert!(!is_fresh(&removed, &*clock), "G3: a removed node is fresh after a withdrawal returned");
 }
 
@@ -94,5 +94,5 @@ async fn the_barrier_waits_for_a_removed_node_even_after_a_restart() {
     cluster.restart(other).await;
     let (status, _) = write_and_wait(cluster.nodes[other].as_ref().unwrap()).await;
     assert!(!is_fresh(&removed, &*clock), "G3: a removed node is fresh after a withdrawal returned");
-    assert_eq!(status, Standing::WaitedOut(BTreeSet::from([removed.node()])));
+    assert_eq!(status, RevocationStatus::WaitedOut(BTreeSet::from([removed.node()])));
 }

@@ -10,7 +10,7 @@ use quorate_audit::Note;
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Unit, Window};
 use quorate_gateway_replica::{ClusterStatus, MemberStatus, Replica, for_each_budget};
 use quorate_ledger::BudgetSpec;
-use quorate_membership::{Event, Fill, Membership, Standing, What};
+use quorate_membership::{DiskPressure, Event, EventKind, Membership, NodeState};
 use std::time::Duration;
 
 /// So many findings fit in one log entry. The rest are found again by the next check.
@@ -155,7 +155,7 @@ fn cluster_incidents(
     uptime: Duration,
     wall: LogTime,
 ) -> Vec<Incident> {
-    let (mut incidents, strength) = (Vec::new(), status.strength(table).sentence("reachable"));
+    let (mut incidents, strength) = (Vec::new(), status.strength(table).describe("reachable"));
     for MemberStatus { node, silent_ms, disk, .. } in &status.members {
         let mut add =
             |kind, message| incidents.push(Incident { kind, subject: format!("node:{node}"), message });
@@ -164,7 +164,7 @@ fn cluster_incidents(
         let silence =
             silent_ms.map_or(uptime, Duration::from_millis).min(serving_for.unwrap_or(Duration::MAX));
         // A drained node is expected to stop.
-        let is_expected = table.get(*node).is_some_and(|record| record.standing == Standing::Serving);
+        let is_expected = table.get(*node).is_some_and(|record| record.standing == NodeState::Serving);
         if *node != status.node && is_expected && silence >= rules.outage.into() {
             add(
                 "node_unreachable",
@@ -172,7 +172,7 @@ fn cluster_incidents(
             );
         }
         let disk = if *node == status.node { status.disk } else { *disk };
-        if let Some(disk) = disk.filter(|disk| disk.fill != Fill::Ample) {
+        if let Some(disk) = disk.filter(|disk| disk.fill != DiskPressure::Ample) {
             add("disk_filling", format!("the disk of node {node} is {} % full", disk.used_permille / 10));
         }
         if status.differs_from.contains(node) {
@@ -192,7 +192,7 @@ fn serving_for<'a>(
     let begins = |event: &&Event| {
         matches!(
             &event.what,
-            What::Admitted(it) | What::AdmittedFor(it, _) | What::Restarted(it) | What::Undrained(it) if it.id == node
+            EventKind::Admitted(it) | EventKind::AdmittedFor(it, _) | EventKind::Restarted(it) | EventKind::Undrained(it) if it.id == node
         )
     };
     events.rev().find(begins).filter(|event| event.at <= wall).map(|event| wall.since(event.at).into())
@@ -201,20 +201,20 @@ fn serving_for<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_membership::{By, Named};
+    use quorate_membership::{NodeLabel, Requester};
 
     #[test]
     fn a_node_serves_since_it_last_joined_or_returned() {
-        let named = |id| Named { id: NodeId::new(id), name: "node".parse().unwrap() };
+        let named = |id| NodeLabel { id: NodeId::new(id), name: "node".parse().unwrap() };
         let happened = [
-            What::Admitted(named(2)),
-            What::Admitted(named(3)),
-            What::AdmittedFor(named(4), named(3)),
-            What::Restarted(named(2)),
-            What::Undrained(named(5)),
-            What::Draining(named(2)),
+            EventKind::Admitted(named(2)),
+            EventKind::Admitted(named(3)),
+            EventKind::AdmittedFor(named(4), named(3)),
+            EventKind::Restarted(named(2)),
+            EventKind::Undrained(named(5)),
+            EventKind::Draining(named(2)),
         ];
-        let by = By { actor: "test".to_owned(), reason: None };
+        let by = Requester { actor: "test".to_owned(), reason: None };
         let event = |(what, number)| Event { number, at: LogTime::from_millis(number), by: by.clone(), what };
         let events: Vec<_> = happened.into_iter().zip(1..).map(event).collect();
         let at = |wall| {

@@ -28,9 +28,9 @@ struct Holder {
 impl Admin {
     /// Authorises the request against current keys. Without a valid lease, catches up first.
     pub(crate) async fn authenticate_fresh(&self, parts: &Parts) -> Result<Administrator, AdminError> {
-        let lease = self.replica()?.lease().hold();
+        let lease = self.replica()?.lease().snapshot();
         let caller = self.authenticate_local(parts).await?;
-        if lease.lasts(self.clock.mono()) {
+        if lease.is_fresh(self.clock.mono()) {
             return Ok(caller);
         }
         self.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
@@ -62,13 +62,14 @@ impl Admin {
         role: Option<&str>,
     ) -> Result<Administrator, AdminError> {
         let replica = self.replica()?;
-        let lease = replica.lease().hold();
+        let lease = replica.lease().snapshot();
         let look_up = || {
             let now = log_time(&**replica, &*self.clock);
             self.holder_of(&replica.catalog().read(), secret, now)
         };
         let mut found = look_up();
-        if found.as_ref().is_err_and(|failure| failure.may_have_changed()) && !lease.lasts(self.clock.mono())
+        if found.as_ref().is_err_and(|failure| failure.may_have_changed())
+            && !lease.is_fresh(self.clock.mono())
         {
             replica.read_barrier(CONSENSUS_TIMEOUT).await?;
             found = look_up();
@@ -115,7 +116,7 @@ impl Admin {
         secret: &str,
         now: LogTime,
     ) -> Result<Holder, AuthenticationFailure> {
-        let id = ApiKeyText::id_in(secret).map_err(|_| AuthenticationFailure::Malformed)?;
+        let id = ApiKeyText::parse_id(secret).map_err(|_| AuthenticationFailure::Malformed)?;
         let digest = catalog.digest(secret).ok_or(AuthenticationFailure::Unknown)?;
         let login = catalog.login(id, digest, now);
         let principal = login.map_or(Principal::Key(id, digest), |login| login.principal.clone());

@@ -46,7 +46,7 @@ pub(super) fn respond(admin: &Admin, id: BudgetId) -> Result<Response, AdminErro
     let explanation = Explanation::new(&admin.replica()?.ledger().read(), wallet.as_deref(), id);
     let mut explanation = explanation.ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
     let members = admin.replica()?.membership().read();
-    explanation.removed_nodes = members.ever().filter(|node| members.is_gone(*node)).collect();
+    explanation.removed_nodes = members.issued_ids().filter(|node| members.is_gone(*node)).collect();
     drop(members);
     Ok(json_response::with_etag(StatusCode::OK, explanation.current.revision, explanation.to_json()))
 }

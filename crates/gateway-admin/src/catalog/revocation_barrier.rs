@@ -4,7 +4,7 @@ use crate::error::AdminError;
 use crate::state::Admin;
 use quorate_domain::{KeyId, LogTime, Subject};
 use quorate_gateway_replica::Unavailable;
-use quorate_lease::Standing;
+use quorate_lease::RevocationStatus;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -14,14 +14,14 @@ use std::collections::BTreeSet;
 /// already have applied the revocation or rotation.
 pub(super) async fn await_revocation(admin: &Admin, id: KeyId) -> Result<Value, AdminError> {
     let key = admin.replica()?.catalog().read().key(id);
-    await_all_nodes(admin, key.filter(|key| key.may_go_on_without_quorum()).map(|key| key.created_at)).await
+    await_all_nodes(admin, key.filter(|key| key.may_serve_without_quorum()).map(|key| key.created_at)).await
 }
 
 /// The same for all keys and logins of some organisations, teams and users.
 pub(crate) async fn await_tenants(admin: &Admin, tenants: &[Subject]) -> Result<Value, AdminError> {
     let oldest = {
         let catalog = admin.replica()?.catalog().read();
-        let keys = catalog.keys().values().filter(|key| key.may_go_on_without_quorum());
+        let keys = catalog.keys().values().filter(|key| key.may_serve_without_quorum());
         let keys =
             keys.filter(|key| tenants.iter().any(|tenant| catalog.is_in_tenant(&key.spec.owner, tenant)));
         keys.map(|key| key.created_at).min()
@@ -39,14 +39,14 @@ pub(crate) async fn await_all_nodes(
     let standing = replica.everywhere(since).await;
     let waited_ms = u64::try_from(admin.clock.mono().since(since).as_millis()).unwrap_or(u64::MAX);
     let (is_acknowledged, mut silent) = match standing {
-        Standing::Acknowledged => (true, BTreeSet::new()),
-        Standing::WaitedOut(silent) => (false, silent),
-        Standing::Open(_) => return Err(AdminError::Replica(Unavailable::TimedOut)),
+        RevocationStatus::Acknowledged => (true, BTreeSet::new()),
+        RevocationStatus::WaitedOut(silent) => (false, silent),
+        RevocationStatus::Open(_) => return Err(AdminError::Replica(Unavailable::TimedOut)),
     };
     // Lease expiry does not stop a key that works without a quorum. Nodes that were removed while
     // unreachable never receive the change either.
     if let Some(since) = without_quorum_since {
-        silent.extend(replica.membership().read().left_unheard(since));
+        silent.extend(replica.membership().read().removed_undrained(since));
     }
     let how = match without_quorum_since {
         Some(_) if !silent.is_empty() => "may_go_on",

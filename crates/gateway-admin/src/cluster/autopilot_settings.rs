@@ -8,7 +8,7 @@ use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_domain::Span;
-use quorate_membership::{Ask, AutopilotSettings, Mode, VOTERS_MAX};
+use quorate_membership::{AutopilotSettings, ChangeRequest, Mode, VOTERS_MAX};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -35,7 +35,8 @@ pub(crate) async fn set(
     body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
     let update: AutopilotUpdate = body.read()?;
-    let change = Ask::Autopilot(update.apply_to(*admin.replica()?.membership().read().autopilot())?);
+    let change =
+        ChangeRequest::Autopilot(update.apply_to(*admin.replica()?.membership().read().autopilot())?);
     let mut response = plan_and_apply(&admin, &request, &change, "update the autopilot settings").await?;
     response["autopilot"] = settings_json(admin.replica()?.membership().read().autopilot());
     Ok(Json(response))

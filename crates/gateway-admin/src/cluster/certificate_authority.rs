@@ -11,7 +11,7 @@ use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
 use quorate_domain::{LogTime, Secret};
-use quorate_membership::{Authority, BroughtRoot, Membership, Phase, Root};
+use quorate_membership::{Authority, ImportedRoot, Membership, Phase, Root};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -27,10 +27,10 @@ pub(crate) struct AuthorityRequest {
 }
 
 impl AuthorityRequest {
-    fn supplied_root(self) -> Result<Option<BroughtRoot>, AdminError> {
+    fn supplied_root(self) -> Result<Option<ImportedRoot>, AdminError> {
         match (self.certificate, self.key) {
             (None, None) => Ok(None),
-            (Some(certificate), Some(key)) => Ok(Some(BroughtRoot { certificate, key })),
+            (Some(certificate), Some(key)) => Ok(Some(ImportedRoot { certificate, key })),
             (Some(_), None) | (None, Some(_)) => {
                 Err(AdminError::Body("give both certificate and key, or neither".to_owned()))
             }
@@ -85,7 +85,7 @@ pub(crate) async fn rotate(
 /// Such a node trusts only the current CA, so no other can fence it. Two unfenced nodes that return would
 /// continue as the old cluster (G1, G3).
 fn ensure_none_left_behind(members: &Membership) -> Result<(), AdminError> {
-    let mut may_run = members.left_unheard(LogTime::default());
+    let mut may_run = members.removed_undrained(LogTime::default());
     may_run
         .find(|node| members.fence().nodes().contains_key(node))
         .map(AdminError::LeftBehind)

@@ -56,7 +56,7 @@ pub(crate) async fn finalize(
 }
 
 fn any_node_supports(members: &Membership, level: u32) -> bool {
-    members.iter().any(|(_, node)| node.profile.levels.know(level))
+    members.iter().any(|(_, node)| node.profile.levels.supports(level))
 }
 
 fn to_json(members: &Membership) -> Value {
@@ -68,7 +68,7 @@ fn to_json(members: &Membership) -> Value {
             "name": node.name,
             "release": node.profile.release,
             "levels": { "min": levels.min, "max": levels.max },
-            "knows_next": levels.know(next),
+            "knows_next": levels.supports(next),
         })
     });
     let nodes: Vec<Value> = nodes.collect();

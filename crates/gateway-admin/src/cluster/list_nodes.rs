@@ -13,7 +13,7 @@ use axum::extract::State;
 use quorate_domain::NodeId;
 use quorate_gateway_replica::{ClusterStatus, Replica, for_each_budget};
 use quorate_ledger::SessionState;
-use quorate_membership::{Ballot, Drain, Membership, NodeRecord, Progress, Sight, Standing};
+use quorate_membership::{Drain, Eligibility, LeaderView, Membership, NodeRecord, NodeState, Progress};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -80,7 +80,7 @@ fn record_json(members: &Membership, id: NodeId, record: &NodeRecord) -> Value {
         "since": json_response::time(record.since),
         "starts": record.starts,
         "has_seat": members.voters().contains(&id),
-        "may_vote": record.ballot == Ballot::Free,
+        "may_vote": record.ballot == Eligibility::Free,
         "standing": node_state_json(&record.standing),
         "is_to_be_replaced": record.replaced.is_some(),
         "replaces": record.replaces,
@@ -89,9 +89,9 @@ fn record_json(members: &Membership, id: NodeId, record: &NodeRecord) -> Value {
 }
 
 /// Adds the leader's view of the node, or nulls if there is no leader.
-fn add_leader_view(object: &mut Value, leader_view: Option<&Sight>, id: NodeId) {
+fn add_leader_view(object: &mut Value, leader_view: Option<&LeaderView>, id: NodeId) {
     let observed = leader_view.and_then(|view| view.nodes.get(&id));
-    object["is_reachable"] = json!(observed.map(quorate_membership::Seen::is_reachable));
+    object["is_reachable"] = json!(observed.map(quorate_membership::NodeView::is_reachable));
     object["lag"] = json!(observed.and_then(|observed| observed.lag));
     object["silent_ms"] = json!(observed.map(|observed| observed.silent));
     object["caught_up_ms"] = json!(observed.and_then(|observed| observed.caught_up));
@@ -106,11 +106,11 @@ fn role(status: &ClusterStatus, id: NodeId) -> &'static str {
     }
 }
 
-fn node_state_json(standing: &Standing) -> Value {
-    let state = standing.word();
+fn node_state_json(standing: &NodeState) -> Value {
+    let state = standing.as_str();
     match standing {
-        Standing::Serving => json!({ "state": state }),
-        Standing::Draining(Drain { since, deadline, by, progress }) => {
+        NodeState::Serving => json!({ "state": state }),
+        NodeState::Draining(Drain { since, deadline, by, progress }) => {
             let (phase, requests) = phase(*progress);
             json!({
                 "state": state, "since": json_response::time(*since),
@@ -119,7 +119,7 @@ fn node_state_json(standing: &Standing) -> Value {
                 "progress": phase, "requests": requests, "sentence": progress.to_string(),
             })
         }
-        Standing::Drained { since, by, cut } => json!({
+        NodeState::Drained { since, by, cut } => json!({
             "state": state, "since": json_response::time(*since), "by": by.actor, "reason": by.reason,
             "cut_off": cut,
         }),

@@ -7,7 +7,7 @@ use crate::request::page::Order;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use quorate_membership::{Event, Events, What};
+use quorate_membership::{Event, EventKind, Events};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -34,31 +34,31 @@ pub(crate) async fn list(
 fn describe(event: &Event, events: &Events) -> String {
     let earlier = events.iter().rev().filter(|it| it.number <= event.number);
     earlier.fold(event.what.to_string(), |text, earlier| {
-        let What::ToBeReplaced(old) = &earlier.what else { return text };
+        let EventKind::ToBeReplaced(old) = &earlier.what else { return text };
         text.replace(&format!("node-{0} (node {0})", old.id), &old.to_string())
     })
 }
 
-const fn kind(event: &What) -> &'static str {
+const fn kind(event: &EventKind) -> &'static str {
     match event {
-        What::Founded(_) => "founded",
-        What::Admitted(_) => "admitted",
-        What::AdmittedFor(..) => "admitted_for",
-        What::Restarted(_) => "restarted",
-        What::Draining(_) => "draining",
-        What::Undrained(_) => "undrained",
-        What::Drained(_) => "drained",
-        What::Removed(_) => "removed",
-        What::ToBeReplaced(_) => "to_be_replaced",
-        What::Seated { .. } => "seated",
-        What::KeptOut(_) => "kept_out",
-        What::LetIn(_) => "let_in",
-        What::Autopilot(_) => "autopilot",
-        What::Recovered(..) => "recovered",
-        What::Raised { .. } => "raised",
-        What::HandedOver(..) => "handed_over",
-        What::Stays(_) => "stays",
-        What::Moved(_) => "moved",
-        What::ConfirmedOff(_) => "confirmed_off",
+        EventKind::Founded(_) => "founded",
+        EventKind::Admitted(_) => "admitted",
+        EventKind::AdmittedFor(..) => "admitted_for",
+        EventKind::Restarted(_) => "restarted",
+        EventKind::Draining(_) => "draining",
+        EventKind::Undrained(_) => "undrained",
+        EventKind::Drained(_) => "drained",
+        EventKind::Removed(_) => "removed",
+        EventKind::ToBeReplaced(_) => "to_be_replaced",
+        EventKind::Seated { .. } => "seated",
+        EventKind::KeptOut(_) => "kept_out",
+        EventKind::LetIn(_) => "let_in",
+        EventKind::Autopilot(_) => "autopilot",
+        EventKind::Recovered(..) => "recovered",
+        EventKind::Raised { .. } => "raised",
+        EventKind::HandedOver(..) => "handed_over",
+        EventKind::Stays(_) => "stays",
+        EventKind::Moved(_) => "moved",
+        EventKind::ConfirmedOff(_) => "confirmed_off",
     }
 }

@@ -9,7 +9,7 @@ use crate::auth::extractors::PlanRequest;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
-use quorate_membership::{Ask, By, Command, HandOver, Outcome, Plan, Rejection};
+use quorate_membership::{ChangeRequest, Command, HandOver, Outcome, Plan, Rejection, Requester};
 use serde_json::{Value, json};
 
 /// The number of times that a change is planned while concurrent changes conflict with it. A client that
@@ -20,7 +20,7 @@ const ATTEMPTS: usize = 5;
 pub(super) async fn plan_and_apply(
     admin: &Admin,
     request: &PlanRequest,
-    change: &Ask,
+    change: &ChangeRequest,
     description: &str,
 ) -> Result<Value, AdminError> {
     for _ in 0..ATTEMPTS {
@@ -48,7 +48,7 @@ pub(super) async fn plan_and_apply(
     Err(AdminError::Replica(quorate_gateway_replica::Unavailable::NoQuorum))
 }
 
-async fn make_plan(admin: &Admin, change: &Ask) -> Result<Plan, AdminError> {
+async fn make_plan(admin: &Admin, change: &ChangeRequest) -> Result<Plan, AdminError> {
     let replica = admin.replica()?;
     let leader_view = replica.sight(CONSENSUS_TIMEOUT).await?;
     replica.read_barrier(CONSENSUS_TIMEOUT).await?;
@@ -62,8 +62,8 @@ async fn apply(
     plan: &Plan,
     description: &str,
 ) -> Result<&'static str, AdminError> {
-    let author = By { actor: caller.name(), reason: caller.reason.clone() };
-    let Some(order) = plan.order(author) else { return Ok("unchanged") };
+    let author = Requester { actor: caller.name(), reason: caller.reason.clone() };
+    let Some(order) = plan.to_change(author) else { return Ok("unchanged") };
     match admin.replica()?.propose_membership(Command::Change(order), CONSENSUS_TIMEOUT).await? {
         Outcome::Rejected(rejection) => Err(AdminError::Membership(rejection)),
         Outcome::Founded(_) | Outcome::Admitted(_) | Outcome::Done => {

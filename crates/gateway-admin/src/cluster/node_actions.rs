@@ -11,7 +11,7 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use quorate_domain::{NodeId, Span};
-use quorate_membership::{Ask, Successor};
+use quorate_membership::{ChangeRequest, Successor};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
@@ -70,7 +70,7 @@ fn requested_change(
     node: NodeId,
     action: NodeAction,
     options: &ActionOptions,
-) -> Result<Ask, AdminError> {
+) -> Result<ChangeRequest, AdminError> {
     let not_applicable =
         |field: &str| Err(AdminError::Body(format!("{field} does not apply to this action")));
     match options {
@@ -87,18 +87,18 @@ fn requested_change(
         ActionOptions { .. } => {}
     }
     Ok(match action {
-        NodeAction::Drain => Ask::Drain(node, options.deadline_ms.map(Span::from_millis)),
-        NodeAction::Undrain => Ask::Undrain(node),
-        NodeAction::Remove => Ask::Remove(node),
-        NodeAction::Replace if options.undo => Ask::Stay(node),
-        NodeAction::Replace if options.by_anyone => Ask::Replace(node, Successor::Anyone),
-        NodeAction::Replace => Ask::Replace(node, Successor::Namesake),
+        NodeAction::Drain => ChangeRequest::Drain(node, options.deadline_ms.map(Span::from_millis)),
+        NodeAction::Undrain => ChangeRequest::Undrain(node),
+        NodeAction::Remove => ChangeRequest::Remove(node),
+        NodeAction::Replace if options.undo => ChangeRequest::Stay(node),
+        NodeAction::Replace if options.by_anyone => ChangeRequest::Replace(node, Successor::Anyone),
+        NodeAction::Replace => ChangeRequest::Replace(node, Successor::Namesake),
         NodeAction::Promote => {
             let replica = admin.replica()?;
             let instead = options.instead_of.as_deref().map(|name| list_nodes::find(&**replica, name));
-            Ask::Promote(node, instead.transpose()?)
+            ChangeRequest::Promote(node, instead.transpose()?)
         }
-        NodeAction::Demote => Ask::Demote(node),
-        NodeAction::ConfirmOff => Ask::ConfirmOff(node),
+        NodeAction::Demote => ChangeRequest::Demote(node),
+        NodeAction::ConfirmOff => ChangeRequest::ConfirmOff(node),
     })
 }

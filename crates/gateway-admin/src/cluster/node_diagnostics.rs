@@ -30,7 +30,7 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
             });
             fields.insert("name".to_owned(), json!(record.name));
             fields.insert("zone".to_owned(), json!(profile.zone));
-            fields.insert("standing".to_owned(), json!(record.standing.word()));
+            fields.insert("standing".to_owned(), json!(record.standing.as_str()));
             fields.insert("release".to_owned(), json!(profile.release));
             fields.insert("admin_address".to_owned(), json!(profile.admin_address));
             fields.insert("certificate".to_owned(), json!(certificate));

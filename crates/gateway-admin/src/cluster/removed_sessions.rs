@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 /// Returns each such session with its budgets, and the command that is its operator's next step.
 pub(super) fn to_json(replica: &dyn Replica) -> Value {
     let members = replica.membership().read();
-    let removed: BTreeSet<_> = members.ever().filter(|node| members.is_gone(*node)).collect();
+    let removed: BTreeSet<_> = members.issued_ids().filter(|node| members.is_gone(*node)).collect();
     drop(members);
     let ledger = replica.ledger().read();
     let sessions = ledger.sessions().filter(|(_, session)| removed.contains(&session.node));

@@ -8,7 +8,7 @@ use crate::request::body::JsonBody;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use quorate_membership::Ask;
+use quorate_membership::ChangeRequest;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
@@ -31,6 +31,6 @@ pub(crate) async fn transfer(
     let TransferRequest { to, from } = body.read()?;
     let replica = admin.replica()?;
     let find = |name: Option<String>| name.map(|name| list_nodes::find(&**replica, &name)).transpose();
-    let change = Ask::Lead { from: find(from)?, to: find(to)? };
+    let change = ChangeRequest::Lead { from: find(from)?, to: find(to)? };
     plan_and_apply(&admin, &request, &change, "transfer leadership").await.map(Json)
 }

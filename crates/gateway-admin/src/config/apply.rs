@@ -81,7 +81,7 @@ pub(crate) async fn apply(
         write_budgets(&admin, &caller, &budgets).await?;
         response["revision"] = json!(write_catalog(&admin, &caller, objects, &catalog.steps).await?);
         if !catalog.stopped.is_empty() || !budgets.writes.is_empty() {
-            let unbounded = catalog.stopped.iter().filter(|key| key.may_go_on_without_quorum());
+            let unbounded = catalog.stopped.iter().filter(|key| key.may_serve_without_quorum());
             response["withdrawn"] =
                 await_all_nodes(&admin, unbounded.map(|key| key.created_at).min()).await?;
         }

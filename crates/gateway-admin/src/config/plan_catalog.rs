@@ -94,7 +94,7 @@ impl CatalogPlan {
             (Some(old), _) if old.is_revoked() => "is revoked",
             // An imported key's id comes from its hash, so this may also be another key with the same id.
             (Some(old), Some(digest))
-                if old.digest != digest && ApiKeyText::id_in(entry.secret.trim()).is_err() =>
+                if old.digest != digest && ApiKeyText::parse_id(entry.secret.trim()).is_err() =>
             {
                 "has another secret by now"
             }

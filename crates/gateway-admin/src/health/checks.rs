@@ -1,7 +1,7 @@
 //! The health checks behind the probes, as pure functions of a [`NodeHealth`].
 
 use quorate_gateway_replica::ClusterStatus;
-use quorate_membership::{Fill, Strength, Unfit};
+use quorate_membership::{DiskPressure, Unfit, VoterCount};
 use serde::Serialize;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub(crate) struct NodeHealth {
     pub(crate) status: ClusterStatus,
-    pub(crate) strength: Strength,
+    pub(crate) strength: VoterCount,
     /// The time left on the lease, which a majority has confirmed.
     pub(crate) lease_left: Duration,
     /// The time since the lease expired. `None` if it is valid, or if the node never had one.
@@ -53,7 +53,7 @@ pub(crate) struct Quorum {
     pub(crate) verdict: &'static str,
     pub(crate) voters: usize,
     pub(crate) voters_heard: usize,
-    /// The number of further voters that may fail; see [`Strength::tolerance`].
+    /// The number of further voters that may fail; see [`VoterCount::tolerance`].
     pub(crate) tolerance: i64,
     pub(crate) leader: Option<u64>,
 }
@@ -94,8 +94,8 @@ impl Check {
 
 impl Quorum {
     /// Computes the verdict. `lease_left` is the time left on this node's lease.
-    pub(crate) fn new(status: &ClusterStatus, strength: Strength, lease_left: Duration) -> Self {
-        let Strength { voters, reachable: voters_heard, .. } = strength;
+    pub(crate) fn new(status: &ClusterStatus, strength: VoterCount, lease_left: Duration) -> Self {
+        let VoterCount { voters, reachable: voters_heard, .. } = strength;
         let tolerance = strength.tolerance();
         let verdict = match status.leader {
             None => "no_quorum",
@@ -178,9 +178,11 @@ impl NodeHealth {
             Some(disk) => {
                 let used = format!("{} % used", disk.used_permille / 10);
                 match disk.fill {
-                    Fill::Ample => Check::new("disk", CheckState::Ok, used),
-                    Fill::Filling | Fill::Scarce => Check::new("disk", CheckState::Degraded, used),
-                    Fill::ReadOnly => Check::new(
+                    DiskPressure::Ample => Check::new("disk", CheckState::Ok, used),
+                    DiskPressure::Filling | DiskPressure::Scarce => {
+                        Check::new("disk", CheckState::Degraded, used)
+                    }
+                    DiskPressure::ReadOnly => Check::new(
                         "disk",
                         CheckState::Failed,
                         format!("{used}: this node rejects admin changes"),
@@ -206,7 +208,7 @@ impl NodeHealth {
             Report(vec![
                 leader,
                 confirmed,
-                Check::new("tolerance", state, self.strength.sentence("reachable")),
+                Check::new("tolerance", state, self.strength.describe("reachable")),
                 replicas,
             ]),
         )
@@ -391,7 +393,7 @@ mod tests {
     #[test]
     fn an_almost_full_disk_fails_admin_readiness_but_not_client_readiness() {
         let mut health = health([Staying, Staying]);
-        health.status.disk = Some(DiskUse { used_permille: 975, fill: Fill::ReadOnly });
+        health.status.disk = Some(DiskUse { used_permille: 975, fill: DiskPressure::ReadOnly });
         health.status.unfit = Some(Unfit::Disk);
         assert_eq!((health.admin().state(), health.ready().state()), (CheckState::Failed, CheckState::Ok));
     }

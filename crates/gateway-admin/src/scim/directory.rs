@@ -194,7 +194,7 @@ pub(super) fn write_group(
 
 /// Returns the move of a user whose groups have changed, if SCIM alone shows that they have another place now.
 pub(super) fn move_of(catalog: &Catalog, sso: &Settings, user: &Name) -> Option<AccessChange> {
-    let place = catalog.tenancy().and(catalog.users().get(user))?.spec.place();
+    let place = catalog.tenancy().and(catalog.users().get(user))?.spec.parents();
     let mut of_place = sso.roles.iter().filter(|it| it.team == place.team && it.group != EVERYONE);
     if of_place.any(|it| it.domain.is_some() || !is_known_to_scim(catalog, user, it)) {
         return None;

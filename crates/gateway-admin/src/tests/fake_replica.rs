@@ -8,9 +8,9 @@ use quorate_gateway_replica::{
     BoxFuture, ClusterStatus, MembershipError, Replica, TransferError, Unavailable,
 };
 use quorate_idempotency::Records;
-use quorate_lease::{Lease, RevocationBound, Standing};
+use quorate_lease::{Lease, RevocationBound, RevocationStatus};
 use quorate_ledger::Ledger;
-use quorate_membership::{BroughtRoot, JoinToken, Membership, Seen, Sight, Unsuitable};
+use quorate_membership::{ImportedRoot, JoinToken, LeaderView, Membership, NodeView, RootImportError};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -102,9 +102,9 @@ impl Replica for FakeReplica {
         Box::pin(async { Err(MembershipError::Failed("the fake creates no tokens".to_owned())) })
     }
 
-    fn rotate_root(&self, supplied: Option<BroughtRoot>) -> BoxFuture<'_, Result<(), MembershipError>> {
+    fn rotate_root(&self, supplied: Option<ImportedRoot>) -> BoxFuture<'_, Result<(), MembershipError>> {
         let error = match supplied {
-            Some(_) => MembershipError::Unsuitable(Unsuitable::OtherKey),
+            Some(_) => MembershipError::Unsuitable(RootImportError::OtherKey),
             None => MembershipError::Failed("the fake has no certificates".to_owned()),
         };
         Box::pin(async { Err(error) })
@@ -132,8 +132,8 @@ impl Replica for FakeReplica {
         RevocationBound::DEFAULT.span()
     }
 
-    fn everywhere(&self, _since: MonoTime) -> BoxFuture<'_, Standing> {
-        Box::pin(async { Standing::Acknowledged })
+    fn everywhere(&self, _since: MonoTime) -> BoxFuture<'_, RevocationStatus> {
+        Box::pin(async { RevocationStatus::Acknowledged })
     }
 
     fn snapshot(&self) -> BoxFuture<'_, Result<Vec<Bytes>, Unavailable>> {
@@ -160,12 +160,12 @@ impl Replica for FakeReplica {
         }
     }
 
-    fn sight(&self, _limit: Duration) -> BoxFuture<'_, Result<Sight, Unavailable>> {
+    fn sight(&self, _limit: Duration) -> BoxFuture<'_, Result<LeaderView, Unavailable>> {
         let table = self.members.read();
-        let healthy = Seen { lag: Some(0), silent: Span::default(), caught_up: Some(Span::default()) };
+        let healthy = NodeView { lag: Some(0), silent: Span::default(), caught_up: Some(Span::default()) };
         let nodes = table.iter().map(|(node, _)| (node, healthy)).collect();
         let sight =
-            Sight { leader: self.node(), voters: table.voters().clone(), nodes, unfit: BTreeMap::new() };
+            LeaderView { leader: self.node(), voters: table.voters().clone(), nodes, unfit: BTreeMap::new() };
         Box::pin(async move { self.outage.map_or(Ok(sight), Err) })
     }
 

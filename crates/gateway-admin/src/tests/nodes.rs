@@ -4,8 +4,8 @@ use super::{Client, FakeReplica, NOW, api_error, founded};
 use http::{Request, StatusCode};
 use quorate_domain::{BootId, ClusterId, LogTime, NodeId, Secret};
 use quorate_membership::{
-    Admission, By, Change, Command, Founding, Levels, NewToken, Order, Outcome, Profile, Root, StorageId,
-    TokenId,
+    Admission, Change, Command, ConditionalChange, Founding, Levels, NewToken, Outcome, Profile, Requester,
+    Root, StorageId, TokenId,
 };
 use serde_json::{Value, json};
 
@@ -110,9 +110,9 @@ async fn a_leadership_transfer_checks_the_leader_and_is_recorded_before_it_is_tr
     let replica = two_nodes(true);
     {
         let mut members = replica.members.write();
-        let by = By { actor: "ann".to_owned(), reason: None };
+        let by = Requester { actor: "ann".to_owned(), reason: None };
         let change = Change::Seat { voters: [1, 2].map(NodeId::new).into() };
-        let order = Order { expected: members.revision(), by, change };
+        let order = ConditionalChange { expected: members.revision(), by, change };
         assert_eq!(members.apply(NOW, Command::Change(order)), Outcome::Done);
     }
     let client = Client::new(Some(replica));

@@ -14,7 +14,7 @@ use quorate_domain::Unit;
 use quorate_gateway_admin::ClientAddress;
 use quorate_gateway_replica::log_time;
 use quorate_identity::is_jwt;
-use quorate_lease::Held;
+use quorate_lease::LeaseSnapshot;
 use quorate_wallet::Charge;
 use std::sync::Arc;
 
@@ -54,7 +54,7 @@ impl Keys {
     /// The key is missing, invalid or an admin key, or the lease has ended and the key needs one.
     pub fn authenticate(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
         let (node, text) = (&self.node, key_text(headers)?);
-        let lease = node.replica.lease().hold();
+        let lease = node.replica.lease().snapshot();
         let now = log_time(&*node.replica, &*node.clock);
         if let Some(tokens) = node.client_tokens.get().filter(|_| is_jwt(text)) {
             let key = authenticate_token::key(node, tokens, text, now)?;
@@ -66,7 +66,7 @@ impl Keys {
                 self.check_lease(lease, &key, Coverage::Grants).map(|()| key)
             }
             Ok(_admin) => Err(RequestError::InvalidKey),
-            Err(failure) if failure.may_have_changed() && !lease.lasts(node.now()) => {
+            Err(failure) if failure.may_have_changed() && !lease.is_fresh(node.now()) => {
                 Err(RequestError::NotFresh)
             }
             Err(failure) => {
@@ -102,7 +102,7 @@ impl Keys {
         headers: &HeaderMap,
         coverage: Coverage,
     ) -> Result<Arc<ApiKey>, RequestError> {
-        let lease = self.node.replica.lease().hold();
+        let lease = self.node.replica.lease().snapshot();
         let current = {
             let catalog = self.node.catalog();
             catalog
@@ -110,7 +110,7 @@ impl Keys {
                 .filter(|key| catalog.disabled_tenant(Role::Client, &key.spec.owner).is_none())
         };
         // A key that expires, or is being rotated, can end without a new revision.
-        let key = match current.filter(|key| key.revision == known.revision && !key.ends_by_itself()) {
+        let key = match current.filter(|key| key.revision == known.revision && !key.can_expire()) {
             Some(key) => key,
             None => self.authenticate(headers)?,
         };
@@ -120,14 +120,14 @@ impl Keys {
     /// Checks that the lease still lasts, if the key's `without_quorum` setting needs one for this request.
     pub(super) fn check_lease(
         &self,
-        lease: Held,
+        lease: LeaseSnapshot,
         key: &ApiKey,
         coverage: Coverage,
     ) -> Result<(), RequestError> {
         match (key.spec.without_quorum, coverage) {
             (WithoutQuorum::Open, _) | (WithoutQuorum::GrantOnly, Coverage::Grants) => Ok(()),
             (WithoutQuorum::Closed, _) | (WithoutQuorum::GrantOnly, Coverage::Unlimited) => {
-                if lease.lasts(self.node.now()) { Ok(()) } else { Err(RequestError::NotFresh) }
+                if lease.is_fresh(self.node.now()) { Ok(()) } else { Err(RequestError::NotFresh) }
             }
         }
     }

@@ -5,7 +5,7 @@ use super::provision_end_user::EndUsers;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request::Payer;
-use quorate_catalog::{ApiKey, Claim, EndUser, EndUserPolicy};
+use quorate_catalog::{ApiKey, Attribution, EndUser, EndUserPolicy};
 use quorate_wallet::Charge;
 use std::sync::Arc;
 
@@ -43,13 +43,21 @@ impl Admission {
     /// # Errors
     /// The key does not allow the attribution, the lease has ended, or the end user's budgets cannot be
     /// created.
-    pub async fn budgets(&self, key: &ApiKey, attribution: &Claim) -> Result<Vec<Charge>, RequestError> {
+    pub async fn budgets(
+        &self,
+        key: &ApiKey,
+        attribution: &Attribution,
+    ) -> Result<Vec<Charge>, RequestError> {
         self.check_attribution(key, attribution)?;
         for _ in 0..PROVISIONINGS_MAX {
             let subjects = self.node.catalog().subjects_of(key, attribution);
             match self.node.funds.budgets_of(&subjects) {
                 Ok(budgets) => {
-                    self.keys.check_lease(self.node.replica.lease().hold(), key, Coverage::of(&budgets))?;
+                    self.keys.check_lease(
+                        self.node.replica.lease().snapshot(),
+                        key,
+                        Coverage::of(&budgets),
+                    )?;
                     return Ok(budgets);
                 }
                 Err(end_user) => self.end_users.provision(&self.node, &end_user, key).await?,
@@ -76,7 +84,11 @@ impl Admission {
     ///
     /// # Errors
     /// A tag is not allowed, a required end user is missing, or an end user id that matters is invalid.
-    pub(crate) fn check_attribution(&self, key: &ApiKey, attribution: &Claim) -> Result<(), RequestError> {
+    pub(crate) fn check_attribution(
+        &self,
+        key: &ApiKey,
+        attribution: &Attribution,
+    ) -> Result<(), RequestError> {
         if let Some(tag) = attribution.forbidden_tag(&key.spec) {
             return Err(RequestError::TagNotAllowed(tag.clone()));
         }
@@ -92,7 +104,7 @@ impl Admission {
     }
 
     fn limits_end_users(&self, key: &ApiKey) -> bool {
-        let organisation = self.node.catalog().serves_end_users_of(key).cloned();
+        let organisation = self.node.catalog().end_user_organisation(key).cloned();
         organisation.is_some_and(|organisation| self.node.ledger().limits_end_users(&organisation))
     }
 }

@@ -7,7 +7,7 @@ use http::HeaderMap;
 use parking_lot::Mutex;
 use quorate_catalog::{ApiKey, OnRevocation};
 use quorate_domain::Secret;
-use quorate_upstream::Permit;
+use quorate_upstream::PreSendCheck;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -106,7 +106,7 @@ impl SendGuard {
     }
 }
 
-impl Permit for SendGuard {
+impl PreSendCheck for SendGuard {
     fn holds(&self) -> bool {
         let mut state = self.state.lock();
         if *state == SendState::Cancelled {

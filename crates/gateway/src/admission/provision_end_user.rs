@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use quorate_catalog::ApiKey;
 use quorate_domain::{MonoTime, Name, Subject};
 use quorate_gateway_funds::NewEndUser;
-use quorate_ledger::{Command, MeetEndUser, Outcome, Rejection};
+use quorate_ledger::{Command, Outcome, ProvisionEndUser, Rejection};
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ impl EndUsers {
     async fn propose(&self, node: &NodeContext, user: &NewEndUser, share: Share) -> Result<(), RequestError> {
         let NewEndUser { organisation, end_user } = user.clone();
         let mut applied = node.replica.applied();
-        let meet = MeetEndUser { organisation, end_user };
+        let meet = ProvisionEndUser { organisation, end_user };
         let command = match share.1.clone() {
             Some(tenant) => Command::MeetEndUserOf(meet, tenant),
             None => Command::MeetEndUser(meet),

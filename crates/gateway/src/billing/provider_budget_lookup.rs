@@ -19,7 +19,7 @@ pub(crate) fn credential_has_budget(node: &NodeContext, target: &Target) -> bool
 
 /// Returns whether a provider, one of its models or one of its credentials has any budget.
 pub(crate) fn provider_has_budget(node: &NodeContext, provider: &Name) -> bool {
-    let subjects = node.catalog().subjects_at(provider);
+    let subjects = node.catalog().subjects_of_provider(provider);
     !of_subjects(node, &subjects).is_empty()
 }
 

@@ -10,7 +10,7 @@ use http::Method;
 use quorate_dialect::Operation;
 use quorate_dialect::operations::{CountRequest, counted_tokens};
 use quorate_domain::{Span, Tokens};
-use quorate_upstream::{Attempt, Reply};
+use quorate_upstream::{Attempt, ResponseKind};
 use std::time::Duration;
 
 /// The longest wait for a count. The rest of the request's wait timeout is left for the queue.
@@ -46,8 +46,9 @@ pub(super) async fn count(
         seal: None,
     };
     let call = async {
-        let response = target.provider.send(attempt).await.ok().filter(|it| it.reply() == Reply::Answer)?;
-        counted_tokens(&response.body.whole(RESPONSE_BYTES_MAX).await.ok()?)
+        let response =
+            target.provider.send(attempt).await.ok().filter(|it| it.kind() == ResponseKind::Answer)?;
+        counted_tokens(&response.body.read_to_end(RESPONSE_BYTES_MAX).await.ok()?)
     };
     let counted = CountTimeout { timeout, ..*limit }.wait_for(call).await;
     node.metrics.provider_counted(counted.is_some());

@@ -17,7 +17,7 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderName, Method};
 use quorate_dialect::{ClientApi, Operation};
 use quorate_routing::Step;
-use quorate_upstream::{Attempt, Reply};
+use quorate_upstream::{Attempt, ResponseKind};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -116,8 +116,8 @@ async fn count_at_provider(
         permit: SendGuard::new(&services.admission.keys, &request.payer),
         seal: None,
     };
-    let response = target.provider.send(attempt).await.ok().filter(|it| it.reply() == Reply::Answer)?;
+    let response = target.provider.send(attempt).await.ok().filter(|it| it.kind() == ResponseKind::Answer)?;
     let (status, headers) = (response.status, response.headers);
-    let body = response.body.whole(RESPONSE_BYTES_MAX).await.ok()?;
+    let body = response.body.read_to_end(RESPONSE_BYTES_MAX).await.ok()?;
     Some(response_from(status, headers, body.into()))
 }

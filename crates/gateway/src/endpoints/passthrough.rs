@@ -14,7 +14,7 @@ use crate::request::attribution;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::Method;
-use quorate_catalog::Needs;
+use quorate_catalog::ModelRequirements;
 use quorate_dialect::chat::Unbounded;
 use quorate_domain::Name;
 use std::sync::Arc;
@@ -37,7 +37,9 @@ async fn check_and_send(
     let not_allowed = || RequestError::PassthroughNotAllowed(excerpt(provider));
     let provider = Name::parse(provider).map_err(|_| not_allowed())?;
     // The gateway cannot check a key's region or retention requirements for an unknown path.
-    if !request.key.spec.passthrough.contains(&provider) || !Needs::of_key(&request.key.spec).are_none() {
+    if !request.key.spec.passthrough.contains(&provider)
+        || !ModelRequirements::of_key(&request.key.spec).is_empty()
+    {
         return Err(not_allowed());
     }
     // Nor can it tell which model such a request uses.

@@ -188,7 +188,7 @@ impl External {
         if !response.status.is_success() {
             return Err(ServiceError::Status(response.status));
         }
-        let body = response.body.whole(RESPONSE_BYTES_MAX).await?;
+        let body = response.body.read_to_end(RESPONSE_BYTES_MAX).await?;
         service::verdict(spec, texts, &body).map_err(|_| ServiceError::Invalid)
     }
 }

@@ -26,7 +26,7 @@ pub(crate) async fn authorize(
     let Parsed { key, head, body, options, directives, inference, native, native_call, stored_at } = request;
     let Routing { route, model_override, mut preferences } = Routing::of(&admission.keys, &key, &inference)?;
     if let Some(provider) = stored_at {
-        preferences.get_or_insert_default().providers.keep_to(provider);
+        preferences.get_or_insert_default().providers.pin_to(provider);
     }
     reasoning_origins.prefer_origin(exchange.api, &body, &route, &mut preferences);
     exchange.label.route = Some(route.spec.name.clone());

@@ -27,7 +27,7 @@ use quorate_catalog::CachePolicy;
 use quorate_dialect::content::{EmbeddingInputs, RequestEditor};
 use quorate_dialect::wire::BodyFields;
 use quorate_dialect::{ClientApi, Operation};
-use quorate_routing::Wishes;
+use quorate_routing::ProviderPreferences;
 use std::sync::Arc;
 
 /// The result of the stage.
@@ -107,7 +107,7 @@ fn is_cacheable(endpoint: &Endpoint, request: &Screened) -> bool {
     let is_left_out = request.idempotency_key.is_some()
         || request.needs().zero_retention
         || request.is_compaction()
-        || request.provider_preferences().is_some_and(Wishes::names_kept)
+        || request.provider_preferences().is_some_and(ProviderPreferences::is_pinned)
         || (endpoint.api == ClientApi::Responses && has_own_state());
     matches!(endpoint.operation, Operation::Chat | Operation::Completions | Operation::Embeddings)
         && !is_left_out

@@ -17,7 +17,7 @@ use crate::telemetry::Idempotent;
 use axum::response::Response;
 use quorate_domain::{MonoTime, Span};
 use quorate_gateway_replica::Unavailable;
-use quorate_idempotency::{Answer, Begin, Command, Found, Outcome as Applied, Owner};
+use quorate_idempotency::{Begin, Command, Lookup, Outcome as Applied, Owner, StoredResponse};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -108,7 +108,7 @@ impl Deduplicator {
         key: &IdempotencyKey,
         deadline: MonoTime,
         client: &mut Client,
-    ) -> Result<Option<Answer>, NotClaimed> {
+    ) -> Result<Option<StoredResponse>, NotClaimed> {
         let (mut applied, stop_waiting) = (self.node.replica.applied(), self.node.drain.stop_waiting());
         loop {
             applied.borrow_and_update();
@@ -126,18 +126,18 @@ impl Deduplicator {
         }
     }
 
-    fn look_up(&self, key: &IdempotencyKey) -> Result<Option<Answer>, NotExecuted> {
+    fn look_up(&self, key: &IdempotencyKey) -> Result<Option<StoredResponse>, NotExecuted> {
         // The ledger is locked first, so that a record that was completed before its session ended reads as
         // completed.
         let ledger = self.node.ledger();
         let records = self.node.replica.idempotency().read();
-        match records.look(&key.name, &key.fingerprint, &|session| ledger.is_live(session)) {
-            Found::Nothing => Ok(None),
-            Found::Kept(stored) => Ok(Some(stored.clone())),
-            Found::InFlight => Err(NotExecuted::InFlight),
-            Found::OtherRequest => Err(NotExecuted::KeyReused),
-            Found::NotKept => Err(NotExecuted::ResponseNotKept),
-            Found::Unknown => Err(NotExecuted::Unknown),
+        match records.lookup(&key.name, &key.fingerprint, &|session| ledger.is_live(session)) {
+            Lookup::Nothing => Ok(None),
+            Lookup::Kept(stored) => Ok(Some(stored.clone())),
+            Lookup::InFlight => Err(NotExecuted::InFlight),
+            Lookup::OtherRequest => Err(NotExecuted::KeyReused),
+            Lookup::NotKept => Err(NotExecuted::ResponseNotKept),
+            Lookup::Unknown => Err(NotExecuted::Unknown),
         }
     }
 

@@ -51,7 +51,7 @@ pub(super) async fn dispatch(
     let hedge_delay = request.route.spec.hedge.filter(|_| request.idempotency_key.is_none());
     let cached_route = request.route.spec.cache.is_some().then(|| Arc::clone(&request.route));
     let mut state = DispatchState::new(services, exchange, &mut request, client);
-    let mut response = match hedge_delay.zip(plan.of_second()) {
+    let mut response = match hedge_delay.zip(plan.for_hedge()) {
         None => failover::try_targets(&mut state, plan).await?,
         Some((delay, hedge_plan)) => {
             Box::pin(hedge::race(&mut state, plan, hedge_plan, delay.into())).await?

@@ -12,11 +12,11 @@ use super::routing_attributes::Attributes;
 use super::routing_preferences::{EncryptedInput, Preferences};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
-use quorate_catalog::{Ability, EndUser, Needs, Route};
+use quorate_catalog::{Ability, EndUser, ModelRequirements, Route};
 use quorate_dialect::chat::ChatRequest;
 use quorate_dialect::{NativeRequest, PreparedRequest, TargetModel};
 use quorate_domain::Name;
-use quorate_routing::{Affinity, Wishes};
+use quorate_routing::{Affinity, ProviderPreferences};
 use std::sync::Arc;
 
 const ANTHROPIC_BETA: &str = "anthropic-beta";
@@ -79,7 +79,7 @@ impl Admitted {
     pub(crate) fn wildcard_name(&self) -> &str {
         // The cache's own requests are admitted under the client's model, but ask for another.
         let model = if self.payer.is_for_cache { self.inference.model() } else { self.model() };
-        self.route.spec.rest_of(model).unwrap_or_default()
+        self.route.spec.without_prefix(model).unwrap_or_default()
     }
 
     /// Continues on another route. The next attempt repeats admission, and pays from that route's budgets.
@@ -95,7 +95,7 @@ impl Admitted {
     }
 
     /// Returns the provider preferences from the request's body.
-    pub(crate) fn provider_preferences(&self) -> Option<&Wishes> {
+    pub(crate) fn provider_preferences(&self) -> Option<&ProviderPreferences> {
         self.preferences.as_ref().map(|preferences| &preferences.providers)
     }
 
@@ -106,7 +106,7 @@ impl Admitted {
     /// Returns whether the request names a stored object, has its response stored or gets encrypted reasoning.
     /// Each ties it to one account.
     pub(crate) fn uses_stored_objects(&self) -> bool {
-        self.provider_preferences().is_some_and(Wishes::names_kept)
+        self.provider_preferences().is_some_and(ProviderPreferences::is_pinned)
             || self.native.as_deref().is_some_and(NativeRequest::is_stored_by_provider)
             || self.inference.as_chat().is_some_and(ChatRequest::uses_responses_api)
     }
@@ -127,12 +127,14 @@ impl Admitted {
     }
 
     /// Returns what the request's content, key and preferences require of a model.
-    pub(crate) fn needs(&self) -> Needs<'_> {
-        let (preferences, of_key) = (self.provider_preferences(), Needs::of_key(&self.payer.key.spec));
-        Needs {
+    pub(crate) fn needs(&self) -> ModelRequirements<'_> {
+        let (preferences, of_key) =
+            (self.provider_preferences(), ModelRequirements::of_key(&self.payer.key.spec));
+        ModelRequirements {
             abilities: Ability::ALL.map(|ability| self.inference.needs(ability).then_some(ability)),
-            regions: [of_key.regions[0], preferences.and_then(Wishes::region)],
-            zero_retention: of_key.zero_retention || preferences.is_some_and(Wishes::zero_retention),
+            regions: [of_key.regions[0], preferences.and_then(ProviderPreferences::region)],
+            zero_retention: of_key.zero_retention
+                || preferences.is_some_and(ProviderPreferences::zero_retention),
         }
     }
 

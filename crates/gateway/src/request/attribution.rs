@@ -2,7 +2,7 @@
 
 use crate::error::RequestError;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use quorate_catalog::{Claim, EndUser};
+use quorate_catalog::{Attribution, EndUser};
 use quorate_domain::{EndUserId, Name, Tags};
 use quorate_idempotency::Digest;
 
@@ -20,15 +20,19 @@ static END_USER_HEADERS: [HeaderName; 4] = [
 ///
 /// # Errors
 /// The tags header is not a list of tags.
-pub(crate) fn read(headers: &HeaderMap, body_user: Option<&str>, route: Name) -> Result<Claim, RequestError> {
-    Ok(Claim { route, tags: tags(headers)?, end_user: end_user(headers, body_user) })
+pub(crate) fn read(
+    headers: &HeaderMap,
+    body_user: Option<&str>,
+    route: Name,
+) -> Result<Attribution, RequestError> {
+    Ok(Attribution { route, tags: tags(headers)?, end_user: end_user(headers, body_user) })
 }
 
 /// Hashes the tags and the end user, so that equal bodies with different attributions are different requests.
 ///
 /// The spelling of the headers does not matter. An invalid end user id is hashed verbatim, so that two
 /// invalid ids stay distinct.
-pub(crate) fn digest(headers: &HeaderMap, attribution: &Claim) -> Digest {
+pub(crate) fn digest(headers: &HeaderMap, attribution: &Attribution) -> Digest {
     let tags: Vec<_> = attribution.tags.iter().map(Name::as_str).collect();
     let tags = tags.join(",");
     let mut parts = vec![tags.as_bytes()];
@@ -78,7 +82,7 @@ mod tests {
         name: &HeaderName,
         values: &[&'static str],
         body_user: Option<&str>,
-    ) -> Result<Claim, RequestError> {
+    ) -> Result<Attribution, RequestError> {
         let mut headers = HeaderMap::new();
         values.iter().for_each(|value| _ = headers.append(name, HeaderValue::from_static(value)));
         read(&headers, body_user, "chat".parse().unwrap())

@@ -8,7 +8,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use quorate_dialect::Operation;
 use quorate_dialect::wire::Form;
 use quorate_domain::KeyId;
-use quorate_idempotency::{Digest, Name};
+use quorate_idempotency::{Digest, RecordId};
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 /// The same limit as Stripe's, so that no client has to shorten its keys.
@@ -17,7 +17,7 @@ const LENGTH_MAX: usize = 255;
 /// The name of an idempotency record, and the fingerprint of the request that uses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct IdempotencyKey {
-    pub(crate) name: Name,
+    pub(crate) name: RecordId,
     pub(crate) fingerprint: Digest,
 }
 
@@ -39,7 +39,7 @@ impl IdempotencyKey {
         if headers.get_all(IDEMPOTENCY_KEY).iter().nth(1).is_some() {
             return Err(NotExecuted::InvalidKey);
         }
-        let name = Name { key, text: Digest::of(&[text(value)?.as_bytes()]) };
+        let name = RecordId { key, text: Digest::of(&[text(value)?.as_bytes()]) };
         let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let form = content_type.filter(|_| operation.takes_form()).map(|kind| Form::parse(kind, body));
         let attribution = attribution();

@@ -12,7 +12,7 @@ use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::telemetry::{Phase, Stopwatch};
 use http::HeaderMap;
-use quorate_catalog::{ApiKey, Catalog, Claim, Model, Provider};
+use quorate_catalog::{ApiKey, Attribution, Catalog, Model, Provider};
 use quorate_dialect::chat::Usage;
 use quorate_dialect::{ClientApi, Operation};
 use quorate_domain::{Clock, CredentialId, MonoTime, Name, Span};
@@ -57,7 +57,7 @@ pub(crate) struct Exchange {
     pub(crate) key: Option<Arc<ApiKey>>,
     pub(crate) owners: KeyOwners,
     /// The route, tags and end user that the request is charged to.
-    pub(crate) attribution: Option<Claim>,
+    pub(crate) attribution: Option<Attribution>,
     pub(crate) attempts: Vec<AttemptSummary>,
     /// The provider credentials that were chosen for its attempts.
     pub(crate) credentials: Vec<CredentialId>,
@@ -131,7 +131,7 @@ impl Exchange {
         (self.label.key, self.key) = (Some(key.id), Some(Arc::clone(key)));
     }
 
-    pub(crate) fn set_attribution(&mut self, attribution: &Claim) {
+    pub(crate) fn set_attribution(&mut self, attribution: &Attribution) {
         (self.label.route, self.attribution) = (Some(attribution.route.clone()), Some(attribution.clone()));
     }
 

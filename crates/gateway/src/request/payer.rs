@@ -2,7 +2,7 @@
 
 use super::concurrency_permits::Permits;
 use http::HeaderMap;
-use quorate_catalog::{ApiKey, Claim};
+use quorate_catalog::{ApiKey, Attribution};
 use quorate_domain::{BudgetId, Secret, Unit};
 use quorate_wallet::Charge;
 use std::borrow::Cow;
@@ -16,7 +16,7 @@ pub struct Payer {
     /// The key as of the latest check.
     pub key: Arc<ApiKey>,
     /// The route, tags and end user, which select further budgets.
-    pub attribution: Claim,
+    pub attribution: Attribution,
     /// The budgets to charge. They are empty for a request with an `Idempotency-Key` until it is known to be
     /// no duplicate, because a duplicate spends nothing and must not create an end user's budgets.
     pub budgets: Vec<Charge>,
@@ -33,7 +33,7 @@ pub struct Payer {
 impl Payer {
     /// Creates the payer of a request that holds no permits yet.
     #[must_use]
-    pub fn new(headers: HeaderMap, key: Arc<ApiKey>, attribution: Claim, budgets: Vec<Charge>) -> Self {
+    pub fn new(headers: HeaderMap, key: Arc<ApiKey>, attribution: Attribution, budgets: Vec<Charge>) -> Self {
         let headers = Arc::new(Secret::new(headers));
         Self {
             headers,

@@ -1,7 +1,7 @@
 //! The tags, headers and body fields of a request, which conditional targets match on.
 
 use http::HeaderMap;
-use quorate_catalog::{ApiKey, Described, FieldPath, PublicHeader};
+use quorate_catalog::{ApiKey, FieldPath, PublicHeader, RequestAttributes};
 use quorate_dialect::wire::BodyFields;
 use quorate_domain::{Name, Tags};
 use std::borrow::Cow;
@@ -29,7 +29,7 @@ impl<'a> Attributes<'a> {
     }
 }
 
-impl Described for Attributes<'_> {
+impl RequestAttributes for Attributes<'_> {
     fn bears(&self, tag: &Name) -> bool {
         self.key.spec.tags.contains(tag) || self.tags.is_some_and(|tags| tags.contains(tag))
     }

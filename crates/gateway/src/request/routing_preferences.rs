@@ -6,7 +6,7 @@ use super::decoded_inference::Inference;
 use quorate_dialect::operations::Fingerprint;
 use quorate_dialect::wire::InvalidRequest;
 use quorate_domain::Name;
-use quorate_routing::Wishes;
+use quorate_routing::ProviderPreferences;
 use std::collections::VecDeque;
 
 /// The most fallback routes. More are a mistake, or would multiply the traffic of one request.
@@ -20,7 +20,7 @@ const PROVIDER_SHAPE: &str = "an object of order, only and ignore (lists of prov
 pub(crate) struct Preferences {
     /// The routes to try after the current one, in order.
     pub(crate) fallback_routes: VecDeque<Name>,
-    pub(crate) providers: Wishes,
+    pub(crate) providers: ProviderPreferences,
     pub(crate) encrypted_input: Option<EncryptedInput>,
 }
 
@@ -48,8 +48,9 @@ impl Preferences {
                 models.as_ref().is_none_or(|models| models.len() <= ROUTES_MAX)
             })
             .ok_or_else(|| invalid("models", "a list of up to 4 models"))?;
-        let providers: Option<Wishes> = serde_json::from_str(fields.provider.as_deref().unwrap_or("null"))
-            .map_err(|_| invalid("provider", PROVIDER_SHAPE))?;
+        let providers: Option<ProviderPreferences> =
+            serde_json::from_str(fields.provider.as_deref().unwrap_or("null"))
+                .map_err(|_| invalid("provider", PROVIDER_SHAPE))?;
         let mut fallback_routes = models.unwrap_or_default();
         // OpenRouter's clients repeat the first model in the list.
         fallback_routes.retain(|name| name.as_str() != inference.model());

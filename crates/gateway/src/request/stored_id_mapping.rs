@@ -1,13 +1,13 @@
 //! Maps between the ids that clients see for stored objects (responses, files, batches) and the providers'
 //! ids.
 //!
-//! A client's id is sealed, so that only keys of the same owner can open it ([`quorate_catalog::Deposit`]).
+//! A client's id is sealed, so that only keys of the same owner can open it ([`quorate_catalog::StoredObjectRef`]).
 //! Requests have their ids opened and go to the provider that stores the objects. Responses have their ids
 //! sealed.
 
 use crate::error::{RequestError, excerpt};
 use crate::node_context::NodeContext;
-use quorate_catalog::{ApiKey, Deposit, DepositKind};
+use quorate_catalog::{ApiKey, StoredObjectKind, StoredObjectRef};
 use quorate_dialect::ClientApi;
 use quorate_dialect::operations::{IdSealer, UnsealError, may_reference_stored_objects_in, unseal_ids_in};
 use quorate_dialect::wire::JsonBody;
@@ -48,7 +48,7 @@ pub(crate) fn open(
     key: &ApiKey,
     provider: &mut Option<Name>,
 ) -> Option<String> {
-    let object = node.catalog().open(id, key)?;
+    let object = node.catalog().unseal(id, key)?;
     (*provider.get_or_insert_with(|| object.provider.clone()) == object.provider).then_some(object.id)
 }
 
@@ -65,7 +65,7 @@ pub(crate) struct OwnerIdSealer {
     key: Arc<ApiKey>,
     provider: Name,
     /// The kind of a file whose field does not tell its kind.
-    pub(crate) file_kind: DepositKind,
+    pub(crate) file_kind: StoredObjectKind,
     /// Whether the response itself is stored. A compaction is not, so its id stays the provider's.
     pub(crate) is_response_stored: bool,
     /// Called with each encrypted reasoning item in the response.
@@ -80,7 +80,7 @@ impl OwnerIdSealer {
             node: Arc::clone(node),
             key: Arc::clone(key),
             provider: provider.clone(),
-            file_kind: DepositKind::File,
+            file_kind: StoredObjectKind::File,
             is_response_stored: true,
             on_encrypted: None,
         }
@@ -90,13 +90,13 @@ impl OwnerIdSealer {
 impl IdSealer for OwnerIdSealer {
     fn seal(&self, field: &str, id: &str) -> Option<String> {
         let kind = match id.split_once(['_', '-'])?.0 {
-            "resp" if self.is_response_stored => DepositKind::Response,
-            "batch" => DepositKind::Batch,
-            "file" if field == "input_file_id" => DepositKind::Requests,
+            "resp" if self.is_response_stored => StoredObjectKind::Response,
+            "batch" => StoredObjectKind::Batch,
+            "file" if field == "input_file_id" => StoredObjectKind::Requests,
             "file" => self.file_kind,
             _ => return None,
         };
-        let object = Deposit { kind, provider: self.provider.clone(), id: id.to_owned() };
+        let object = StoredObjectRef { kind, provider: self.provider.clone(), id: id.to_owned() };
         self.node.catalog().seal(&object, &self.key)
     }
 

@@ -8,7 +8,8 @@ use parking_lot::Mutex;
 use quorate_catalog::Model;
 use quorate_domain::CredentialId;
 use quorate_routing::{
-    Affinity, AttemptFailure, Cause, CoolDown, Health, Learned, Standing, StreamPart, Turn, Whom,
+    Affinity, AttemptFailure, Cause, CoolDown, CredentialCriteria, FailureEffects, Health, StreamPart,
+    TargetKey, TargetStatus,
 };
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -61,8 +62,8 @@ impl TargetHealth {
     }
 
     /// Returns the health of a model whose provider has these credentials.
-    pub(crate) fn standing(&self, model: &Model, credentials: &[CredentialId]) -> Standing {
-        self.query(|health| health.standing(subject(model, credentials), self.node.now()))
+    pub(crate) fn standing(&self, model: &Model, credentials: &[CredentialId]) -> TargetStatus {
+        self.query(|health| health.status(subject(model, credentials), self.node.now()))
     }
 
     /// Starts an attempt at a target, and chooses its credential.
@@ -82,8 +83,8 @@ impl TargetHealth {
             // This node cannot use the account that holds the stored objects.
             return Err(CoolDown { cause: Cause::CredentialsRefused, left: Duration::ZERO });
         }
-        let affinity = request.affinity().unwrap_or(Affinity::by_lot(exchange.number));
-        let turn = Turn { affinity, tried: &exchange.credentials };
+        let affinity = request.affinity().unwrap_or(Affinity::from_random(exchange.number));
+        let turn = CredentialCriteria { affinity, tried: &exchange.credentials };
         let index =
             self.query(|health| health.enter(subject(&target.model, credentials), turn, self.node.now()))?;
         exchange.credentials.push(credentials[index]);
@@ -100,7 +101,8 @@ impl TargetHealth {
         exchange: &Exchange,
     ) -> Option<CredentialChoice> {
         let subject = subject(&target.model, &target.provider.credentials()[..target.credential.eligible]);
-        let (turn, now) = (Turn { affinity: Affinity::by_lot(exchange.number), tried }, self.node.now());
+        let (turn, now) =
+            (CredentialCriteria { affinity: Affinity::from_random(exchange.number), tried }, self.node.now());
         let index = self.query(|health| {
             health.has_spare(subject, cause, tried, now).then(|| health.enter(subject, turn, now).ok())?
         })?;
@@ -138,14 +140,14 @@ impl TargetHealth {
         if Outages::counts(failure.cause) {
             self.outages.record_failure(subject.provider, now);
         }
-        let Learned { opens, notice } = self.update(|health| {
+        let FailureEffects { opens, notice } = self.update(|health| {
             failure.has_spare = health.has_spare(subject, failure.cause, tried, now);
             health.failed((subject, credential_of(sent)), *failure, sent.at, now)
         });
         if opens {
-            let (Whom { provider, model, .. }, cause) = (subject, failure.cause);
-            if cause.is_of_credential() {
-                let credential = sent.provider.credential_shown(sent.credential.index);
+            let (TargetKey { provider, model, .. }, cause) = (subject, failure.cause);
+            if cause.is_credential_specific() {
+                let credential = sent.provider.credential_label(sent.credential.index);
                 tracing::warn!(%provider, %model, credential, ?cause, "credential is cooling down");
             } else {
                 tracing::warn!(%provider, %model, ?cause, "circuit breaker opened: the target keeps failing");
@@ -158,11 +160,11 @@ impl TargetHealth {
     }
 }
 
-fn subject<'a>(model: &'a Model, credentials: &'a [CredentialId]) -> Whom<'a> {
-    Whom { provider: &model.spec.provider, model: &model.spec.name, credentials }
+fn subject<'a>(model: &'a Model, credentials: &'a [CredentialId]) -> TargetKey<'a> {
+    TargetKey { provider: &model.spec.provider, model: &model.spec.name, credentials }
 }
 
-fn subject_of(sent: &SentTo) -> Whom<'_> {
+fn subject_of(sent: &SentTo) -> TargetKey<'_> {
     subject(&sent.model, &sent.provider.credentials()[..sent.credential.eligible])
 }
 

@@ -5,7 +5,7 @@ use crate::node_context::NodeContext;
 use quorate_catalog::{CredentialPool, Provider as ProviderConfig};
 use quorate_domain::{Name, Secret};
 use quorate_upstream::{
-    Auth, AwsRole, HttpVersion, Naming, Provider, ProviderSettings, ProviderSetup, ProviderUnusable,
+    Auth, AwsRole, CredentialNamer, HttpVersion, Provider, ProviderSettings, ProviderSetup, ProviderUnusable,
     Timeouts, Upstream,
 };
 use std::sync::Arc;
@@ -42,7 +42,7 @@ impl Providers {
         let [authorities, certificate, private_key] =
             [tls.ca_file, tls.certificate_file, tls.key_file].map(|path| path.map(String::from));
         ProviderSetup {
-            settings: settings(config, Naming { key, node: self.node.replica.boot().get() }),
+            settings: settings(config, CredentialNamer { key, node: self.node.replica.boot().get() }),
             http: if config.spec.http1_only { HttpVersion::Http1 } else { HttpVersion::Negotiated },
             tls: quorate_upstream::TlsFiles { authorities, certificate, private_key },
         }
@@ -56,7 +56,7 @@ impl Providers {
     /// Makes the next request read the provider's credentials again, since their files may have been
     /// replaced.
     pub(crate) fn reload_credentials(&self, name: &Name) {
-        self.upstream.forget(name);
+        self.upstream.invalidate(name);
     }
 
     /// Lists the credentials that this node has used: the provider, the credential, and whether it is cooling
@@ -66,10 +66,11 @@ impl Providers {
         let mut states = Vec::new();
         for provider in names.iter().filter_map(|name| self.last_prepared(name)) {
             for (index, credential) in provider.credentials().iter().enumerate() {
-                let is_cooling = health.if_failing(|health| health.is_aside(*credential, self.node.now()));
+                let is_cooling =
+                    health.if_failing(|health| health.is_suspended(*credential, self.node.now()));
                 states.push((
                     provider.name().clone(),
-                    provider.credential_shown(index),
+                    provider.credential_label(index),
                     is_cooling.unwrap_or(false),
                 ));
             }
@@ -78,7 +79,7 @@ impl Providers {
     }
 }
 
-fn settings(provider: &ProviderConfig, naming: Naming) -> ProviderSettings {
+fn settings(provider: &ProviderConfig, naming: CredentialNamer) -> ProviderSettings {
     let spec = &provider.spec;
     let secret = |credential: &quorate_catalog::Credential| Secret::new(String::from(credential.clone()));
     ProviderSettings {

@@ -87,7 +87,7 @@ impl Gauges {
         registry.register_with_unit("in_flight", "Memory that is counted for the requests in flight", Unit::Bytes, gauges.in_flight_bytes.clone());
         registry.register_with_unit("in_flight_limit", "Memory for requests, of which one key may hold three quarters", Unit::Bytes, gauges.in_flight_limit.clone());
         registry.register("cluster_tolerance", "How many more voters may fail, as seen from this node. Draining nodes count as gone; below 0 there is no quorum without them", gauges.tolerance.clone());
-        registry.register_with_unit("lease_left", "Time for which this node may still trust its copy of the keys, unless its lease is renewed", Unit::Seconds, gauges.lease_left.clone());
+        registry.register_with_unit("lease_left", "Time for which this node may still trust its copy of the keys, unless its lease is renewed. It is normally above three quarters of the revocation bound, and at 0 the node rejects requests", Unit::Seconds, gauges.lease_left.clone());
         registry.register_with_unit("revocation_bound", "Longest time for which a partitioned node may admit a revoked key", Unit::Seconds, gauges.revocation_bound.clone());
         registry.register_with_unit("authority_until", "Expiry of the root certificate that signs node certificates, as Unix time", Unit::Seconds, gauges.authority_until.clone());
         registry.register("idempotent_records", "Stored records of requests with an Idempotency-Key", gauges.idempotent_records.clone());
@@ -116,7 +116,7 @@ impl Gauges {
         let wallet = funds.wallet();
         let count = |n: Option<usize>| n.map_or(0, |n| i64::try_from(n).unwrap_or(i64::MAX));
         self.accounts.set(count(wallet.as_ref().map(|wallet| wallet.accounts().len())));
-        self.queued.set(count(wallet.as_ref().map(|wallet| wallet.line_length())));
+        self.queued.set(count(wallet.as_ref().map(|wallet| wallet.queue_len())));
         self.is_open.set(i64::from(funds.is_open()));
     }
 

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 
 /// A change that an operator asks to have planned.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PlanRequest {
+pub enum ChangeRequest {
     /// Drains a node, with an optional time limit for its requests.
     Drain(NodeId, Option<Span>),
     /// Returns a node to service.
@@ -44,7 +44,7 @@ pub enum PlanRequest {
     },
 }
 
-/// The predicted effect of a [`PlanRequest`].
+/// The predicted effect of a [`ChangeRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Plan {
     /// The revision at which the plan was made.
@@ -84,7 +84,7 @@ impl Plan {
     ///
     /// # Errors
     /// The request names an unknown node, or expects another leader.
-    pub fn of(table: &Membership, view: &LeaderView, request: &PlanRequest) -> Result<Self, Rejection> {
+    pub fn of(table: &Membership, view: &LeaderView, request: &ChangeRequest) -> Result<Self, Rejection> {
         let mut draft = Draft { table, view, checks: Vec::new(), leaving: None };
         let before = table.voters().clone();
         let (change, after) = draft.choose(request)?;
@@ -136,28 +136,28 @@ struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     /// Returns the change, unless there is nothing to change, and the voters after it.
-    fn choose(&mut self, request: &PlanRequest) -> Result<(Option<Change>, BTreeSet<NodeId>), Rejection> {
+    fn choose(&mut self, request: &ChangeRequest) -> Result<(Option<Change>, BTreeSet<NodeId>), Rejection> {
         let same = self.table.voters().clone();
         Ok(match *request {
-            PlanRequest::Drain(node, within) => {
+            ChangeRequest::Drain(node, within) => {
                 let record = self.member(node)?;
                 self.leaving = Some(node);
                 (record.standing.is_serving().then_some(Change::Drain { node, within }), same)
             }
-            PlanRequest::Undrain(node) => {
+            ChangeRequest::Undrain(node) => {
                 let record = self.member(node)?;
                 ((!record.standing.is_serving()).then_some(Change::Undrain { node }), same)
             }
-            PlanRequest::Replace(node, successor) => {
+            ChangeRequest::Replace(node, successor) => {
                 let record = self.member(node)?;
                 let is_new = record.replaced.map(|mark| mark.by) != Some(successor);
                 (is_new.then_some(Change::Replace { node, successor }), same)
             }
-            PlanRequest::Stay(node) => {
+            ChangeRequest::Stay(node) => {
                 let record = self.member(node)?;
                 (record.replaced.is_some().then_some(Change::Stay { node }), same)
             }
-            PlanRequest::ConfirmOff(node) => {
+            ChangeRequest::ConfirmOff(node) => {
                 if !self.table.is_gone(node) {
                     let name = &self.member(node)?.name;
                     self.refuse(format!(
@@ -167,27 +167,27 @@ impl<'a> Draft<'a> {
                 let may_run = self.table.removed_undrained(LogTime::default()).any(|gone| gone == node);
                 (may_run.then_some(Change::ConfirmOff { node }), same)
             }
-            PlanRequest::Remove(node) => {
+            ChangeRequest::Remove(node) => {
                 self.member(node)?;
                 let voters = self.voters_without(node);
                 (Some(Change::Remove { node, voters: voters.clone() }), voters)
             }
-            PlanRequest::Demote(node) => {
+            ChangeRequest::Demote(node) => {
                 let record = self.member(node)?;
                 let is_out = record.ballot == Eligibility::KeptOut && !same.contains(&node);
                 let voters = self.voters_without(node);
                 ((!is_out).then(|| Change::Demote { node, voters: voters.clone() }), voters)
             }
-            PlanRequest::Promote(node, instead) => {
+            ChangeRequest::Promote(node, instead) => {
                 let record = self.member(node)?;
                 let is_in = record.ballot == Eligibility::Free && same.contains(&node);
                 let voters = self.voters_with(node, instead)?;
                 ((!is_in).then(|| Change::Promote { node, voters: voters.clone() }), voters)
             }
-            PlanRequest::Autopilot(settings) => {
+            ChangeRequest::Autopilot(settings) => {
                 ((settings != *self.table.autopilot()).then_some(Change::Autopilot(settings)), same)
             }
-            PlanRequest::Lead { from, to } => {
+            ChangeRequest::Lead { from, to } => {
                 let (change, checks) = leader_choice::plan(self.table, self.view, (from, to))?;
                 self.checks.extend(checks);
                 (change, same)

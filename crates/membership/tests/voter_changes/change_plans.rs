@@ -1,10 +1,10 @@
 //! Tests of the changes, warnings and refusals in plans.
 
 use crate::cluster_fixture::{Cluster, id, refusals, set};
-use quorate_membership::PlanRequest::{ConfirmOff, Demote, Drain, Promote, Remove, Replace, Stay};
-use quorate_membership::{Change, Outcome, PlanRequest, Successor, Verdict};
+use quorate_membership::ChangeRequest::{ConfirmOff, Demote, Drain, Promote, Remove, Replace, Stay};
+use quorate_membership::{Change, ChangeRequest, Outcome, Successor, Verdict};
 
-fn warnings(cluster: &Cluster, request: &PlanRequest) -> Vec<String> {
+fn warnings(cluster: &Cluster, request: &ChangeRequest) -> Vec<String> {
     let checks = cluster.plan(request).unwrap().checks.into_iter();
     checks.filter(|check| check.verdict == Verdict::Warned).map(|check| check.text).collect()
 }

@@ -2,9 +2,9 @@
 
 use quorate_domain::{BootId, ClusterId, LogTime, NodeId, Secret, Span};
 use quorate_membership::{
-    Admission, AutopilotAction, AutopilotSettings, CAUGHT_UP_LAG, Change, Command, ConditionalChange,
-    Founding, LeaderView, Levels, Membership, NewToken, NodeStarted, NodeView, Outcome, Plan, PlanRequest,
-    Profile, Rejection, Report, Requester, Root, StorageId, TokenId, VoterCount, autopilot_action,
+    Admission, AutopilotAction, AutopilotSettings, CAUGHT_UP_LAG, Change, ChangeRequest, Command,
+    ConditionalChange, Founding, LeaderView, Levels, Membership, NewToken, NodeStarted, NodeView, Outcome,
+    Plan, Profile, Rejection, Report, Requester, Root, StorageId, TokenId, VoterCount, autopilot_action,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -145,12 +145,12 @@ impl Cluster {
         history
     }
 
-    pub(crate) fn plan(&self, request: &PlanRequest) -> Result<Plan, Rejection> {
+    pub(crate) fn plan(&self, request: &ChangeRequest) -> Result<Plan, Rejection> {
         Plan::of(&self.table, &self.view, request)
     }
 }
 
-pub(crate) fn refusals(cluster: &Cluster, request: &PlanRequest) -> Vec<String> {
+pub(crate) fn refusals(cluster: &Cluster, request: &ChangeRequest) -> Vec<String> {
     cluster.plan(request).unwrap().refusals().map(str::to_owned).collect()
 }
 

@@ -3,7 +3,7 @@
 use crate::cluster_fixture::{Cluster, id, refusals};
 use quorate_domain::{NodeId, Span};
 use quorate_membership::{
-    CAUGHT_UP_LAG, Change, HandOver, NodeView, Objection, PlanRequest, Rejection, Unfit, Verdict,
+    CAUGHT_UP_LAG, Change, ChangeRequest, HandOver, NodeView, Objection, Rejection, Unfit, Verdict,
     next_leader, objection,
 };
 
@@ -15,8 +15,8 @@ fn next(cluster: &Cluster, reason: Objection) -> Option<u64> {
     next_leader(&cluster.table, &cluster.view, cluster.view.leader, reason).map(NodeId::get)
 }
 
-fn lead(from: Option<u64>, to: Option<u64>) -> PlanRequest {
-    PlanRequest::Lead { from: from.map(id), to: to.map(id) }
+fn lead(from: Option<u64>, to: Option<u64>) -> ChangeRequest {
+    ChangeRequest::Lead { from: from.map(id), to: to.map(id) }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::cluster_fixture::{Cluster, id};
 use proptest::prelude::*;
 use quorate_domain::NodeId;
 use quorate_membership::{
-    AutopilotAction, Change, Command, Mode, Outcome, Plan, PlanRequest, Rejection, Successor,
+    AutopilotAction, Change, ChangeRequest, Command, Mode, Outcome, Plan, Rejection, Successor,
 };
 use std::collections::BTreeSet;
 
@@ -13,24 +13,24 @@ enum Step {
     Admit(u8),
     Silence(u64, u64),
     Recover(u64),
-    Request(PlanRequest),
-    Stale(PlanRequest),
+    Request(ChangeRequest),
+    Stale(ChangeRequest),
     Drained(u64),
     Autopilot,
     Target(u32, bool),
 }
 
-fn request() -> impl Strategy<Value = PlanRequest> {
+fn request() -> impl Strategy<Value = ChangeRequest> {
     let node = || (1..12_u64).prop_map(id);
     prop_oneof![
-        node().prop_map(|node| PlanRequest::Drain(node, None)),
-        node().prop_map(PlanRequest::Undrain),
-        node().prop_map(PlanRequest::Remove),
-        node().prop_map(|node| PlanRequest::Replace(node, Successor::Anyone)),
-        node().prop_map(PlanRequest::Stay),
-        node().prop_map(PlanRequest::ConfirmOff),
-        (node(), proptest::option::of(node())).prop_map(|(new, old)| PlanRequest::Promote(new, old)),
-        node().prop_map(PlanRequest::Demote),
+        node().prop_map(|node| ChangeRequest::Drain(node, None)),
+        node().prop_map(ChangeRequest::Undrain),
+        node().prop_map(ChangeRequest::Remove),
+        node().prop_map(|node| ChangeRequest::Replace(node, Successor::Anyone)),
+        node().prop_map(ChangeRequest::Stay),
+        node().prop_map(ChangeRequest::ConfirmOff),
+        (node(), proptest::option::of(node())).prop_map(|(new, old)| ChangeRequest::Promote(new, old)),
+        node().prop_map(ChangeRequest::Demote),
     ]
 }
 
@@ -89,7 +89,7 @@ impl Checker {
         self.cluster.table.get(id(node)).is_some()
     }
 
-    fn request(&mut self, request: &PlanRequest) {
+    fn request(&mut self, request: &ChangeRequest) {
         let Ok(plan) = self.cluster.plan(request) else { return };
         let Some(change) = plan.change.clone().filter(|_| plan.refusals().next().is_none()) else { return };
         let (before, had_quorum) = (self.cluster.table.voters().clone(), self.has_quorum_after_drains());
@@ -117,7 +117,7 @@ impl Checker {
     }
 
     /// Checks that a plan is rejected if the membership changes before it is applied.
-    fn apply_stale_plan(&mut self, request: &PlanRequest) {
+    fn apply_stale_plan(&mut self, request: &ChangeRequest) {
         let Ok(plan) = self.cluster.plan(request) else { return };
         let Some(change) = plan.change else { return };
         self.cluster.admit(None);

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use quorate_consensus::Replica;
 use quorate_domain::{Clock, NodeId};
 use quorate_export::{Exporter, Target};
-use quorate_membership::Standing;
+use quorate_membership::NodeState;
 use quorate_records::{BoxFuture, ClusterRecords, ExternalStore, Member, Metrics, Peers, Store};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -91,18 +91,18 @@ struct ReplicaPeers(Replica);
 impl Peers for ReplicaPeers {
     fn members(&self) -> Vec<Member> {
         let (table, own) = (self.0.state().membership.read(), self.0.node());
-        let member = |(node, standing): (NodeId, &Standing)| Member {
+        let member = |(node, standing): (NodeId, &NodeState)| Member {
             node: node.get(),
-            is_serving: *standing == Standing::Serving,
+            is_serving: *standing == NodeState::Serving,
         };
         // A node that has just joined may not have applied its own admission yet.
-        let unlisted = table.get(own).is_none().then_some((own, &Standing::Serving));
+        let unlisted = table.get(own).is_none().then_some((own, &NodeState::Serving));
         table.iter().map(|(node, record)| (node, &record.standing)).chain(unlisted).map(member).collect()
     }
 
     fn removed(&self) -> BTreeSet<u64> {
         let table = self.0.state().membership.read();
-        table.ever().filter(|node| table.is_gone(*node)).map(NodeId::get).collect()
+        table.issued_ids().filter(|node| table.is_gone(*node)).map(NodeId::get).collect()
     }
 
     fn call(&self, node: u64, message: Vec<u8>, timeout: Duration) -> BoxFuture<'_, Result<Vec<u8>, String>> {

@@ -128,7 +128,7 @@ impl ClusterInit {
         let pepper = Secret::new(random_bytes()?);
         let founding = Founding {
             cluster: self.cluster,
-            admin: ApiKeyText::id_in(admin.expose())?,
+            admin: ApiKeyText::parse_id(admin.expose())?,
             admin_digest: Pepper::new(pepper.clone()).digest(admin.expose()),
             pepper,
         };

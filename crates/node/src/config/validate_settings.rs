@@ -469,7 +469,7 @@ mod tests {
     fn the_examples_of_the_document_can_be_used() {
         let dir = tempfile::tempdir().unwrap();
         let secret = dir.path().join("secret");
-        std::fs::write(&secret, ApiKeyText::mint(ApiKeyText::draw_id(1), &[7; 32]).expose()).unwrap();
+        std::fs::write(&secret, ApiKeyText::mint(ApiKeyText::id_from_random(1), &[7; 32]).expose()).unwrap();
         // The second example needs certificates, so tests/manual validates it.
         let [node, _security, objects, far_apart] = examples(&secret).try_into().unwrap();
         for text in [node.clone(), objects.clone(), format!("{node}\n{objects}"), far_apart] {

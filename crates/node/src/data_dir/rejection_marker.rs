@@ -6,7 +6,7 @@
 
 use anyhow::{Context, Result};
 use quorate_consensus::{Refusal, RunError, StoreError};
-use quorate_membership::Mismatch;
+use quorate_membership::IdentityMismatch;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
@@ -27,7 +27,9 @@ impl RejectionReason {
         match error {
             RunError::Expelled(
                 refusal @ Refusal::Card(
-                    Mismatch::Cloned(_) | Mismatch::RolledBack(_) | Mismatch::LostEntries(_),
+                    IdentityMismatch::Cloned(_)
+                    | IdentityMismatch::RolledBack(_)
+                    | IdentityMismatch::LostEntries(_),
                 ),
             ) => Some(Self::Refused(refusal.clone())),
             RunError::Overruled { committed } => Some(Self::Overruled { committed: *committed }),
@@ -105,7 +107,7 @@ mod tests {
         let ended = |refusal| anyhow::Error::from(RunError::Expelled(refusal)).context("raft failed");
         record(dir.path(), &ended(Refusal::Version { supported: 3 }));
         check(dir.path()).unwrap();
-        let refusal = ended(Refusal::Card(Mismatch::Cloned(NodeId::new(3))));
+        let refusal = ended(Refusal::Card(IdentityMismatch::Cloned(NodeId::new(3))));
         for refusal in [refusal, RunError::Overruled { committed: 48 }.into()] {
             record(dir.path(), &refusal);
             let again = check(dir.path()).unwrap_err();

@@ -3,7 +3,7 @@
 //! A write that takes seconds makes the node give up leadership, and one that hangs aborts the process. The
 //! watchdog has its own thread, because a thread that waits for the disk can do nothing else.
 
-use quorate_consensus::Underway;
+use quorate_consensus::WriteTimer;
 use quorate_domain::{Clock, MonoTime};
 use std::io;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(crate) struct WatchedDatabase {
     /// The database's name in the log.
     pub(crate) what: &'static str,
     /// The start time of its current write.
-    pub(crate) underway: Underway,
+    pub(crate) underway: WriteTimer,
 }
 
 /// The handle of the watchdog's thread, which ends when this is dropped.
@@ -80,7 +80,7 @@ impl Watchdog {
 impl Monitor {
     fn check(&mut self, now: MonoTime, stalled: &impl Fn()) {
         let what = self.watched.what;
-        let action = self.write.next_action(self.watched.underway.begun(), now);
+        let action = self.write.next_action(self.watched.underway.started_at(), now);
         let seconds = self.write.observed.as_secs_f64();
         match action {
             Action::Nothing => {}

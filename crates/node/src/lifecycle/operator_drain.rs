@@ -6,7 +6,7 @@
 use quorate_domain::{Clock, LogTime};
 use quorate_gateway::replica::{NotHandedOver, Replica};
 use quorate_gateway::{Funds, Proxy};
-use quorate_membership::{Command, Progress, Report, Standing};
+use quorate_membership::{Command, NodeState, Progress, Report};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -185,12 +185,12 @@ impl OperatorDrain {
             None => DrainOrder::Serve,
             Some(own) if own.boot != self.replica.boot() => DrainOrder::Serve,
             Some(own) => match &own.standing {
-                Standing::Serving => DrainOrder::Serve,
-                Standing::Draining(drain) => DrainOrder::Drain {
+                NodeState::Serving => DrainOrder::Serve,
+                NodeState::Draining(drain) => DrainOrder::Drain {
                     since: drain.since,
                     within: drain.deadline.map(|deadline| deadline.since(drain.since).into()),
                 },
-                Standing::Drained { .. } => DrainOrder::StayDrained,
+                NodeState::Drained { .. } => DrainOrder::StayDrained,
             },
         }
     }

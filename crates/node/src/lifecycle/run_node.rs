@@ -235,7 +235,7 @@ impl Node {
         self.operations.attach(&proxy);
         self.admin.attach_request_path(Arc::clone(&proxy));
         let work = Arc::downgrade(&proxy);
-        peers.tell_requests(move || work.upgrade().map_or(0, |proxy| proxy.in_flight()));
+        peers.set_request_counter(move || work.upgrade().map_or(0, |proxy| proxy.in_flight()));
         let client_threads = ClientThreads::start().context("cannot start the threads for clients")?;
         let mut client = client_threads.tasks();
         let (origins, grace) = (self.settings.cors_origins.clone(), self.settings.drain + CUT_LIMIT);
@@ -358,8 +358,8 @@ impl Node {
 
     /// Starts the watchdog for writes to the log and the journal.
     fn start_watchdog(&self, replica: &Replica, journal: &Journal) -> Result<Watchdog> {
-        let log = WatchedDatabase { what: "log", underway: replica.underway() };
-        let marks = WatchedDatabase { what: "journal", underway: journal.underway() };
+        let log = WatchedDatabase { what: "log", underway: replica.write_timer() };
+        let marks = WatchedDatabase { what: "journal", underway: journal.write_timer() };
         let replica = replica.clone();
         let watchdog =
             Watchdog::start(Arc::clone(&self.clock), vec![log, marks], move || replica.note_stall());

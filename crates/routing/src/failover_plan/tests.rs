@@ -1,7 +1,7 @@
 //! Tests of the order of attempts, the pauses between them, and when a plan gives up.
 
 use super::*;
-use crate::{Breadth, Cause, CoolDown, RetryBudget, SeededRng, TargetHealth};
+use crate::{Breadth, Cause, CoolDown, RetryBudget, SeededRng, TargetStatus};
 use expect_test::{Expect, expect};
 use proptest::prelude::{Just, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::strategy::Strategy as _;
@@ -31,7 +31,7 @@ fn route(strategy: Strategy, weights: &[u32]) -> RouteSpec {
 }
 
 fn healthy(_: &Name) -> Option<TargetStats> {
-    Some(TargetStats { is_too_small: false, standing: TargetHealth::Healthy, rank: 0, measure: None })
+    Some(TargetStats { is_too_small: false, standing: TargetStatus::Healthy, rank: 0, measure: None })
 }
 
 fn choice(strategy: Strategy, breadth: Breadth) -> TargetChoice {
@@ -193,7 +193,7 @@ fn a_route_without_targets_gives_up_at_once() {
 #[test]
 fn a_cooling_target_comes_last_but_is_not_left_out() {
     let cooling = |model: &Name| match model.as_str() {
-        "m0" => healthy(model).map(|stats| TargetStats { standing: TargetHealth::CoolingDown, ..stats }),
+        "m0" => healthy(model).map(|stats| TargetStats { standing: TargetStatus::CoolingDown, ..stats }),
         _ => healthy(model),
     };
     for strategy in [Strategy::Ordered, Strategy::Weighted] {
@@ -399,7 +399,7 @@ fn a_target_is_retried_at_once_while_it_has_another_credential() {
 fn a_prompt_that_is_too_long_for_a_target_goes_to_another_or_to_its_fallback_or_is_refused_there() {
     let stats = |model: &Name| {
         let is_too_small = model.as_str() != "m2";
-        Some(TargetStats { is_too_small, standing: TargetHealth::Healthy, rank: 0, measure: None })
+        Some(TargetStats { is_too_small, standing: TargetStatus::Healthy, rank: 0, measure: None })
     };
     let steps = |route: &RouteSpec| {
         let mut plan = plan(route, POLICY, stats);

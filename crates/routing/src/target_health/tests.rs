@@ -21,7 +21,7 @@ fn busy(seconds: u64) -> AttemptFailure {
 
 /// Fails model `a` `count` times, half a second apart. Returns the health of `a`, of `b` at the same
 /// provider, and of `b` at another provider.
-fn after(failure: AttemptFailure, count: u64) -> [TargetHealth; 3] {
+fn after(failure: AttemptFailure, count: u64) -> [TargetStatus; 3] {
     let [here, there, a, b] = names(["here", "there", "a", "b"]);
     let mut health = Health::default();
     let of = |provider, model, credentials| TargetKey { provider, model, credentials };
@@ -34,7 +34,7 @@ fn after(failure: AttemptFailure, count: u64) -> [TargetHealth; 3] {
 
 #[test]
 fn an_outage_cools_down_the_provider_and_a_rate_limit_only_the_model() {
-    use TargetHealth::{CoolingDown, Healthy};
+    use TargetStatus::{CoolingDown, Healthy};
     assert_eq!(after(Cause::Timeout.into(), 2), [Healthy; 3]);
     assert_eq!(after(Cause::Timeout.into(), 3), [CoolingDown, CoolingDown, Healthy]);
     assert_eq!(after(busy(5), 1), [CoolingDown, Healthy, Healthy]);
@@ -57,8 +57,8 @@ fn a_retry_after_is_shared_once_and_not_echoed() {
     let again = here.failed((target, A), busy(5), at(0), at(20)).notice;
     assert_eq!(again, None, "concurrent failures send no second notice");
     there.apply_notice(&notice, at(10));
-    assert_eq!(there.status(target, at(5_009)), TargetHealth::CoolingDown);
-    assert_eq!(there.status(target, at(5_010)), TargetHealth::Healthy);
+    assert_eq!(there.status(target, at(5_009)), TargetStatus::CoolingDown);
+    assert_eq!(there.status(target, at(5_010)), TargetStatus::Healthy);
     assert_eq!(there.failed((target, A), busy(5), at(0), at(30)).notice, None);
 }
 
@@ -108,7 +108,7 @@ impl Node {
         let mut shares = [0; 3];
         for _ in 0..100 {
             self.n_requests += 1;
-            let choice = CredentialChoice { affinity: Affinity::from_random(self.n_requests), tried: &[] };
+            let choice = CredentialCriteria { affinity: Affinity::from_random(self.n_requests), tried: &[] };
             shares[Self::target(|target| self.health.choose(target, choice, now))?] += 1;
         }
         Ok(shares)
@@ -180,7 +180,7 @@ fn a_session_keeps_its_credential_and_fails_over_to_an_untried_one() {
     let health = Health::default();
     let affinity = Affinity::of(b"session");
     let choose = |tried: &[CredentialId]| {
-        Node::target(|target| health.choose(target, CredentialChoice { affinity, tried }, at(0)).unwrap())
+        Node::target(|target| health.choose(target, CredentialCriteria { affinity, tried }, at(0)).unwrap())
     };
     let first = choose(&[]);
     assert_eq!(choose(&[]), first);
@@ -196,15 +196,15 @@ fn health_checks_change_the_order_and_neither_shut_out_nor_end_a_pause() {
     let mut health = Health::default();
     assert!(!health.check_failed(&provider) && !health.forget_checks(&provider) && health.is_clean());
     assert_eq!([(); 3].map(|()| health.check_failed(&provider)), [false, true, false]);
-    assert_eq!(health.status(target, at(0)), TargetHealth::Down);
+    assert_eq!(health.status(target, at(0)), TargetStatus::Down);
     assert_eq!(
-        health.enter(target, CredentialChoice { affinity: Affinity::from_random(0), tried: &[] }, at(0)),
+        health.enter(target, CredentialCriteria { affinity: Affinity::from_random(0), tried: &[] }, at(0)),
         Ok(0)
     );
     let _learned = health.failed((target, A), busy(5), at(0), at(0));
     assert!(health.forget_checks(&provider));
     assert_eq!(
         [1, 5_000].map(|now| health.status(target, at(now))),
-        [TargetHealth::CoolingDown, TargetHealth::Healthy]
+        [TargetStatus::CoolingDown, TargetStatus::Healthy]
     );
 }

@@ -33,7 +33,7 @@ fn choice(strategy: Strategy, number: u64) -> TargetChoice {
 }
 
 fn healthy(measure: Option<u64>) -> Option<TargetStats> {
-    Some(TargetStats { is_too_small: false, standing: TargetHealth::Healthy, rank: 0, measure })
+    Some(TargetStats { is_too_small: false, standing: TargetStatus::Healthy, rank: 0, measure })
 }
 
 /// Counts how many of 4,000 requests try each target first.
@@ -146,7 +146,7 @@ fn requests_without_a_session_are_spread_at_random() {
 /// Generates a target's stats, or `None` for a target that the request excludes.
 fn stats() -> impl proptest::strategy::Strategy<Value = Option<TargetStats>> {
     let standing = any::<bool>()
-        .prop_map(|is_healthy| if is_healthy { TargetHealth::Healthy } else { TargetHealth::CoolingDown });
+        .prop_map(|is_healthy| if is_healthy { TargetStatus::Healthy } else { TargetStatus::CoolingDown });
     let stats = (standing, 0_usize..3, prop::option::of(any::<u64>()));
     prop::option::weighted(
         0.8,

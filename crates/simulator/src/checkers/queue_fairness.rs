@@ -5,7 +5,7 @@
 
 use crate::harness::seed_campaign::Violation;
 use quorate_domain::{BudgetId, PlaceId, SessionId, WindowId};
-use quorate_ledger::{Account, Command, Ledger, Place};
+use quorate_ledger::{Account, Command, Ledger, QueueEntry};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Each window's queue as it was after the latest log entry.
@@ -15,7 +15,7 @@ pub(crate) struct FairnessChecker(BTreeMap<(BudgetId, WindowId), ObservedQueue>)
 #[derive(Debug, Default)]
 struct ObservedQueue {
     /// The queued requests, in order of arrival.
-    waiting: Vec<(SessionId, Place)>,
+    waiting: Vec<(SessionId, QueueEntry)>,
     served: BTreeSet<(SessionId, PlaceId)>,
     /// The sessions that failed to respond to a round.
     silent: BTreeSet<SessionId>,
@@ -24,7 +24,7 @@ struct ObservedQueue {
 }
 
 /// A test of whether the budget really cannot satisfy a queued request.
-pub(crate) type IsUnsatisfiable<'a> = dyn Fn(BudgetId, SessionId, &Place) -> bool + 'a;
+pub(crate) type IsUnsatisfiable<'a> = dyn Fn(BudgetId, SessionId, &QueueEntry) -> bool + 'a;
 
 /// The kind of request that an entry skipped legitimately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,13 +70,13 @@ impl ObservedQueue {
         id: BudgetId,
         command: &Command,
         is_unsatisfiable: &IsUnsatisfiable<'_>,
-    ) -> Option<(SessionId, Place)> {
+    ) -> Option<(SessionId, QueueEntry)> {
         self.skipped_unsatisfiable = false;
         if !account.is_central() {
             return None;
         }
         let waiting: BTreeMap<_, _> =
-            account.line().map(|(session, queued)| ((session, queued.id), queued)).collect();
+            account.queue().map(|(session, queued)| ((session, queued.id), queued)).collect();
         let new = |served: &(SessionId, PlaceId)| !self.served.contains(served);
         let mut skipped = false;
         let passed = served(account).into_iter().filter(new).find_map(|served| {
@@ -102,13 +102,13 @@ impl ObservedQueue {
 
     fn update(&mut self, account: &Account) {
         let now: BTreeMap<_, _> =
-            account.line().map(|(session, queued)| ((session, queued.id), queued)).collect();
+            account.queue().map(|(session, queued)| ((session, queued.id), queued)).collect();
         self.waiting.retain_mut(|(session, queued)| {
             now.get(&(*session, queued.id)).map(|known| *queued = *known).is_some()
         });
         let known: BTreeSet<_> = self.waiting.iter().map(|(session, queued)| (*session, queued.id)).collect();
         self.waiting
-            .extend(account.line().filter(|(session, queued)| !known.contains(&(*session, queued.id))));
+            .extend(account.queue().filter(|(session, queued)| !known.contains(&(*session, queued.id))));
         self.served = served(account);
         let sessions = self.waiting.iter().map(|(session, _)| *session);
         let is_silent =

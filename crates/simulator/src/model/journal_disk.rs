@@ -1,7 +1,7 @@
 //! A node's journal, on a simulated disk that holds only synced writes.
 
 use quorate_domain::{Amount, BudgetId, SessionId, WindowId};
-use quorate_ledger::{Begun, Evidence, Mark};
+use quorate_ledger::{Evidence, TimeMark, Watermark};
 use quorate_wallet::OverspendMark;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -17,9 +17,9 @@ pub(crate) struct Disk {
 #[derive(Clone, Debug, Default)]
 struct DiskImage {
     generation: u64,
-    marks: BTreeMap<(SessionId, BudgetId, WindowId), Mark>,
+    marks: BTreeMap<(SessionId, BudgetId, WindowId), Watermark>,
     overspent: BTreeMap<BudgetId, Amount>,
-    begun: Option<Begun>,
+    begun: Option<TimeMark>,
 }
 
 const COPIES_KEPT: usize = 40;
@@ -55,7 +55,7 @@ impl Disk {
     }
 
     /// Stores a synced write of watermarks.
-    pub(crate) fn write(&mut self, begun: Begun, marks: &[Mark]) {
+    pub(crate) fn write(&mut self, begun: TimeMark, marks: &[Watermark]) {
         self.keep_copy();
         self.current.begun = Some(begun);
         self.current.generation += 1;
@@ -100,12 +100,12 @@ impl Disk {
     }
 
     /// Returns the journal's record of which windows had begun.
-    pub(crate) const fn begun(&self) -> Option<Begun> {
+    pub(crate) const fn begun(&self) -> Option<TimeMark> {
         self.current.begun
     }
 
     /// Returns all watermarks, including those of windows that had not begun.
-    pub(crate) fn written(&self) -> impl Iterator<Item = &Mark> {
+    pub(crate) fn written(&self) -> impl Iterator<Item = &Watermark> {
         self.current.marks.values()
     }
 
@@ -118,7 +118,7 @@ impl Disk {
 }
 
 impl DiskImage {
-    fn proves(&self, mark: &Mark) -> bool {
+    fn proves(&self, mark: &Watermark) -> bool {
         self.begun.is_none_or(|begun| begun.allows(mark))
     }
 }

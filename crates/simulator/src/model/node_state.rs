@@ -7,8 +7,8 @@ use crate::model::tally_memory::MachineMemory;
 use crate::oracles::true_spending::{HoldingKey, SpendingOracle};
 use crate::plans::plan_format::{Plan, budget_index};
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, SessionId, WindowId};
-use quorate_ledger::{Account, Ledger, Mark};
-use quorate_wallet::{Marks, Overdrafts, Overrun, OverspendMark, Reservation, Speech, Wallet};
+use quorate_ledger::{Account, Ledger, Watermark};
+use quorate_wallet::{JournalBatch, Overdrafts, Overrun, OverspendMark, Reservation, SyncMessage, Wallet};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub(crate) struct Node {
     pub(crate) wallet: Option<Arc<Wallet>>,
     pub(crate) disk: Disk,
     pub(crate) memory: Arc<MachineMemory>,
-    pub(crate) writing: Option<Marks>,
+    pub(crate) writing: Option<JournalBatch>,
     pub(crate) call: Option<(u64, LedgerCall)>,
     pub(crate) calls_sent: u64,
     /// When the pending read barrier was requested. `as_of` is that time for the latest completed one.
@@ -77,8 +77,8 @@ impl Node {
     pub(crate) fn snapshot_queue(&mut self) {
         let wallet = self.wallet.as_ref().filter(|_| self.is_up && !self.queued.is_empty());
         self.queue_snapshot = wallet.map_or_else(QueueSnapshot::default, |wallet| QueueSnapshot {
-            held: wallet.held_in_line(),
-            lacks: self.queued.keys().filter_map(|id| Some((*id, wallet.lacks(*id)?))).collect(),
+            held: wallet.held_by_queue(),
+            lacks: self.queued.keys().filter_map(|id| Some((*id, wallet.awaited_budget(*id)?))).collect(),
         });
     }
 
@@ -91,7 +91,7 @@ impl Node {
     }
 
     pub(crate) fn has_queue(&self) -> bool {
-        self.wallet.as_ref().is_some_and(|wallet| wallet.has_line())
+        self.wallet.as_ref().is_some_and(|wallet| wallet.has_queued())
     }
 
     /// Checks that the node's true spending is covered by its journal or known to the ledger (I2).
@@ -134,9 +134,9 @@ impl Node {
 #[derive(Debug)]
 pub(crate) enum LedgerCall {
     /// An upload of part of the watermarks. It holds the remainder, which is sent when the session is opened.
-    UploadMarks(Vec<Mark>),
+    UploadMarks(Vec<Watermark>),
     Open,
-    Sync(Speech, MonoTime),
+    Sync(SyncMessage, MonoTime),
     Close,
 }
 

@@ -6,7 +6,7 @@
 use crate::harness::seed_campaign::Violation;
 use crate::oracles::true_overspend::OverspendOracle;
 use quorate_domain::{BudgetId, LogTime, NodeId, SessionId, WindowId};
-use quorate_ledger::{Budget, Ledger, Mark, SessionState};
+use quorate_ledger::{Budget, Ledger, SessionState, Watermark};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The budget, window and session of a reservation.
@@ -129,12 +129,12 @@ impl SpendingOracle {
     }
 
     /// Returns whether a mark belongs to a window that began after the session's node crashed.
-    pub(crate) fn begins_after_crash(&self, mark: &Mark) -> bool {
+    pub(crate) fn begins_after_crash(&self, mark: &Watermark) -> bool {
         self.died.get(&mark.session).is_some_and(|died| mark.window.start() > *died)
     }
 
     /// Checks that a crash charges nothing to a window that had not begun (I6).
-    pub(crate) fn check_marks(&self, marks: &[Mark]) -> Result<(), Violation> {
+    pub(crate) fn check_marks(&self, marks: &[Watermark]) -> Result<(), Violation> {
         let Some(mark) = marks.iter().find(|mark| self.begins_after_crash(mark)) else { return Ok(()) };
         let what = format!(
             "budget {}, window {}: {} reported for a session that crashed before the window began",
@@ -308,7 +308,7 @@ impl SpendingOracle {
                         what: format!("budget {}, window {window}, at {at}: {what}", budget.spec().subject),
                     })
                 };
-                if account.line_length() > 0 {
+                if account.queue_len() > 0 {
                     return broken("L2", "a departed request is still queued");
                 }
                 if outstanding != in_doubt {

@@ -9,7 +9,7 @@ use crate::model::request_state::State;
 use crate::plans::plan_format::{budget_id, node_id};
 use crate::simulation::world_state::{CheckedVersions, World};
 use quorate_domain::{BudgetId, PlaceId, SessionId};
-use quorate_ledger::{Account, Budget, Place};
+use quorate_ledger::{Account, Budget, QueueEntry};
 
 impl World {
     pub(crate) fn check_after_event(&mut self) {
@@ -139,8 +139,8 @@ struct LastCalls {
 impl LastCalls {
     fn of(account: &Account, unreserved: i128) -> Self {
         let is_silent = |session| account.central().is_some_and(|central| central.is_silent(session));
-        let calls = account.line().filter(|(session, queued)| queued.is_last_call && !is_silent(*session));
-        let leaves = |left: &mut i128, (session, queued): (SessionId, Place)| {
+        let calls = account.queue().filter(|(session, queued)| queued.is_last_call && !is_silent(*session));
+        let leaves = |left: &mut i128, (session, queued): (SessionId, QueueEntry)| {
             let need = i128::from(queued.need.get());
             *left = if *left < need { *left } else { *left - need };
             Some((session, queued.id, *left))

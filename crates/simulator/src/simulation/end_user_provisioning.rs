@@ -8,7 +8,7 @@ use crate::model::event_queue::Event;
 use crate::plans::plan_format::{BudgetOrigin, Plan, budget_id};
 use crate::simulation::world_state::World;
 use quorate_domain::{EndUserId, Name};
-use quorate_ledger::{Command, MeetEndUser};
+use quorate_ledger::{Command, ProvisionEndUser};
 
 /// The delay before a waiting request is retried.
 const RETRY_INTERVAL_US: u64 = 10_000;
@@ -60,8 +60,8 @@ impl World {
 
     /// Records whether an earlier command has already provisioned the end user. Call it before the entry is
     /// applied.
-    pub(crate) fn cover_provisioning(&mut self, meet: &MeetEndUser) {
-        let exists = self.log.ledger.unmet(&meet.organisation, &meet.end_user).next().is_none();
+    pub(crate) fn cover_provisioning(&mut self, meet: &ProvisionEndUser) {
+        let exists = self.log.ledger.missing_templates(&meet.organisation, &meet.end_user).next().is_none();
         self.coverage.reach(if exists { Reached::MetTwice } else { Reached::MetAtFirstSight });
     }
 }
@@ -75,8 +75,8 @@ pub(crate) fn subject(making: BudgetOrigin, index: usize) -> String {
     }
 }
 
-fn provision_command() -> MeetEndUser {
-    MeetEndUser {
+fn provision_command() -> ProvisionEndUser {
+    ProvisionEndUser {
         organisation: Name::parse("acme").expect("letters name an organisation"),
         end_user: EndUserId::parse("ann").expect("letters name an end user"),
     }

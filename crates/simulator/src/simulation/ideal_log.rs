@@ -11,7 +11,7 @@ use crate::plans::plan_format::{BudgetOrigin, KindPlan, budget_id};
 use crate::simulation::end_user_provisioning;
 use crate::simulation::world_state::World;
 use quorate_domain::{Amount, BudgetId, LogTime};
-use quorate_ledger::{Budget, BudgetSpec, Command, Expected, Kind, Outcome, Place, PutBudget};
+use quorate_ledger::{Budget, BudgetSpec, Command, Expected, Kind, Outcome, PutBudget, QueueEntry};
 
 impl World {
     fn wall_ms(&self) -> u64 {
@@ -39,7 +39,7 @@ impl World {
         let effects_check = allowed.check(&self.log.ledger, &outcome);
         let mut fairness = std::mem::take(&mut self.fairness);
         let is_unsatisfiable =
-            |budget, session, queued: &Place| self.is_unsatisfiable(budget, session, queued);
+            |budget, session, queued: &QueueEntry| self.is_unsatisfiable(budget, session, queued);
         let fairness_check = fairness.check(&self.log.ledger, &command, &is_unsatisfiable);
         self.fairness = fairness;
         self.coverage.reach_if(fairness_check == Ok(Skipped::Unsatisfiable), Reached::PassedOver);

@@ -8,7 +8,7 @@ use crate::model::request_state::State;
 use crate::plans::plan_format::{DiskFate, budget_index, node_id};
 use crate::simulation::world_state::World;
 use quorate_domain::Unit;
-use quorate_ledger::{Evidence, Mark};
+use quorate_ledger::{Evidence, Watermark};
 use quorate_wallet::{FinalTally, TallyStore};
 use rand::RngExt;
 
@@ -28,7 +28,7 @@ impl World {
 
     pub(crate) fn crash(&mut self, index: usize, fate: DiskFate) {
         self.nodes[index].is_up = false;
-        let ledger_generation = self.log.ledger.journal_of(node_id(index));
+        let ledger_generation = self.log.ledger.journal_generation(node_id(index));
         let died = self.nodes[index].session();
         died.into_iter().for_each(|session| self.oracle.died(session, self.log.ledger.time()));
         self.tear_journal_write(index);
@@ -128,7 +128,8 @@ impl World {
         else {
             return;
         };
-        let is_spendable = |mark: &&Mark| self.plan.budgets[budget_index(mark.budget)].unit != Unit::Permits;
+        let is_spendable =
+            |mark: &&Watermark| self.plan.budgets[budget_index(mark.budget)].unit != Unit::Permits;
         for mark in marks.iter().filter(is_spendable).filter(|mark| mark.session == wallet.session()) {
             let unproven = mark.spent_bound.saturating_sub(mark.settled);
             let in_flight = wallet.reserved(mark.budget, mark.window);

@@ -66,7 +66,7 @@ impl World {
             self.continue_drain(index, &wallet);
         }
         self.send_sync(index, &wallet, is_urgent);
-        let next = if wallet.has_line() { QUEUE_CHECK_INTERVAL_US } else { IDLE_INTERVAL_US };
+        let next = if wallet.has_queued() { QUEUE_CHECK_INTERVAL_US } else { IDLE_INTERVAL_US };
         self.schedule_worker(index, next);
     }
 
@@ -92,7 +92,7 @@ impl World {
         if marks.is_empty() {
             return;
         }
-        self.coverage.reach_if(wallet.has_line(), Reached::WaitedForJournal);
+        self.coverage.reach_if(wallet.has_queued(), Reached::WaitedForJournal);
         self.nodes[index].writing = Some(marks);
         let (boot, delay) = (self.nodes[index].boot, self.rng.random_range(1..=self.plan.timing.sync_us));
         self.after(delay, Event::JournalSynced { node: index, boot });
@@ -124,7 +124,7 @@ impl World {
             self.coverage.reach(Reached::AdmittedInLine);
             self.dispatch(number, reservation);
         }
-        self.coverage.reach_if(!wallet.held_in_line().is_empty(), Reached::HeldWhileWaiting);
+        self.coverage.reach_if(!wallet.held_by_queue().is_empty(), Reached::HeldWhileWaiting);
     }
 
     /// Updates the wallet from the replica, and returns whether a sync is due at once. Imitates
@@ -146,7 +146,7 @@ impl World {
     /// Rejects the requests that the wallet has decided against. Imitates `ledger_sync::reject_queued`.
     fn reject_queued(&mut self, index: usize, wallet: &Wallet) {
         let node = &self.nodes[index];
-        let rejected = wallet.turn_away(&node.replica, node.as_of, self.mono(index));
+        let rejected = wallet.reject_queued(&node.replica, node.as_of, self.mono(index));
         if !rejected.is_empty() {
             self.sample_unreserved();
         }

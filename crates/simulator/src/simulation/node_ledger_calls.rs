@@ -8,7 +8,7 @@ use crate::model::node_state::LedgerCall;
 use crate::plans::plan_format::{boot_id, node_id};
 use crate::simulation::world_state::World;
 use quorate_domain::Span;
-use quorate_ledger::{Answer, Command, Evidence, OpenSession, Outcome, Sync, TellMarks};
+use quorate_ledger::{Command, Evidence, GrantResponse, OpenSession, Outcome, Sync, UploadWatermarks};
 use quorate_wallet::Wallet;
 use rand::RngExt;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ impl World {
         let is_due = is_urgent
             || self.nodes[index].drain_downtime_us.is_some()
             || wallet.is_report_due(now, REPORT_EVERY);
-        if let Some(message) = wallet.speech(&self.nodes[index].replica, is_due, now) {
+        if let Some(message) = wallet.next_sync(&self.nodes[index].replica, is_due, now) {
             self.items += (message.sync.reports.len() + message.sync.asks.len()) as u64;
             let generation = self.nodes[index].disk.generation();
             let command = Command::Sync(Sync { generation, ..message.sync.clone() });
@@ -49,7 +49,7 @@ impl World {
             Evidence::Intact { marks, .. } if marks.len() > 1 && self.rng.random_bool(0.5) => {
                 let (first, rest) = marks.split_at(marks.len() / 2);
                 let boot = boot_id(index, self.nodes[index].boot);
-                let upload = TellMarks { node: node_id(index), boot, marks: first.to_vec() };
+                let upload = UploadWatermarks { node: node_id(index), boot, marks: first.to_vec() };
                 self.send(index, LedgerCall::UploadMarks(rest.to_vec()), &Command::TellMarks(upload));
             }
             evidence @ (Evidence::Intact { .. } | Evidence::Old(_)) => {
@@ -100,7 +100,7 @@ impl World {
             return;
         }
         if let (Some((_, LedgerCall::Sync(message, _))), Some(wallet)) = (node.call.take(), &node.wallet) {
-            wallet.unheard(&message);
+            wallet.sync_failed(&message);
         }
         self.run_worker(index);
     }
@@ -126,7 +126,7 @@ impl World {
                 return self.send_open_session(index, Evidence::Intact { generation, marks });
             }
             (Some(LedgerCall::Open), Outcome::SessionOpened { session }) => {
-                let ledger_generation = self.log.ledger.journal_of(node_id(index));
+                let ledger_generation = self.log.ledger.journal_generation(node_id(index));
                 self.journals_written += 1;
                 node.disk.accepted(session, ledger_generation);
                 node.connected_since = self.now;
@@ -136,7 +136,9 @@ impl World {
                 node.wallet = Some(Arc::new(wallet));
             }
             (Some(LedgerCall::Sync(message, sent)), Outcome::Synced { answers }) => {
-                node.wallet.iter().for_each(|wallet| wallet.heard(&message, &answers, sent, now));
+                node.wallet
+                    .iter()
+                    .for_each(|wallet| wallet.apply_sync_response(&message, &answers, sent, now));
                 if has_drift && answers.iter().any(expires) {
                     self.coverage.reach(Reached::LapsesByAWrongClock);
                 }
@@ -158,9 +160,9 @@ impl World {
 }
 
 /// Returns whether a response carries a grant that expires by the node's own clock.
-const fn expires(answer: &Answer) -> bool {
+const fn expires(answer: &GrantResponse) -> bool {
     match answer {
-        Answer::Holds { valid_for, .. } => valid_for.millis() < Span::FOREVER.millis(),
-        Answer::WindowOver { .. } | Answer::UnknownBudget { .. } => false,
+        GrantResponse::Holds { valid_for, .. } => valid_for.millis() < Span::FOREVER.millis(),
+        GrantResponse::WindowOver { .. } | GrantResponse::UnknownBudget { .. } => false,
     }
 }

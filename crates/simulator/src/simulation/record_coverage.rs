@@ -6,8 +6,8 @@ use crate::plans::plan_format::{boot_id, budget_index, node_id};
 use crate::simulation::world_state::World;
 use quorate_domain::{Amount, BudgetId, Round, SessionId};
 use quorate_ledger::{
-    Answer, Budget, BudgetReport, Command, Evidence, HolderState, HoldingReport, Mark, Outcome, Place,
-    Reserve, Session, SpendingReport,
+    Budget, BudgetReport, Command, Evidence, GrantResponse, HolderState, HoldingReport, Outcome, QueueEntry,
+    Reserve, Session, SpendingReport, Watermark,
 };
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -20,7 +20,8 @@ impl World {
         reached.extend(after.difference(before).map(|_| Reached::CentralMode));
         reached.extend(before.difference(&after).map(|_| Reached::BackToSlices));
         for account in after.iter().filter_map(|id| Some(self.log.ledger.budget(*id)?.current())) {
-            let tally = account.shown_from(Round::default()).next().filter(|_| !account.is_round_under_way());
+            let tally =
+                account.evidence_from(Round::default()).next().filter(|_| !account.is_round_under_way());
             reached.extend(tally.map(|tally| {
                 if tally.doubtful().next().is_none() { Reached::LaterRound } else { Reached::FirstRound }
             }));
@@ -28,7 +29,7 @@ impl World {
         if let Command::Sync(sync) = command {
             let is_still_asked = |report: &&SpendingReport| {
                 let account = self.log.ledger.budget(report.budget).and_then(|it| it.account(report.window));
-                report.heard.is_some() && account.is_some_and(|it| it.asks(sync.session))
+                report.heard.is_some() && account.is_some_and(|it| it.awaits_ack(sync.session))
             };
             reached.extend(sync.reports.iter().filter(is_still_asked).map(|_| Reached::AnswerDidNotCount));
         }
@@ -54,9 +55,9 @@ impl World {
 
     pub(crate) fn cover_grants(&mut self, outcome: &Outcome) {
         let Outcome::Synced { answers } = outcome else { return };
-        let is_ahead = |answer: &Answer| match answer {
-            Answer::Holds { view, .. } => view.window.id.start() > self.log.ledger.time(),
-            Answer::WindowOver { .. } | Answer::UnknownBudget { .. } => false,
+        let is_ahead = |answer: &GrantResponse| match answer {
+            GrantResponse::Holds { view, .. } => view.window.id.start() > self.log.ledger.time(),
+            GrantResponse::WindowOver { .. } | GrantResponse::UnknownBudget { .. } => false,
         };
         self.coverage.reach_if(answers.iter().any(is_ahead), Reached::GrantedAhead);
     }
@@ -64,7 +65,7 @@ impl World {
     /// Returns whether too little was unreserved for a queued request at some instant since it arrived, apart
     /// from the grants of dead and silent sessions. Also returns `true` if the request has left its node's
     /// queue.
-    pub(crate) fn is_unsatisfiable(&self, budget: BudgetId, session: SessionId, queued: &Place) -> bool {
+    pub(crate) fn is_unsatisfiable(&self, budget: BudgetId, session: SessionId, queued: &QueueEntry) -> bool {
         let node = self.nodes.iter().find(|node| node.session() == Some(session));
         let Some(number) = node.and_then(|node| node.queued.get(&queued.id)) else { return true };
         let index = budget_index(budget);
@@ -83,7 +84,7 @@ impl World {
         let is_bucket = |budget: &&Budget| budget.spec().kind.refill().is_some();
         let budgets =
             self.log.ledger.central().iter().filter_map(|id| Some((*id, self.log.ledger.budget(*id)?)));
-        let waited = budgets.filter(|(_, it)| is_bucket(it) && it.current().line_length() > 0);
+        let waited = budgets.filter(|(_, it)| is_bucket(it) && it.current().queue_len() > 0);
         waited.map(|(id, budget)| (id, budget.limit())).collect()
     }
 
@@ -137,12 +138,12 @@ impl World {
                 let Evidence::Intact { marks, .. } = &open.evidence else {
                     return self.coverage.reach(Reached::CrashWithoutJournal);
                 };
-                let is_clamped = |mark: &Mark| {
+                let is_clamped = |mark: &Watermark| {
                     let account = self.log.ledger.budget(mark.budget).and_then(|it| it.account(mark.window));
                     let holding = account.and_then(|it| it.holding(mark.session));
                     holding.is_some_and(|it| mark.spent_bound > it.granted.saturating_sub(it.returned))
                 };
-                let begins_late = |mark: &Mark| {
+                let begins_late = |mark: &Watermark| {
                     self.oracle.begins_after_crash(mark) && mark.window.start() <= self.log.ledger.time()
                 };
                 if self.nodes[index].disk.written().any(begins_late) {

@@ -64,10 +64,10 @@ impl World {
         } else {
             // A request that waits only for the node's own journal still counts as decided locally.
             let is_covered = |charge: &Charge| {
-                let account = wallet.account(charge.budget).filter(|account| !account.is_closed());
+                let account = wallet.account(charge.budget).filter(|account| !account.is_recalled());
                 account.is_some_and(|account| account.free() >= need(&plan).most_of(*charge))
             };
-            self.local += u64::from(!wallet.has_line() && path.iter().all(is_covered));
+            self.local += u64::from(!wallet.has_queued() && path.iter().all(is_covered));
             let deadline = MonoTime::from_micros(now.micros() + plan.patience_us);
             let id = wallet.queue(path.into(), need(&plan), now, deadline);
             let request = &mut self.requests[number];

@@ -2,7 +2,7 @@
 
 use super::{Account, WATERMARK_REQUESTS_MIN};
 use quorate_domain::{Amount, MonoTime, SessionId};
-use quorate_ledger::Mark;
+use quorate_ledger::Watermark;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -20,10 +20,10 @@ pub struct WatermarkWrite {
 }
 
 impl WatermarkWrite {
-    pub(crate) fn written(&self, session: SessionId) -> Mark {
+    pub(crate) fn written(&self, session: SessionId) -> Watermark {
         let &Self { ref account, spent_bound, settled, overrun } = self;
         let (budget, window) = (account.budget(), account.window().id);
-        Mark { session, budget, window, spent_bound, settled, overrun }
+        Watermark { session, budget, window, spent_bound, settled, overrun }
     }
 }
 

@@ -7,7 +7,7 @@
 use crate::request_queue::QueuedRequest;
 use crate::{Cause, Refusal, Wallet};
 use quorate_domain::{Amount, MonoTime, PlaceId};
-use quorate_ledger::{Budget, Ledger, Prospect, Standing};
+use quorate_ledger::{Availability, Budget, Ledger, QueuePosition};
 use std::time::Duration;
 
 /// The time after its last call for which a request waits for proof, before it is rejected as unavailable.
@@ -59,9 +59,9 @@ impl Wallet {
         self.queue.lock().requests.iter().map(|request| request.deadline).min()
     }
 
-    fn position(&self, request: &QueuedRequest) -> Option<Standing> {
+    fn position(&self, request: &QueuedRequest) -> Option<QueuePosition> {
         let (window, proves_from) = request.proves_from?;
-        Some(Standing { window, proves_from, session: self.session(), id: request.id })
+        Some(QueuePosition { window, proves_from, session: self.session(), id: request.id })
     }
 
     fn verdict(
@@ -78,29 +78,30 @@ impl Wallet {
             // renewal (L2).
             return if account.has_ended_at(now) { out_of_time(request, now) } else { Verdict::Wait };
         }
-        let prospect = ledger.prospect(budget, need, request.wait_limit(ahead, now), self.position(request));
+        let prospect =
+            ledger.availability(budget, need, request.wait_limit(ahead, now), self.position(request));
         let Some((prospect, shortage)) = prospect else { return out_of_time(request, now) };
         let known_from = known_from(request, prospect, ledger.budget(budget));
         let is_known = as_of.is_some_and(|as_of| known_from.is_some_and(|from| from <= as_of));
         let denied =
             |cause, doubtful| Verdict::Reject(Refusal::Denied { budget, need, shortage, cause, doubtful });
         match prospect {
-            Prospect::TooBig if is_known => denied(Cause::TooBig, Amount::ZERO),
-            Prospect::Spent if is_known => denied(Cause::Spent, Amount::ZERO),
-            Prospect::InDoubt if is_known => denied(Cause::InDoubt, shortage.in_doubt),
-            Prospect::TooBig | Prospect::Spent | Prospect::InDoubt
+            Availability::TooBig if is_known => denied(Cause::TooBig, Amount::ZERO),
+            Availability::Spent if is_known => denied(Cause::Spent, Amount::ZERO),
+            Availability::InDoubt if is_known => denied(Cause::InDoubt, shortage.in_doubt),
+            Availability::TooBig | Availability::Spent | Availability::InDoubt
                 if known_from.is_some() && !is_out_of_time(request, now) =>
             {
                 Verdict::NeedsBarrier
             }
-            Prospect::Held { doubtful, lost } if is_time_to_deny(request, doubtful, now) => {
+            Availability::Held { doubtful, lost } if is_time_to_deny(request, doubtful, now) => {
                 denied(Cause::Held, doubtful.saturating_add(lost))
             }
-            Prospect::TooBig
-            | Prospect::Spent
-            | Prospect::InDoubt
-            | Prospect::Held { .. }
-            | Prospect::Open => out_of_time(request, now),
+            Availability::TooBig
+            | Availability::Spent
+            | Availability::InDoubt
+            | Availability::Held { .. }
+            | Availability::Open => out_of_time(request, now),
         }
     }
 }
@@ -116,9 +117,9 @@ pub(crate) fn is_servable(ledger: &Ledger, now: MonoTime) -> impl Fn(&QueuedRequ
 ///
 /// A rate limit refills by log time, which stands still while nothing commits. So it needs a log entry that
 /// followed the arrival.
-fn known_from(request: &QueuedRequest, prospect: Prospect, budget: Option<&Budget>) -> Option<MonoTime> {
+fn known_from(request: &QueuedRequest, prospect: Availability, budget: Option<&Budget>) -> Option<MonoTime> {
     let is_rate_limit = budget.is_some_and(|budget| budget.spec().kind.refill().is_some());
-    let uses_log_time = is_rate_limit && prospect != Prospect::TooBig;
+    let uses_log_time = is_rate_limit && prospect != Availability::TooBig;
     if uses_log_time { request.synced_at } else { Some(request.since) }
 }
 

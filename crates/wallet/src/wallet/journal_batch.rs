@@ -3,7 +3,7 @@
 use crate::reservation::Excess;
 use crate::{Account, Overrun, TallyStore, Wallet, WatermarkWrite};
 use quorate_domain::{Amount, BootId, BudgetId, MonoTime, WindowId};
-use quorate_ledger::{Begun, Mark};
+use quorate_ledger::{TimeMark, Watermark};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,7 +14,7 @@ pub struct JournalBatch {
     /// The watermarks, one per account.
     pub lines: Vec<WatermarkWrite>,
     /// The latest log time seen.
-    pub begun: Begun,
+    pub begun: TimeMark,
     /// Whether an advance grant is waiting for that log time to be journalled.
     pub(crate) begins: bool,
 }
@@ -28,7 +28,7 @@ impl JournalBatch {
 
     /// Returns the watermarks in the form that the journal stores.
     #[must_use]
-    pub fn written(&self) -> Vec<Mark> {
+    pub fn written(&self) -> Vec<Watermark> {
         self.lines.iter().map(|line| line.written(self.begun.session)).collect()
     }
 }
@@ -41,7 +41,7 @@ impl Wallet {
         let begins = self.take_pending_start() && !self.is_fenced();
         let lines = self.lines(now);
         // Read log time after the watermarks, so that it covers every window that is being spent from by now.
-        JournalBatch { lines, begun: Begun { session: self.session(), upto: self.log_time() }, begins }
+        JournalBatch { lines, begun: TimeMark { session: self.session(), upto: self.log_time() }, begins }
     }
 
     fn lines(&self, now: MonoTime) -> Vec<WatermarkWrite> {

@@ -13,7 +13,7 @@ use crate::{Account, Statement, Wallet};
 use grant_requests::QueueRequester;
 use prefetch_grants::Prefetcher;
 use quorate_domain::{BudgetId, MonoTime, Round, Span, WindowId};
-use quorate_ledger::{Answer, Ask, Ledger, Session, SpendingReport, Sync, View};
+use quorate_ledger::{GrantRequest, GrantResponse, Ledger, Session, SpendingReport, Sync, View};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -203,7 +203,7 @@ impl Wallet {
     pub fn apply_sync_response(
         &self,
         message: &SyncMessage,
-        answers: &[Answer],
+        answers: &[GrantResponse],
         sent: MonoTime,
         now: MonoTime,
     ) {
@@ -218,27 +218,27 @@ impl Wallet {
         self.overdrafts().known(message.sync.overspent.iter().copied());
         for answer in answers {
             match answer {
-                Answer::Holds { budget, view, valid_for, .. } if is_ahead(view, *valid_for) => {
+                GrantResponse::Holds { budget, view, valid_for, .. } if is_ahead(view, *valid_for) => {
                     let account = self.apply_advance_grant(*budget, view, now);
                     account.set_valid_until(Account::end_of(*valid_for, sent));
                 }
-                Answer::Holds { budget, view, .. } if self.has_rolled_past(*budget, view.window) => {
+                GrantResponse::Holds { budget, view, .. } if self.has_rolled_past(*budget, view.window) => {
                     self.adopt(*budget, view, false, now);
                     self.sync_state.lock().resend_queue(*budget);
                 }
-                Answer::Holds { budget, view, valid_for, proves_from } => {
+                GrantResponse::Holds { budget, view, valid_for, proves_from } => {
                     let account = self.apply_grant(*budget, view, now);
                     account.set_valid_until(Account::end_of(*valid_for, sent));
                     self.set_proof_round(*budget, (sent, now), (view.window.id, *proves_from));
                 }
-                Answer::WindowOver { budget, current } => {
+                GrantResponse::WindowOver { budget, current } => {
                     self.observe_log_time(current.id.start());
                     self.set_open_window(*budget, current.id);
                     self.sync_state.lock().resend_queue(*budget);
                 }
                 // Queued requests skip the budget only once the local replica has deleted it too. Until then,
                 // new requests would still be charged to it.
-                Answer::UnknownBudget { budget } => self.forget(*budget),
+                GrantResponse::UnknownBudget { budget } => self.forget(*budget),
             }
         }
     }
@@ -273,7 +273,7 @@ impl Wallet {
         }
     }
 
-    fn asks(&self, state: &mut SyncState, ledger: &Ledger, now: MonoTime) -> Vec<Ask> {
+    fn asks(&self, state: &mut SyncState, ledger: &Ledger, now: MonoTime) -> Vec<GrantRequest> {
         let (mut asks, awaited) = {
             let queue = self.queue.lock();
             (QueueRequester { wallet: self, ledger, queue: &queue, now }.asks(state), queue.budgets())

@@ -2,7 +2,7 @@
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, BudgetId, LogTime, MonoTime, Period, Round, SessionId, Span, Unit, Window};
-use quorate_ledger::{Answer, Ledger, Place, View};
+use quorate_ledger::{GrantResponse, Ledger, QueueEntry, View};
 use quorate_wallet::*;
 
 fn wallet() -> Wallet {
@@ -26,7 +26,7 @@ fn apply_view(
     let (budget, view, proves_from) = (charge.budget, view.clone(), Round::new(1));
     wallet.apply_sync_response(
         &message,
-        &[Answer::Holds { budget, view, valid_for, proves_from }],
+        &[GrantResponse::Holds { budget, view, valid_for, proves_from }],
         sent,
         now,
     );
@@ -61,7 +61,7 @@ fn statement(wallet: &Wallet, charge: Charge) -> Statement {
 fn requested(wallet: &Wallet, now: MonoTime) -> (Vec<u64>, u64) {
     let message = wallet.next_sync(&Ledger::default(), false, now).unwrap();
     let ask = &message.sync.asks[0];
-    (ask.places.iter().map(|place: &Place| place.need.get()).collect(), ask.want.get())
+    (ask.places.iter().map(|place: &QueueEntry| place.need.get()).collect(), ask.want.get())
 }
 
 #[test]

@@ -130,7 +130,7 @@ fn a_designated_grant_is_returned_when_its_request_leaves() {
     assert!(cluster.wallet.leave(id));
     assert_eq!(cluster.returned(TEAM), before + 30);
     cluster.sync(at(5)).unwrap();
-    assert_eq!((cluster.pool(TEAM), cluster.ledger_account(TEAM).line_length()), (30, 0));
+    assert_eq!((cluster.pool(TEAM), cluster.ledger_account(TEAM).queue_len()), (30, 0));
 }
 
 #[test]
@@ -283,7 +283,7 @@ fn a_request_takes_one_budget_after_the_other_and_holds_what_it_has_while_it_wai
     assert!(serve(&cluster.wallet, at(1)).is_empty());
     assert_eq!(cluster.account(TEAM).in_flight(), Amount::new(5));
     cluster.sync(at(2)).unwrap();
-    assert_eq!(cluster.ledger_account(KEY).line_length(), 1);
+    assert_eq!(cluster.ledger_account(KEY).queue_len(), 1);
     cluster.other_reports(KEY, 0, 60);
     cluster.follow(at(3));
     let served = serve(&cluster.wallet, at(3));

@@ -38,7 +38,7 @@ fn too_big_and_spent_are_denied_at_once_by_an_up_to_date_replica() {
 #[test]
 fn an_unservable_request_is_not_sent_to_the_ledger() {
     let (cluster, id) = one_waits(101);
-    assert_eq!(cluster.ledger_account(TEAM).line_length(), 0);
+    assert_eq!(cluster.ledger_account(TEAM).queue_len(), 0);
     assert!(cluster.wallet.leave(id));
 }
 

@@ -2,7 +2,7 @@
 
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
-use quorate_ledger::{Command, Expected, Kind, PLACES_MAX, Urgency};
+use quorate_ledger::{Command, Expected, Kind, QUEUE_ENTRIES_MAX, Urgency};
 
 /// Returns a budget of 100 that the other session holds entirely.
 fn spent_out() -> Cluster {
@@ -34,7 +34,7 @@ fn a_message_with_an_unknown_outcome_is_sent_again() {
         cluster.wallet.sync_failed(&message);
         let again = cluster.sync(at(2)).unwrap();
         assert_eq!((listed(&again), again.sequence), (vec![1], message.sync.sequence + 1));
-        assert_eq!(cluster.ledger_account(TEAM).line_length(), 1);
+        assert_eq!(cluster.ledger_account(TEAM).queue_len(), 1);
     }
 }
 
@@ -48,7 +48,7 @@ fn entries_of_a_failed_message_are_withdrawn_after_the_requests_leave() {
     cluster.wallet.leave(id);
     let sent = cluster.sync(at(2)).unwrap();
     assert_eq!((listed(&sent), sent.asks.len()), (vec![], 1));
-    assert_eq!(cluster.ledger_account(TEAM).line_length(), 0);
+    assert_eq!(cluster.ledger_account(TEAM).queue_len(), 0);
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn an_emptied_queue_is_cleared_with_one_message() {
     cluster.wallet.leave(id);
     let sent = cluster.sync(at(2)).unwrap();
     assert_eq!((listed(&sent), sent.asks.len()), (vec![], 1));
-    assert_eq!(cluster.ledger_account(TEAM).line_length(), 0);
+    assert_eq!(cluster.ledger_account(TEAM).queue_len(), 0);
     assert!(cluster.sync(at(3)).is_none());
 }
 
@@ -100,12 +100,12 @@ fn a_recall_acknowledgement_is_resent_until_it_is_confirmed() {
 #[test]
 fn a_long_queue_is_truncated_with_last_calls_first() {
     let mut cluster = spent_out();
-    for _ in 0..PLACES_MAX + 5 {
+    for _ in 0..QUEUE_ENTRIES_MAX + 5 {
         cluster.queue(&[TEAM], 10, at(1));
     }
     let expired = cluster.wallet.queue([TEAM].into(), cost(10), at(1), at(1));
     let listed = listed(&cluster.sync(at(1)).unwrap());
-    assert_eq!(listed.len(), PLACES_MAX);
+    assert_eq!(listed.len(), QUEUE_ENTRIES_MAX);
     assert_eq!(listed[..3], [expired.get(), 1, 2]);
 }
 

@@ -5,7 +5,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
-use quorate_membership::{Presence, Strength, Unfit};
+use quorate_membership::{Presence, Unfit, VoterCount};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -136,7 +136,7 @@ impl ClusterView {
         nodes.iter_mut().for_each(|node| complete(node, views, &leader));
         let voters = nodes.iter().filter(|node| node["has_seat"] == true);
         let voters: Vec<_> = voters.map(|node| (presence(node), name(node))).collect();
-        let strength: Strength = voters.iter().map(|(presence, _)| *presence).collect();
+        let strength: VoterCount = voters.iter().map(|(presence, _)| *presence).collect();
         let absent = nodes.iter().filter(|node| !is_up(node)).count();
         let problems = node_problems(&nodes, views);
         let verdict = if leader.is_null() || !strength.has_quorum() {
@@ -263,7 +263,7 @@ fn ago(millis: u64) -> String {
 
 fn sentence(
     verdict: Verdict,
-    strength: Strength,
+    strength: VoterCount,
     voters: &[(Presence, String)],
     leader: Option<&str>,
 ) -> String {
@@ -294,7 +294,7 @@ fn named(voters: &[(Presence, String)], wanted: Presence) -> Vec<&str> {
     voters.iter().filter(|(presence, _)| *presence == wanted).map(|(_, name)| name.as_str()).collect()
 }
 
-fn notes(nodes: &[Value], strength: Strength) -> Vec<String> {
+fn notes(nodes: &[Value], strength: VoterCount) -> Vec<String> {
     let mut notes = Vec::new();
     for node in nodes {
         let (name, standing) = (name(node), &node["standing"]);
@@ -349,7 +349,7 @@ const MOVED_NODES_ADVICE: &str = "start the missing nodes. If they cannot return
                          that no other copy is in use, run quorate recover moved --data-dir DIR, and \
                          start the node again";
 
-fn next(verdict: Verdict, nodes: &[Value], strength: Strength, voters: &[(Presence, String)]) -> String {
+fn next(verdict: Verdict, nodes: &[Value], strength: VoterCount, voters: &[(Presence, String)]) -> String {
     let in_state = |state: &str| nodes.iter().find(|node| node["state"] == state).map(name);
     let leaving = || match (in_state("draining"), in_state("drained")) {
         (Some(node), _) => Some(format!("quorate node watch {node}")),

@@ -4,7 +4,7 @@
 use super::findings::{Findings, Severity, severity_of};
 use crate::admin_client::Client;
 use crate::error::CliError;
-use quorate_membership::{AUTHORITY_LEFT_MIN, Presence, SILENT, Strength};
+use quorate_membership::{AUTHORITY_LEFT_MIN, Presence, UNREACHABLE_AFTER, VoterCount};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -101,7 +101,7 @@ fn quorum(first: &Value, responses: &Responses, findings: &mut Findings) {
         Some("serving") => Presence::Staying,
         Some(_) | None => Presence::Leaving,
     };
-    let strength: Strength =
+    let strength: VoterCount =
         members(first).filter(|member| member["is_voter"] == true).map(presence).collect();
     let leads = match leaders.iter().next() {
         Some(Some(leader)) if leaders.len() == 1 => {
@@ -116,7 +116,7 @@ fn quorum(first: &Value, responses: &Responses, findings: &mut Findings) {
     );
     findings.add(
         "tolerance",
-        (worse_if(strength.tolerance() < 1, Severity::Warn), strength.sentence("respond")),
+        (worse_if(strength.tolerance() < 1, Severity::Warn), strength.describe("respond")),
         "bring back the voters that are missing or drained, or add nodes",
     );
 }
@@ -126,7 +126,7 @@ fn connectivity(responses: &Responses, findings: &mut Findings) {
     let mut unreachable = Vec::new();
     for (node, response) in responses {
         for other in members(response).filter(|other| number(&other["node"]) != *node) {
-            if other["silent_ms"].as_u64().is_none_or(|silent| silent >= SILENT.millis()) {
+            if other["silent_ms"].as_u64().is_none_or(|silent| silent >= UNREACHABLE_AFTER.millis()) {
                 unreachable.push(format!("node {node} has no contact from node {}", number(&other["node"])));
             }
         }

@@ -2,7 +2,7 @@
 
 use crate::command;
 use quorate_catalog::{
-    Ability, Actor, AllowedModels, ApiKeyText, Apply, Auth, AwsAuth, AwsRole, AwsWord, BaseUrl, Change,
+    Ability, Actor, AllowedModels, ApiKeyText, Apply, Auth, AwsAuth, AwsName, AwsRole, BaseUrl, Change,
     Command, Conditions, Credential, Dialect, Digest, EndUserPolicy, EntraAuth, Expected, Fallbacks,
     FieldPath, Founding, HeaderName, KeySpec, MediaTokensMax, ModelSpec, NewKey, ObjectId, OnRevocation,
     OrganisationSpec, Outcome, OutputLimitParameter, Owner, Pepper, Prices, PromptOverhead, ProviderSpec,
@@ -135,7 +135,7 @@ fn tenants() -> [(&'static str, Change); 3] {
 
 fn aws() -> Auth {
     let role = AwsRole { arn: Text::parse("arn:aws:iam::1:role/quorate").unwrap(), external_id: text("7") };
-    let word = |word| AwsWord::parse(word).unwrap();
+    let word = |word| AwsName::parse(word).unwrap();
     Auth::Aws(AwsAuth { region: word("eu-west-1"), service: word("bedrock"), role: Some(role) })
 }
 

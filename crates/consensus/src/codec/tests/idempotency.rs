@@ -2,7 +2,7 @@
 
 use crate::command;
 use quorate_domain::{BootId, KeyId, SessionId, Span};
-use quorate_idempotency::{Answer, Begin, Command, Digest, End, Ending, Name, Outcome, Owner};
+use quorate_idempotency::{Begin, Command, Digest, End, Ending, Outcome, Owner, RecordId, StoredResponse};
 
 pub(super) fn commands() -> Vec<(&'static str, command::Command)> {
     [
@@ -28,8 +28,8 @@ pub(super) fn outcomes() -> Vec<(&'static str, Vec<command::Outcome>)> {
     vec![("idempotency", all.map(command::Outcome::Idempotency).into())]
 }
 
-fn name(number: u64) -> Name {
-    Name { key: KeyId::new(17), text: Digest::of(&[&number.to_le_bytes()]) }
+fn name(number: u64) -> RecordId {
+    RecordId { key: KeyId::new(17), text: Digest::of(&[&number.to_le_bytes()]) }
 }
 
 /// Returns an owner in the session that is live in the frozen state.
@@ -41,9 +41,9 @@ pub(super) fn fingerprint() -> Digest {
     Digest::of(&[b"POST", b"/v1/chat/completions", b"{}"])
 }
 
-fn answer() -> Answer {
+fn answer() -> StoredResponse {
     let content_type = Some("application/json".to_owned());
-    Answer { status: 201, content_type, cut_to: Some(92), body: vec![0, 1, 0xFF].into() }
+    StoredResponse { status: 201, content_type, cut_to: Some(92), body: vec![0, 1, 0xFF].into() }
 }
 
 fn begin(number: u64) -> Begin {
@@ -63,6 +63,6 @@ pub(super) fn script() -> Vec<command::Command> {
 }
 
 /// Returns the names of the records that [`script`] creates.
-pub(super) fn names() -> [Name; 4] {
+pub(super) fn names() -> [RecordId; 4] {
     [1, 2, 3, 4].map(name)
 }

@@ -8,9 +8,9 @@ use quorate_domain::{
     ZoneName,
 };
 use quorate_ledger::{
-    Answer, Ask, AutoResolve, BudgetSpec, Command, Evidence, Expected, Heard, Kind, Mark, MeetEndUser,
-    OpenSession, Outcome, Overspent, Place, PutBudget, PutTemplate, Rejection, Reserve, Resolve, Spell,
-    SpendingReport, Sync, TellMarks, Urgency, View,
+    AutoResolve, BudgetSpec, Command, Evidence, Expected, GrantRequest, GrantResponse, Kind, OpenSession,
+    Outcome, Overspent, ProvisionEndUser, PutBudget, PutTemplate, QueueEntry, RecallAck, RecallView,
+    Rejection, Reserve, Resolve, SpendingReport, Sync, UploadWatermarks, Urgency, View, Watermark,
 };
 
 pub(super) fn commands() -> Vec<(&'static str, command::Command)> {
@@ -126,7 +126,7 @@ fn kinds() -> Vec<(&'static str, Kind)> {
 }
 
 fn openings() -> Vec<(&'static str, Command)> {
-    let mark = Mark {
+    let mark = Watermark {
         session: session(71),
         budget: budget(81),
         window: window(1_900_000_000_000),
@@ -143,7 +143,7 @@ fn openings() -> Vec<(&'static str, Command)> {
         ("ledger_open_session_old", open(Evidence::Old(vec![mark]))),
         (
             "ledger_tell_marks",
-            Command::TellMarks(TellMarks {
+            Command::TellMarks(UploadWatermarks {
                 node: NodeId::new(4),
                 boot: BootId::new(0xB007),
                 marks: vec![mark],
@@ -154,18 +154,18 @@ fn openings() -> Vec<(&'static str, Command)> {
 }
 
 fn syncs() -> Vec<(&'static str, Command)> {
-    let place = Place { id: PlaceId::new(11), need: amount(12), most: amount(13), is_last_call: true };
+    let place = QueueEntry { id: PlaceId::new(11), need: amount(12), most: amount(13), is_last_call: true };
     let report = SpendingReport {
         budget: budget(81),
         window: window(1_900_000_000_000),
         used: amount(21),
         returned: amount(22),
         overrun: amount(23),
-        heard: Some(Heard { round: Round::new(24), granted: amount(25) }),
+        heard: Some(RecallAck { round: Round::new(24), granted: amount(25) }),
     };
     let sync = |urgency| {
         let (budget, window, want) = (budget(82), Some(window(1_900_000_000_001)), amount(26));
-        let asks = vec![Ask { budget, window, places: vec![place], want, urgency }];
+        let asks = vec![GrantRequest { budget, window, places: vec![place], want, urgency }];
         Command::Sync(Sync {
             session: session(71),
             sequence: 72,
@@ -213,7 +213,7 @@ pub(super) fn default() -> PutBudget {
 
 pub(super) fn meet() -> Command {
     let (organisation, end_user) = ("acme".parse().unwrap(), EndUserId::parse("u-1").unwrap());
-    Command::MeetEndUser(MeetEndUser { organisation, end_user })
+    Command::MeetEndUser(ProvisionEndUser { organisation, end_user })
 }
 
 pub(super) fn berlin() -> TimeZone {
@@ -246,13 +246,13 @@ fn successes() -> Vec<Outcome> {
         version: 51,
         granted: amount(52),
         served: vec![(PlaceId::new(53), amount(54))],
-        central: Some(Spell { since: Round::new(55), round: Round::new(56), is_asked: true }),
+        central: Some(RecallView { since: Round::new(55), round: Round::new(56), is_asked: true }),
     };
     let (valid_for, proves_from) = (Span::from_millis(57), Round::new(58));
     let answers = vec![
-        Answer::Holds { budget: budget(81), view, valid_for, proves_from },
-        Answer::WindowOver { budget: budget(82), current: open },
-        Answer::UnknownBudget { budget: budget(83) },
+        GrantResponse::Holds { budget: budget(81), view, valid_for, proves_from },
+        GrantResponse::WindowOver { budget: budget(82), current: open },
+        GrantResponse::UnknownBudget { budget: budget(83) },
     ];
     vec![
         Outcome::Done,

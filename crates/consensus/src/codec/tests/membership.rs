@@ -3,9 +3,9 @@
 use crate::command::{Command as AnyCommand, Outcome as AnyOutcome};
 use quorate_domain::{BootId, ClusterId, LogTime, NodeId, Secret, Span};
 use quorate_membership::{
-    Admission, AutopilotSettings, By, Certificate, Change, Command, Founding, HandOver, Introduction, Levels,
-    MOVED, Membership, Mode, NewToken, Order, Outcome, PlanId, Profile, Progress, Recovery, Rejection,
-    Report, Root, RootId, StorageId, Successor, TokenId,
+    Admission, AutopilotSettings, Certificate, Change, Command, ConditionalChange, Founding, HandOver,
+    Levels, Membership, Mode, NewToken, NodeStarted, Outcome, PlanId, Profile, Progress, Recovery, Rejection,
+    Report, Requester, Root, RootId, STARTS_PER_MOVE, StorageId, Successor, TokenId,
 };
 use std::collections::BTreeSet;
 
@@ -89,8 +89,13 @@ pub(super) fn memberships() -> Vec<Membership> {
     }
     apply(&mut members, report(Report::Drained));
     let knows_more = Profile { levels: Levels { min: 1, max: 2 }, ..profile() };
-    let restart =
-        Introduction { node, storage: StorageId::new(0x5707), starts: 1 + MOVED, boot, profile: knows_more };
+    let restart = NodeStarted {
+        node,
+        storage: StorageId::new(0x5707),
+        starts: 1 + STARTS_PER_MOVE,
+        boot,
+        profile: knows_more,
+    };
     apply(&mut members, Command::Introduce(restart));
     change(&mut members, drain(), &mut apply);
     for made in [
@@ -114,7 +119,7 @@ pub(super) fn memberships() -> Vec<Membership> {
     let storage = StorageId::new(0x5708);
     apply(
         &mut members,
-        Command::Introduce(Introduction { node: other, storage, starts: 1, boot, profile: started }),
+        Command::Introduce(NodeStarted { node: other, storage, starts: 1, boot, profile: started }),
     );
     for node in [other, NodeId::new(3)] {
         change(&mut members, Change::Remove { node, voters: one.clone() }, &mut apply);
@@ -141,8 +146,8 @@ fn change(members: &mut Membership, change: Change, apply: &mut impl FnMut(&mut 
 }
 
 fn order(expected: u64, change: Change) -> Command {
-    let by = By { actor: "key 17".to_owned(), reason: Some("kernel patch".to_owned()) };
-    Command::Change(Order { expected, by, change })
+    let by = Requester { actor: "key 17".to_owned(), reason: Some("kernel patch".to_owned()) };
+    Command::Change(ConditionalChange { expected, by, change })
 }
 
 fn changes() -> [(&'static str, Command); 11] {
@@ -171,7 +176,7 @@ pub(super) fn commands() -> Vec<(&'static str, AnyCommand)> {
     let progress = Report::Progress(Progress::Finishing { requests: 4 });
     let progress = Command::Report { node, boot: BootId::new(0xB007), report: progress };
     let introduction =
-        Introduction { node, storage, starts: 3, boot: BootId::new(0xB007), profile: profile() };
+        NodeStarted { node, storage, starts: 3, boot: BootId::new(0xB007), profile: profile() };
     [
         ("node_found", founding()),
         ("node_admit", admission()),

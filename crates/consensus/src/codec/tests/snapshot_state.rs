@@ -12,10 +12,11 @@ use quorate_domain::{
     Amount, BootId, BudgetId, Calendar, ClusterId, KeyId, LogTime, NodeId, Period, PlaceId, Refill,
     SessionId, Subject, Unit, Weekday, WindowId,
 };
-use quorate_idempotency::Found;
+use quorate_idempotency::Lookup;
 use quorate_ledger::{
-    Ask, AutoResolve, Budget, BudgetSpec, Command as Ledger, Evidence, Expected, Kind as BudgetKind, Mark,
-    OpenSession, Overspent, Place, PutBudget, Reserve, Resolve, SessionState, SpendingReport, Sync, Urgency,
+    AutoResolve, Budget, BudgetSpec, Command as Ledger, Evidence, Expected, GrantRequest, Kind as BudgetKind,
+    OpenSession, Overspent, PutBudget, QueueEntry, Reserve, Resolve, SessionState, SpendingReport, Sync,
+    Urgency, Watermark,
 };
 use std::collections::BTreeMap;
 
@@ -55,8 +56,9 @@ pub(super) fn restored(index: u64, frozen: &SnapshotState) -> State {
 fn check_the_records(state: &State) {
     let records = state.idempotency.read();
     records.validate().unwrap();
-    let found = idempotency::names().map(|name| records.look(&name, &idempotency::fingerprint(), &|_| true));
-    let is_as_written = matches!(found, [Found::Kept(answer), Found::NotKept, Found::Unknown, Found::InFlight] if answer.status == 201);
+    let found =
+        idempotency::names().map(|name| records.lookup(&name, &idempotency::fingerprint(), &|_| true));
+    let is_as_written = matches!(found, [Lookup::Kept(answer), Lookup::NotKept, Lookup::Unknown, Lookup::InFlight] if answer.status == 201);
     assert!(is_as_written, "{found:?}");
 }
 
@@ -97,7 +99,7 @@ fn check_the_ledger(state: &State) {
     assert_eq!((ahead.window().id, ahead.outstanding().get()), (NEXT_MINUTE, 64));
     let (session, amount) = (SessionId::new(1), Amount::ZERO);
     let (budget, window) = (BY_THE_MINUTE, THIS_MINUTE);
-    let mark = Mark { session, budget, window, spent_bound: amount, settled: amount, overrun: amount };
+    let mark = Watermark { session, budget, window, spent_bound: amount, settled: amount, overrun: amount };
     assert!(ledger.may_learn_from(NodeId::new(1), &mark), "the journal has not been reported");
     assert_eq!(ledger.budgets().filter_map(|(_, budget)| budget.origin()).count(), 1);
     assert_eq!(ledger.time_zones().count(), 1);
@@ -177,7 +179,7 @@ fn spending() -> Vec<Ledger> {
         })
     };
     vec![
-        sync(1, 1, vec![], vec![ask(50), Ask { budget: BY_THE_MINUTE, ..ask(5) }]),
+        sync(1, 1, vec![], vec![ask(50), GrantRequest { budget: BY_THE_MINUTE, ..ask(5) }]),
         sync(1, 2, vec![spent(20, 3)], vec![]),
         Ledger::ExpireSession { session: SessionId::new(1) },
         Ledger::Resolve(Resolve {
@@ -199,14 +201,20 @@ fn overspent() -> Vec<Overspent> {
     vec![Overspent { budget: BUDGET, total: Amount::new(7) }]
 }
 
-fn ask(need: u64) -> Ask {
+fn ask(need: u64) -> GrantRequest {
     let need = Amount::new(need);
-    let place = Place { id: PlaceId::new(1), need, most: need, is_last_call: true };
-    Ask { budget: BUDGET, window: None, places: vec![place], want: Amount::ZERO, urgency: Urgency::Proof }
+    let place = QueueEntry { id: PlaceId::new(1), need, most: need, is_last_call: true };
+    GrantRequest {
+        budget: BUDGET,
+        window: None,
+        places: vec![place],
+        want: Amount::ZERO,
+        urgency: Urgency::Proof,
+    }
 }
 
-fn ahead(want: u64) -> Ask {
-    Ask {
+fn ahead(want: u64) -> GrantRequest {
+    GrantRequest {
         budget: BY_THE_MINUTE,
         window: Some(NEXT_MINUTE),
         places: vec![],

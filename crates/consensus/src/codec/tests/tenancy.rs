@@ -9,7 +9,7 @@ use crate::state_machine::{SnapshotState, State};
 use bytes::Bytes;
 use quorate_catalog::{AccessChange, Change, Creator, CreatorId, Expected, Link, NewKey, Person, Role};
 use quorate_domain::{EndUserId, KeyId, Subject};
-use quorate_ledger::{Command as Ledger, MeetEndUser};
+use quorate_ledger::{Command as Ledger, ProvisionEndUser};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ fn end_user() -> EndUserId {
 }
 
 pub(super) fn commands() -> Vec<(&'static str, Command)> {
-    let meet = MeetEndUser { organisation: name("acme"), end_user: end_user() };
+    let meet = ProvisionEndUser { organisation: name("acme"), end_user: end_user() };
     let mut put = ledger::default();
     put.spec.subject = Subject::EndUserModel(name("acme"), end_user(), name("chat"));
     let all = vec![

@@ -7,7 +7,7 @@ use crate::replica::local_node::LocalNode;
 use crate::replica::storage_handles::Storage;
 use crate::store::snapshot_fits;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use quorate_membership::{DiskUse, Fill};
+use quorate_membership::{DiskPressure, DiskUse};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(crate) async fn run(health: Arc<Health>, storage: Arc<Storage>) {
     loop {
         match measure(&health, &storage).await {
             Some((fill, left))
-                if fill >= Fill::Scarce
+                if fill >= DiskPressure::Scarce
                     && snapshot_fits(left, &health.local.metrics.snapshot)
                     && rounds_since_truncation >= TRUNCATE_EVERY_ROUNDS =>
             {
@@ -37,7 +37,7 @@ pub(crate) async fn run(health: Arc<Health>, storage: Arc<Storage>) {
 }
 
 /// Measures the disk, and returns its fill level and free bytes.
-async fn measure(health: &Health, storage: &Storage) -> Option<(Fill, u64)> {
+async fn measure(health: &Health, storage: &Storage) -> Option<(DiskPressure, u64)> {
     let (disk, dir) = (storage.disk.clone(), storage.dir.clone());
     let space = run_blocking(&*storage.disk, move || disk.room(&dir)).await.and_then(|space| space);
     let (used_permille, left) = match space {
@@ -49,7 +49,7 @@ async fn measure(health: &Health, storage: &Storage) -> Option<(Fill, u64)> {
     };
     health.local.metrics.machine.disk_used.set(f64::from(used_permille) / 1_000.0);
     let mut stats = health.stats.lock();
-    let before = stats.disk.map_or(Fill::Ample, |disk| disk.fill);
+    let before = stats.disk.map_or(DiskPressure::Ample, |disk| disk.fill);
     let fill = health.limits.fill(used_permille, left, before);
     stats.disk = Some(DiskUse { used_permille, fill });
     drop(stats);
@@ -59,14 +59,14 @@ async fn measure(health: &Health, storage: &Storage) -> Option<(Fill, u64)> {
     Some((fill, left))
 }
 
-fn log_level_change(fill: Fill, used_percent: u16) {
+fn log_level_change(fill: DiskPressure, used_percent: u16) {
     match fill {
-        Fill::Ample => tracing::info!(used_percent, "the disk has enough free space again"),
-        Fill::Filling => tracing::warn!(used_percent, "the disk is filling up; free some space"),
-        Fill::Scarce => {
+        DiskPressure::Ample => tracing::info!(used_percent, "the disk has enough free space again"),
+        DiskPressure::Filling => tracing::warn!(used_percent, "the disk is filling up; free some space"),
+        DiskPressure::Scarce => {
             tracing::error!(used_percent, "the disk is nearly full: truncating the log; free some space");
         }
-        Fill::ReadOnly => {
+        DiskPressure::ReadOnly => {
             tracing::error!(
                 used_percent,
                 "the disk is almost full: admin changes are rejected; free some space"

@@ -7,7 +7,7 @@ use crate::replica::settings::MachineLimits;
 use crate::transport::Pulse;
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, NodeId, Span};
-use quorate_membership::{DiskUse, Fill, SILENT, Unfit};
+use quorate_membership::{DiskPressure, DiskUse, UNREACHABLE_AFTER, Unfit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -95,7 +95,7 @@ impl HealthStats {
         let is_skewed = self.skew_ms.is_some_and(|ms| ms.unsigned_abs() > limits.clock_skew_max.millis());
         let cooled = |at: MonoTime| now >= at.plus(STALL_COOLDOWN);
         match self.disk {
-            Some(DiskUse { fill: Fill::ReadOnly, .. }) => Some(Unfit::Disk),
+            Some(DiskUse { fill: DiskPressure::ReadOnly, .. }) => Some(Unfit::Disk),
             Some(_) | None if self.stalled_at.is_some_and(|at| !cooled(at)) => Some(Unfit::Stall),
             Some(_) | None => is_skewed.then_some(Unfit::Clock),
         }
@@ -107,7 +107,7 @@ impl HealthStats {
     }
 
     fn recent(&self, now: MonoTime) -> impl Iterator<Item = (NodeId, &PeerSample)> {
-        let is_recent = move |sample: &PeerSample| now < sample.at.plus(SILENT);
+        let is_recent = move |sample: &PeerSample| now < sample.at.plus(UNREACHABLE_AFTER);
         self.peers.iter().filter(move |(_, sample)| is_recent(sample)).map(|(peer, sample)| (*peer, sample))
     }
 }
@@ -129,20 +129,20 @@ impl MachineLimits {
     ///
     /// A level ends only one percent below its threshold, to avoid flapping. No level applies while there is
     /// headroom, because a few percent of a large disk are more than a node needs.
-    pub(crate) fn fill(&self, used_permille: u16, left: u64, before: Fill) -> Fill {
+    pub(crate) fn fill(&self, used_permille: u16, left: u64, before: DiskPressure) -> DiskPressure {
         if left > self.headroom_bytes {
-            return Fill::Ample;
+            return DiskPressure::Ample;
         }
         let levels = [
-            (Fill::ReadOnly, self.read_only_percent),
-            (Fill::Scarce, self.scarce_percent),
-            (Fill::Filling, self.warn_percent),
+            (DiskPressure::ReadOnly, self.read_only_percent),
+            (DiskPressure::Scarce, self.scarce_percent),
+            (DiskPressure::Filling, self.warn_percent),
         ];
-        let is_reached = |(fill, percent): &(Fill, u8)| {
+        let is_reached = |(fill, percent): &(DiskPressure, u8)| {
             let slack = if *fill <= before { 10 } else { 0 };
             used_permille + slack >= u16::from(*percent) * 10
         };
-        levels.iter().find(|level| is_reached(level)).map_or(Fill::Ample, |(fill, _)| *fill)
+        levels.iter().find(|level| is_reached(level)).map_or(DiskPressure::Ample, |(fill, _)| *fill)
     }
 }
 
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn a_fill_level_ends_one_percent_below_its_threshold() {
-        use Fill::{Ample, Filling, ReadOnly, Scarce};
+        use DiskPressure::{Ample, Filling, ReadOnly, Scarce};
         let (mut fill, mut seen) = (Ample, Vec::new());
         for used in [849, 850, 845, 920, 970, 961, 959, 839] {
             fill = LIMITS.fill(used, 0, fill);
@@ -207,7 +207,7 @@ mod tests {
 
     #[test]
     fn a_disk_with_headroom_is_ample_at_any_percentage() {
-        assert_eq!(LIMITS.fill(990, LIMITS.headroom_bytes + 1, Fill::Ample), Fill::Ample);
-        assert_eq!(LIMITS.fill(990, LIMITS.headroom_bytes, Fill::Ample), Fill::ReadOnly);
+        assert_eq!(LIMITS.fill(990, LIMITS.headroom_bytes + 1, DiskPressure::Ample), DiskPressure::Ample);
+        assert_eq!(LIMITS.fill(990, LIMITS.headroom_bytes, DiskPressure::Ample), DiskPressure::ReadOnly);
     }
 }

@@ -102,7 +102,7 @@ impl PollState {
             let objection = membership::objection(&table, &view, local.id);
             // The reconciler handles a leader that is about to lose its vote.
             let reason = objection.filter(|objection| *objection < Objection::Unseated);
-            reason.filter(|reason| membership::heir(&table, &view, local.id, *reason).is_some())
+            reason.filter(|reason| membership::next_leader(&table, &view, local.id, *reason).is_some())
         };
         local.raft.runtime_config().elect(quarantine.takes_part() && (better.is_none() || is_stuck));
         if let Some(reason) = better

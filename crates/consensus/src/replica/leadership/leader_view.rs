@@ -11,7 +11,9 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{Instant as _, RaftMetrics};
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, NodeId, Span};
-use quorate_membership::{self as membership, CAUGHT_UP, Objection, SILENT, Seen, Sight, Unfit};
+use quorate_membership::{
+    self as membership, CAUGHT_UP_LAG, LeaderView, NodeView, Objection, UNREACHABLE_AFTER, Unfit,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -34,7 +36,8 @@ impl FollowerProgress {
         // A silent member hardly lags while the log is idle, so silence counts too. When it returns, its
         // caught-up time starts again.
         let is_caught_up = |id: &u64| {
-            lag(metrics, *id).is_some_and(|lag| lag < CAUGHT_UP) && self.silent(now, metrics, *id) < SILENT
+            lag(metrics, *id).is_some_and(|lag| lag < CAUGHT_UP_LAG)
+                && self.silent(now, metrics, *id) < UNREACHABLE_AFTER
         };
         let current: BTreeSet<u64> =
             metrics.membership_config.nodes().map(|(id, _)| *id).filter(is_caught_up).collect();
@@ -44,13 +47,13 @@ impl FollowerProgress {
         }
     }
 
-    fn node_view(&self, now: MonoTime, metrics: &RaftMetrics<Types>, id: u64) -> Seen {
+    fn node_view(&self, now: MonoTime, metrics: &RaftMetrics<Types>, id: u64) -> NodeView {
         if id == metrics.id {
             let tenure = Span::of(now.since(self.since));
-            return Seen { lag: Some(0), silent: Span::default(), caught_up: Some(tenure) };
+            return NodeView { lag: Some(0), silent: Span::default(), caught_up: Some(tenure) };
         }
         let caught_up = self.caught_up.get(&id).map(|since| Span::of(now.since(*since)));
-        Seen { lag: lag(metrics, id), silent: self.silent(now, metrics, id), caught_up }
+        NodeView { lag: lag(metrics, id), silent: self.silent(now, metrics, id), caught_up }
     }
 
     /// Returns how long a member has been silent, at most since this node became leader.
@@ -82,7 +85,7 @@ impl Leadership {
     }
 
     /// Returns the leader's view of the members, or `None` if this node is not the leader.
-    pub(crate) fn leader_view(&self) -> Option<Sight> {
+    pub(crate) fn leader_view(&self) -> Option<LeaderView> {
         if !self.local.is_leader() {
             return None;
         }
@@ -94,18 +97,18 @@ impl Leadership {
         let members = metrics.membership_config.nodes().map(|(id, _)| *id);
         let nodes = members.map(|id| (NodeId::new(id), progress.node_view(now, &metrics, id))).collect();
         let voters = metrics.membership_config.voter_ids().map(NodeId::new).collect();
-        Some(Sight { leader: self.local.id, voters, nodes, unfit: self.unfit() })
+        Some(LeaderView { leader: self.local.id, voters, nodes, unfit: self.unfit() })
     }
 
     /// Returns the node that should lead instead of this one, given the `reason` against this one.
     pub(crate) fn successor(&self, reason: Objection) -> Option<NodeId> {
         let view = self.view();
-        membership::heir(&self.local.state.membership.read(), &view, self.local.id, reason)
+        membership::next_leader(&self.local.state.membership.read(), &view, self.local.id, reason)
     }
 
     /// Returns the leader's view if this node leads, and otherwise a view built from the peers' polled
     /// status.
-    pub(crate) fn view(&self) -> Sight {
+    pub(crate) fn view(&self) -> LeaderView {
         self.leader_view().unwrap_or_else(|| {
             let metrics = self.local.raft.metrics();
             let metrics = metrics.borrow_watched();
@@ -115,8 +118,9 @@ impl Leadership {
                 None if peer.node == self.local.id => Span::default(),
                 None => Span::from_millis(u64::MAX),
             };
-            let node_view = |peer: &PeerStatus| Seen { lag: peer.lag, silent: silent(peer), caught_up: None };
-            Sight {
+            let node_view =
+                |peer: &PeerStatus| NodeView { lag: peer.lag, silent: silent(peer), caught_up: None };
+            LeaderView {
                 leader: metrics.current_leader.map_or(self.local.id, NodeId::new),
                 voters: peers.iter().filter(|peer| peer.votes).map(|peer| peer.node).collect(),
                 nodes: peers.iter().map(|peer| (peer.node, node_view(peer))).collect(),

@@ -77,11 +77,7 @@ impl LeaseState {
     /// that was paused while its machine was copied has not.
     pub(crate) fn superseded_may_hold_lease(&self, now: MonoTime) -> bool {
         let longest = self.longest();
-        self.starts
-            .lock()
-            .values()
-            .filter_map(|(_, since)| *since)
-            .any(|since| longest.waited_out(since) > now)
+        self.starts.lock().values().filter_map(|(_, since)| *since).any(|since| longest.wait_end(since) > now)
     }
 
     /// Returns an index that covers everything committed before this call. Returns `None` unless a majority

@@ -24,7 +24,7 @@ pub(crate) async fn run(
     bound: RevocationBound,
     mut queue: mpsc::Receiver<IndexReply>,
 ) {
-    let pace = Duration::from(bound.pace());
+    let pace = Duration::from(bound.round_interval());
     let mut started: Option<MonoTime> = None;
     while let Some(first) = queue.recv().await {
         if let Some(started) = started {

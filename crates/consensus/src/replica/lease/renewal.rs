@@ -5,7 +5,7 @@ use super::revocation_barrier;
 use crate::replica::local_node::LocalNode;
 use crate::transport::{Lane, Request, Response};
 use quorate_domain::NodeId;
-use quorate_lease::{Confirmed, Renewals};
+use quorate_lease::{RenewalResponse, Renewals};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -15,14 +15,14 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Runs until the replica stops.
 pub(crate) async fn run(local: Arc<LocalNode>, leases: Arc<LeaseState>) {
-    let beat = Duration::from(leases.bound.beat());
+    let beat = Duration::from(leases.bound.renewal_interval());
     let mut renewals = Renewals::new(leases.bound, Arc::clone(&leases.lease));
     let mut leader = local.leader.subscribe();
     loop {
         revocation_barrier::record_departures(&local, &leases);
         leader.mark_unchanged();
         let started = local.clock.mono();
-        let renewal = renewals.ask(started);
+        let renewal = renewals.begin(started);
         let confirmed = tokio::select! {
             confirmed = request_renewal(&local, &leases) => confirmed,
             () = tokio::time::sleep(beat) => None,
@@ -32,7 +32,7 @@ pub(crate) async fn run(local: Arc<LocalNode>, leases: Arc<LeaseState>) {
         let pause = match confirmed {
             Some(confirmed) => {
                 local.metrics.lease.renewed.inc();
-                renewals.answered(renewal, confirmed);
+                renewals.on_response(renewal, confirmed);
                 record_log_time(&local, &leases);
                 beat.saturating_sub(local.clock.mono().since(started))
             }
@@ -46,17 +46,17 @@ pub(crate) async fn run(local: Arc<LocalNode>, leases: Arc<LeaseState>) {
 }
 
 /// Requests a confirmed index from the leader, which may be this node.
-async fn request_renewal(local: &LocalNode, leases: &LeaseState) -> Option<Confirmed> {
+async fn request_renewal(local: &LocalNode, leases: &LeaseState) -> Option<RenewalResponse> {
     let (leader, bound) = (local.leader()?, leases.bound.span());
     if leader == local.id {
-        return Some(Confirmed { index: leases.confirmed_index().await?, bound });
+        return Some(RenewalResponse { index: leases.confirmed_index().await?, bound });
     }
     let request = Request::Renew { node: local.id, bound };
-    let within = Duration::from(leases.bound.beat());
+    let within = Duration::from(leases.bound.renewal_interval());
     let response = local.link(leader)?.request(Lane::Control, &request, within).await.ok()?;
     let Response::Renewed { index, bound } = response else { return None };
     leases.record_bound(leader, bound);
-    Some(Confirmed { index, bound })
+    Some(RenewalResponse { index, bound })
 }
 
 /// Reports applied entries to `renewals` until the next renewal is due or the leader changes.
@@ -86,5 +86,5 @@ async fn track_applied(
 /// with its own clock.
 fn record_log_time(local: &LocalNode, leases: &LeaseState) {
     let log = local.state.time();
-    leases.lease.saw(log, local.clock.mono());
+    leases.lease.record_log_time(log, local.clock.mono());
 }

@@ -6,7 +6,7 @@ use crate::transport::{Lane, Request, Response};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_domain::{MonoTime, NodeId};
-use quorate_lease::{Standing, Withdrawal};
+use quorate_lease::{RevocationStatus, RevocationWait};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -20,15 +20,15 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// it (G3). This includes processes that a later start of the same node has superseded.
 ///
 /// The revocation must have been committed at or before `since`, and this node must have applied it.
-pub(crate) async fn wait(local: &LocalNode, leases: &LeaseState, since: MonoTime) -> Standing {
+pub(crate) async fn wait(local: &LocalNode, leases: &LeaseState, since: MonoTime) -> RevocationStatus {
     let index = *local.applied.borrow();
     let others = possible_lease_holders(local, leases);
     let mut acknowledgements: FuturesUnordered<_> =
         others.iter().map(|node| applied_by(local, *node, index)).collect();
-    let mut withdrawal = Withdrawal::new(others.clone(), leases.longest(), since);
+    let mut withdrawal = RevocationWait::new(others.clone(), leases.longest(), since);
     loop {
         let now = local.clock.mono();
-        let Standing::Open(due) = withdrawal.standing(now) else { break };
+        let RevocationStatus::Open(due) = withdrawal.status(now) else { break };
         tokio::select! {
             Some(node) = acknowledgements.next() => withdrawal.acknowledged(node),
             () = tokio::time::sleep(due.since(now)) => {}
@@ -38,10 +38,10 @@ pub(crate) async fn wait(local: &LocalNode, leases: &LeaseState, since: MonoTime
     if leases.superseded_may_hold_lease(local.clock.mono()) {
         // A superseded process cannot be asked, so its lease is waited out. Any later renewal covers the
         // revocation.
-        let due = leases.longest().waited_out(since);
+        let due = leases.longest().wait_end(since);
         tokio::time::sleep(due.since(local.clock.mono())).await;
     }
-    withdrawal.standing(local.clock.mono())
+    withdrawal.status(local.clock.mono())
 }
 
 /// Returns the other nodes that may hold a lease: all that ever had an id, except those known to have left at

@@ -11,7 +11,9 @@ use crate::replica::local_node::LocalNode;
 use crate::replica::propose::proposer::Proposer;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{ChangeMembers, RaftMetrics, ReadPolicy};
-use quorate_membership::{self as membership, By, Objection, Order, Sight, Wish};
+use quorate_membership::{
+    self as membership, AutopilotAction, ConditionalChange, LeaderView, Objection, Requester,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,12 +65,13 @@ impl Reconciler {
         }
         let proposed = {
             let table = self.local.state.membership.read();
-            membership::wish(&table, &view, self.local.state.time()).map(|action| (action, table.revision()))
+            membership::autopilot_action(&table, &view, self.local.state.time())
+                .map(|action| (action, table.revision()))
         };
-        let Some((Wish { change, why }, expected)) = proposed else { return Ok(()) };
-        let by = By { actor: AUTOPILOT.to_owned(), reason: Some(why) };
+        let Some((AutopilotAction { change, why }, expected)) = proposed else { return Ok(()) };
+        let by = Requester { actor: AUTOPILOT.to_owned(), reason: Some(why) };
         tracing::info!(?change, %by, "the autopilot is changing the membership");
-        let order = membership::Command::Change(Order { expected, by, change });
+        let order = membership::Command::Change(ConditionalChange { expected, by, change });
         // The change is rejected if the table's revision has moved (M4). The next round then decides again.
         self.proposer
             .propose(Command::Membership(order), TIMEOUT)
@@ -78,7 +81,7 @@ impl Reconciler {
     }
 
     /// Makes the first correction that is needed.
-    async fn align_raft(&self, view: &Sight) -> Result<(), String> {
+    async fn align_raft(&self, view: &LeaderView) -> Result<(), String> {
         // Raft's membership takes effect when it is written, but the table only when it is applied. Without
         // this barrier, a new leader could remove nodes whose admission it has not applied yet.
         self.local
@@ -91,7 +94,7 @@ impl Reconciler {
         self.apply_step(step).await
     }
 
-    fn plan(&self, view: &Sight) -> Option<Step> {
+    fn plan(&self, view: &LeaderView) -> Option<Step> {
         let members = self.local.state.membership.read();
         members.cluster()?;
         let table: BTreeMap<u64, Peer> = members
@@ -105,7 +108,7 @@ impl Reconciler {
             // If no remaining voter can take over, this node makes the change itself and then steps down.
             Some(Step::Seat(_))
                 if !voters.contains(&self.local.id.get())
-                    && membership::heir(
+                    && membership::next_leader(
                         &self.local.state.membership.read(),
                         view,
                         self.local.id,

@@ -6,7 +6,7 @@
 use crate::replica::copy_quarantine::Quarantine;
 use crate::replica::health::node_health::Health;
 use futures_util::future::join_all;
-use quorate_membership::SILENT;
+use quorate_membership::UNREACHABLE_AFTER;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +42,7 @@ pub(crate) async fn run(health: Arc<Health>, quarantine: Arc<Quarantine>, seeds:
 /// after a restart, the log still names the previous one.
 fn majority_is_reachable(health: &Health) -> bool {
     let voters: Vec<_> = health.peers().into_iter().filter(|peer| peer.votes).collect();
-    let is_recent = |silent| silent < SILENT;
+    let is_recent = |silent| silent < UNREACHABLE_AFTER;
     let reachable =
         voters.iter().filter(|voter| voter.node == health.local.id || voter.silent.is_some_and(is_recent));
     2 * reachable.count() > voters.len()

@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use quorate_domain::{Name, NodeId};
 use quorate_membership::{
-    self as membership, Founding, Introduction, Membership, Mismatch, Profile, Rejection,
+    self as membership, Founding, IdentityMismatch, Membership, NodeStarted, Profile, Rejection,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -117,7 +117,7 @@ impl Registration {
             self.local.registry.identity;
         let profile = self.profile.clone();
         let introduce = |profile| {
-            Some(membership::Command::Introduce(Introduction { node, storage, starts, boot, profile }))
+            Some(membership::Command::Introduce(NodeStarted { node, storage, starts, boot, profile }))
         };
         match (members.cluster(), members.get(node)) {
             // A quarantined node's own table is outdated.
@@ -141,7 +141,7 @@ impl Registration {
         let known = self.local.state.membership.read().get(self.local.id).map(|own| own.address().to_owned());
         let Some(before) = known else { return false };
         let probed = self.local.links.probe(&before, Some(self.local.id)).await;
-        matches!(probed, Err(HandshakeError::Refused(Refusal::Card(Mismatch::Cloned(_)))))
+        matches!(probed, Err(HandshakeError::Refused(Refusal::Card(IdentityMismatch::Cloned(_)))))
     }
 
     /// Returns the other member that responds at this node's new address. Peers would fail to reach this node
@@ -219,9 +219,9 @@ fn members_at(members: &Membership, own: NodeId, address: &str) -> Vec<NodeId> {
 /// Returns the error that stops the node, if the rejection is fatal.
 fn fatal_error(node: NodeId, rejection: Rejection) -> Option<RunError> {
     let mismatch = match rejection {
-        Rejection::Cloned => Mismatch::Cloned(node),
-        Rejection::RolledBack { .. } => Mismatch::RolledBack(node),
-        Rejection::OtherStorage { node, storage } => Mismatch::OtherStorage { node, storage },
+        Rejection::Cloned => IdentityMismatch::Cloned(node),
+        Rejection::RolledBack { .. } => IdentityMismatch::RolledBack(node),
+        Rejection::OtherStorage { node, storage } => IdentityMismatch::OtherStorage { node, storage },
         Rejection::AddressTaken(_) => return Some(RunError::Misnamed(rejection)),
         // A removed node is still needed for the change of voters that excludes it. Its peers reject it at
         // the first handshake after that.

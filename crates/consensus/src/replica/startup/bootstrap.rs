@@ -9,7 +9,7 @@ use crate::store_error::StoreError;
 use crate::transport::{Certified, Joined};
 use crate::trust::{self, KeyMaterial, Keyring, Lifetime};
 use quorate_domain::{Clock, ClusterId, NodeId};
-use quorate_membership::{FIRST_LINEAGE, JoinToken, MOVED, Profile, StorageId};
+use quorate_membership::{FIRST_LINEAGE, JoinToken, Profile, STARTS_PER_MOVE, StorageId};
 use std::sync::Arc;
 
 /// The id of a cluster's first node.
@@ -66,7 +66,7 @@ impl Bootstrap<'_> {
                 Identity { storage: StorageId::new(random()?), place: None, starts: 0 }
             }
         };
-        identity.starts += if self.settings.from_elsewhere { MOVED } else { 1 };
+        identity.starts += if self.settings.from_elsewhere { STARTS_PER_MOVE } else { 1 };
         self.store_identity(&identity)?;
         Ok(identity)
     }

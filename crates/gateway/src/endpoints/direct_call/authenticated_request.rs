@@ -8,7 +8,7 @@ use crate::request::stored_id_mapping::OwnerIdSealer;
 use bytes::Bytes;
 use http::{HeaderMap, Uri};
 use parking_lot::Mutex;
-use quorate_catalog::{ApiKey, Deposit, DepositKind, RouteSpec};
+use quorate_catalog::{ApiKey, RouteSpec, StoredObjectKind, StoredObjectRef};
 use quorate_domain::{Name, Secret};
 use std::sync::Arc;
 
@@ -32,8 +32,12 @@ impl DirectRequest {
     }
 
     /// Unseals the id of a stored object, which must belong to this key's owner and be of one of these kinds.
-    pub(crate) fn unseal(&self, id: &str, kinds: &[DepositKind]) -> Result<Deposit, RequestError> {
-        let found = self.services.node.catalog().open(id, &self.key);
+    pub(crate) fn unseal(
+        &self,
+        id: &str,
+        kinds: &[StoredObjectKind],
+    ) -> Result<StoredObjectRef, RequestError> {
+        let found = self.services.node.catalog().unseal(id, &self.key);
         let found = found.filter(|object| kinds.contains(&object.kind));
         found.ok_or_else(|| RequestError::UnknownId(excerpt(id)))
     }

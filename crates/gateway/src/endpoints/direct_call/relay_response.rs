@@ -11,7 +11,7 @@ use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 use quorate_dialect::ClientApi;
 use quorate_domain::Name;
-use quorate_upstream::{Refusal, Reply, UpstreamResponse};
+use quorate_upstream::{ErrorResponse, ResponseKind, UpstreamResponse};
 
 /// The largest response that is buffered. A list of thousands of files fits.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
@@ -26,14 +26,14 @@ pub(crate) enum DirectResponse {
 
 impl DirectResponse {
     pub(super) async fn classify(response: UpstreamResponse, provider: &Name) -> Result<Self, RequestError> {
-        match response.reply() {
-            Reply::Answer => return Ok(Self::Success(Box::new(response))),
-            Reply::Unexpected => return Err(RequestError::ProviderBadAnswer(provider.to_string())),
-            Reply::CredentialsRefused | Reply::Refused => {}
+        match response.kind() {
+            ResponseKind::Answer => return Ok(Self::Success(Box::new(response))),
+            ResponseKind::Unexpected => return Err(RequestError::ProviderBadAnswer(provider.to_string())),
+            ResponseKind::CredentialsRefused | ResponseKind::Refused => {}
         }
-        let Refusal { reply, status, mut headers, retry_after, body } =
-            response.refusal(ERROR_BYTES_MAX).await;
-        if reply == Reply::CredentialsRefused {
+        let ErrorResponse { reply, status, mut headers, retry_after, body } =
+            response.read_error(ERROR_BYTES_MAX).await;
+        if reply == ResponseKind::CredentialsRefused {
             tracing::error!(%provider, status = status.as_u16(), "the provider refuses our credentials");
             return Err(RequestError::CredentialsExhausted);
         }
@@ -58,11 +58,11 @@ impl DirectResponse {
             .is_some_and(|kind| kind.as_bytes().to_ascii_lowercase().starts_with(b"application/json"));
         let UpstreamResponse { status, headers, body, .. } = *response;
         if is_json {
-            let body = body.whole(RESPONSE_BYTES_MAX).await.map_err(|error| attempt_error(&error))?;
+            let body = body.read_to_end(RESPONSE_BYTES_MAX).await.map_err(|error| attempt_error(&error))?;
             return Ok(response_from(status, headers, body.into()));
         }
         let chunks = try_unfold(body, async |mut body| {
-            Ok::<_, quorate_upstream::AttemptError>(body.piece().await?.map(|chunk| (chunk, body)))
+            Ok::<_, quorate_upstream::AttemptError>(body.next_chunk().await?.map(|chunk| (chunk, body)))
         });
         Ok(response_from(status, headers, streamed_body(chunks)))
     }
@@ -74,7 +74,7 @@ impl DirectResponse {
             Self::Success(response) => {
                 let UpstreamResponse { status, headers, body, .. } = *response;
                 let body = body
-                    .whole(RESPONSE_BYTES_MAX)
+                    .read_to_end(RESPONSE_BYTES_MAX)
                     .await
                     .map_err(|error| BufferError::Failed(attempt_error(&error)))?;
                 Ok((body, status, headers))

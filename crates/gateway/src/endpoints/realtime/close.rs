@@ -11,7 +11,7 @@ use futures_util::{SinkExt, StreamExt};
 use quorate_dialect::chat::ReportedUsage;
 use quorate_dialect::operations::realtime::{TurnEvent, cancel_event, error_event};
 use quorate_dialect::wire::{ErrorBody, ErrorKind};
-use quorate_upstream::{Hearing, Saying};
+use quorate_upstream::{SocketReader, SocketWriter};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -124,8 +124,8 @@ pub(super) async fn close(
     session: &Session,
     reason: CloseReason,
     mut client: SplitStream<WebSocket>,
-    mut sender: Saying,
-    mut receiver: Hearing,
+    mut sender: SocketWriter,
+    mut receiver: SocketReader,
 ) {
     let error_and_code = reason.error_and_code();
     if let Some((error, _)) = &error_and_code {
@@ -165,10 +165,10 @@ pub(super) async fn close(
 
 /// Cancels the response in progress and settles the usage that the provider reports. Otherwise closes the
 /// socket.
-async fn close_provider(session: &Session, sender: &mut Saying, receiver: &mut Hearing) {
+async fn close_provider(session: &Session, sender: &mut SocketWriter, receiver: &mut SocketReader) {
     let is_responding = session.active_response.lock().is_some();
-    if is_responding && sender.say(cancel_event()).await.is_ok() {
-        while let Ok(Some(event)) = receiver.hear().await {
+    if is_responding && sender.send(cancel_event()).await.is_ok() {
+        while let Ok(Some(event)) = receiver.receive().await {
             let news = session.conversation.lock().on_provider_event(&event).news;
             match news {
                 TurnEvent::Ended(usage) => return session.settle(usage, WithoutUsage::BOUND).await,

@@ -18,7 +18,7 @@ use quorate_dialect::chat::{ProviderError, read_response};
 use quorate_dialect::operations::realtime;
 use quorate_dialect::operations::realtime::{Conversation, UnboundedPolicy};
 use quorate_routing::{Cause, Step};
-use quorate_upstream::{AttemptError, Connected, Hearing, Reply, Saying};
+use quorate_upstream::{AttemptError, Connected, ResponseKind, SocketReader, SocketWriter};
 use quorate_wallet::Cost;
 use std::time::Duration;
 
@@ -28,8 +28,8 @@ pub(super) struct ProviderSession {
     pub(super) conversation: Conversation,
     /// The provider's first event, which is forwarded to the client.
     pub(super) created: String,
-    pub(super) sender: Saying,
-    pub(super) receiver: Hearing,
+    pub(super) sender: SocketWriter,
+    pub(super) receiver: SocketReader,
 }
 
 /// Tries the route's targets until one starts a session.
@@ -39,11 +39,11 @@ pub(super) async fn connect(state: &mut DispatchState<'_>) -> Result<ProviderSes
     while !state.client.is_gone() {
         let started = services.node.now();
         match plan.next_step(&services.targets.retry_budget) {
-            Step::Send(index) => match attempt(state, index, plan.leisure()).await {
+            Step::Send(index) => match attempt(state, index, plan.queue_timeout()).await {
                 Ok(provider) => return Ok(provider),
                 Err(FailedAttempt::Target { failure, response, .. }) => {
                     record_failure(state, &mut plan, failure);
-                    if !failure.cause.refuses_us() {
+                    if !failure.cause.is_auth_rejection() {
                         last_error = Some(response);
                     }
                 }
@@ -52,7 +52,7 @@ pub(super) async fn connect(state: &mut DispatchState<'_>) -> Result<ProviderSes
                     plan.waited(services.node.now().since(started));
                     plan.held_back(cooldown);
                 }
-                Err(FailedAttempt::TakenByOtherLeg) => plan.put_off(),
+                Err(FailedAttempt::TakenByOtherLeg) => plan.defer(),
                 Err(FailedAttempt::Rejected(error)) => return Err(error.into()),
                 Err(FailedAttempt::Abandoned { .. }) => break,
             },
@@ -128,7 +128,7 @@ async fn open_session(
         Ok(Connected::Socket(socket)) => socket,
         Ok(Connected::Refused(response)) => {
             let is_unsupported = matches!(response.status.as_u16(), 404 | 405 | 426 | 501);
-            if is_unsupported || matches!(response.reply(), Reply::Answer | Reply::Unexpected) {
+            if is_unsupported || matches!(response.kind(), ResponseKind::Answer | ResponseKind::Unexpected) {
                 services.node.funds.cancel(reserved.reservation);
                 return Err(unsupported(&target));
             }
@@ -177,12 +177,12 @@ enum Negotiation {
 
 /// Reads the provider's first event, and turns off its automatic responses.
 async fn negotiate(
-    sender: &mut Saying,
-    receiver: &mut Hearing,
+    sender: &mut SocketWriter,
+    receiver: &mut SocketReader,
     model: &str,
     extras: UnboundedPolicy,
 ) -> Result<Negotiation, AttemptError> {
-    let Some(created) = receiver.hear().await? else { return Ok(Negotiation::Disconnected) };
+    let Some(created) = receiver.receive().await? else { return Ok(Negotiation::Disconnected) };
     let Some(conversation) = Conversation::open(&created, model, extras) else {
         let event = Bytes::copy_from_slice(created.as_bytes());
         // The client has sent nothing yet, so the next target may accept what this one finds invalid.
@@ -192,8 +192,8 @@ async fn negotiate(
         return Ok(error.map_or(Negotiation::Unsupported, |error| Negotiation::Rejected(error, event)));
     };
     if let Some(opening) = conversation.initial_update(&created) {
-        sender.say(opening).await?;
-        let Some(updated) = receiver.hear().await? else { return Ok(Negotiation::Disconnected) };
+        sender.send(opening).await?;
+        let Some(updated) = receiver.receive().await? else { return Ok(Negotiation::Disconnected) };
         if !conversation.confirms_update(&updated) {
             return Ok(Negotiation::Unsupported);
         }

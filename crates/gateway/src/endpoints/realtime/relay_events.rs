@@ -19,14 +19,14 @@ use quorate_dialect::operations::realtime::{
     ClientEvent, ClientEventError, ResponseRequest, TurnEvent, UnboundedPolicy, error_event, event_id,
 };
 use quorate_dialect::wire::{ErrorBody, ErrorKind, InvalidRequest};
-use quorate_upstream::{Hearing, Saying};
+use quorate_upstream::{SocketReader, SocketWriter};
 use quorate_wallet::Receipt;
 use std::sync::Arc;
 use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};
 
 /// The state that only the client-to-provider direction uses.
 struct ClientToProvider {
-    sender: Saying,
+    sender: SocketWriter,
     /// `None` while the task that reserves for a response owns it.
     request: Option<Admitted>,
 }
@@ -110,7 +110,7 @@ async fn handle_message(
     match decoded {
         Ok(ClientEvent::Answer(create)) => return Ok(Some(create)),
         Ok(ClientEvent::Plain(event)) => {
-            let sent = outbound.sender.say(event.into_owned()).await;
+            let sent = outbound.sender.send(event.into_owned()).await;
             sent.map_err(|_| provider_disconnected(session))?;
         }
         Err(rejection) => {
@@ -152,7 +152,7 @@ async fn create_response(
             };
             *session.active_response.lock() = Some(reserved);
             session.changed.notify_waiters();
-            outbound.sender.say(event).await.map_err(|_| provider_disconnected(session))
+            outbound.sender.send(event).await.map_err(|_| provider_disconnected(session))
         }
         Err(error) => {
             send_error(session, &error, create.event_id()).await;
@@ -192,13 +192,13 @@ async fn reserve_detached(
     reserved
 }
 
-async fn relay_provider(session: &Session, created: &str, receiver: &mut Hearing) -> CloseReason {
+async fn relay_provider(session: &Session, created: &str, receiver: &mut SocketReader) -> CloseReason {
     if let Err(reason) = forward_event(session, created).await {
         return reason;
     }
     loop {
         let event = tokio::select! {
-            event = receiver.hear() => event,
+            event = receiver.receive() => event,
             () = close::stalled(session) => {
                 let provider = session.target.provider.name().to_string();
                 return CloseReason::Failed(RequestError::ProviderTimeout { provider, may_have_been_charged: true });

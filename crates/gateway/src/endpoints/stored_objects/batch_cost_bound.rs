@@ -8,7 +8,7 @@ use crate::pipeline::Services;
 use crate::request::{Inference, add_costs, attribution, max_costs};
 use bytes::Bytes;
 use http::HeaderMap;
-use quorate_catalog::{ApiKey, Claim, Model, UnknownFields};
+use quorate_catalog::{ApiKey, Attribution, Model, UnknownFields};
 use quorate_dialect::chat::BoundOptions;
 use quorate_dialect::operations::Batch;
 use quorate_dialect::wire::InvalidRequest;
@@ -155,7 +155,7 @@ impl BatchBound {
     }
 
     /// Returns the request's tags, and its end user if all lines have the same.
-    pub(super) fn attribution(&self, request: &DirectRequest) -> Option<Claim> {
+    pub(super) fn attribution(&self, request: &DirectRequest) -> Option<Attribution> {
         let first = self.groups.keys().next()?;
         let is_shared = |_: &&str| self.groups.keys().all(|group| group.end_user == first.end_user);
         let end_user = first.end_user.as_deref().filter(is_shared);

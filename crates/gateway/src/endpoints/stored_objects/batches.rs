@@ -12,7 +12,7 @@ use crate::request::stored_id_mapping;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::Method;
-use quorate_catalog::DepositKind;
+use quorate_catalog::StoredObjectKind;
 use quorate_dialect::ClientApi;
 use quorate_dialect::operations::{Batch, add_batch_metadata, unseal_ids};
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub(super) async fn create(State(services): State<Arc<Services>>, request: Reque
 
 pub(super) async fn list(State(services): State<Arc<Services>>, request: Request) -> Response {
     direct_call::serve(services, request, async |request| {
-        list_own(request, "batches", &[DepositKind::Batch]).await
+        list_own(request, "batches", &[StoredObjectKind::Batch]).await
     })
     .await
 }
@@ -64,7 +64,7 @@ async fn forward(
     id: &str,
     suffix: &str,
 ) -> Result<Response, RequestError> {
-    let batch = request.unseal(id, &[DepositKind::Batch])?;
+    let batch = request.unseal(id, &[StoredObjectKind::Batch])?;
     let path = format!("batches/{}{suffix}", encode_id(&batch.id));
     ProviderCall::new(method, path).send_and_seal(request, &batch.provider).await
 }
@@ -74,7 +74,7 @@ async fn create_batch(request: &DirectRequest) -> Result<Response, RequestError>
     request.refuse_if_guarded([], "a batch")?;
     let batch = Batch::parse(&request.body)?;
     // Only files uploaded for a batch had the stored-object ids in their lines checked and unsealed.
-    let file = request.unseal(&batch.file, &[DepositKind::Requests])?;
+    let file = request.unseal(&batch.file, &[StoredObjectKind::Requests])?;
     let open = |id: &str| (id == batch.file).then(|| file.id.clone());
     let body = unseal_ids(ClientApi::OpenAi, &request.body, open).map_err(stored_id_mapping::open_error)?;
     let body = vec![add_batch_metadata(&body, OWNER_FIELD, &owner_tag(request)?)];

@@ -3,7 +3,7 @@
 use crate::endpoints::direct_call::DirectRequest;
 use crate::error::RequestError;
 use http::HeaderName;
-use quorate_catalog::{Catalog, Dialect, Model, Needs, RouteSpec};
+use quorate_catalog::{Catalog, Dialect, Model, ModelRequirements, RouteSpec};
 use quorate_domain::Name;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub(super) fn usable_models(
     route: &RouteSpec,
     catalog: &Catalog,
 ) -> Vec<Arc<Model>> {
-    let (attributes, needs) = (request.attributes(), Needs::of_key(&request.key.spec));
+    let (attributes, needs) = (request.attributes(), ModelRequirements::of_key(&request.key.spec));
     let targets = route.targets.iter().filter(|target| target.is_for(&attributes));
     let models = targets.filter_map(|target| catalog.model(target.model.as_str()));
     models.filter(|model| needs.are_met_by(&model.spec)).collect()

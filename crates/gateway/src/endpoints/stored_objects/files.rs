@@ -14,14 +14,14 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::Method;
 use http::header::CONTENT_TYPE;
-use quorate_catalog::DepositKind;
+use quorate_catalog::StoredObjectKind;
 use quorate_dialect::operations::{BatchLineError, rewrite_batch_file};
 use quorate_dialect::wire::{Form, InvalidRequest, replace_ranges};
 use quorate_domain::Name;
 use std::sync::Arc;
 
 /// The kinds of stored object that are files.
-const FILE_KINDS: [DepositKind; 2] = [DepositKind::File, DepositKind::Requests];
+const FILE_KINDS: [StoredObjectKind; 2] = [StoredObjectKind::File, StoredObjectKind::Requests];
 
 pub(super) async fn upload(State(services): State<Arc<Services>>, request: Request) -> Response {
     direct_call::serve(services, request, upload_file).await
@@ -132,6 +132,6 @@ fn upstream_model(request: &DirectRequest, provider: &Name, model: &str) -> Resu
         .into_iter()
         .find(|model| model.spec.provider == *provider);
     let found = found.ok_or_else(|| RequestError::ModelNotFound(excerpt(model)))?;
-    let named = route.spec.rest_of(model).and_then(|rest| found.spec.named(rest));
+    let named = route.spec.without_prefix(model).and_then(|rest| found.spec.named(rest));
     Ok(named.as_ref().unwrap_or(&found.spec).upstream_model.as_str().to_owned())
 }

@@ -8,7 +8,7 @@ use crate::error::RequestError;
 use crate::request::response_from;
 use axum::response::Response;
 use bytes::Bytes;
-use quorate_catalog::DepositKind;
+use quorate_catalog::StoredObjectKind;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -39,7 +39,7 @@ struct ClientPage<'a> {
 pub(super) async fn list_own(
     request: &DirectRequest,
     path: &str,
-    kinds: &[DepositKind],
+    kinds: &[StoredObjectKind],
 ) -> Result<Response, RequestError> {
     let (provider, tags) = (storage_provider(request)?, owner_tags(request));
     let (mut after, query) = split_query(request, kinds)?;
@@ -75,7 +75,7 @@ pub(super) async fn list_own(
 /// Returns the unsealed `after` cursor, and the rest of the query.
 fn split_query(
     request: &DirectRequest,
-    kinds: &[DepositKind],
+    kinds: &[StoredObjectKind],
 ) -> Result<(Option<String>, String), RequestError> {
     let query = request.uri.query().unwrap_or_default();
     let (cursors, rest): (Vec<_>, Vec<_>) = query.split('&').partition(|part| part.starts_with("after="));

@@ -3,7 +3,7 @@
 use crate::endpoints::direct_call::DirectRequest;
 use crate::error::RequestError;
 use bytes::Bytes;
-use quorate_catalog::DepositKind;
+use quorate_catalog::StoredObjectKind;
 use quorate_dialect::operations::seal_ids;
 use quorate_domain::Name;
 use serde::Deserialize;
@@ -18,12 +18,12 @@ pub(super) struct StoredObject {
 
 /// Returns the tag that identifies the client's objects in a provider account that all clients share.
 pub(super) fn owner_tag(request: &DirectRequest) -> Result<String, RequestError> {
-    request.services.node.catalog().mark_of(&request.key).ok_or(RequestError::NotReady)
+    request.services.node.catalog().owner_tag(&request.key).ok_or(RequestError::NotReady)
 }
 
 /// Returns the same, and the tags that the client's owner had before it joined its team or organisation.
 pub(super) fn owner_tags(request: &DirectRequest) -> Vec<String> {
-    request.services.node.catalog().marks_of(&request.key).collect()
+    request.services.node.catalog().owner_tags(&request.key).collect()
 }
 
 /// Converts a stored object for the client: removes the owner tag from its name, and seals its ids.
@@ -36,7 +36,7 @@ pub(super) fn client_view(
     let purpose = serde_json::from_slice::<StoredObject>(object).ok().and_then(|object| object.purpose);
     let mut seal = request.sealer(provider);
     if purpose.as_deref() == Some("batch") {
-        seal.file_kind = DepositKind::Requests;
+        seal.file_kind = StoredObjectKind::Requests;
     }
     let text = String::from_utf8_lossy(object).into_owned();
     let text = tags.iter().fold(text, |text, tag| text.replace(&format!("{tag}-"), ""));

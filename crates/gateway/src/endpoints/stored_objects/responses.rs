@@ -6,7 +6,7 @@ use crate::pipeline::Services;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::Method;
-use quorate_catalog::DepositKind;
+use quorate_catalog::StoredObjectKind;
 use std::sync::Arc;
 
 pub(super) async fn show(
@@ -55,7 +55,7 @@ async fn forward(
     id: &str,
     suffix: &str,
 ) -> Result<Response, RequestError> {
-    let response = request.unseal(id, &[DepositKind::Response])?;
+    let response = request.unseal(id, &[StoredObjectKind::Response])?;
     if method != Method::DELETE {
         request.refuse_if_guarded_at(&response.provider, "a stored response")?;
     }

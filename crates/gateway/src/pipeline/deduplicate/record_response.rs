@@ -8,7 +8,7 @@ use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt;
-use quorate_idempotency::{Answer, Command, End, Ending, Name, Outcome, Owner};
+use quorate_idempotency::{Command, End, Ending, Outcome, Owner, RecordId, StoredResponse};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,17 +25,22 @@ const RELEASES_MAX: usize = 50;
 /// A record that this request has claimed, and must complete.
 pub(in crate::pipeline) struct IdempotencyRecord {
     node: Arc<NodeContext>,
-    name: Name,
+    name: RecordId,
     owner: Owner,
     response_bytes_max: usize,
     bytes_max: u64,
-    head: Answer,
+    head: StoredResponse,
     /// The body so far. `None` once it is too large to store.
     body: Option<BytesMut>,
 }
 
 impl IdempotencyRecord {
-    pub(super) fn new(node: &Arc<NodeContext>, name: Name, owner: Owner, limits: &IdempotencyLimits) -> Self {
+    pub(super) fn new(
+        node: &Arc<NodeContext>,
+        name: RecordId,
+        owner: Owner,
+        limits: &IdempotencyLimits,
+    ) -> Self {
         Self {
             node: Arc::clone(node),
             name,
@@ -61,7 +66,7 @@ impl IdempotencyRecord {
     /// Completes the record with the captured response.
     pub(in crate::pipeline) async fn store(mut self) {
         let ending = match self.body.take() {
-            Some(body) => Ending::Kept(Answer { body: body.freeze(), ..self.head.clone() }),
+            Some(body) => Ending::Kept(StoredResponse { body: body.freeze(), ..self.head.clone() }),
             None => Ending::NotKept,
         };
         self.complete(ending).await;

@@ -6,13 +6,13 @@ use crate::request::response_from;
 use axum::response::Response;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use quorate_idempotency::Answer;
+use quorate_idempotency::StoredResponse;
 
 /// Marks a response that was replayed, not executed.
 const X_IDEMPOTENT_REPLAY: HeaderName = HeaderName::from_static("x-quorate-idempotent-replay");
 
 /// Rebuilds the original response. A stream is replayed all at once.
-pub(crate) fn to_response(stored: Answer) -> Response {
+pub(crate) fn to_response(stored: StoredResponse) -> Response {
     let mut headers = HeaderMap::new();
     let content_type = stored.content_type.and_then(|text| HeaderValue::try_from(text).ok());
     if let Some(content_type) = content_type {
@@ -31,9 +31,9 @@ pub(crate) fn to_response(stored: Answer) -> Response {
 }
 
 /// Returns the status and the headers that are stored, with an empty body.
-pub(crate) fn head_of(status: StatusCode, headers: &HeaderMap) -> Answer {
+pub(crate) fn head_of(status: StatusCode, headers: &HeaderMap) -> StoredResponse {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
-    Answer {
+    StoredResponse {
         status: status.as_u16(),
         content_type: text(CONTENT_TYPE).map(str::to_owned),
         cut_to: text(X_MAX_TOKENS).and_then(|tokens| tokens.parse().ok()),
@@ -51,7 +51,7 @@ mod tests {
         let headers =
             headers.map(|(name, value)| (name, HeaderValue::from_static(value))).into_iter().collect();
         let head = head_of(StatusCode::OK, &headers);
-        let response = to_response(Answer { body: "data: 1".into(), ..head });
+        let response = to_response(StoredResponse { body: "data: 1".into(), ..head });
         let header = |name| response.headers().get(name).and_then(|value: &HeaderValue| value.to_str().ok());
         assert_eq!(response.status(), StatusCode::OK);
         assert_eq!(header(CONTENT_TYPE), Some("text/event-stream"));

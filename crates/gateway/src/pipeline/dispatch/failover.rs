@@ -40,14 +40,14 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
         let started = services.node.now();
         match plan.next_step(&services.targets.retry_budget) {
             // `leisure` is how long the attempt may queue for the target's capacity.
-            Step::Send(index) => match attempt(state, index, plan.leisure()).await {
+            Step::Send(index) => match attempt(state, index, plan.queue_timeout()).await {
                 Ok(response) => return Ok(response),
                 Err(FailedAttempt::Target { failure, response, charged }) => {
                     state.exchange.add_charge(charged);
                     record_failure(state, &mut plan, failure);
                     if failure.cause == Cause::OtherAccount {
                         undecryptable.get_or_insert(response);
-                    } else if !failure.cause.refuses_us() {
+                    } else if !failure.cause.is_auth_rejection() {
                         // An error about the gateway's own credentials is never passed on.
                         last = Some(response);
                     }
@@ -59,7 +59,7 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
                     plan.held_back(cooldown);
                 }
                 // The plan comes back to this target if the other leg fails there.
-                Err(FailedAttempt::TakenByOtherLeg) => plan.put_off(),
+                Err(FailedAttempt::TakenByOtherLeg) => plan.defer(),
                 Err(FailedAttempt::Rejected(error)) => return Err(error.into()),
                 Err(FailedAttempt::Abandoned { charged }) => {
                     state.exchange.add_charge(charged);

@@ -60,7 +60,7 @@ impl HedgeLeg {
     /// A hedge makes only one attempt, so the primary may do better there: with another credential, after a
     /// pause, or with a fallback. It does not try if the hedge was charged, because that would pay twice.
     pub(super) async fn resume_with_hedge_target(&self, plan: &mut Plan, client: &mut Client) -> bool {
-        if self.is_hedge || !plan.take_up() {
+        if self.is_hedge || !plan.resume_deferred() {
             return false;
         }
         tokio::select! {

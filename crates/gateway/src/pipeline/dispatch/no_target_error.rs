@@ -32,7 +32,7 @@ pub(crate) fn unsuitable(models: &Models, request: &Admitted) -> Option<RequestE
     let allowed =
         candidates.iter().filter(|model| preferences.is_none_or(|it| it.rank(&model.spec).is_some()));
     // A set, so that a requirement of both the key and the request is listed once.
-    let missing = allowed.map(|model| needs.lacking_in(&model.spec).collect::<BTreeSet<_>>());
+    let missing = allowed.map(|model| needs.unmet_by(&model.spec).collect::<BTreeSet<_>>());
     let fewest = missing.min_by_key(BTreeSet::len).filter(|missing| !missing.is_empty())?;
     let names: Vec<_> = fewest.iter().map(ToString::to_string).collect();
     Some(RequestError::MissingCapability(names.join(", ")))

@@ -14,7 +14,7 @@ use http::HeaderValue;
 use http::header::CONTENT_TYPE;
 use quorate_dialect::chat::{error_event_to_body, read_response};
 use quorate_routing::Cause;
-use quorate_upstream::{AttemptError, Reply, UpstreamResponse};
+use quorate_upstream::{AttemptError, ResponseKind, UpstreamResponse};
 
 /// The largest buffered response. It holds the embeddings of thousands of texts.
 pub(super) const RESPONSE_BYTES_MAX: usize = 64 << 20;
@@ -34,16 +34,16 @@ pub(super) async fn receive(
         // Boxed, as are the other rare paths, so that they do not enlarge the future of every request.
         return Err(Box::pin(not_received(services, sent, response.and_then(Result::err))).await);
     };
-    match response.reply() {
+    match response.kind() {
         // An idempotency record needs the whole audio.
-        Reply::Answer if is_audio(&response) && state.request.idempotency_key.is_none() => {
+        ResponseKind::Answer if is_audio(&response) && state.request.idempotency_key.is_none() => {
             Box::pin(begin_audio(state, sent, response)).await
         }
-        Reply::Answer if is_event_stream(&response.headers) => {
+        ResponseKind::Answer if is_event_stream(&response.headers) => {
             Box::pin(begin_events(state, sent, response)).await
         }
-        Reply::Answer => read_buffered(state, sent, response).await,
-        Reply::CredentialsRefused | Reply::Refused | Reply::Unexpected => {
+        ResponseKind::Answer => read_buffered(state, sent, response).await,
+        ResponseKind::CredentialsRefused | ResponseKind::Refused | ResponseKind::Unexpected => {
             Err(Box::pin(settle_failure::error_response(services, &sent.target, sent.reserved, response))
                 .await)
         }
@@ -86,7 +86,7 @@ async fn read_buffered(
     let UpstreamResponse { status, headers, body, .. } = response;
     let read = tokio::select! {
         biased;
-        read = body.whole(RESPONSE_BYTES_MAX) => Some(read),
+        read = body.read_to_end(RESPONSE_BYTES_MAX) => Some(read),
         () = disconnect.expired(state.client, &*services.node.clock) => None,
     };
     let body = match read {
@@ -186,7 +186,7 @@ async fn begin_audio(
     let UpstreamResponse { status, headers, mut body, .. } = response;
     let read = tokio::select! {
         biased;
-        read = body.piece() => Some(read),
+        read = body.next_chunk() => Some(read),
         () = attempt.disconnect.expired(state.client, &*services.node.clock) => None,
     };
     if let Some(Ok(first_chunk)) = read {

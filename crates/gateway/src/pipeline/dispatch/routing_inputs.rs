@@ -6,7 +6,9 @@ use crate::request::{Admitted, Exchange};
 use crate::targets::Targets;
 use quorate_catalog::Strategy;
 use quorate_domain::{Name, Tokens};
-use quorate_routing::{Breadth, Choice, Lots, Outlook, Plan, Policy, Standing, Wishes};
+use quorate_routing::{
+    Breadth, Plan, Policy, ProviderPreferences, SeededRng, TargetChoice, TargetStats, TargetStatus,
+};
 use std::cell::OnceCell;
 use std::time::Duration;
 
@@ -19,12 +21,12 @@ const BYTES_PER_TOKEN: usize = 4;
 pub(crate) fn plan(services: &Services, request: &Admitted, exchange: &Exchange) -> Plan {
     let (targets, route, preferences) =
         (&services.targets, &request.route.spec, request.provider_preferences());
-    let strategy = preferences.and_then(Wishes::strategy).unwrap_or(route.strategy);
-    let choice = Choice {
+    let strategy = preferences.and_then(ProviderPreferences::strategy).unwrap_or(route.strategy);
+    let choice = TargetChoice {
         strategy,
-        lots: Lots::of_request(exchange.number),
+        lots: SeededRng::of_request(exchange.number),
         affinity: request.affinity(),
-        breadth: preferences.map_or(Breadth::All, Wishes::breadth),
+        breadth: preferences.map_or(Breadth::All, ProviderPreferences::breadth),
         difficulty: difficulty(request),
     };
     let mut policy = Policy { attempts_max: services.limits.attempts_max, ..Policy::default() };
@@ -40,7 +42,7 @@ pub(crate) fn plan(services: &Services, request: &Admitted, exchange: &Exchange)
             route.targets.iter().any(|target| target.model == *name && !target.is_for(&attributes));
         let model = targets.models.stored(name);
         if is_excluded
-            || model.as_ref().is_some_and(|model| !needs.are_none() && !needs.are_met_by(&model.spec))
+            || model.as_ref().is_some_and(|model| !needs.is_empty() && !needs.are_met_by(&model.spec))
         {
             return None;
         }
@@ -56,13 +58,13 @@ pub(crate) fn plan(services: &Services, request: &Admitted, exchange: &Exchange)
             }
         };
         let measure = measure(targets, request, name, strategy, output);
-        Some(Outlook { is_too_small, standing: standing(targets, name), rank, measure })
+        Some(TargetStats { is_too_small, standing: standing(targets, name), rank, measure })
     })
 }
 
-fn standing(targets: &Targets, name: &Name) -> Standing {
+fn standing(targets: &Targets, name: &Name) -> TargetStatus {
     let model = targets.health.has_failures().then(|| targets.models.stored(name)).flatten();
-    model.map_or(Standing::Healthy, |model| {
+    model.map_or(TargetStatus::Healthy, |model| {
         let provider = targets.providers.last_prepared(&model.spec.provider);
         targets.health.standing(&model, provider.as_ref().map_or(&[], |provider| provider.credentials()))
     })

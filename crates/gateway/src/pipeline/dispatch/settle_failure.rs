@@ -11,7 +11,7 @@ use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
 use quorate_dialect::chat::{ProviderError, ResponseSummary, read_response};
 use quorate_routing::{AttemptFailure, Cause};
-use quorate_upstream::{AttemptError, Refusal, Reply, UpstreamResponse};
+use quorate_upstream::{AttemptError, ErrorResponse, ResponseKind, UpstreamResponse};
 
 /// The largest error body that is passed on.
 pub(crate) const ERROR_BYTES_MAX: usize = 256 << 10;
@@ -47,15 +47,15 @@ pub(crate) async fn error_response(
     response: UpstreamResponse,
 ) -> FailedAttempt {
     let status = response.status;
-    match response.reply() {
-        Reply::Refused => {
-            provider_error(services, target, reserved, response.refusal(ERROR_BYTES_MAX).await).await
+    match response.kind() {
+        ResponseKind::Refused => {
+            provider_error(services, target, reserved, response.read_error(ERROR_BYTES_MAX).await).await
         }
-        Reply::CredentialsRefused => {
+        ResponseKind::CredentialsRefused => {
             drop(response);
             credentials_rejected(services, target, reserved, status)
         }
-        Reply::Answer | Reply::Unexpected => {
+        ResponseKind::Answer | ResponseKind::Unexpected => {
             drop(response);
             invalid_response(
                 target,
@@ -74,10 +74,10 @@ async fn provider_error(
     services: &Services,
     target: &Target,
     reserved: AttemptReservation,
-    refusal: Refusal,
+    refusal: ErrorResponse,
 ) -> FailedAttempt {
-    let Refusal { reply, status, mut headers, retry_after, body } = refusal;
-    if reply == Reply::CredentialsRefused {
+    let ErrorResponse { reply, status, mut headers, retry_after, body } = refusal;
+    if reply == ResponseKind::CredentialsRefused {
         return credentials_rejected(services, target, reserved, status);
     }
     mark_as_providers(&mut headers, retry_after);
@@ -114,7 +114,7 @@ pub(crate) fn embedded_error(
 ) -> FailedAttempt {
     let (cause, status) =
         (classify_failure::cause_of_embedded(error), classify_failure::status_of_embedded(error));
-    if cause.refuses_us() {
+    if cause.is_auth_rejection() {
         report_rejected_credentials(services, target, status);
         return FailedAttempt::target(cause, RequestError::CredentialsExhausted, charged);
     }
@@ -155,7 +155,7 @@ fn report_rejected_credentials(services: &Services, target: &Target, status: Sta
         key = label.key(),
         route = label.route(),
         provider = %provider.name(),
-        credential = provider.credential_shown(target.credential.index),
+        credential = provider.credential_label(target.credential.index),
         status = status.as_u16(),
         "the provider refuses our credentials"
     );

@@ -15,7 +15,7 @@ use crate::request::{Admitted, Client, Exchange};
 use axum::response::Response;
 use http_body_util::BodyExt as _;
 use quorate_catalog::{Route, RouteSpec};
-use quorate_routing::Lots;
+use quorate_routing::SeededRng;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -24,7 +24,7 @@ pub(super) fn send_if_sampled(services: &Arc<Services>, original: &Exchange, req
     let Some(shadow) = &request.route.spec.shadow else { return };
     // The seed differs from the one that chose the target. Otherwise only some targets would ever be
     // shadowed.
-    if !Lots::of_request(!original.number).fall_on(shadow.percent) {
+    if !SeededRng::of_request(!original.number).sample_percent(shadow.percent) {
         return;
     }
     // The copy keeps the provider preferences, so it never reaches a provider that the request excludes.

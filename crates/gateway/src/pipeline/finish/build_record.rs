@@ -2,7 +2,7 @@
 
 use crate::node_context::NodeContext;
 use crate::request::{AttemptSummary, Charged, ClientLabels, Exchange, KeyOwners, Kind, Trace};
-use quorate_catalog::{ApiKey, Claim, EndUser};
+use quorate_catalog::{ApiKey, Attribution, EndUser};
 use quorate_dialect::{ClientApi, Operation};
 use quorate_domain::{LogTime, Name};
 use quorate_records::{Attempt, BudgetCharge, RecordKind, RequestRecord, TenantTimes, Text, Usage};
@@ -38,7 +38,7 @@ pub(super) struct FinishedRequest {
 struct Owner {
     key: Arc<ApiKey>,
     tenants: KeyOwners,
-    attribution: Option<Claim>,
+    attribution: Option<Attribution>,
 }
 
 impl FinishedRequest {

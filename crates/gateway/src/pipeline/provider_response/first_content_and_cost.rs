@@ -75,7 +75,7 @@ impl EventStream {
         loop {
             let chunk = tokio::select! {
                 biased;
-                chunk = self.body.piece_before_content() => chunk.map_err(NoContent::Connection)?,
+                chunk = self.body.next_chunk_before_content() => chunk.map_err(NoContent::Connection)?,
                 () = self.attempt.disconnect.expired(client, clock) => return Err(NoContent::Abandoned),
             };
             let is_end = chunk.is_none();
@@ -120,7 +120,7 @@ impl EventStream {
         let excess = self.extent.excess(seen.min_tokens());
         let running_total = seen.usage.found().map_or(Cost::NOTHING, |usage| chat_cost(&usage, model));
         max_costs(
-            with_excess(self.attempt.reserved.bound, excess, model.price.dearest_output()),
+            with_excess(self.attempt.reserved.bound, excess, model.price.highest_output_rate()),
             running_total,
         )
     }

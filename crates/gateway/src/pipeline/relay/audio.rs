@@ -55,7 +55,7 @@ async fn forward(stream: &mut AudioStream, sender: &mut StreamSender) -> bool {
             biased;
             _reason = stream.attempt.interrupted() => return false,
             () = sender.disconnected() => return false,
-            read = stream.body.piece() => read,
+            read = stream.body.next_chunk() => read,
         };
         let Ok(read) = read.inspect_err(|error| stream.attempt.log_broken_stream(error)) else {
             return false;

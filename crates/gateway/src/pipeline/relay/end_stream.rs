@@ -202,7 +202,9 @@ async fn read_backlog(stream: &mut EventStream, clock: &dyn Clock) {
         // The backlog may be large, and must not starve other tasks.
         tokio::task::yield_now().await;
         let started = clock.mono();
-        let Ok(Ok(Some(chunk))) = tokio::time::timeout(time_left, stream.body.piece()).await else { return };
+        let Ok(Ok(Some(chunk))) = tokio::time::timeout(time_left, stream.body.next_chunk()).await else {
+            return;
+        };
         time_left = time_left.saturating_sub(clock.mono().since(started));
         bytes += chunk.len();
         if stream.reader.feed(&chunk).is_err() {

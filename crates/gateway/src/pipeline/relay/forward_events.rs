@@ -117,7 +117,7 @@ impl Forwarder<'_> {
                 reason = attempt.interrupted() => return Err(reason),
                 // The next read takes the branch below.
                 () = self.sender.disconnected() => return Ok(Read::Chunk(Bytes::new())),
-                read = body.piece() => read,
+                read = body.next_chunk() => read,
             }
         } else {
             let grace = attempt.disconnect.grace_left(clock.mono());
@@ -127,7 +127,7 @@ impl Forwarder<'_> {
             }
             tokio::select! {
                 () = attempt.disconnect.cut_off() => return Ok(Read::Abandoned),
-                read = tokio::time::timeout(grace, body.piece()) => match read {
+                read = tokio::time::timeout(grace, body.next_chunk()) => match read {
                     Ok(read) => read,
                     Err(_elapsed) => return Ok(Read::Abandoned),
                 },

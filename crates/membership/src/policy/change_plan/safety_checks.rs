@@ -1,6 +1,6 @@
 //! The safety checks of a plan: whether other nodes keep serving, and whether a quorum remains.
 
-use super::{Draft, PlanRequest};
+use super::{ChangeRequest, Draft};
 use crate::policy::voter_selection::Voters;
 use crate::{NodeState, Presence, VoterCount};
 use quorate_domain::NodeId;
@@ -8,21 +8,21 @@ use quorate_domain::NodeId;
 impl Draft<'_> {
     /// Adds the checks for a request. A change of voters needs an odd number of them, a reachable majority of
     /// both the old and the new set, and no other change under way (M3).
-    pub(super) fn run_checks(&mut self, request: &PlanRequest, before: &Voters, after: &Voters) {
+    pub(super) fn run_checks(&mut self, request: &ChangeRequest, before: &Voters, after: &Voters) {
         match request {
             // These requests remove no vote and stop no node.
-            PlanRequest::Undrain(_) | PlanRequest::Autopilot(_) | PlanRequest::Lead { .. } => return,
-            PlanRequest::Replace(node, _) => return self.check_replacement(*node),
-            PlanRequest::Stay(node) => return self.check_stay(*node),
-            PlanRequest::ConfirmOff(node) => {
+            ChangeRequest::Undrain(_) | ChangeRequest::Autopilot(_) | ChangeRequest::Lead { .. } => return,
+            ChangeRequest::Replace(node, _) => return self.check_replacement(*node),
+            ChangeRequest::Stay(node) => return self.check_stay(*node),
+            ChangeRequest::ConfirmOff(node) => {
                 return self.warn(format!(
                     "key revocations will no longer list node {node}: if it is still running, it keeps \
                      serving revoked keys that work without a quorum"
                 ));
             }
-            PlanRequest::Remove(node) => self.check_removal(*node),
-            PlanRequest::Drain(node, _) => self.check_drain(*node),
-            PlanRequest::Promote(..) | PlanRequest::Demote(_) => {}
+            ChangeRequest::Remove(node) => self.check_removal(*node),
+            ChangeRequest::Drain(node, _) => self.check_drain(*node),
+            ChangeRequest::Promote(..) | ChangeRequest::Demote(_) => {}
         }
         if self.view.voters != *before {
             self.refuse("another change of voters is under way; wait for it".to_owned());
@@ -43,7 +43,7 @@ impl Draft<'_> {
     /// unavailable voters may be dead, or about to be stopped.
     fn last_spare_is_taken(
         &self,
-        request: &PlanRequest,
+        request: &ChangeRequest,
         before: &Voters,
         (now, left): (VoterCount, VoterCount),
     ) -> Option<String> {
@@ -210,15 +210,17 @@ fn number_is_even(before: &Voters, after: &Voters) -> Option<String> {
 }
 
 /// Returns the node that the request would take out of the quorum, if any.
-const fn subject(request: &PlanRequest) -> Option<NodeId> {
+const fn subject(request: &ChangeRequest) -> Option<NodeId> {
     match request {
-        PlanRequest::Drain(node, _) | PlanRequest::Remove(node) | PlanRequest::Demote(node) => Some(*node),
-        PlanRequest::Undrain(_)
-        | PlanRequest::Replace(..)
-        | PlanRequest::Stay(_)
-        | PlanRequest::ConfirmOff(_)
-        | PlanRequest::Promote(..)
-        | PlanRequest::Autopilot(_)
-        | PlanRequest::Lead { .. } => None,
+        ChangeRequest::Drain(node, _) | ChangeRequest::Remove(node) | ChangeRequest::Demote(node) => {
+            Some(*node)
+        }
+        ChangeRequest::Undrain(_)
+        | ChangeRequest::Replace(..)
+        | ChangeRequest::Stay(_)
+        | ChangeRequest::ConfirmOff(_)
+        | ChangeRequest::Promote(..)
+        | ChangeRequest::Autopilot(_)
+        | ChangeRequest::Lead { .. } => None,
     }
 }

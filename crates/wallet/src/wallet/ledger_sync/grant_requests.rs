@@ -7,7 +7,7 @@ use crate::ledger_sync_state::SyncState;
 use crate::request_queue::{QueuedRequest, RequestQueue};
 use crate::wallet::deny_requests::is_servable;
 use quorate_domain::{Amount, BudgetId, MonoTime, Round};
-use quorate_ledger::{Ask, Budget, Ledger, PLACES_MAX, Place, Urgency};
+use quorate_ledger::{Budget, GrantRequest, Ledger, QUEUE_ENTRIES_MAX, QueueEntry, Urgency};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub(crate) struct QueueRequester<'a> {
 }
 
 impl QueueRequester<'_> {
-    pub(crate) fn asks(&self, state: &mut SyncState) -> Vec<Ask> {
+    pub(crate) fn asks(&self, state: &mut SyncState) -> Vec<GrantRequest> {
         let awaited = self.queue.budgets();
         state.rounds.retain(|budget, _| awaited.contains(budget));
         state.rate_limit_polls.retain(|budget, asked| {
@@ -46,7 +46,7 @@ impl QueueRequester<'_> {
         .collect()
     }
 
-    fn request_for(&self, state: &mut SyncState, budget: BudgetId) -> Option<Ask> {
+    fn request_for(&self, state: &mut SyncState, budget: BudgetId) -> Option<GrantRequest> {
         if self.wallet.beginning(budget).is_some() {
             // The shortfall is known only after the journal records the new window.
             return None;
@@ -79,14 +79,14 @@ impl QueueRequester<'_> {
             None => waiting.saturating_mul(GRANT_REQUESTS_MIN),
         };
         let window = account.map(|account| account.window().id);
-        Some(Ask { budget, window, places: entries, want, urgency })
+        Some(GrantRequest { budget, window, places: entries, want, urgency })
     }
 
     /// Returns whether the first entry's shortfall should have refilled by now.
-    fn has_refilled(&self, bucket: &Budget, entries: &[Place], last_poll: Option<MonoTime>) -> bool {
+    fn has_refilled(&self, bucket: &Budget, entries: &[QueueEntry], last_poll: Option<MonoTime>) -> bool {
         let now = self.ledger.time();
         let missing = entries.first().map(|entry| entry.need.saturating_sub(bucket.free_at(now)));
-        let span = missing.and_then(|missing| bucket.leaks_in(missing, now)).map(Duration::from);
+        let span = missing.and_then(|missing| bucket.refills_in(missing, now)).map(Duration::from);
         span.is_some_and(|span| self.is_past(span.max(REFILL_POLL_INTERVAL), last_poll))
     }
 
@@ -108,22 +108,22 @@ impl QueueRequester<'_> {
 
     /// Returns the entries to send: the servable requests that neither the local grant nor a designated grant
     /// covers. Last calls come first.
-    fn entries(&self, account: Option<&Account>, budget: BudgetId) -> Vec<Place> {
+    fn entries(&self, account: Option<&Account>, budget: BudgetId) -> Vec<QueueEntry> {
         let is_designated =
             |request: &QueuedRequest| account.is_some_and(|account| account.is_designated(request.id));
-        let entry = |(request, ahead): (&QueuedRequest, Amount)| Place {
+        let entry = |(request, ahead): (&QueuedRequest, Amount)| QueueEntry {
             id: request.id,
             need: self.need(request, ahead),
             most: request.most(),
             is_last_call: request.is_last_call(self.now),
         };
-        let mut entries: Vec<Place> = self
+        let mut entries: Vec<QueueEntry> = self
             .uncovered(account, budget)
             .filter(|(request, ahead)| self.is_servable(request, *ahead) && !is_designated(request))
             .map(entry)
             .collect();
         entries.sort_by_key(|entry| !entry.is_last_call);
-        entries.truncate(PLACES_MAX);
+        entries.truncate(QUEUE_ENTRIES_MAX);
         entries
     }
 
@@ -156,7 +156,7 @@ impl QueueRequester<'_> {
     }
 
     /// Returns whether a last call needs a recall round that is not already coming.
-    fn urgency(&self, state: &mut SyncState, budget: BudgetId, entries: &[Place]) -> Urgency {
+    fn urgency(&self, state: &mut SyncState, budget: BudgetId, entries: &[QueueEntry]) -> Urgency {
         let mut last_calls = entries.iter().filter(|entry| entry.is_last_call).peekable();
         if last_calls.peek().is_none() {
             state.rounds.remove(&budget);
@@ -172,7 +172,7 @@ impl QueueRequester<'_> {
         if self.is_overdue(state, budget, round) {
             return Urgency::Overdue(round);
         }
-        let covers = |entry: &Place| {
+        let covers = |entry: &QueueEntry| {
             let proves_from = self.queue.get(entry.id).and_then(|request| request.proves_from);
             proves_from.is_some_and(|(_, from)| from <= round)
         };

@@ -7,7 +7,7 @@ use crate::Wallet;
 use crate::account::Account;
 use crate::ledger_sync_state::PrefetchState;
 use quorate_domain::{Amount, BudgetId, MonoTime};
-use quorate_ledger::{Ask, Ledger, Urgency};
+use quorate_ledger::{GrantRequest, Ledger, Urgency};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,14 +36,14 @@ pub(crate) struct Prefetcher<'a> {
 }
 
 impl Prefetcher<'_> {
-    pub(crate) fn asks(&self, prefetch: &mut PrefetchState) -> Vec<Ask> {
+    pub(crate) fn asks(&self, prefetch: &mut PrefetchState) -> Vec<GrantRequest> {
         let mut asks = self.for_low_grants(prefetch);
         asks.extend(self.for_next_windows(prefetch));
         asks
     }
 
     /// Returns grant requests for the accounts that are running low.
-    fn for_low_grants(&self, prefetch: &mut PrefetchState) -> Vec<Ask> {
+    fn for_low_grants(&self, prefetch: &mut PrefetchState) -> Vec<GrantRequest> {
         let active = self.wallet.active.lock();
         if active.len() > FEW_ACCOUNTS && self.now.since(prefetch.low) < PREFETCH_INTERVAL {
             return Vec::new();
@@ -62,20 +62,21 @@ impl Prefetcher<'_> {
                 && !prefetch.asked.contains_key(&account.budget())
                 && has_more(account.budget())
         };
-        let ask = |account: &Arc<Account>| Ask {
+        let ask = |account: &Arc<Account>| GrantRequest {
             budget: account.budget(),
             window: Some(account.window().id),
             places: Vec::new(),
             want: account.grant_target(Amount::ZERO, self.now),
             urgency: Urgency::CanWait,
         };
-        let asks: Vec<Ask> = active.values().filter(runs_low).take(PREFETCH_BATCH).map(ask).collect();
+        let asks: Vec<GrantRequest> =
+            active.values().filter(runs_low).take(PREFETCH_BATCH).map(ask).collect();
         prefetch.asked.extend(asks.iter().map(|ask| (ask.budget, self.now)));
         asks
     }
 
     /// Returns advance grant requests for the active budgets whose window ends soon.
-    fn for_next_windows(&self, prefetch: &mut PrefetchState) -> Vec<Ask> {
+    fn for_next_windows(&self, prefetch: &mut PrefetchState) -> Vec<GrantRequest> {
         if self.now.since(prefetch.next) < PREFETCH_INTERVAL {
             return Vec::new();
         }
@@ -90,7 +91,7 @@ impl Prefetcher<'_> {
         };
         let ask = |account: &Arc<Account>| {
             let next = self.ledger.upcoming(account.budget())?;
-            Some(Ask {
+            Some(GrantRequest {
                 budget: account.budget(),
                 window: Some(next.id),
                 places: Vec::new(),

@@ -105,8 +105,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         why: "a lease counts from three seconds after the question, and outlasts the bound",
         edits: &[Edit {
             file: "crates/lease/src/renewals.rs",
-            right: "end: bound.lease_end(asked.0) };",
-            wrong: "end: bound.lease_end(asked.0.plus(Span::from_millis(3_000))) };",
+            right: "end: bound.lease_end(request.0) };",
+            wrong: "end: bound.lease_end(request.0.plus(Span::from_millis(3_000))) };",
         }],
         breaks: &["G3"],
     },

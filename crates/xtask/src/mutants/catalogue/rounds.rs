@@ -118,8 +118,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         why: "a stale replica may show a budget as spent after its limit was raised or a grant was returned",
         edits: &[Edit {
             file: DENY_REQUESTS,
-            right: "Prospect::Spent if is_known => denied",
-            wrong: "Prospect::Spent => denied",
+            right: "Availability::Spent if is_known => denied",
+            wrong: "Availability::Spent => denied",
         }],
         breaks: &["G2"],
     },
