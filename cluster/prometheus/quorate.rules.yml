@@ -25,6 +25,12 @@ groups:
         annotations:
           summary: "the state of {{ $labels.instance }} differs from that of {{ $value }} other voters"
           runbook: docs/operations/corruption.md
+      - alert: QuorateInvariantBroken
+        expr: quorate_ledger_invariant_broken{job="quorate"} > 0
+        labels: {severity: page}
+        annotations:
+          summary: "the ledger of {{ $labels.instance }} breaks an invariant, so a budget may be wrong"
+          runbook: docs/operations/corruption.md
       - alert: QuorateOverspends
         expr: increase(quorate_requests_overspending_total{job="quorate"}[5m]) > 0
         labels: {severity: page}

@@ -14,6 +14,7 @@ tests:
       - {series: 'quorate_raft_leader{job="quorate", instance="a"}', values: '2x80'}
       - {series: 'quorate_lease_left_seconds{job="quorate", instance="a"}', values: '1.9x80'}
       - {series: 'quorate_replicas_differing{job="quorate", instance="a"}', values: '0x80'}
+      - {series: 'quorate_ledger_invariant_broken{job="quorate", instance="a"}', values: '0x80'}
       - {series: 'quorate_requests_overspending_total{job="quorate", instance="a"}', values: '7x80'}
       - {series: 'quorate_raft_committed_index{job="quorate", instance="a"}', values: '0+900x80'}
       - {series: 'quorate_raft_applied_index{job="quorate", instance="b"}', values: '0+895x80'}
@@ -165,6 +166,19 @@ tests:
           - exp_labels: {job: quorate, instance: a, severity: page}
             exp_annotations:
               summary: "the state of a differs from that of 1 other voters"
+              runbook: docs/operations/corruption.md
+
+  - name: an invariant is broken
+    interval: 15s
+    input_series:
+      - {series: 'quorate_ledger_invariant_broken{job="quorate", instance="a"}', values: '0 1'}
+    alert_rule_test:
+      - eval_time: 15s
+        alertname: QuorateInvariantBroken
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: a, severity: page}
+            exp_annotations:
+              summary: "the ledger of a breaks an invariant, so a budget may be wrong"
               runbook: docs/operations/corruption.md
 
   - name: a disk is slow

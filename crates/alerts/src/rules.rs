@@ -4,7 +4,7 @@ use crate::state::Finding;
 use quorate_domain::{Amount, LogTime, NanoUsd, Period, Span, Unit, Window};
 
 /// Every kind of alert.
-pub const KINDS: [&str; 9] = [
+pub const KINDS: [&str; 10] = [
     "budget_threshold",
     "budget_forecast",
     "spend_anomaly",
@@ -12,6 +12,7 @@ pub const KINDS: [&str; 9] = [
     "node_unreachable",
     "disk_filling",
     "replicas_differ",
+    "invariant_broken",
     "no_quorum",
     "test",
 ];

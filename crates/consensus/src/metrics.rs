@@ -59,11 +59,12 @@ pub(crate) struct LeaseMetrics {
     pub(crate) failed: Counter,
 }
 
-/// The size and time of the newest snapshot.
+/// The size, time and soundness of the newest snapshot.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SnapshotMetrics {
     pub(crate) bytes: Gauge,
     taken: Gauge,
+    pub(crate) invariant_broken: Gauge,
 }
 
 /// The health of this node's disk and clock.
@@ -106,6 +107,8 @@ impl Metrics {
         let snapshot = SnapshotMetrics::default();
         gauge("snapshot_bytes", "Size of the newest snapshot", &snapshot.bytes);
         gauge("snapshot_time_seconds", "Log time of the newest snapshot, as Unix time", &snapshot.taken);
+        let help = "1 if the ledger broke an invariant in the last snapshot that this node wrote or loaded";
+        gauge("ledger_invariant_broken", help, &snapshot.invariant_broken);
         let mut counter = |name, help, metric: &Counter| registry.register(name, help, metric.clone());
         counter("raft_leader_changes", "Leader changes that this node saw", &raft.leader_changes);
         counter("proposals_done", "Proposals that got an outcome", &proposals.done);

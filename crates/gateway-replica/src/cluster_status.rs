@@ -26,6 +26,8 @@ pub struct ClusterStatus {
     pub history: Option<HistoryStatus>,
     /// The voters that got different outcomes from the same log, including any that have since gone silent.
     pub differs_from: Vec<NodeId>,
+    /// The ledger invariant that was broken in the last snapshot which this node wrote or loaded.
+    pub broken_invariant: Option<String>,
     /// Whether the node participates in consensus. If its data directory was copied or moved, it waits until
     /// the other nodes know that it has started.
     pub takes_part: bool,

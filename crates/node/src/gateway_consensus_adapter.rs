@@ -228,6 +228,7 @@ impl replica::Replica for ReplicaAdapter {
             snapshot: status.snapshot,
             history: status.history.map(history),
             differs_from: status.differs_from.into_iter().collect(),
+            broken_invariant: status.broken_invariant,
             takes_part: status.takes_part,
             unfit: status.unfit,
             disk: status.disk,

@@ -218,6 +218,7 @@ impl Replica for Local {
             snapshot: None,
             history: None,
             differs_from: Vec::new(),
+            broken_invariant: None,
             takes_part: true,
             unfit: None,
             disk: None,

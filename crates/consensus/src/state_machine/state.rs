@@ -16,7 +16,7 @@ use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_catalog::{AccessTables, Catalog, TenancyTables};
 use quorate_domain::LogTime;
 use quorate_idempotency::Records;
-use quorate_ledger::Ledger;
+use quorate_ledger::{Ledger, Violation};
 use quorate_membership::Membership;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -42,6 +42,8 @@ pub struct State {
     /// The applied-log digest. It has its own lock, so that its readers do not wait for a snapshot. It is
     /// written only under `progress`, and is locked last and briefly.
     history: Mutex<LogDigest>,
+    /// The result of the last [`State::check_invariants`]. It is not replicated, and is locked alone.
+    broken_invariant: Mutex<Option<Violation>>,
     /// Locked before any other lock, to change the state or to read all of it at one index.
     progress: Mutex<Progress>,
 }
@@ -185,6 +187,26 @@ impl State {
         let _old_ledger = std::mem::replace(&mut *ledger, frozen.ledger);
         *records = frozen.idempotency;
         drop((ledger, records));
+    }
+
+    /// Checks the ledger in a copy of the state (I1), and returns whether it is sound. The check reads every
+    /// budget, but holds no lock meanwhile.
+    ///
+    /// The node keeps running after a failure. A mistake in the ledger's code affects all replicas alike, so
+    /// stopping would take the whole cluster down. For the same reason, comparing replicas cannot find it.
+    pub(crate) fn check_invariants(&self, copy: &SnapshotState) -> bool {
+        let violation = copy.ledger.validate().err();
+        if let Some(violation) = &violation {
+            tracing::error!(%violation, "the ledger breaks an invariant; see docs/operations/corruption.md");
+        }
+        let is_sound = violation.is_none();
+        *self.broken_invariant.lock() = violation;
+        is_sound
+    }
+
+    /// Describes the invariant that was broken in the last snapshot which this node wrote or loaded.
+    pub(crate) fn broken_invariant(&self) -> Option<String> {
+        self.broken_invariant.lock().as_ref().map(ToString::to_string)
     }
 
     /// Returns a hash of the whole state. It copies the state, so it is meant for tests, audits and

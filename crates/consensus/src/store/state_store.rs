@@ -90,6 +90,11 @@ impl StateStore {
         space.map_or(true, |space| snapshot_fits(space.left, &self.metrics))
     }
 
+    /// Checks a snapshot that this node writes or loads. Call it on a blocking thread.
+    fn check_invariants(&self, snapshot: &SnapshotState) {
+        self.metrics.invariant_broken.set(i64::from(!self.state.check_invariants(snapshot)));
+    }
+
     fn apply_one(&self, (entry, responder): EntryResponder<Types>) {
         let at = entry.log_id;
         let outcomes = self.state.apply_entry(entry);
@@ -116,7 +121,10 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
             self.state.take().ok_or_else(|| io::Error::other("the snapshot draft was already written"))?;
         let (meta, store) = (self.meta.clone(), self.store.clone());
         let disk = store.snapshots.disk.clone();
-        let written = run_blocking(&*disk, move || store.snapshots.write(&meta, &state));
+        let written = run_blocking(&*disk, move || {
+            store.check_invariants(&state);
+            store.snapshots.write(&meta, &state)
+        });
         let stopped = |error: StoreError| StoreError::Stopped { cause: error.to_string() };
         let snapshot =
             written.await?.map_err(|error| self.store.apply_error.get_or_init(|| stopped(error)).clone())?;
@@ -171,6 +179,7 @@ impl RaftStateMachine<Types> for StateStore {
                 return Err(io::Error::other("the snapshot conflicts with committed entries"));
             }
             let kept = store.snapshots.adopt(&meta, &snapshot)?;
+            store.check_invariants(&frozen);
             store.state.restore(&meta, frozen);
             store.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index));
             store.metrics.taken(kept.size, store.state.time());

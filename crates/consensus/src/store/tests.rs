@@ -275,3 +275,34 @@ async fn no_snapshot_is_started_without_enough_disk_space() {
     metrics.bytes.set(i64::MAX);
     assert!(state.try_create_snapshot_builder(false).await.is_none());
 }
+
+#[tokio::test]
+async fn each_snapshot_checks_the_ledger() {
+    use openraft::RaftSnapshotBuilder as _;
+    use quorate_domain::{Amount, Subject, Unit};
+    use quorate_ledger::{AutoResolve, BudgetSpec, Command, Ledger, Reserve};
+
+    const SPENT: u64 = 0x0102_0304_0506;
+    let (subject, unit, limit) = (Subject::Team("a".parse().unwrap()), Unit::Tokens, Amount::new(2 * SPENT));
+    let (kind, auto_resolve, reserve) = (quorate_ledger::Kind::Lifetime, AutoResolve::Never, Reserve::Bound);
+    let spec = BudgetSpec { subject, unit, kind, limit, auto_resolve, reserve };
+    let mut sound = Ledger::default();
+    sound.apply(LogTime::from_millis(1), Command::PutBudgets(vec![(spec, Amount::new(SPENT))]));
+    // The account stores the amount twice. Changing one copy unbalances it.
+    let mut bytes = codec::encode(Kind::State, &sound).split_off(codec::HEADER_LEN);
+    let first = bytes.windows(8).position(|found| found == SPENT.to_le_bytes()).unwrap();
+    bytes[first] += 1;
+    let unbalanced: Ledger = codec::decode_payload(Kind::State, &bytes).unwrap();
+
+    let dir = TempDir::new().unwrap();
+    let (snapshots, metrics) = (Arc::new(Snapshots::open(disk(), dir.path()).unwrap()), metrics().snapshot);
+    let mut store = StateStore::new(snapshots, watch::Sender::new(0), metrics.clone(), Levels::OURS);
+    for (index, ledger, is_broken) in [(1, sound.clone(), false), (2, unbalanced, true), (3, sound, false)] {
+        store.state().apply_blank(log_id(index));
+        *store.state().ledger.write() = ledger;
+        store.get_snapshot_builder().await.build_snapshot().await.unwrap();
+        let expected = is_broken.then_some("invariant I1 is broken: budget 1, window 0");
+        assert_eq!(store.state().broken_invariant().as_deref(), expected);
+        assert_eq!(metrics.invariant_broken.get(), i64::from(is_broken));
+    }
+}

@@ -19,8 +19,8 @@ const FINDINGS_PER_ENTRY: usize = 200;
 const WINDOW_MIN_MS: u64 = 30 * 60_000;
 
 impl Admin {
-    /// Checks providers, members and budgets once, and fires what is new. Every node checks its providers, and the
-    /// leader the rest. `uptime` is how long this node has been able to hear its peers.
+    /// Checks providers, members and budgets once, and fires what is new. Every node checks its providers
+    /// and its ledger, and the leader the rest. `uptime` is how long this node has been able to hear its peers.
     ///
     /// # Errors
     /// The cluster is below level 3, or has no quorum.
@@ -28,6 +28,7 @@ impl Admin {
         let replica = self.replica()?;
         let (status, now) = (replica.status(), replica.ledger().read().time());
         let (mut incidents, mut budgets) = (self.provider_outages(rules, &status), Vec::new());
+        incidents.extend(ledger_incident(&status));
         if status.leader == Some(status.node) {
             let wall = self.clock.wall();
             incidents.extend(cluster_incidents(rules, &status, &replica.membership().read(), uptime, wall));
@@ -111,6 +112,15 @@ impl Admin {
         }
         findings
     }
+}
+
+fn ledger_incident(status: &ClusterStatus) -> Option<Incident> {
+    let (node, violation) = (status.node, status.broken_invariant.as_ref()?);
+    Some(Incident {
+        kind: "invariant_broken",
+        subject: format!("node:{node}"),
+        message: format!("a budget may be wrong on node {node}: {violation}"),
+    })
 }
 
 /// A budget's id, settings, spend and current window.

@@ -48,6 +48,7 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
         "applied": status.applied,
         "snapshot": status.snapshot,
         "differs_from": status.differs_from,
+        "broken_invariant": status.broken_invariant,
         "unfit": status.unfit,
         "disk": status.disk,
         "clock_skew_ms": status.clock_skew_ms,

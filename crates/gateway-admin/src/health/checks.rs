@@ -303,6 +303,7 @@ mod tests {
             snapshot: None,
             history: None,
             differs_from: Vec::new(),
+            broken_invariant: None,
             takes_part: true,
             unfit: None,
             disk: None,

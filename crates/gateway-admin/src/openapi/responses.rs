@@ -143,7 +143,7 @@ objects! {
     Alert { id at kind subject message: String, number: u64, details: Map<String, Value> }
 
     NodeView {
-        cluster: String, node: u64, leader applied snapshot: Number, differs_from: Vec<u64>, unfit: Text, disk: Option<Disk>,
+        cluster: String, node: u64, leader applied snapshot: Number, differs_from: Vec<u64>, broken_invariant unfit: Text, disk: Option<Disk>,
         clock_skew_ms: Option<i64>, removed_sessions: Vec<RemovedSession>
     }
     Cluster: NodeView {

@@ -152,6 +152,7 @@ impl Replica for FakeReplica {
             snapshot: None,
             history: None,
             differs_from: Vec::new(),
+            broken_invariant: None,
             takes_part: true,
             unfit: None,
             disk: None,

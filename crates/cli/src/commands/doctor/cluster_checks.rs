@@ -59,6 +59,7 @@ fn check_responses(first: &Value, responses: &Responses, silent: &[String], find
     connectivity(responses, findings);
     releases(first, findings);
     replicas(responses, findings);
+    ledger(responses, findings);
     machines(responses, findings);
     authority(first, findings);
     certificates(first, findings);
@@ -167,6 +168,15 @@ fn replicas(responses: &Responses, findings: &mut Findings) {
         (worse_if(count > 0, Severity::Fail), message),
         "check `quorate cluster status`, and replace the node that differs from the majority",
     );
+}
+
+fn ledger(responses: &Responses, findings: &mut Findings) {
+    let broken = responses.iter().find_map(|(node, it)| Some((node, it["broken_invariant"].as_str()?)));
+    let finding = match broken {
+        None => (Severity::Ok, "no node has found a broken invariant".to_owned()),
+        Some((node, violation)) => (Severity::Fail, format!("node {node}: {violation}")),
+    };
+    findings.add("ledger", finding, "see docs/operations/corruption.md");
 }
 
 fn machines(responses: &Responses, findings: &mut Findings) {
@@ -329,6 +339,15 @@ mod tests {
             bad.contains("node 2 has no contact from node 1, node 2 has no contact from node 3"),
             "{bad}"
         );
+    }
+
+    #[test]
+    fn a_broken_invariant_on_any_node_is_a_failure() {
+        let mut responses = [1, 2, 3].map(|node| response(node, 400));
+        responses[2]["broken_invariant"] = json!("invariant I1 is broken");
+        let (worst, bad) = found(&responses, &[]);
+        assert_eq!(worst, Severity::Fail);
+        assert!(bad.contains("node 3: invariant I1 is broken"), "{bad}");
     }
 
     #[test]

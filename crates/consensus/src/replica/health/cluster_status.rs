@@ -39,6 +39,8 @@ pub struct Status {
     pub history: Option<Fingerprint>,
     /// The voters whose digest last differed from this node's, including those that are now silent.
     pub differs_from: BTreeSet<NodeId>,
+    /// The ledger invariant that was broken in the last snapshot which this node wrote or loaded.
+    pub broken_invariant: Option<String>,
     /// Whether this node votes and stores entries. After its directory was copied or moved, it does so only
     /// once its start is recorded.
     pub takes_part: bool,
@@ -128,6 +130,7 @@ impl Health {
             purged: raft.purged.map(|id| id.index),
             history: self.local.state.log_digest(),
             differs_from,
+            broken_invariant: self.local.state.broken_invariant(),
             takes_part,
             unfit: stats.unfit(now, &self.limits),
             disk: stats.disk,
