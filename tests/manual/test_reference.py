@@ -1,7 +1,7 @@
-"""The reference pages agree with the product in both directions: nothing is missing, and nothing is made up."""
+"""The generated reference pages are current, and agree with the product where it can be asked in another way."""
 
 import json
-import math
+import os
 import re
 import tomllib
 from pathlib import Path
@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import httpx
 import pytest
+import references
 from manual_reader import chat
 
 from released import interface
@@ -21,7 +22,6 @@ from support.wait import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 METHODS = ("GET", "POST", "PUT", "PATCH", "DELETE")
-PROSE = object()
 
 # Objects that leave out all that they can. Some tables are shown only if one of their keys is written, hence the pairs.
 OBJECTS = """
@@ -118,34 +118,39 @@ def assert_same(documented, actual):
     assert not documented - actual, f"not in the product: {sorted(documented - actual)}"
 
 
-@pytest.fixture(scope="module")
-def commands():
-    """Every command that has no subcommands, with its long options."""
+def scrape(node):
+    """The node's metrics, once every family has a series."""
+    # These follow the first health check, the stream's record and the store's first maintenance.
+    late = {"quorate_provider_up", "quorate_model_first_token_seconds", "quorate_export_backlog_records"}
+    eventually(lambda: late <= {family.split()[0] for family in interface.metrics(node)}, 60, f"series of {late}")
+    return httpx.get(f"{node.admin_url}/metrics").text
+
+
+GENERATORS = {
+    "configuration.md": lambda node: references.configuration(json.loads(run("config", "schema").stdout)),
+    "cli.md": lambda node: references.command_line(binary("quorate", "QUORATE_BIN")),
+    "admin-api.md": lambda node: references.admin_api(node.admin.get("/openapi.json")),
+    "metrics.md": lambda node: references.metrics(scrape(node)),
+}
+
+
+@pytest.mark.parametrize("name", GENERATORS)
+def test_the_generated_part_of_a_page_is_current(node, name):
+    written, marker, _ = page(name).partition(references.BEGIN)
+    assert marker, f"{name} has no generated part"
+    expected = f"{written}{marker}\n{GENERATORS[name](node)}"
+    if os.environ.get("UPDATE_EXPECT"):
+        (ROOT / "docs" / name).write_text(expected)
+    assert page(name) == expected, "run `make references`"
+
+
+def test_cli_page_lists_every_command_and_option():
     listed = interface.flags(binary("quorate", "QUORATE_BIN"))
-    names = {line for line in listed if not re.search(r" [-$]", line)}
-    leaves = {name for name in names if not any(other.startswith(f"{name} ") for other in names)}
-    return {name: {line.split()[-1] for line in listed if line.startswith(f"{name} --")} for name in leaves}
-
-
-def documented_commands(text):
-    usages = [usage for row in rows(text, "Command") for usage in quoted(row[0])]
-    return {re.sub(r" [A-Z\[].*", "", usage) for usage in usages}
-
-
-def test_cli_page_lists_every_command(commands):
-    assert_same(documented_commands(page("cli.md")), set(commands))
-
-
-def test_cli_page_lists_every_option_in_the_section_of_its_command(commands):
-    def options(text):
-        return set(re.findall(r"`(--[\w-]+)", text))
-
-    text = page("cli.md")
-    everywhere = set.intersection(*commands.values())
-    assert_same(options(" ".join(row[0] for row in rows(text, "Option"))), everywhere | {"--version"})
-    for section in text.split("\n## "):
-        if names := documented_commands(section):
-            assert_same(options(section) | everywhere, set().union(*(commands[name] for name in names)))
+    common, *sections = re.split(r"\n#+ `(quorate [^`]+)`\n", page("cli.md"))
+    by_command = dict(zip(sections[::2], sections[1::2], strict=True))
+    assert_same(set(by_command) | {"quorate"}, {line for line in listed if not re.search(r" [-$]", line)})
+    for command, _, option in (line.rpartition(" ") for line in listed if re.search(r" --(?!help|version)", line)):
+        assert re.search(rf"^\| `(-\w, )?{option}\b", by_command.get(command, "") + common, re.MULTILINE), option
 
 
 def admin_paths(node):
@@ -158,12 +163,10 @@ def admin_paths(node):
 
 
 def test_admin_page_lists_every_route_with_its_methods(node):
-    documented = {
-        f"{method} {re.sub('[A-Z]+', '1', path)}"
-        for paths, methods, _ in rows(page("admin-api.md"), "Path")
-        for path in quoted(paths)
-        for method in methods.split(", ")
-    }
+    routes = [quoted(row[0])[0] for row in rows(page("admin-api.md"), "Route")]
+    documented = {re.sub(r"\{\w+\}", "1", route) for route in routes if "{action}" not in route}
+    (actions,) = (row[2] for row in rows(page("admin-api.md"), "Route") if "{action}" in row[0])
+    documented |= {f"POST /nodes/1/{action}" for action in re.findall(r"`(\w+)` (?:\w+s|takes) ", actions)}
     actual = {
         f"{method} {path}"
         for path in admin_paths(node)
@@ -178,14 +181,10 @@ def test_cluster_page_lists_every_probe():
     assert_same({quoted(row[0])[0] for row in rows(page("cluster.md"), "Path")}, paths - {"/metrics"})
 
 
-def test_metrics_page_lists_every_family_with_its_type(node):
-    documented = {f"{name} {kind}" for names, kind, _ in rows(page("metrics.md"), "Metric") for name in quoted(names)}
-    # These follow the first health check, the stream's record and the store's first maintenance.
-    late = {"quorate_provider_up", "quorate_model_first_token_seconds", "quorate_export_backlog_records"}
-    eventually(lambda: late <= {family.split()[0] for family in interface.metrics(node)}, 60, f"series of {late}")
+def test_every_registered_metric_has_a_series_and_so_a_row(node):
+    scrape(node)
     families = interface.metrics(node)
-    assert_same(documented, {re.sub(" counter$", "_total counter", family) for family in families})
-    # A family without series is not exported, and would escape the comparison above.
+    # A family without series is not exported, and would be missing from the generated page.
     for name in re.findall(r'\.register(?:_with_unit)?\(\s*"(\w+)"', sources("prometheus_client")):
         assert any(re.search(rf"_{name}(_seconds|_bytes)? ", family) for family in families), f"{name} has no series"
 
@@ -201,13 +200,8 @@ def documented_defaults():
 
 
 def literal(default):
-    """The TOML value that a default starts with: `None` for "none", and `PROSE` for a description."""
-    if default == "none":
-        return None
-    try:
-        return tomllib.loads(f"value = {quoted(default)[0]}")["value"] if default.startswith("`") else PROSE
-    except tomllib.TOMLDecodeError:
-        return PROSE
+    """The value in a default column, or `None` if the key's meaning describes its default."""
+    return json.loads(quoted(default)[0]) if default.startswith("`") else None
 
 
 def accepted_keys(file, path="", place="%s"):
@@ -261,30 +255,9 @@ def shown_defaults(node):
 
 
 def test_defaults_equal_those_that_a_node_shows(node):
-    documented = documented_defaults()
-    shown = [(key, value) for key, value in shown_defaults(node) if key in documented]
-    for key, value in shown:
-        expected = literal(documented[key])
-        if expected is PROSE:
-            assert value in (None, documented[key]), f"{key} is {value!r}, not {documented[key]}"
-        elif value is not None:
-            assert value == expected, f"{key} is {value!r}, not {documented[key]}"
+    stated = {key: literal(default) for key, default in documented_defaults().items()}
+    shown = [(key, value) for key, value in shown_defaults(node) if value is not None and stated.get(key) is not None]
+    assert [(key, value, stated[key]) for key, value in shown if value != stated[key]] == []
     # The node leaves some empty values out. Every other literal default of an object must have been compared.
-    compared = {key for key, value in shown if value is not None}
-    stated = {key for key, default in documented.items() if literal(default) not in (PROSE, None, False, [], {})}
-    # A guardrail shows the options of its kind only if they are written.
-    of_kinds = {f"guardrails.{key}" for key in ("label", "timeout_ms", "language", "model")}
-    assert {key for key in stated if key.split(".")[0] in node.written} - compared == of_kinds
-
-
-def test_defaults_of_node_settings_equal_the_literals_in_the_source():
-    """No command prints these defaults. Those that the source takes from a named constant are not compared."""
-    source = sources("impl Default for Limits")
-    documented = documented_defaults()
-    for table in ("Node", "Limits"):
-        body = re.search(rf"impl Default for {table} \{{(.*?)\n\}}", source, re.DOTALL)[1]
-        fields = re.findall(r"^ +(\w+): ([\d_ *]+|true|false),$", body, re.MULTILINE)
-        assert fields
-        for name, value in fields:
-            expected = math.prod(map(int, value.split("*"))) if value[0].isdigit() else json.loads(value)
-            assert literal(documented[f"{table.lower()}.{name}"]) == expected, name
+    literals = {key for key, value in stated.items() if value and key.split(".")[0] in node.written}
+    assert literals - {key for key, _ in shown} == set()

@@ -15,9 +15,10 @@ pub const EVERYONE: &str = "*";
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoleMapping {
-    /// The group's name or id, in any letter case.
+    /// The group's name or id, in any letter case, or `*` for all users.
     pub group: String,
-    /// Limits the mapping to the accounts of one company, such as `example.com`.
+    /// Limits the mapping to the accounts of one company, such as `example.com`. The group `*` needs this
+    /// with a public issuer.
     #[serde(default)]
     pub domain: Option<String>,
     /// The role. `client` allows JWTs on the client port, and no login.

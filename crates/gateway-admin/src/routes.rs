@@ -1,6 +1,8 @@
 //! Every route of the admin API, with the permission that it needs. The router and the OpenAPI document are built from it.
 //!
 //! A permission admits a caller to a route. Its handler then keeps to the caller's scope.
+//!
+//! A route's doc comment is written for users. It goes into that document, and from there into the manual.
 
 use crate::alerts::{list_and_test as alerts, soft_budgets};
 use crate::budgets::parse_definition::{BudgetInput, BudgetUpdate};
@@ -41,7 +43,7 @@ type Row = (Operation, fn() -> MethodRouter<Arc<Admin>>);
 macro_rules! routes {
     (@ Public) => { None };
     (@ $permission:ident) => { Some(Permission::$permission) };
-    ($($permission:ident $method:ident $path:literal, $summary:literal:
+    ($($(#[doc = $line:literal])* $permission:ident $method:ident $path:literal, $summary:literal:
         $handler:expr, [$($group:ident),*] $request:ty => $status:literal $response:ty;)*) => {
         &[$((
             Operation {
@@ -49,6 +51,7 @@ macro_rules! routes {
                 path: $path,
                 permission: routes!(@ $permission),
                 summary: $summary,
+                description: concat!($($line),*),
                 parameters: &[$(Parameters::$group),*],
                 request: SchemaGenerator::subschema_for::<$request>,
                 status: $status,
@@ -63,10 +66,13 @@ pub(crate) static ROUTES: &[Row] = routes! {
     // Logins
     Public        get    "/login", "List the ways to log in":
         sessions::methods, [] () => 200 LoginMethods;
+    /// Exchanges a key, or the token of a link, for a cookie. A change that is made with the cookie needs the
+    /// `csrf_token` of `/me` in `X-Quorate-Csrf`.
     Public        post   "/login", "Log a browser in":
         sessions::log_in, [] sessions::LoginRequest => 204 ();
     Identify      delete "/login", "Log out":
         sessions::log_out, [] () => 204 ();
+    /// The token logs a browser in once.
     Identify      post   "/login/link", "Create a token for the console":
         sessions::create_link, [] () => 200 LoginToken;
     Public        post   "/login/device", "Begin a device login":
@@ -85,16 +91,22 @@ pub(crate) static ROUTES: &[Row] = routes! {
     // Keys and tenants
     ReadUsage     get    "/keys", "List keys":
         keys::list, [Paged] () => 200 List<Key>;
+    /// The response shows the key's `secret`, once. Unlike in the configuration file, `user`, `team` and
+    /// `organisation` go inside `owner`, and `allowed_models` may be `"all"`.
     WriteKeys     post   "/keys", "Create a key":
         keys::create, [] NewKeyInput => 201 Key;
     ReadUsage     get    "/keys/{id}", "Show a key":
         keys::show, [Read] () => 200 Key;
     WriteKeys     put    "/keys/{id}", "Write a key's settings":
         keys::set, [Conditional] KeyInput => 200 Key;
+    /// The old secret stays valid for `overlap_ms`, which is 0 by default and at most 90 days.
     WriteKeys     post   "/keys/{id}/rotate", "Issue a new secret":
         keys::rotate, [Conditional] RotateRequest => 200 Key;
+    /// This is permanent. If the key has a scoped role, the response lists the keys that it created:
+    /// `dependent_keys` stop with it, and `running_keys` do not.
     WriteKeys     post   "/keys/{id}/revoke", "Revoke a key":
         keys::revoke, [Conditional] () => 200 Key;
+    /// The call gives the guarantee of a revocation, but can be undone.
     WriteKeys     post   "/keys/{id}/disable", "Disable a key":
         keys::disable, [Conditional] () => 200 Key;
     WriteKeys     post   "/keys/{id}/enable", "Enable a key":
@@ -129,16 +141,24 @@ pub(crate) static ROUTES: &[Row] = routes! {
         crud::set::<UserSpec>, [Conditional] UserSpec => 200 User;
     WriteTenants  delete "/users/{*name}", "Delete a user":
         crud::remove::<UserSpec>, [Conditional] () => 204 ();
+    /// These are the users who came through single sign-on or SCIM, or were deactivated.
     ReadUsage     get    "/accounts", "List accounts":
         accounts::list, [Paged] () => 200 List<Account>;
+    /// `{"active": false}` deactivates the user and the person's `other_users`, and waits like a revocation.
+    /// A `subject` links the user to a person, and an empty one removes the link.
     Provision     put    "/accounts/{*name}", "Deactivate, activate or link a user":
         accounts::set, [] accounts::AccountUpdate => 200 Account;
+    /// With `dry_run`, it only returns the plan. Otherwise it waits like a revocation.
     WriteTenants  post   "/offboard", "Remove a user, a team or an organisation with its keys and budgets":
         offboard::offboard, [] offboard::OffboardRequest => 200 Offboarding;
 
     // Budgets
+    /// Budgets that were created from an end-user template have `made_from`. They are listed only with a
+    /// filter such as `?subject=end-user:acme/17`.
     ReadUsage     get    "/budgets", "List budgets":
         budgets::list, [Paged, BySubject] () => 200 List<Budget>;
+    /// With `?spent=AMOUNT`, the new budget has already used that much. A budget with a window is returned
+    /// with `window_start` and `window_end` in UTC, and `window_end_local` in its own time zone.
     WriteTenants  post   "/budgets", "Create a budget":
         budgets::create, [Spent] BudgetInput => 201 Budget;
     ReadUsage     get    "/budgets/{id}", "Show a budget":
@@ -147,18 +167,28 @@ pub(crate) static ROUTES: &[Row] = routes! {
         budgets::set, [Conditional] BudgetUpdate => 200 Budget;
     WriteTenants  delete "/budgets/{id}", "Delete a budget":
         budgets::remove, [Conditional] () => 204 ();
+    /// Shows how much is spent, granted to each node, in doubt and free, with any `debt` and past
+    /// resolutions. A session's `state` is `node_removed` if its node was removed but the session has not
+    /// been expired.
     ReadUsage     get    "/budgets/{id}/explain", "Explain a balance":
         explain_balance::explain, [Read] () => 200 Explanation;
+    /// This is not available for rate limits and concurrency limits.
     ReadUsage     get    "/budgets/{id}/reconcile", "Compare a budget with the records":
         reconcile::reconcile, [Read, Records] () => 200 Reconciliation;
+    /// The increase lasts for `duration_ms`, at most 366 days, or else until the window ends. The budget's
+    /// `limit` includes its `increase`. End-user templates and their copies cannot be increased.
     WriteTenants  put    "/budgets/{id}/increase", "Raise a limit for a time":
         increase::set, [] increase::IncreaseInput => 200 Budget;
     WriteTenants  delete "/budgets/{id}/increase", "End an increase":
         increase::end, [] () => 200 Budget;
+    /// Takes `{"session": 17, "spent": 1200}`, `{"all": "as_spent"}` or `{"all": "as_reported"}`, and needs a
+    /// reason.
     Operate       post   "/budgets/{id}/resolve", "Settle dead sessions":
         resolve_in_doubt::resolve, [] resolve_in_doubt::ResolveRequest => 200 Explanation;
+    /// Use this for the session of a lost node. It needs a reason.
     Operate       post   "/sessions/{id}/expire", "Declare a session dead":
         expire_session::expire, [] () => 204 ();
+    /// A subject that does not exist gets 404.
     ReadUsage     get    "/usage", "List the use of budgets":
         budgets::usage, [Paged, BySubject] () => 200 List<Usage>;
     ReadUsage     get    "/soft-budgets", "List soft budgets":
@@ -169,20 +199,28 @@ pub(crate) static ROUTES: &[Row] = routes! {
         soft_budgets::remove, [] () => 204 ();
 
     // Records
+    /// Lists the records of all nodes, newest first, 100 by default. `docs/records.md#queries` describes the
+    /// filters.
     ReadUsage     get    "/requests", "List requests":
         requests::list, [Paged, Records, ByRecord, Scan] () => 200 RecordList;
+    /// Returns the newest request with this `x-request-id`, its `feedback`, and the `related` records with
+    /// the same id. `?bodies=true` does not work with `consistency=local`.
     ReadUsage     get    "/requests/{request_id}", "Show a request; its bodies need read_bodies":
         requests::show, [Read, Records, Bodies] () => 200 RecordDetails;
     WriteKeys     post   "/feedback", "Score a request":
         requests::add_feedback, [] Feedback => 202 Feedback;
+    /// For JSON, `limit` is 1,000 by default and at most 10,000.
     ReadUsage     get    "/spend", "Report spend":
         spend::report, [Paged, Records, ByRecord, Report] () => 200 SpendReport;
+    /// Lists the newest first, 100 by default.
     ReadUsage     get    "/alerts", "List alerts":
         alerts::list, [Paged] () => 200 List<Alert>;
     Operate       post   "/alerts/test", "Fire a test alert":
         alerts::test, [] () => 200 Alert;
+    /// Lists the newest first, 100 by default.
     ReadCluster   get    "/audit", "List the audit log":
         audit_log::list, [Paged, ByChange] () => 200 List<AuditEntry>;
+    /// The request is served as a chat completion on the client port would be.
     ReadUsage     post   "/playground", "Send a chat request with a client key":
         request_path::playground, [] request_path::PlaygroundRequest => 200 PlaygroundResult;
 
@@ -227,16 +265,24 @@ pub(crate) static ROUTES: &[Row] = routes! {
         crud::set::<GuardrailSpec>, [Conditional] GuardrailSpec => 200 Guardrail;
     Configure     delete "/guardrails/{*name}", "Delete a guardrail":
         crud::remove::<GuardrailSpec>, [Conditional] () => 204 ();
+    /// A key's `secret` is the key itself. `spent` maps subjects or hashes to the dollars that their budgets
+    /// have used at least. `keep_existing` is for a repeated import. Returns `changes` and `warnings`.
     Configure     post   "/apply", "Write many objects at once":
         apply::apply, [Apply] ApplyRequest => 200 Applied;
+    /// The result is a body for `/apply`.
     ReadCluster   get    "/export", "Read the configuration as one document":
         export::export, [Read] () => 200 ApplyRequest;
     ReadCluster   get    "/vendors", "List vendors":
         vendors, [Paged] () => 200 List<Vendor>;
+    /// Updates all models in one change, from a `file` of up to 32 MiB if one is given. Returns the
+    /// `differences`, the number of changed `models`, the `incomplete` entries, which have no context window,
+    /// and the new `revision`, which is `null` if nothing was written.
     Configure     post   "/prices/update", "Update prices":
         price_updates::update.layer(price_updates::BODY_LIMIT), [] price_updates::PriceUpdateRequest => 200 PriceUpdate;
+    /// This is the view of the node that you call.
     ReadCluster   get    "/health", "List the health of models":
         request_path::health, [Paged] () => 200 List<ModelHealth>;
+    /// Takes one field of the body. It waits like a revocation, and lists the `silent_nodes`.
     Operate       post   "/cache/purge", "Purge the cache":
         purge_cache::purge, [] purge_cache::PurgeRequest => 200 Purged;
     ReadCluster   get    "/prompts", "List prompts":
@@ -245,14 +291,17 @@ pub(crate) static ROUTES: &[Row] = routes! {
         prompts::create, [] PromptDraft => 201 Prompt;
     ReadCluster   get    "/prompts/{name}", "Show a prompt":
         prompts::show, [Read] () => 200 Prompt;
+    /// Adds nothing if the latest version is equal. Write a slash in a prompt's name as `%2F`.
     Configure     put    "/prompts/{name}", "Add a version":
         prompts::write, [Conditional] PromptDraft => 200 Prompt;
     Configure     delete "/prompts/{name}", "Delete a prompt":
         prompts::remove, [Conditional] () => 204 ();
+    /// A version is a number, `latest`, or a label that is not in a trial.
     ReadCluster   get    "/prompts/{name}/versions/{version}", "Show a version":
         prompts::show_version, [Read] () => 200 PromptVersion;
     Configure     delete "/prompts/{name}/versions/{version}", "Delete a version":
         prompts::remove_version, [Conditional] () => 200 Prompt;
+    /// Takes `{"version": 2}`, or `{"versions": {"1": 90, "2": 10}}` for a trial.
     Configure     put    "/prompts/{name}/labels/{label}", "Move a label":
         prompts::set_label, [Conditional] prompts::LabelRequest => 200 Prompt;
     Configure     delete "/prompts/{name}/labels/{label}", "Delete a label":
@@ -263,30 +312,54 @@ pub(crate) static ROUTES: &[Row] = routes! {
         prompts::diff, [Read] () => 200 PromptDiff;
 
     // The cluster
+    /// The response shows the first `admin_token`, once. This route and `/cluster/join` take any bootstrap
+    /// secret in `X-Quorate-Bootstrap-Secret`.
     Public        post   "/cluster/init", "Found a cluster":
         init_and_join::init, [Bootstrap] () => 201 Founded;
     Public        post   "/cluster/join", "Join a cluster":
         init_and_join::join, [Bootstrap] init_and_join::JoinRequest => 201 Joined;
+    /// This is the view of the node that you call, and works without a leader. `verdict` and `tolerance` are
+    /// as in `/clusterz`. `removed_sessions` lists the sessions of removed nodes that still hold grants, with
+    /// the `next` command that releases them. `history` is a digest of all applied entries: nodes with the
+    /// same `applied` and another `sha256` have diverged. `differs_from` lists the voters that were found to
+    /// differ from this node, and a member's `equal_at` is the last entry at which it was found equal.
     ReadCluster   get    "/cluster", "Show the cluster":
         status::show, [Read] () => 200 Cluster;
+    /// Shows each member's address, release, certificate and disk usage, its `clock_ahead_ms` relative to
+    /// this node, and why it should not lead (`unfit`: `disk`, `stall` or `clock`). It works without a
+    /// leader.
+    /// `broken_invariant` names a fault in the ledger of the node that you call.
     ReadCluster   get    "/machines", "Show diagnostics":
         node_diagnostics::show, [Read] () => 200 Machines;
+    /// The cluster keeps the last 1,000 changes of membership, votes and drains.
     ReadCluster   get    "/cluster/events", "List membership events":
         membership_history::list, [Paged] () => 200 List<Event>;
+    /// Without `to`, the best voter takes over. `from` requires that node to be the leader. The call returns
+    /// once the new one leads.
     Operate       post   "/cluster/transfer-leader", "Move leadership":
         transfer_leader::transfer, [Planned] transfer_leader::TransferRequest => 200 PlanResult;
     ReadCluster   get    "/nodes", "List nodes":
         list_nodes::list, [Paged] () => 200 List<Node>;
+    /// A node is a name, an id or `self`. Its `lag`, `silent_ms` and `caught_up_ms` are the leader's view,
+    /// and `null` without a leader.
     ReadCluster   get    "/nodes/{node}", "Show a node":
         list_nodes::show, [Read] () => 200 Node;
+    /// `drain` cuts requests off after `deadline_ms`, by default the node's `unready_ms` plus `drain_ms`.
+    /// `undrain` returns it to service. `remove` removes it permanently. `replace` awaits a replacement.
+    /// `promote` makes it a voter, perhaps `instead_of` another. `demote` makes it a learner. `confirm_off`
+    /// confirms, by its id, that a removed node is not running.
     Operate       post   "/nodes/{node}/{action}", "Drain, remove or replace a node":
         node_actions::change, [Planned] node_actions::ActionOptions => 200 PlanResult;
     ReadCluster   get    "/autopilot", "Show the autopilot":
         autopilot::show, [Read] () => 200 Autopilot;
+    /// Omitted fields keep their values. The `target` is 1, 3, 5 or 7 voters.
     Operate       put    "/autopilot", "Change the autopilot":
         autopilot::set, [Planned] autopilot::AutopilotUpdate => 200 PlanResult;
+    /// `state` is `final`, `mixed` or `can_finalize`.
     ReadCluster   get    "/upgrade", "Show the format level":
         upgrade::show, [Read] () => 200 Upgrade;
+    /// Raises it by one if it still equals `from` and all members support the next. This cannot be undone,
+    /// and needs a reason.
     Operate       post   "/upgrade/finalize", "Raise the format level":
         upgrade::finalize, [] upgrade::FinalizeRequest => 200 Upgrade;
     ReadCluster   get    "/log", "Show the log filter":
@@ -295,18 +368,27 @@ pub(crate) static ROUTES: &[Row] = routes! {
         log_filter::set, [] LogFilter => 200 LogFilter;
     ReadCluster   get    "/tokens", "List join tokens":
         join_tokens::list, [Paged] () => 200 List<JoinToken>;
+    /// A token lasts 30 minutes by default and 30 days at most, and has from 1 to 1,000 `uses`. The response
+    /// shows the `token`, once.
     ManageSecrets post   "/tokens", "Create a join token":
         join_tokens::create, [] join_tokens::JoinTokenRequest => 201 JoinToken;
+    /// Nodes that joined with it stay.
     Operate       delete "/tokens/{token_id}", "Withdraw a join token":
         join_tokens::withdraw, [] () => 204 ();
+    /// Shows the trusted roots, the signing root, each node's certificate, the phase of a rotation
+    /// (`trusting`, `signing` or `null`), and the nodes that it awaits.
     ReadCluster   get    "/authority", "Show the nodes' certificate authority":
         authority::show, [Read] () => 200 Authority;
+    /// Generates a root, unless you send your own in PEM. Earlier join tokens end with the old root. It needs
+    /// a reason, and never shows the key.
     ManageSecrets post   "/authority/rotate", "Rotate that authority":
         authority::rotate, [] authority::AuthorityRequest => 202 ();
     ReadCluster   get    "/secrets", "Show encryption at rest":
         encryption::show, [Read] () => 200 Encryption;
+    /// Uses this node's first key. A node has dropped its older log once its `scrubbed_for` is that key.
     ManageSecrets post   "/secrets/encrypt", "Encrypt stored credentials":
         encryption::encrypt, [] encryption::EncryptRequest => 200 Encryption;
+    /// The response is the whole state, so keep it secret.
     ManageSecrets get    "/snapshot", "Download a backup":
         download_snapshot::download, [Read] () => 200 File;
 };

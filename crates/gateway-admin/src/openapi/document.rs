@@ -15,6 +15,8 @@ pub(crate) struct Operation {
     /// `None` if it needs no key.
     pub(crate) permission: Option<Permission>,
     pub(crate) summary: &'static str,
+    /// Empty if the summary says it all.
+    pub(crate) description: &'static str,
     pub(crate) parameters: &'static [Parameters],
     pub(crate) request: SchemaOf,
     pub(crate) status: u16,
@@ -78,6 +80,9 @@ impl Operation {
         });
         if let Some(content) = content(&(self.request)(schemas)) {
             rendered["requestBody"] = json!({ "required": true, "content": content });
+        }
+        if !self.description.is_empty() {
+            rendered["description"] = self.description.trim().into();
         }
         if self.permission.is_none() {
             rendered["security"] = json!([]);

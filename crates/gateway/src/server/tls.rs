@@ -20,9 +20,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TlsFiles {
-    /// The certificate, followed by its intermediates.
+    /// The PEM file with the certificate, followed by its chain.
     pub certificate_file: PathBuf,
-    /// Its private key.
+    /// The PEM file with its private key, without a passphrase.
     pub key_file: PathBuf,
     /// If set, every client must show a certificate from one of these authorities.
     pub client_ca_file: Option<PathBuf>,

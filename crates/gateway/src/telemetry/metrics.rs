@@ -149,13 +149,13 @@ impl Metrics {
 
     #[rustfmt::skip]
     fn register(&self, registry: &mut Registry) {
-        registry.register("requests", "Finished requests, by result", self.requests.family());
+        registry.register("requests", "Finished requests. TooMany is a budget or a rate limit. Model lists, feedback, unknown URLs and unsupported methods are not counted", self.requests.family());
         registry.register_with_unit("request_duration", "Time from the first byte received to the last byte sent", Unit::Seconds, self.request_duration.clone());
         registry.register_with_unit("request_overhead", "Time that the gateway adds to a request: all phases except ReadBody", Unit::Seconds, self.request_overhead.clone());
         registry.register_with_unit("overhead", "Time that the gateway spends on a request, by phase", Unit::Seconds, self.overhead.family());
         registry.register_with_unit("budget_wait", "Time that requests were queued for a grant", Unit::Seconds, self.budget_wait.clone());
         registry.register("budget_refusals", "Requests rejected by a budget or rate limit, by reason", self.budget_refusals.family());
-        registry.register("authentication_failures", "Rejected API keys, by reason", self.authentication_failures.family());
+        registry.register("authentication_failures", "Rejected API keys. The reason Token stands for a JWT", self.authentication_failures.family());
         registry.register("attempt_failures", "Failed attempts, by reason", self.attempt_failures.family());
         registry.register("hedges", "Hedged requests. The losing attempt is charged like a request whose client disconnected", self.hedges.clone());
         registry.register("notices_heard", "Provider cooldowns that this node received from other nodes", self.cooldowns_received.clone());

@@ -15,7 +15,9 @@ pub fn config_schema() -> Value {
         (json!("Quorate configuration"), json!({ "type": "string" }));
     let types = &mut schema["definitions"];
     for pointer in ["/RouteSpec/properties/name", "/Target/properties/model"] {
-        types.pointer_mut(pointer).into_iter().for_each(|name| *name = json!({ "type": "string" }));
+        if let Some(name) = types.pointer_mut(pointer) {
+            *name = json!({ "description": name["description"], "type": "string" });
+        }
     }
     (types["BudgetInput"]["required"], types["NewBudget"]["required"]) =
         (json!(["subject", "limit"]), json!(["limit"]));
@@ -32,8 +34,11 @@ pub fn config_schema() -> Value {
 }
 
 fn widen(schema: &mut Schema) {
-    // Doc comments are written for Rust. The manual describes the fields for users.
-    schema.remove("description");
+    // Editors show the descriptions, and the manual's reference is generated from them.
+    if let Some(Value::String(text)) = schema.get_mut("description") {
+        *text =
+            text.split("\n\n").map(|paragraph| paragraph.replace('\n', " ")).collect::<Vec<_>>().join("\n\n");
+    }
     let Some(fields) = schema.get_mut("properties").and_then(Value::as_object_mut) else { return };
     let are_prices = ["cached_input", "flex", "endpoint"].iter().any(|name| fields.contains_key(*name));
     for (name, field) in fields {

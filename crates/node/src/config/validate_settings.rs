@@ -471,7 +471,7 @@ mod tests {
         let secret = dir.path().join("secret");
         std::fs::write(&secret, ApiKeyText::mint(ApiKeyText::id_from_random(1), &[7; 32]).expose()).unwrap();
         // The second example needs certificates, so tests/manual validates it.
-        let [node, _security, objects, far_apart] = examples(&secret).try_into().unwrap();
+        let [far_apart, node, _security, objects] = examples(&secret).try_into().unwrap();
         for text in [node.clone(), objects.clone(), format!("{node}\n{objects}"), far_apart] {
             let config = toml::from_str(&text).unwrap();
             assert_eq!(Settings::check(config).map(|_| ()), Ok(()), "{text}");

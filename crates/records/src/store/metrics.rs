@@ -79,7 +79,7 @@ impl Metrics {
             "Bytes of the record store lost to damage",
             it.damaged_bytes,
         );
-        registry.register("records_dropped", "Bodies, records and exports that were dropped", it.dropped);
+        registry.register("records_dropped", "Dropped items. A record's totals are kept. An unexported record was deleted before an exporter sent it", it.dropped);
         registry.register(
             "records_stored_bytes",
             "Disk space of records, bodies and totals",

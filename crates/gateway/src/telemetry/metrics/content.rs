@@ -39,7 +39,7 @@ impl ContentMetrics {
         registry.register("cache_bytes", "Memory of the cache entries and semantic indexes that this node owns", self.cache_bytes.clone());
         registry.register("cache_peer_failures", "Calls to the owner of a cache entry that failed or timed out", self.cache_peer_failures.clone());
         registry.register("cache_semantic_failures", "Embedding and judge requests of the semantic cache that failed", self.semantic_failures.clone());
-        registry.register("guardrail_results", "Requests and responses in which a guardrail found something or failed", self.guardrail_results.clone());
+        registry.register("guardrail_results", "Findings of guardrails. The stage is input or output, and the result is observed, blocked, masked, pseudonymized or failed", self.guardrail_results.clone());
     }
 
     pub(crate) fn cache_request(&self, result: &'static str, saved_nano_usd: u64) {
