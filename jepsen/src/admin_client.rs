@@ -1,9 +1,9 @@
 //! Bootstraps and operates the cluster as an operator would, through the shipped script and the admin API.
 
 use crate::history::Kind;
-use crate::hosts::namespaces::FOLDER;
+use crate::hosts::isolate_run_in_namespaces::FOLDER;
 use crate::hosts::quorate_node::{Node, join_token_file};
-use crate::hosts::setup_commands::run_argv;
+use crate::hosts::run_system_commands::run_argv;
 use crate::http_client::{Http, Reply, SendError, eventually, request};
 use anyhow::{Context, Result, bail, ensure};
 use hyper::header::HeaderValue;

@@ -8,47 +8,47 @@
 //! guarantee is `unknown` rather than `valid`.
 
 mod availability_and_recovery;
-mod client_request;
 mod concurrency_permits;
 mod conservation_and_crash_loss;
-mod expectations;
-mod fault_effects;
+mod fault_impact_time_bounds;
 mod fault_intervals;
 mod findings;
+#[cfg(test)]
+mod history_builder_for_tests;
 mod idempotency;
 mod indexed_history;
 mod key_revocation;
-mod limit_changes;
 mod linearizability_search;
 mod linearizable_budgets;
 mod linearizable_key_set;
 mod linearizable_registers;
 mod never_over_budget;
 mod no_false_denial;
-mod process_survival;
-mod run_coverage;
+mod no_unexpected_process_exit;
+mod possible_limits_over_time;
+mod request_joined_with_bill;
+mod required_checks_and_bounds;
+mod run_completed_its_plan;
 mod session_fencing;
-#[cfg(test)]
-mod test_history;
-mod usage_records;
+mod usage_records_match_ledger_and_bill;
 
-pub(crate) use expectations::Expectations;
 pub(crate) use findings::{Check, Finding, Verdict, faults_of};
+pub(crate) use required_checks_and_bounds::Expectations;
 
 use crate::history::History;
-use expectations::MILLISECOND;
 use indexed_history::IndexedHistory;
+use required_checks_and_bounds::MILLISECOND;
 
 /// The checkers. Each returns `None` if the history has no data for it.
 const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 16] = [
-    run_coverage::check,
+    run_completed_its_plan::check,
     never_over_budget::check,
     no_false_denial::check,
     key_revocation::check,
     session_fencing::check,
     conservation_and_crash_loss::crash_loss,
     conservation_and_crash_loss::conservation,
-    usage_records::check,
+    usage_records_match_ledger_and_bill::check,
     concurrency_permits::check,
     idempotency::check,
     linearizable_registers::check,
@@ -56,7 +56,7 @@ const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 16] = [
     linearizable_budgets::check,
     availability_and_recovery::availability,
     availability_and_recovery::recovery,
-    process_survival::check,
+    no_unexpected_process_exit::check,
 ];
 
 /// Runs every checker. A required check without data produces an unknown finding.
@@ -94,10 +94,10 @@ pub(crate) fn overall(findings: &[Finding]) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use super::test_history::planned;
+    use super::history_builder_for_tests::planned;
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_values::{Response, Span, Unit};
+    use crate::history::event_payload_types::{Response, Span, Unit};
     use expect_test::expect;
     use serde_json::json;
 

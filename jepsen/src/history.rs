@@ -3,8 +3,8 @@
 //! It uses Jepsen's format, which jepsen/README.md describes.
 
 pub(crate) mod edn_export;
-pub(crate) mod event_values;
-pub(crate) mod operations;
+pub(crate) mod event_payload_types;
+pub(crate) mod pair_invocations_with_completions;
 
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub(crate) struct Event {
     pub(crate) kind: Kind,
     /// The operation's name, such as `read`, `break` or `bill`.
     pub(crate) f: String,
-    /// The operation's input or result. [`event_values`] defines the type for each `f`.
+    /// The operation's input or result. [`event_payload_types`] defines the type for each `f`.
     pub(crate) value: Value,
     /// Nanoseconds since the start of the run, on the machine's monotonic clock.
     pub(crate) time: u64,

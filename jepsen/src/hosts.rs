@@ -1,19 +1,19 @@
 //! The hosts that run the nodes. Each is a network namespace behind a virtual switch, with its own disk, wall
 //! clock and process.
 //!
-//! All hosts live inside [`namespaces`] that end with this process. A run therefore leaves nothing behind
-//! however it ends, and cannot reach an outside address. The network is IPv4 only.
+//! All hosts live inside [namespaces](isolate_run_in_namespaces) that end with this process. A run therefore
+//! leaves nothing behind however it ends, and cannot reach an outside address. The network is IPv4 only.
 
 use std::fmt;
 
-pub(crate) mod fake_provider;
-pub(crate) mod link_faults;
-pub(crate) mod loop_disk;
-pub(crate) mod namespaces;
-pub(crate) mod preload_faults;
+pub(crate) mod fake_provider_control;
+pub(crate) mod faulty_loop_device_disk;
+pub(crate) mod frame_drop_delay_duplicate;
+pub(crate) mod isolate_run_in_namespaces;
+pub(crate) mod ld_preload_fsync_and_clock_faults;
 pub(crate) mod process_supervisor;
 pub(crate) mod quorate_node;
-pub(crate) mod setup_commands;
+pub(crate) mod run_system_commands;
 pub(crate) mod virtual_switch;
 
 /// An error context that names a feature that this machine lacks.

@@ -4,7 +4,7 @@
 //! [`single_run`] shows the life of a run. It builds [`hosts`] and starts a cluster on them. The clients of
 //! one of the [`workloads`] then send operations while [`nemeses`] inject faults. Every operation, fault and
 //! bill entry goes into the [`history`], which the [`checkers`] verify and the [`report`] displays.
-//! [`suite_runner`] and [`soak`] repeat this for many combinations.
+//! [`suite_runner`] and [`soak_all_workloads_and_nemeses`] repeat this for many combinations.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -12,8 +12,8 @@
 )]
 
 mod admin_client;
-mod arguments;
 mod checkers;
+mod command_line_arguments;
 mod history;
 mod history_recorder;
 mod hosts;
@@ -21,18 +21,18 @@ mod http_client;
 mod nemeses;
 mod report;
 mod run_clock;
-mod run_environment;
 mod run_options;
+mod set_up_test_cluster;
 mod single_run;
-mod soak;
+mod soak_all_workloads_and_nemeses;
 mod suite_runner;
 mod workloads;
 
 use anyhow::Result;
-use arguments::{Arguments, Command};
 use checkers::{Finding, Verdict};
 use clap::{Parser, ValueEnum};
-use hosts::namespaces;
+use command_line_arguments::{Arguments, Command};
+use hosts::isolate_run_in_namespaces;
 use run_options::{Nemesis, RunOptions, WorkloadKind};
 use std::process::ExitCode;
 
@@ -47,23 +47,26 @@ async fn main() -> ExitCode {
             suite_runner::round(&several.into_options(), seed).await.map(exit_code).map(ExitCode::from)
         }
         Arguments { command: Command::Soak(args), .. } => {
-            soak::soak(&args.into_options()).await.map(exit_code).map(ExitCode::from)
+            soak_all_workloads_and_nemeses::soak(&args.into_options())
+                .await
+                .map(exit_code)
+                .map(ExitCode::from)
         }
         Arguments { command: Command::Run(args), inside: true } => run_inside(args.into_options()).await,
-        Arguments { command: Command::Run(_), inside: false } => namespaces::enter().await,
+        Arguments { command: Command::Run(_), inside: false } => isolate_run_in_namespaces::enter().await,
     };
     result.unwrap_or_else(|error| {
         eprintln!("error: {error:#}");
-        ExitCode::from(namespaces::NO_VERDICT)
+        ExitCode::from(isolate_run_in_namespaces::NO_VERDICT)
     })
 }
 
 async fn run_inside(options: Result<RunOptions>) -> Result<ExitCode> {
     let options = options?;
-    namespaces::set_up().await?;
+    isolate_run_in_namespaces::set_up().await?;
     let findings = single_run::run(&options).await?;
     println!("report: {}", options.out.join("report.html").display());
-    Ok(ExitCode::from(namespaces::VERDICT_OFFSET + print_findings(&findings)))
+    Ok(ExitCode::from(isolate_run_in_namespaces::VERDICT_OFFSET + print_findings(&findings)))
 }
 
 /// Prints the findings and returns the exit code: 0 for valid, 1 for invalid and 2 for unknown.
@@ -78,7 +81,7 @@ const fn exit_code(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Valid => 0,
         Verdict::Invalid => 1,
-        Verdict::Unknown => namespaces::NO_VERDICT,
+        Verdict::Unknown => isolate_run_in_namespaces::NO_VERDICT,
     }
 }
 

@@ -1,20 +1,20 @@
 //! Writes a run's results: a self-contained `report.html`, `summary.json`, and `history.edn` for Jepsen's
 //! checkers.
 
+mod extract_plot_data;
 mod html_page;
 mod summary_json;
 mod svg_plots;
-mod timeline;
 
 use crate::checkers::{self, Finding};
-use crate::history::event_values::Plan;
-use crate::history::{History, edn_export, operations};
+use crate::history::event_payload_types::Plan;
+use crate::history::{History, edn_export, pair_invocations_with_completions};
 use anyhow::{Context, Result};
+use extract_plot_data::Timeline;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::Path;
 use summary_json::Summary;
-use timeline::Timeline;
 
 /// Writes the three files into `folder`.
 ///
@@ -22,7 +22,8 @@ use timeline::Timeline;
 /// Fails if a file cannot be written.
 pub(crate) fn write(history: &History, findings: &[Finding], folder: &Path) -> Result<()> {
     // A malformed history already has a finding, so show as much of it as possible.
-    let plans: Vec<(usize, Plan)> = operations::standalone_events(history, "plan").unwrap_or_default();
+    let plans: Vec<(usize, Plan)> =
+        pair_invocations_with_completions::standalone_events(history, "plan").unwrap_or_default();
     let plan = plans.into_iter().map(|(_, plan)| plan).next().unwrap_or_default();
     let summary = Summary { verdict: checkers::overall(findings), plan: &plan, findings };
     let page = html_page::page(&summary, history, &Timeline::of(history));

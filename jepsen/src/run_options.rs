@@ -1,6 +1,6 @@
 //! The options of one run: its workload, nemeses, seed and binaries.
 
-use crate::hosts::preload_faults::HostFaults;
+use crate::hosts::ld_preload_fsync_and_clock_faults::HostFaults;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;

@@ -7,18 +7,18 @@
 //! 5. Check the history and write the report.
 
 use crate::checkers::{self, Check, Expectations, Finding};
-use crate::history::event_values::{Plan, ProcessEvent, Skipped};
+use crate::history::event_payload_types::{Plan, ProcessEvent, Skipped};
 use crate::history::{History, Kind};
 use crate::history_recorder::{Actor, Recorder};
 use crate::hosts::failure_event;
 use crate::hosts::quorate_node::REVOCATION_BOUND_MS;
 use crate::http_client::eventually;
-use crate::nemeses::executor;
+use crate::nemeses::execute_fault_schedule;
 use crate::nemeses::fault_schedule::{self, ScheduledFault};
 use crate::report;
 use crate::run_clock::Clock;
-use crate::run_environment::{Environment, PROVIDER, Phase};
 use crate::run_options::{Nemesis, RunOptions, WorkloadKind};
+use crate::set_up_test_cluster::{Environment, PROVIDER, Phase};
 use crate::workloads::chat_request::ATTEMPT_MAX_MS;
 use crate::workloads::{
     Client, Grants, Idempotency, Keys, Permits, Quota, Rates, Registers, Revocation, Teams, Workload,
@@ -245,7 +245,8 @@ async fn run_nemeses(env: &Arc<Environment>, options: &RunOptions) -> Result<()>
     for nemesis in options.nemeses.clone() {
         let (env, mut schedule) = (Arc::clone(env), schedule.clone());
         schedule.retain(|entry| entry.nemesis == nemesis);
-        nemeses.spawn(async move { executor::run_nemesis(&env, nemesis, schedule, begins).await });
+        nemeses
+            .spawn(async move { execute_fault_schedule::run_nemesis(&env, nemesis, schedule, begins).await });
     }
     tokio::time::sleep_until(begins + Duration::from_secs(options.seconds)).await;
     while let Some(ended) = nemeses.join_next().await {
@@ -257,7 +258,7 @@ async fn run_nemeses(env: &Arc<Environment>, options: &RunOptions) -> Result<()>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hosts::preload_faults::HostFaults;
+    use crate::hosts::ld_preload_fsync_and_clock_faults::HostFaults;
     use crate::run_options::Programs;
 
     #[test]

@@ -1,9 +1,9 @@
 //! Runs many trials, each as a child process and some in parallel.
 //!
-//! A round runs each workload once. A [soak](crate::soak) continues until time is up.
+//! A round runs each workload once. A [soak](crate::soak_all_workloads_and_nemeses) continues until time is up.
 
 use crate::checkers::Verdict;
-use crate::history::event_values::Plan;
+use crate::history::event_payload_types::Plan;
 use crate::run_options::Nemesis::{
     self, Clock, Disk, Kill, Leader, Membership, Partition, Pause, Power, Provider,
 };

@@ -2,30 +2,30 @@
 
 mod budget_operations;
 pub(crate) mod chat_request;
-pub(crate) mod client;
-mod grants;
-mod idempotency;
-mod keys;
-mod permits;
-mod quota;
-mod rates;
-mod registers;
-mod revocation;
-mod teams;
+mod compare_and_set_registers;
+mod create_and_list_api_keys;
+mod exceed_concurrency_limit;
+mod exceed_rate_limits;
+pub(crate) mod history_recording_client;
+mod repeat_idempotency_keys;
+mod revoke_keys_in_use;
+mod spend_budgets_to_exhaustion;
+mod spend_grants_without_quorum;
+mod transfer_limits_between_teams;
 
-pub(crate) use client::Client;
-pub(crate) use grants::Grants;
-pub(crate) use idempotency::Idempotency;
-pub(crate) use keys::Keys;
-pub(crate) use permits::Permits;
-pub(crate) use quota::Quota;
-pub(crate) use rates::Rates;
-pub(crate) use registers::Registers;
-pub(crate) use revocation::Revocation;
-pub(crate) use teams::Teams;
+pub(crate) use compare_and_set_registers::Registers;
+pub(crate) use create_and_list_api_keys::Keys;
+pub(crate) use exceed_concurrency_limit::Permits;
+pub(crate) use exceed_rate_limits::Rates;
+pub(crate) use history_recording_client::Client;
+pub(crate) use repeat_idempotency_keys::Idempotency;
+pub(crate) use revoke_keys_in_use::Revocation;
+pub(crate) use spend_budgets_to_exhaustion::Quota;
+pub(crate) use spend_grants_without_quorum::Grants;
+pub(crate) use transfer_limits_between_teams::Teams;
 
 use crate::checkers::Check;
-use crate::run_environment::Environment;
+use crate::set_up_test_cluster::Environment;
 use anyhow::Result;
 
 /// A prepared workload, which all of its clients share.

@@ -1,12 +1,12 @@
 //! Injects the plan's faults into the running cluster.
 
-use crate::cluster::node_lifecycle::JOURNAL;
-use crate::cluster::shared_state::{World, node_id};
-use crate::coverage_states::Reached;
+use crate::cluster::start_watch_and_drain_node::JOURNAL;
+use crate::cluster::world_state_shared_by_tasks::{World, node_id};
 use crate::random_plan::{Fault, FaultKind, FaultTarget};
-use crate::simulated_host::crash_trigger::CrashPoint;
+use crate::simulated_host::crash_at_chosen_point::CrashPoint;
 use crate::simulated_host::faulty_network::CrashKind;
-use crate::simulated_time::millis;
+use crate::states_a_campaign_must_reach::Reached;
+use crate::true_time_of_run::millis;
 use quorate_gateway::replica::Replica;
 use quorate_membership::{ChangeRequest, Command, Outcome, Plan, Report, Requester};
 use std::collections::BTreeSet;

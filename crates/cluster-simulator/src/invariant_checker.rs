@@ -1,7 +1,7 @@
 //! Tracks the providers' bills and all reservations, which no node can see, and checks the invariants against
 //! them.
 
-use crate::coverage_states::Reached;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::{BudgetId, KeyId, NodeId, SessionId, WindowId};
 use quorate_ledger::{Budget, Ledger, Session, SessionState};
 use quorate_simulator::{Coverage, OverspendOracle, RateLimitOracle, ReservationStamp, Violation};

@@ -8,28 +8,29 @@
 //! | Module | Job |
 //! |---|---|
 //! | `run_in_subprocess` | Gives each run its own process |
-//! | `run_phases` | Bootstrap, faults under load, healing and the final checks |
+//! | `run_plan_from_bootstrap_to_checks` | Bootstrap, faults under load, healing and the final checks |
 //! | `inject_faults`, `workloads` | The faults, and the clients, providers and operators |
 //! | `cluster` | The machines, and the nodes that run on them |
 //! | `invariant_checker` | True spending, and the checks against it |
 //! | `random_plan` | The input of a run, and its generation from a seed |
 //! | `simulated_host` | Disks, network, clocks and processes |
-//! | `coverage_states`, `story_and_digest`, `random_streams`, `simulated_time` | Used by every layer |
+//! | `states_a_campaign_must_reach`, `event_log_and_determinism_digest` | Used by every layer |
+//! | `random_streams`, `true_time_of_run` | Used by every layer |
 
 mod cluster;
-mod coverage_states;
+mod event_log_and_determinism_digest;
 mod inject_faults;
 mod invariant_checker;
 mod random_plan;
 mod random_streams;
 mod run_in_subprocess;
-mod run_phases;
+mod run_plan_from_bootstrap_to_checks;
 mod simulated_host;
-mod simulated_time;
-mod story_and_digest;
+mod states_a_campaign_must_reach;
+mod true_time_of_run;
 mod workloads;
 
-pub use coverage_states::Reached;
 pub use random_plan::Plan;
 pub use run_in_subprocess::{outcome_of, report_of};
-pub use run_phases::{IS_REPEATABLE, Report, run};
+pub use run_plan_from_bootstrap_to_checks::{IS_REPEATABLE, Report, run};
+pub use states_a_campaign_must_reach::Reached;

@@ -1,7 +1,7 @@
 //! The input of a run, generated from its seed: the cluster, the requests and the faults.
 
 use crate::random_streams::SeededRng;
-use crate::simulated_host::crash_trigger::CrashPoint;
+use crate::simulated_host::crash_at_chosen_point::CrashPoint;
 use crate::simulated_host::faulty_network::Latency;
 use quorate_domain::Refill;
 use quorate_ledger::Reserve;

@@ -3,9 +3,9 @@
 //! Thread-local generators and counters are not reset between runs. A run that hangs or crashes must also not
 //! affect the others.
 
-use crate::coverage_states::Reached;
 use crate::random_plan::Plan;
-use crate::run_phases::Report;
+use crate::run_plan_from_bootstrap_to_checks::Report;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_simulator::{Counts, Outcome, Violation};
 use std::process::{Command, Stdio};
 

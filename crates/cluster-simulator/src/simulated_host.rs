@@ -1,6 +1,6 @@
 //! The disks, network, clocks and processes that the real node code runs on in a simulation.
 
-pub(crate) mod crash_trigger;
+pub(crate) mod crash_at_chosen_point;
 pub(crate) mod crashing_disk;
 pub(crate) mod drifting_clock;
 pub(crate) mod faulty_network;

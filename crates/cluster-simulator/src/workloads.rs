@@ -1,5 +1,5 @@
 //! The clients, providers and operators that use the cluster during a run.
 
-pub(crate) mod admin_operations;
+pub(crate) mod admin_limit_and_key_changes;
 pub(crate) mod client_requests;
-pub(crate) mod reserve_or_overspend;
+pub(crate) mod reserve_and_record_overspend_allowance;

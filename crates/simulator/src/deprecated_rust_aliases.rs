@@ -2,8 +2,8 @@
 
 use crate::harness::failing_run_report::FailingRun;
 use crate::harness::plan_shrinking::Shrinkable;
+use crate::oracles::overspend_reported_to_ledger::OverspendOracle;
 use crate::oracles::rate_limit_admissions::RateLimitOracle;
-use crate::oracles::true_overspend::OverspendOracle;
 use crate::plans::plan_format::Plan;
 use quorate_domain::{BudgetId, NodeId};
 use quorate_ledger::Ledger;
@@ -16,17 +16,17 @@ pub use crate::harness::failing_run_report::CAMPAIGN_SHRINK_LIMIT as SHRINKS_FOR
 #[doc(hidden)]
 pub use crate::harness::plan_shrinking::Shrinkable as Listed;
 #[doc(hidden)]
+pub use crate::oracles::overspend_reported_to_ledger::OverspendOracle as Overspending;
+#[doc(hidden)]
 pub use crate::oracles::rate_limit_admissions::RateLimitOracle as Rates;
 #[doc(hidden)]
 pub use crate::oracles::rate_limit_admissions::ReservationStamp as Reserved;
-#[doc(hidden)]
-pub use crate::oracles::true_overspend::OverspendOracle as Overspending;
 #[doc(hidden)]
 pub use crate::plans::plan_format::BudgetOrigin as Making;
 #[doc(hidden)]
 pub use crate::plans::plan_format::FaultKind as What;
 #[doc(hidden)]
-pub use crate::protocol_cost::measured_table::CostMeasurement as Measured;
+pub use crate::protocol_cost::measure_overhead_and_unused_budget::CostMeasurement as Measured;
 
 impl<P: Shrinkable + Serialize> FailingRun<P> {
     /// Forwards to [`FailingRun::save`].

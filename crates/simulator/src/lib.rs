@@ -12,11 +12,10 @@
 //! | `model` | The state of nodes, disks and requests, and the event queue |
 //! | `oracles` | True spending, and the checks that compare the ledger with it |
 //! | `plans` | The input of a run, and its generation from a seed |
-//! | `coverage_states` | The states that a campaign must reach |
+//! | `states_a_campaign_must_reach` | The states that a campaign must reach |
 //! | `harness` | The command line, campaigns, coverage and shrinking, shared with the cluster simulator |
 
 mod checkers;
-mod coverage_states;
 mod deprecated_rust_aliases;
 mod harness;
 mod model;
@@ -24,22 +23,23 @@ mod oracles;
 mod plans;
 mod protocol_cost;
 mod simulation;
+mod states_a_campaign_must_reach;
 
-pub use coverage_states::Reached;
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{
     Listed, Making, Measured, Overspending, Rates, Reserved, SHRINKS_FOR, What,
 };
 pub use harness::command_line::{CommandResult, Simulator, print_verdict, run_command_line};
+pub use harness::count_states_reached::{Coverage, Reachable};
 pub use harness::failing_run_report::{CAMPAIGN_SHRINK_LIMIT, FailingRun, shrink_within};
 pub use harness::plan_shrinking::{Shrinkable, Shrunk};
 pub use harness::seed_campaign::{Campaign, Counts, Findings, Outcome, Verdict, Violation};
-pub use harness::state_coverage::{Coverage, Reachable};
-pub use model::tally_memory::MachineMemory;
+pub use model::in_memory_tally_store::MachineMemory;
+pub use oracles::overspend_reported_to_ledger::OverspendOracle;
 pub use oracles::rate_limit_admissions::{RateLimitOracle, ReservationStamp};
-pub use oracles::true_overspend::OverspendOracle;
 pub use plans::plan_format::{
     BudgetOrigin, BudgetPlan, Direction, Fault, FaultKind, Plan, RequestPlan, Timing,
 };
-pub use protocol_cost::measured_table::CostMeasurement;
+pub use protocol_cost::measure_overhead_and_unused_budget::CostMeasurement;
 pub use simulation::event_loop::{Report, run};
+pub use states_a_campaign_must_reach::Reached;

@@ -1,10 +1,10 @@
 //! The input of a run, and its generation from a seed.
 
+pub(crate) mod add_rare_faults;
 pub(crate) mod clock_drift;
-pub(crate) mod crash_scenarios;
-pub(crate) mod extra_faults;
+pub(crate) mod crash_and_partition_scenarios;
+pub(crate) mod estimated_rate_limit_plans;
 pub(crate) mod plan_format;
 pub(crate) mod random_plan;
 pub(crate) mod recall_race_scenarios;
 pub(crate) mod scenario_builders;
-pub(crate) mod usage_estimates;

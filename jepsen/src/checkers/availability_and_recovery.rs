@@ -1,10 +1,10 @@
 //! Checks that the cluster stayed available during faults, and that it recovered afterwards (L2).
 
-use super::client_request::ClientRequest;
 use super::fault_intervals::FaultInterval;
 use super::indexed_history::IndexedHistory;
+use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding, MILLISECOND};
-use crate::history::event_values::Effect;
+use crate::history::event_payload_types::Effect;
 use std::collections::BTreeSet;
 
 /// The fewest requests that a node's grant covers. A grant is worth at least 64 requests, and the node asks
@@ -187,10 +187,10 @@ fn quiet_periods(run: &IndexedHistory<'_>) -> Vec<QuietPeriod> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::{TestHistory, planned, serve_at};
+    use super::super::history_builder_for_tests::{TestHistory, planned, serve_at};
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_values::{Plan, Response};
+    use crate::history::event_payload_types::{Plan, Response};
     use expect_test::expect;
 
     #[test]

@@ -7,10 +7,10 @@
 //! Permits must also survive faults on the nodes that held them. The check is valid only if all permits are
 //! in use again after the last fault.
 
-use super::client_request::ClientRequest;
 use super::indexed_history::IndexedHistory;
+use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding};
-use crate::history::event_values::Unit;
+use crate::history::event_payload_types::Unit;
 
 pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let permits = run.budgets.iter().filter(|(_, budget)| budget.spec.unit == Unit::Permits);
@@ -69,9 +69,9 @@ fn spans(request: &ClientRequest) -> Vec<(u64, u64, usize)> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::TestHistory;
+    use super::super::history_builder_for_tests::TestHistory;
     use super::*;
-    use crate::history::event_values::{Effect, Span};
+    use crate::history::event_payload_types::{Effect, Span};
     use expect_test::{Expect, expect};
 
     fn check(requests: &[(u64, u64)], expected: &Expect) {

@@ -1,11 +1,11 @@
 //! Compares the ledger's final balances with the provider's bill: conservation (I5, I6) and crash loss (G4).
 
-use super::client_request::ClientRequest;
 use super::fault_intervals::FaultInterval;
 use super::indexed_history::{BudgetHistory, IndexedHistory, QUIET};
+use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding, MILLISECOND};
-use crate::history::event_values::{Balance, Unit};
-use crate::history::operations::Outcome;
+use crate::history::event_payload_types::{Balance, Unit};
+use crate::history::pair_invocations_with_completions::Outcome;
 use std::collections::BTreeSet;
 
 /// The fewest requests that a watermark covers beyond those in flight or queued.

@@ -4,9 +4,9 @@
 //! also defined here.
 
 use super::MILLISECOND;
-use super::client_request::ClientRequest;
-use crate::history::event_values::{Effect, Fault};
-use crate::history::operations::{Operation, Outcome};
+use super::request_joined_with_bill::ClientRequest;
+use crate::history::event_payload_types::{Effect, Fault};
+use crate::history::pair_invocations_with_completions::{Operation, Outcome};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

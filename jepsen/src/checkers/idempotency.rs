@@ -1,8 +1,8 @@
 //! Checks I14: at most one request per idempotency key is executed, and all successful ones get the same
 //! response.
 
-use super::client_request::ClientRequest;
 use super::indexed_history::IndexedHistory;
+use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding};
 use std::collections::BTreeMap;
 
@@ -67,10 +67,10 @@ fn indices(requests: &[&&ClientRequest]) -> Vec<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::TestHistory;
+    use super::super::history_builder_for_tests::TestHistory;
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_values::{Effect, Response};
+    use crate::history::event_payload_types::{Effect, Response};
     use expect_test::{Expect, expect};
 
     /// Returns a history in which the first request is executed and the second gets a response with `digest`.

@@ -1,16 +1,16 @@
 //! A history indexed for the checkers: operations by type, requests with their bills, and faults as
 //! intervals.
 
-use super::client_request::ClientRequest;
 use super::fault_intervals::{FaultInterval, faults};
-use super::limit_changes::Limits;
+use super::possible_limits_over_time::Limits;
+use super::request_joined_with_bill::ClientRequest;
 use super::{Expectations, MILLISECOND};
 use crate::history::History;
-use crate::history::event_values::{
+use crate::history::event_payload_types::{
     Balance, BillEntry, Budget, Element, Elements, Fault, FindResult, Limit, Plan, ProcessEvent, Register,
     Request, Response, Revocation, Skipped, Span, Swap, Unit,
 };
-use crate::history::operations::{Operation, operations, pairs, standalone_events};
+use crate::history::pair_invocations_with_completions::{Operation, operations, pairs, standalone_events};
 use anyhow::{Result, ensure};
 use serde::Deserialize;
 use std::collections::BTreeMap;

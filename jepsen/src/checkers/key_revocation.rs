@@ -7,10 +7,10 @@
 //! no earlier than the resume. A node checks the key again for each attempt, so without a fault the admission
 //! shortly precedes the arrival at the provider.
 
-use super::client_request::ClientRequest;
 use super::indexed_history::IndexedHistory;
+use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding, MILLISECOND};
-use crate::history::event_values::Effect;
+use crate::history::event_payload_types::Effect;
 use std::collections::BTreeMap;
 
 /// The longest time from admission to arrival at the provider when there is no fault.
@@ -109,10 +109,10 @@ fn earliest_admission(run: &IndexedHistory<'_>, request: &ClientRequest) -> u64 
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::TestHistory;
+    use super::super::history_builder_for_tests::TestHistory;
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_values::Response;
+    use crate::history::event_payload_types::Response;
     use expect_test::{Expect, expect};
     use serde_json::json;
 

@@ -4,11 +4,11 @@
 //! The checker covers lifetime budgets whose limit never changes and whose requests use no other budget.
 //! [`super::never_over_budget`] and [`super::no_false_denial`] cover the rest.
 
-use super::client_request::ClientRequest;
 use super::indexed_history::{BudgetHistory, IndexedHistory};
 use super::linearizability_search::{self, SearchOperation, SearchResult, Timed};
+use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding};
-use crate::history::event_values::Unit;
+use crate::history::event_payload_types::Unit;
 
 /// The counter's decision on one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,9 +109,9 @@ fn admissions(
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::TestHistory;
+    use super::super::history_builder_for_tests::TestHistory;
     use super::*;
-    use crate::history::event_values::Span;
+    use crate::history::event_payload_types::Span;
     use expect_test::{Expect, expect};
 
     fn check(limit: u64, denied: std::ops::Range<u64>, expected: &Expect) {

@@ -5,8 +5,8 @@
 
 use super::indexed_history::IndexedHistory;
 use super::{Check, Finding};
-use crate::history::event_values::{Element, FindResult};
-use crate::history::operations::Operation;
+use crate::history::event_payload_types::{Element, FindResult};
+use crate::history::pair_invocations_with_completions::Operation;
 use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,10 +88,10 @@ fn is_done_before<A, B>(add: &Operation<A, B>, instant: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::TestHistory;
+    use super::super::history_builder_for_tests::TestHistory;
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_values::Effect;
+    use crate::history::event_payload_types::Effect;
     use expect_test::expect;
     use serde_json::json;
 

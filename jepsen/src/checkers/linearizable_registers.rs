@@ -3,7 +3,7 @@
 use super::indexed_history::IndexedHistory;
 use super::linearizability_search::{self, SearchOperation, SearchResult, Timed};
 use super::{Check, Finding};
-use crate::history::operations::Operation;
+use crate::history::pair_invocations_with_completions::Operation;
 use std::collections::BTreeMap;
 
 /// An operation on one register, with its result.
@@ -137,7 +137,7 @@ fn timed<A, B>(operation: &Operation<A, B>, access: Access) -> IndexedAccess {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::TestHistory;
+    use super::super::history_builder_for_tests::TestHistory;
     use super::*;
     use crate::history::Kind::{self, Fail, Info, Ok};
     use expect_test::{Expect, expect};

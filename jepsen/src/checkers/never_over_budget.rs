@@ -6,7 +6,7 @@
 
 use super::indexed_history::{BudgetHistory, IndexedHistory};
 use super::{Check, Finding, MILLISECOND};
-use crate::history::event_values::{Span, Unit};
+use crate::history::event_payload_types::{Span, Unit};
 use std::ops::RangeInclusive;
 
 /// The longest time before a window starts at which nodes receive grants for it.
@@ -181,7 +181,7 @@ impl IndexedHistory<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::TestHistory;
+    use super::super::history_builder_for_tests::TestHistory;
     use super::*;
     use expect_test::{Expect, expect};
 

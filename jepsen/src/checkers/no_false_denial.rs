@@ -5,11 +5,11 @@
 //! unknown, it keeps counting in full. A denial is justified if the remainder fell below the request's need
 //! at some instant while it waited.
 
-use super::client_request::ClientRequest;
 use super::indexed_history::{BudgetHistory, IndexedHistory};
+use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding, MILLISECOND};
-use crate::history::event_values::{Response, Span, Unit};
-use crate::history::operations::Outcome;
+use crate::history::event_payload_types::{Response, Span, Unit};
+use crate::history::pair_invocations_with_completions::Outcome;
 use std::collections::BTreeMap;
 
 pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {

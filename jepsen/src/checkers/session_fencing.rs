@@ -5,7 +5,7 @@
 
 use super::indexed_history::IndexedHistory;
 use super::{Check, Finding};
-use crate::history::event_values::{Holding, SessionState};
+use crate::history::event_payload_types::{Holding, SessionState};
 use std::collections::BTreeMap;
 
 pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
@@ -65,9 +65,9 @@ fn frozen<'c>(run: &'c IndexedHistory<'_>) -> Option<(&'c str, usize, u64)> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::TestHistory;
+    use super::super::history_builder_for_tests::TestHistory;
     use super::*;
-    use crate::history::event_values::{Span, Unit};
+    use crate::history::event_payload_types::{Span, Unit};
     use expect_test::{Expect, expect};
 
     fn check(reads: &[(SessionState, u64)], expected: &Expect) {

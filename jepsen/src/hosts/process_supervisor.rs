@@ -1,7 +1,7 @@
 //! Supervises a host's process as a service manager would, and lets nemeses kill, pause or restart it.
 
 use crate::history::Kind;
-use crate::history::event_values::ProcessEvent;
+use crate::history::event_payload_types::ProcessEvent;
 use crate::history_recorder::{Actor, Recorder};
 use anyhow::{Context, Result};
 use parking_lot::Mutex;

@@ -1,9 +1,9 @@
 //! One Quorate node: its disk, its configuration and its supervised process.
 
 use super::Unsupported;
-use super::loop_disk::Disk;
-use super::namespaces::FOLDER;
-use super::preload_faults::FaultInjector;
+use super::faulty_loop_device_disk::Disk;
+use super::isolate_run_in_namespaces::FOLDER;
+use super::ld_preload_fsync_and_clock_faults::FaultInjector;
 use super::process_supervisor::{ProcessSpec, Supervisor};
 use super::virtual_switch::address;
 use crate::history_recorder::Recorder;

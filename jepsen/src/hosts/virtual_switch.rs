@@ -1,8 +1,8 @@
 //! A user-space Ethernet switch. Each host has a TAP device, and the switch forwards frames between them as
 //! [`LinkFaults`] dictates.
 
-use super::link_faults::{Link, LinkConditions, LinkFaults};
-use super::setup_commands::{run, run_all};
+use super::frame_drop_delay_duplicate::{Link, LinkConditions, LinkFaults};
+use super::run_system_commands::{run, run_all};
 use crate::run_clock::Clock;
 use anyhow::{Context, Result};
 use parking_lot::Mutex;

@@ -1,10 +1,10 @@
 //! Derives the fault schedule from a seed: which fault hits which nodes, when, and for how long.
 
-use super::cluster_fault::{ClusterFault, FaultTarget};
-use super::node_fault::NodeFault;
+use super::inject_and_heal_cluster_faults::{ClusterFault, FaultTarget};
+use super::inject_and_heal_node_faults::NodeFault;
 use super::partition_shapes;
-use crate::hosts::link_faults::LinkConditions;
-use crate::hosts::preload_faults::HostFaults;
+use crate::hosts::frame_drop_delay_duplicate::LinkConditions;
+use crate::hosts::ld_preload_fsync_and_clock_faults::HostFaults;
 use crate::run_options::Nemesis;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};

@@ -1,6 +1,6 @@
 //! The shapes of network partitions, and the links that each one cuts.
 
-use crate::hosts::link_faults::Link;
+use crate::hosts::frame_drop_delay_duplicate::Link;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};

@@ -2,10 +2,10 @@
 //! the command to repeat the run.
 
 use super::Summary;
+use super::extract_plot_data::{Timeline, seconds};
 use super::svg_plots::{self, escaped};
-use super::timeline::{Timeline, seconds};
 use crate::checkers::Finding;
-use crate::history::{Event, History, Process, operations};
+use crate::history::{Event, History, Process, pair_invocations_with_completions};
 use std::collections::BTreeSet;
 
 const STYLE: &str = include_str!("style.css");
@@ -65,7 +65,7 @@ fn context(finding: &Finding, history: &History, timeline: &Timeline) -> String 
     let Some(first) = finding.evidence.first().copied().filter(|first| *first < events.len()) else {
         return String::new();
     };
-    let pairs = operations::pairs(history).unwrap_or_default();
+    let pairs = pair_invocations_with_completions::pairs(history).unwrap_or_default();
     let of_evidence = pairs.iter().filter(|(invoked, _)| finding.evidence.contains(invoked));
     let shown: BTreeSet<usize> =
         of_evidence.flat_map(|(invoked, ended)| [Some(*invoked), *ended]).flatten().collect();

@@ -1,7 +1,7 @@
 //! The contents of `summary.json`, which the suite runner and `cargo xtask planted` read.
 
 use crate::checkers::{Finding, Verdict};
-use crate::history::event_values::Plan;
+use crate::history::event_payload_types::Plan;
 use serde::Serialize;
 
 /// The verdict, plan and findings of one run.

@@ -1,7 +1,7 @@
 //! Draws the report's plots as inline SVG. They share one time axis, so that a slow response lines up with
 //! the fault above it.
 
-use super::timeline::{Completion, Point, Timeline};
+use super::extract_plot_data::{Completion, Point, Timeline};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 

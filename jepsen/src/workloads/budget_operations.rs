@@ -3,7 +3,7 @@
 use super::Client;
 use crate::admin_client::{Admin, outcome};
 use crate::history::Kind;
-use crate::history::event_values::{Budget, Limit, Span, Unit};
+use crate::history::event_payload_types::{Budget, Limit, Span, Unit};
 use crate::history_recorder::{Actor, Recorder};
 use anyhow::Result;
 use hyper::Method;

@@ -2,9 +2,9 @@
 
 use super::Client;
 use crate::history::Kind;
-use crate::history::event_values::{Request, Response};
+use crate::history::event_payload_types::{Request, Response};
 use crate::http_client::{Reply, SendError, request};
-use crate::run_environment::Environment;
+use crate::set_up_test_cluster::Environment;
 use anyhow::Result;
 use hyper::Method;
 use hyper::header::HeaderValue;

@@ -1,7 +1,7 @@
 //! A simulated disk. Synced writes survive a crash, and unsynced writes may or may not.
 
 use crate::random_streams::SeededRng;
-use crate::simulated_host::crash_trigger::{CrashTrigger, Database};
+use crate::simulated_host::crash_at_chosen_point::{CrashTrigger, Database};
 use crate::simulated_host::node_process::Process;
 use parking_lot::Mutex;
 use quorate_consensus::host::{
@@ -430,14 +430,14 @@ impl Disk for NodeDisk {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event_log_and_determinism_digest::Story;
     use crate::simulated_host::faulty_network::{CrashKind, Latency, SimNetwork};
-    use crate::story_and_digest::Story;
 
     const TABLE: Table = Table("records");
 
     fn start_process(storage: &Arc<Storage>) -> (NodeDisk, Arc<Process>) {
         let latency = Latency { usual_us: 100, late: 0, late_us: 200 };
-        let story = Arc::new(Story::new(crate::simulated_time::now(), false));
+        let story = Arc::new(Story::new(crate::true_time_of_run::now(), false));
         let process = Arc::new(Process::new(
             0,
             Arc::new(SimNetwork::new(latency, (SeededRng::of(1, 1), story), vec![Arc::default()])),

@@ -1,6 +1,6 @@
 //! A machine's clocks, which drift and jump relative to the run's true time.
 
-use crate::simulated_time::now;
+use crate::true_time_of_run::now;
 use parking_lot::Mutex;
 use quorate_domain::{Clock, LogTime, MonoTime};
 use std::sync::Arc;

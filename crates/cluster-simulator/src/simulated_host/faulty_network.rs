@@ -3,10 +3,10 @@
 //! Like TCP, a connection loses and duplicates nothing. A reset loses the bytes in transit, and the caller
 //! must retry.
 
+use crate::event_log_and_determinism_digest::Story;
 use crate::random_streams::SeededRng;
-use crate::simulated_host::crash_trigger::CrashTrigger;
-use crate::simulated_time::now;
-use crate::story_and_digest::Story;
+use crate::simulated_host::crash_at_chosen_point::CrashTrigger;
+use crate::true_time_of_run::now;
 use parking_lot::Mutex;
 use quorate_consensus::host::Stream;
 use serde::{Deserialize, Serialize};

@@ -2,10 +2,10 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "this is the binaries' user interface")]
 
+use crate::harness::count_states_reached::Reachable;
 use crate::harness::failing_run_report::{CAMPAIGN_SHRINK_LIMIT, FailingRun, shrink_within};
 use crate::harness::plan_shrinking::Shrinkable;
 use crate::harness::seed_campaign::{Campaign, Outcome, Violation};
-use crate::harness::state_coverage::Reachable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::error::Error;

@@ -1,6 +1,6 @@
 //! Runs a range of seeds in parallel and combines their results. The caller supplies the simulator.
 
-use crate::harness::state_coverage::{Coverage, Reachable};
+use crate::harness::count_states_reached::{Coverage, Reachable};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::io::{self, Write};
@@ -233,7 +233,7 @@ impl<S: Reachable> fmt::Display for Findings<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::coverage_states::Reached;
+    use crate::states_a_campaign_must_reach::Reached;
 
     fn outcome(violation: Option<Violation>, trace: u64) -> Outcome<Reached> {
         Outcome { violation, coverage: Coverage::default(), trace, counts: Counts::default() }

@@ -1,9 +1,9 @@
 //! The state of a simulated node.
 
 use crate::harness::seed_campaign::Violation;
+use crate::model::in_memory_tally_store::MachineMemory;
 use crate::model::journal_disk::Disk;
 use crate::model::request_state::Request;
-use crate::model::tally_memory::MachineMemory;
 use crate::oracles::true_spending::{HoldingKey, SpendingOracle};
 use crate::plans::plan_format::{Plan, budget_index};
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, SessionId, WindowId};

@@ -4,7 +4,7 @@
 //! nothing from a wallet.
 
 use crate::harness::seed_campaign::Violation;
-use crate::oracles::true_overspend::OverspendOracle;
+use crate::oracles::overspend_reported_to_ledger::OverspendOracle;
 use quorate_domain::{BudgetId, LogTime, NodeId, SessionId, WindowId};
 use quorate_ledger::{Budget, Ledger, SessionState, Watermark};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 use crate::plans::plan_format::{
     BudgetOrigin, BudgetPlan, Direction, DiskFate, Fault, FaultKind, KindPlan, Plan, RequestPlan, Timing,
 };
-use crate::plans::{crash_scenarios, extra_faults, recall_race_scenarios};
+use crate::plans::{add_rare_faults, crash_and_partition_scenarios, recall_race_scenarios};
 use quorate_domain::{Refill, Unit};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -15,8 +15,8 @@ impl Plan {
     /// Generates the plan of `seed`.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        let scenario = recall_race_scenarios::of(seed).or_else(|| crash_scenarios::of(seed));
-        let plan = scenario.unwrap_or_else(|| extra_faults::add_to(Self::random(seed)));
+        let scenario = recall_race_scenarios::of(seed).or_else(|| crash_and_partition_scenarios::of(seed));
+        let plan = scenario.unwrap_or_else(|| add_rare_faults::add_to(Self::random(seed)));
         // A separate stream keeps the rest of the plan independent of these choices.
         let mut separate_rng = ChaCha8Rng::seed_from_u64(!seed);
         let is_for_an_end_user = separate_rng.random_bool(0.3);

@@ -1,7 +1,7 @@
 //! Plots the measurements against the headroom, with one line for each node count. The colours are legible on
 //! both white and black.
 
-use crate::protocol_cost::measured_table::{Cell, CostMeasurement};
+use crate::protocol_cost::measure_overhead_and_unused_budget::{Cell, CostMeasurement};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 

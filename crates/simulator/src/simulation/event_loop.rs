@@ -1,12 +1,12 @@
 //! The event loop, which runs a plan one event at a time, injects its faults and reports the result.
 
-use crate::coverage_states::Reached;
+use crate::harness::count_states_reached::Coverage;
 use crate::harness::seed_campaign::{Counts, Outcome, Violation};
-use crate::harness::state_coverage::Coverage;
 use crate::model::event_queue::Event;
 use crate::model::request_state::State;
 use crate::plans::plan_format::{BudgetOrigin, BudgetPlan, Direction, FaultKind, Plan};
 use crate::simulation::world_state::World;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_ledger::Command;
 use std::hash::{Hash, Hasher};
 

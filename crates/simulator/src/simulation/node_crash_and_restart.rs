@@ -2,11 +2,11 @@
 //!
 //! A step that imitates a function of `quorate-gateway-funds` names it.
 
-use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
 use crate::model::request_state::State;
 use crate::plans::plan_format::{DiskFate, budget_index, node_id};
 use crate::simulation::world_state::World;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::Unit;
 use quorate_ledger::{Evidence, Watermark};
 use quorate_wallet::{FinalTally, TallyStore};

@@ -4,7 +4,6 @@
 //! names the function of that crate that it imitates, and must be kept in line with it. Only the cluster
 //! simulator runs the real code.
 
-use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
 use crate::model::event_queue::Event;
 use crate::model::node_state::LedgerCall;
@@ -12,6 +11,7 @@ use crate::model::request_state::{Request, State};
 use crate::plans::plan_format::{RequestPlan, budget_index};
 use crate::simulation::node_ledger_calls::CALL_TIMEOUT_US;
 use crate::simulation::world_state::World;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::{Amount, BudgetId, PlaceId, WindowId};
 use quorate_ledger::Command;
 use quorate_wallet::{Cause, Refusal, Wallet};

@@ -2,11 +2,11 @@
 //!
 //! Each step names the function of `quorate-gateway-funds` that it imitates.
 
-use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
 use crate::model::node_state::LedgerCall;
 use crate::plans::plan_format::{boot_id, node_id};
 use crate::simulation::world_state::World;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::Span;
 use quorate_ledger::{Command, Evidence, GrantResponse, OpenSession, Outcome, Sync, UploadWatermarks};
 use quorate_wallet::Wallet;

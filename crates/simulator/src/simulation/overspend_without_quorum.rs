@@ -3,12 +3,12 @@
 //!
 //! Each step names the function of `quorate-gateway-funds` that it imitates.
 
-use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
 use crate::model::request_state::State;
 use crate::plans::plan_format::node_id;
 use crate::simulation::request_lifecycle::cost;
 use crate::simulation::world_state::World;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::Unit;
 use quorate_wallet::{Charge, Overdrafts, Reservation, Wallet};
 use rand::RngExt;

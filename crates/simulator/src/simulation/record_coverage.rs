@@ -1,9 +1,9 @@
 //! Records the coverage states that a run reaches. Nothing here affects the simulated system.
 
-use crate::coverage_states::Reached;
 use crate::model::node_state::Node;
 use crate::plans::plan_format::{boot_id, budget_index, node_id};
 use crate::simulation::world_state::World;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::{Amount, BudgetId, Round, SessionId};
 use quorate_ledger::{
     Budget, BudgetReport, Command, Evidence, GrantResponse, HolderState, HoldingReport, Outcome, QueueEntry,

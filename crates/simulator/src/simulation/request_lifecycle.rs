@@ -2,7 +2,6 @@
 //!
 //! Each step names the function of `quorate-gateway-funds` that it imitates.
 
-use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
 use crate::model::event_queue::Event;
 use crate::model::node_state::PendingOverrun;
@@ -10,6 +9,7 @@ use crate::model::request_state::{Request, State};
 use crate::oracles::true_spending::HoldingKey;
 use crate::plans::plan_format::{BudgetPlan, RequestPlan, budget_id, budget_index, in_unit, node_id};
 use crate::simulation::world_state::World;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::{Amount, BudgetId, MonoTime, NanoUsd, Tokens, Unit, WindowId};
 use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost, Need, Reservation, Wallet};

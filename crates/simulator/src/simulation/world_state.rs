@@ -2,16 +2,16 @@
 
 use crate::checkers::needless_waiting::NeedlessWaitChecker;
 use crate::checkers::queue_fairness::FairnessChecker;
-use crate::coverage_states::Reached;
+use crate::harness::count_states_reached::Coverage;
 use crate::harness::seed_campaign::Violation;
-use crate::harness::state_coverage::Coverage;
 use crate::model::event_queue::{Event, EventQueue};
 use crate::model::node_state::Node;
 use crate::model::request_state::Request;
+use crate::oracles::overspend_reported_to_ledger::OverspendOracle;
 use crate::oracles::rate_limit_admissions::RateLimitOracle;
-use crate::oracles::true_overspend::OverspendOracle;
 use crate::oracles::true_spending::SpendingOracle;
 use crate::plans::plan_format::Plan;
+use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::{LogTime, MonoTime};
 use quorate_ledger::{Command, Ledger};
 use rand::{RngExt, SeedableRng};

@@ -1,10 +1,10 @@
 //! Tests the conservation and crash-loss checkers on histories whose balances differ from the bills.
 
-use super::super::test_history::TestHistory;
+use super::super::history_builder_for_tests::TestHistory;
 use super::*;
 use crate::history::Kind;
-use crate::history::event_values::{Effect, Response, Span, Unit};
-use crate::nemeses::cluster_fault::ClusterFault;
+use crate::history::event_payload_types::{Effect, Response, Span, Unit};
+use crate::nemeses::inject_and_heal_cluster_faults::ClusterFault;
 use expect_test::{Expect, expect};
 use serde_json::json;
 

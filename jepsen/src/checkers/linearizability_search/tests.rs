@@ -1,13 +1,13 @@
 //! Compares the search, the interval sweeps and the `stateright` checker on thousands of small valid and
 //! invalid histories.
 
+use super::super::history_builder_for_tests::TestHistory;
 use super::super::linearizable_budgets::{self, Admission};
 use super::super::linearizable_registers::{self, Access};
-use super::super::test_history::TestHistory;
 use super::super::{Check, Verdict};
 use super::*;
 use crate::history::Kind;
-use crate::history::event_values::{Response, Span, Unit};
+use crate::history::event_payload_types::{Response, Span, Unit};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};

@@ -1,9 +1,9 @@
 //! Tests the checker on histories with justified and false denials.
 
-use super::super::test_history::TestHistory;
+use super::super::history_builder_for_tests::TestHistory;
 use super::*;
 use crate::history::Kind;
-use crate::history::event_values::{Effect, Plan};
+use crate::history::event_payload_types::{Effect, Plan};
 use expect_test::{Expect, expect};
 
 fn check(history: &TestHistory, expected: &Expect) {
