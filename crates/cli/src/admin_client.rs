@@ -4,10 +4,10 @@
 //! another until one gives a definite response.
 
 mod connection_options;
+#[cfg(test)]
+mod failover_tests;
 pub(crate) mod saved_login;
 mod server_failover;
-#[cfg(test)]
-mod tests;
 mod tls_options;
 
 pub(crate) use connection_options::Connection;

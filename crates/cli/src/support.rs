@@ -1,10 +1,10 @@
 //! Options, parsers and output that several subcommands share.
 
 pub(crate) mod budget_calendar_flags;
-pub(crate) mod budget_limit;
 pub(crate) mod confirm_plan;
+pub(crate) mod convert_and_describe_budget_limit;
 pub(crate) mod crud_subcommands;
-pub(crate) mod node_progress;
-pub(crate) mod record_filters;
-pub(crate) mod render_toml;
+pub(crate) mod poll_drain_and_removal;
+pub(crate) mod render_config_as_toml;
+pub(crate) mod request_record_filter_flags;
 pub(crate) mod revocation_output;

@@ -1,6 +1,6 @@
 //! Pre-rendered responses for benchmarks. They skip parsing and faults, and keep totals instead of a bill.
 
-use crate::bill::Totals;
+use crate::billed_token_log::Totals;
 use crate::http_reply::{self, Reply};
 use crate::seeded_text;
 use bytes::Bytes;

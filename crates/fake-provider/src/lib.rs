@@ -9,35 +9,35 @@
 //!
 //! | Job | Modules |
 //! |---|---|
-//! | Route requests | `server`, `shared_state`, `vendor_urls` |
-//! | Imitate each API | `apis`, `realtime`, `stored_objects` |
-//! | Generate responses | `generation`, `generated_response`, `streamed_response`, `benchmark_responses` |
-//! | Strict mode | `strict` (the rules), `strict_rejections`, `strict_response` |
-//! | Serve tests | `control_endpoints`, `behaviour`, `bill`, `concurrency_stats` |
-//! | Shared parts | `prompt`, `seeded_text`, `http_reply`, `clock` |
+//! | Route requests | `server`, `shared_state`, `vendor_url_parsing` |
+//! | Imitate each API | `apis`, `realtime`, `stored_responses_files_and_batches` |
+//! | Generate responses | `response_plan`, `plan_to_http_response`, `streamed_response`, `benchmark_responses` |
+//! | Strict mode | `strict` (the rules), `strict_rejection_log_and_errors`, `strict_response_encoding` |
+//! | Serve tests | `control_endpoints`, `behaviour_settings`, `billed_token_log`, `concurrency_stats` |
+//! | Shared parts | `prompt_inspection`, `seeded_text`, `http_reply`, `clock` |
 
 mod apis;
-mod behaviour;
+mod behaviour_settings;
 mod benchmark_responses;
-mod bill;
+mod billed_token_log;
 mod clock;
 mod concurrency_stats;
 mod control_endpoints;
-mod generated_response;
-mod generation;
 mod http_reply;
-mod prompt;
+mod plan_to_http_response;
+mod prompt_inspection;
 mod realtime;
+mod response_plan;
 mod seeded_text;
 mod server;
 mod shared_state;
-mod stored_objects;
+mod stored_responses_files_and_batches;
 mod streamed_response;
 pub mod strict;
-mod strict_rejections;
-mod strict_response;
-mod vendor_urls;
+mod strict_rejection_log_and_errors;
+mod strict_response_encoding;
+mod vendor_url_parsing;
 
-pub use behaviour::{Behaviour, OnDisconnect, ScriptStep, UsageReport};
-pub use bill::{Entry, Outcome, Totals};
+pub use behaviour_settings::{Behaviour, OnDisconnect, ScriptStep, UsageReport};
+pub use billed_token_log::{Entry, Outcome, Totals};
 pub use server::FakeProvider;

@@ -10,15 +10,18 @@ use crate::apis::gemini::{self, EmbedRequest, GenerateRequest};
 use crate::apis::openai_chat::{self, ChatRequest};
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::apis::responses_and_transcripts::{self, ResponsesRequest};
-use crate::behaviour::{Behaviour, OnDisconnect};
-use crate::bill::{self, OpenEntry};
+use crate::behaviour_settings::{Behaviour, OnDisconnect};
+use crate::billed_token_log::{self, OpenEntry};
 use crate::concurrency_stats::InFlight;
-use crate::generation::Generation;
 use crate::http_reply::{self, Reply};
 use crate::realtime::{self, PendingSession};
+use crate::response_plan::Generation;
 use crate::shared_state::Shared;
-use crate::strict_response::Accepted;
-use crate::{control_endpoints, generated_response, prompt, seeded_text, stored_objects};
+use crate::strict_response_encoding::Accepted;
+use crate::{
+    control_endpoints, plan_to_http_response, prompt_inspection, seeded_text,
+    stored_responses_files_and_batches,
+};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -111,7 +114,7 @@ async fn handle(
         return shared.instant.respond(&body);
     }
     *shared.last_request.lock() = (head.headers.clone(), body.clone());
-    if behaviour.accepts_key.as_ref().is_some_and(|key| *key != bill::bearer(&head.headers)) {
+    if behaviour.accepts_key.as_ref().is_some_and(|key| *key != billed_token_log::bearer(&head.headers)) {
         let (status, message) = (behaviour.other_keys_status, "the fake provider rejects this key");
         return error_for_path(path, simulated_error(&behaviour, status, "invalid_api_key", message));
     }
@@ -257,7 +260,10 @@ impl Call<'_> {
             "/v1/rerank" => {
                 let request: cohere::RerankRequest = parse(body)?;
                 self.admit(&request.model, &[])?;
-                self.shared.bill.open(self.headers, &request.model, 0).close(bill::Outcome::Finished);
+                self.shared
+                    .bill
+                    .open(self.headers, &request.model, 0)
+                    .close(billed_token_log::Outcome::Finished);
                 Ok(http_reply::json(StatusCode::OK, &request.response()))
             }
             _ => {
@@ -275,7 +281,7 @@ impl Call<'_> {
         let stops = is_stream && generation.behaviour.on_disconnect == OnDisconnect::Stop;
         entry.owe_on_disconnect(if stops { 0 } else { generation.completion_tokens() });
         wait(&generation.behaviour).await;
-        generated_response::build(is_stream, generation, encoded, entry, self.in_flight)
+        plan_to_http_response::build(is_stream, generation, encoded, entry, self.in_flight)
     }
 
     async fn respond(self, body: &[u8]) -> Result<Reply, Box<Reply>> {
@@ -299,7 +305,7 @@ impl Call<'_> {
         if request.background {
             let mut entry = self.shared.bill.open(self.headers, &generation.model, generation.prompt_tokens);
             entry.generate(generation.completion_tokens());
-            entry.close(bill::Outcome::Finished);
+            entry.close(billed_token_log::Outcome::Finished);
             let mut queued = response;
             (queued["status"], queued["usage"], queued["output"]) = (json!("queued"), Value::Null, json!([]));
             return Ok(http_reply::json(StatusCode::OK, &queued));
@@ -308,7 +314,7 @@ impl Call<'_> {
     }
 
     async fn transcribe(self, body: &Bytes) -> Result<Reply, Box<Reply>> {
-        let parts = stored_objects::parse_form(body);
+        let parts = stored_responses_files_and_batches::parse_form(body);
         let part = |name: &str| {
             parts.iter().find(|part| part.0 == name).map(|part| part.2.clone()).unwrap_or_default()
         };
@@ -319,7 +325,7 @@ impl Call<'_> {
     }
 
     fn store_file(&self, body: &Bytes) -> Reply {
-        let parts = stored_objects::parse_form(body);
+        let parts = stored_responses_files_and_batches::parse_form(body);
         let purpose =
             parts.iter().find(|part| part.0 == "purpose").map(|part| String::from_utf8_lossy(&part.2));
         let Some((_, filename, content)) = parts.iter().find(|part| part.0 == "file") else {
@@ -360,7 +366,7 @@ impl Call<'_> {
             let mut entry = self.shared.bill.open(self.headers, model, prompt_tokens);
             entry.generate(completion_tokens);
             let id = entry.request_id().to_owned();
-            entry.close(bill::Outcome::Finished);
+            entry.close(billed_token_log::Outcome::Finished);
             id
         };
         let billed = |it: &Generation| bill(&it.model, it.prompt_tokens, it.completion_tokens());
@@ -401,7 +407,7 @@ impl Call<'_> {
         let entry: OpenEntry = self.shared.bill.open(self.headers, &request.model, request.prompt_tokens());
         wait(&behaviour).await;
         let request_id = entry.request_id().to_owned();
-        entry.close(bill::Outcome::Finished);
+        entry.close(billed_token_log::Outcome::Finished);
         Ok((request_id, request.response(behaviour.seed)))
     }
 
@@ -438,7 +444,7 @@ impl Call<'_> {
             .headers
             .get(BEHAVIOUR_HEADER)
             .and_then(|value| serde_json::from_slice(value.as_bytes()).ok());
-        let changes: Vec<Value> = header.into_iter().chain(prompt::directive(texts)).collect();
+        let changes: Vec<Value> = header.into_iter().chain(prompt_inspection::directive(texts)).collect();
         changes
             .iter()
             .try_fold((*self.behaviour).clone(), |behaviour, changes| behaviour.with(changes))

@@ -1,11 +1,11 @@
 //! The state that all requests to one fake provider share.
 
-use crate::behaviour::Behaviour;
+use crate::behaviour_settings::Behaviour;
 use crate::benchmark_responses::BenchmarkResponses;
-use crate::bill::Bill;
+use crate::billed_token_log::Bill;
 use crate::concurrency_stats::Stats;
-use crate::stored_objects::StoredObjects;
-use crate::strict_rejections::Rejected;
+use crate::stored_responses_files_and_batches::StoredObjects;
+use crate::strict_rejection_log_and_errors::Rejected;
 use bytes::Bytes;
 use hyper::HeaderMap;
 use parking_lot::{Mutex, RwLock};

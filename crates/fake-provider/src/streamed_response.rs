@@ -1,13 +1,13 @@
 //! Streams a response, bills each chunk as it is generated, and simulates stalls and broken connections.
 
 use crate::apis::{anthropic, bedrock, cohere, gemini, responses_and_transcripts};
-use crate::behaviour::OnDisconnect;
-use crate::bill::{OpenEntry, Outcome};
+use crate::behaviour_settings::OnDisconnect;
+use crate::billed_token_log::{OpenEntry, Outcome};
 use crate::concurrency_stats::InFlight;
-use crate::generation::{ApiFormat, Generation};
 use crate::http_reply::Body;
+use crate::response_plan::{ApiFormat, Generation};
 use crate::seeded_text;
-use crate::strict_response::Encoded;
+use crate::strict_response_encoding::Encoded;
 use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::{BodyExt, StreamBody};

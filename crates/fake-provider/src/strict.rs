@@ -6,27 +6,27 @@
 //!
 //! A model name of no known family gets only the rules that hold for the whole API.
 
-mod anthropic;
-mod bedrock;
-mod chat_completions;
-mod claude_versions;
-mod cohere;
-mod embeddings;
-mod gemini;
+mod anthropic_request_rules;
+mod api_and_vendor_enums;
+mod bedrock_request_rules;
+mod chat_completions_request_rules;
+mod claude_version_rules;
+mod cohere_request_rules;
+mod embedding_batch_limits;
+mod gemini_request_rules;
 pub(crate) mod json_accessors;
 pub(crate) mod model_family;
-mod openai;
+mod openai_shared_request_rules;
 mod reasoning_signature;
-mod responses_api;
-mod rule;
-mod vendor;
+mod responses_api_request_rules;
+mod rule_and_rejection_types;
 
+pub use api_and_vendor_enums::{Api, Vendor};
 pub use reasoning_signature::sign;
-pub use rule::{Rejection, Rule};
-pub use vendor::{Api, Vendor};
+pub use rule_and_rejection_types::{Rejection, Rule};
 
 use model_family::Model;
-use rule::Request;
+use rule_and_rejection_types::Request;
 use serde_json::Value;
 
 /// Checks a request as `vendor` would. Header names are matched in any case.
@@ -44,19 +44,29 @@ pub fn check(
 ) -> Result<(), Rejection> {
     let request = Request { vendor, model: &Model::parse(model), headers, body };
     match api {
-        Api::Chat => chat_completions::check(&request),
-        Api::Responses => responses_api::check(&request),
-        Api::Messages => anthropic::check(&request),
-        Api::Gemini => gemini::check(&request),
-        Api::Converse => bedrock::check(&request),
-        Api::Cohere => cohere::check(&request),
-        Api::Embeddings => embeddings::check(&request),
+        Api::Chat => chat_completions_request_rules::check(&request),
+        Api::Responses => responses_api_request_rules::check(&request),
+        Api::Messages => anthropic_request_rules::check(&request),
+        Api::Gemini => gemini_request_rules::check(&request),
+        Api::Converse => bedrock_request_rules::check(&request),
+        Api::Cohere => cohere_request_rules::check(&request),
+        Api::Embeddings => embedding_batch_limits::check(&request),
     }
 }
 
 /// Returns every rule.
 pub fn rules() -> impl Iterator<Item = &'static Rule> {
-    let openai = [openai::RULES, chat_completions::RULES, responses_api::RULES];
-    let others = [anthropic::RULES, claude_versions::RULES, gemini::RULES, bedrock::RULES, cohere::RULES];
-    openai.into_iter().chain(others).chain([embeddings::RULES]).flatten()
+    let openai = [
+        openai_shared_request_rules::RULES,
+        chat_completions_request_rules::RULES,
+        responses_api_request_rules::RULES,
+    ];
+    let others = [
+        anthropic_request_rules::RULES,
+        claude_version_rules::RULES,
+        gemini_request_rules::RULES,
+        bedrock_request_rules::RULES,
+        cohere_request_rules::RULES,
+    ];
+    openai.into_iter().chain(others).chain([embedding_batch_limits::RULES]).flatten()
 }

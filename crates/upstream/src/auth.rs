@@ -11,10 +11,10 @@ mod entra;
 mod env_files_and_http;
 mod error;
 mod google;
-mod jwt;
 mod method;
-mod oauth_token;
+mod parse_oauth_token_response;
 mod s3_signer;
+mod sign_google_jwt;
 mod temporary_credential;
 
 pub(crate) use credential_refresher::CredentialRefresher;

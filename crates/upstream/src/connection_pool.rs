@@ -18,7 +18,7 @@ pub(crate) use state::Pool;
 pub use state::PoolSettings;
 
 use crate::error_chain::BoxError;
-use crate::send_guard::GuardedBody;
+use crate::pre_send_check::GuardedBody;
 use connector::Negotiated;
 use http::header::{HOST, PROXY_AUTHORIZATION};
 use http::{Request, Response, Uri};

@@ -11,11 +11,11 @@ use tokio_tungstenite::tungstenite::Utf8Bytes;
 #[doc(hidden)]
 pub use crate::credential_id::CredentialNamer as Naming;
 #[doc(hidden)]
-pub use crate::response::ErrorResponse as Refusal;
+pub use crate::pre_send_check::PreSendCheck as Permit;
 #[doc(hidden)]
-pub use crate::response::ResponseKind as Reply;
+pub use crate::response_reader::ErrorResponse as Refusal;
 #[doc(hidden)]
-pub use crate::send_guard::PreSendCheck as Permit;
+pub use crate::response_reader::ResponseKind as Reply;
 #[doc(hidden)]
 pub use crate::websocket::SocketReader as Hearing;
 #[doc(hidden)]

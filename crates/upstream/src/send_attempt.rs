@@ -4,9 +4,9 @@ use crate::attempt_deadlines::{Awaited, Deadlines};
 use crate::auth::TemporaryCredential;
 use crate::connection_pool::{GATEWAY_AGENT, SendError};
 use crate::error::TransportError;
-use crate::provider::Address;
-use crate::response::{RequestInfo, UpstreamResponse, needs_no_decoding};
-use crate::send_guard::{self, GuardedBody};
+use crate::pre_send_check::{self, GuardedBody};
+use crate::prepared_provider::Address;
+use crate::response_reader::{RequestInfo, UpstreamResponse, needs_no_decoding};
 use crate::share_request_body::share;
 use crate::{AddressRefused, AttemptError, PreSendCheck, Provider};
 use bytes::Bytes;
@@ -204,7 +204,7 @@ impl Provider {
     fn attempt_error(&self, error: SendError) -> AttemptError {
         let provider = self.name.clone();
         match error {
-            SendError::Broken(cause) if send_guard::was_withheld(&*cause) => {
+            SendError::Broken(cause) if pre_send_check::was_withheld(&*cause) => {
                 AttemptError::Withheld { provider }
             }
             SendError::Connect(cause) | SendError::Unsent(cause) => {

@@ -5,7 +5,7 @@ use crate::auth::TemporaryCredential;
 use crate::connection_pool::ResponseBody;
 use crate::error::TransportError;
 use crate::http_client_cache::Purpose;
-use crate::response::RequestInfo;
+use crate::response_reader::RequestInfo;
 use crate::{AttemptError, Provider, Sent, Timeouts, UpstreamResponse};
 use bytes::Bytes;
 use futures_util::stream::{SplitSink, SplitStream};

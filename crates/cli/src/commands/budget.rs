@@ -1,18 +1,18 @@
 //! `quorate budget` and `quorate usage`.
 
-mod increase;
-mod reconcile;
-mod resolve_doubt;
+mod print_reconciliation;
+mod resolve_in_doubt_spend;
+mod temporary_increase;
 
 use crate::admin_client::{Client, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::budget_calendar_flags::CalendarFields;
-use crate::support::budget_limit::{self, RESERVES, WINDOWS};
+use crate::support::convert_and_describe_budget_limit::{self, RESERVES, WINDOWS};
 use clap::{Args, Subcommand};
 use quorate_domain::Subject;
 use quorate_input::Limit;
-use resolve_doubt::Resolution;
+use resolve_in_doubt_spend::Resolution;
 use serde_json::{Value, json};
 
 #[derive(Subcommand)]
@@ -45,7 +45,7 @@ pub(crate) enum BudgetVerb {
         ///
         /// Write as-spent=24h or as-reported-may-overspend=24h, with any duration. With never, you run
         /// `budget resolve` yourself. See `docs/quotas.md#dead-nodes`.
-        #[arg(long, value_parser = resolve_doubt::rule)]
+        #[arg(long, value_parser = resolve_in_doubt_spend::rule)]
         auto_resolve: Option<Value>,
         /// The amount that a request reserves.
         ///
@@ -78,7 +78,7 @@ pub(crate) enum BudgetVerb {
         #[arg(value_parser = Limit::parse, required_unless_present_any = ["auto_resolve", "reserve", "end_users_max"])]
         limit: Option<Limit>,
         /// How the grants of dead nodes are settled; see `budget create`.
-        #[arg(long, value_parser = resolve_doubt::rule)]
+        #[arg(long, value_parser = resolve_in_doubt_spend::rule)]
         auto_resolve: Option<Value>,
         /// The amount that a request reserves; see `budget create`.
         #[arg(long, value_parser = RESERVES, ignore_case = true)]
@@ -108,7 +108,7 @@ pub(crate) enum BudgetVerb {
     /// Raise a limit temporarily.
     ///
     /// The increase lasts for the time that you give, or until the budget's window ends.
-    Increase(increase::Increase),
+    Increase(temporary_increase::Increase),
     /// Settle the grants of dead nodes, so that the rest can be spent again.
     ///
     /// Give a reason with -m. See `docs/quotas.md`.
@@ -181,7 +181,7 @@ impl BudgetVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
             Self::Create { subject, limit, window, calendar, auto_resolve, reserve, end_users_max } => {
-                let mut body = budget_limit::new_budget(&limit, window.as_deref())?;
+                let mut body = convert_and_describe_budget_limit::new_budget(&limit, window.as_deref())?;
                 if let Some(rule) = auto_resolve {
                     body["auto_resolve"] = rule;
                 }
@@ -194,7 +194,7 @@ impl BudgetVerb {
                 body["subject"] = json!(subject.to_string());
                 calendar.put_into(std::slice::from_mut(&mut body))?;
                 output.show(&client.post("/budgets", &body).await?);
-                budget_limit::echo(&body, &limit);
+                convert_and_describe_budget_limit::echo(&body, &limit);
             }
             Self::List { subject } => {
                 output.list(&client.get(&with_subject("/budgets", subject.as_ref())).await?, COLUMNS);
@@ -216,7 +216,10 @@ impl BudgetVerb {
             Self::Reconcile { which } => {
                 let has_total = |budget: &Value| budget["bucket"].is_null() && budget["unit"] != "permits";
                 for id in ids(client, &which, has_total).await? {
-                    reconcile::print(&client.get(&format!("/budgets/{id}/reconcile")).await?, output);
+                    print_reconciliation::print(
+                        &client.get(&format!("/budgets/{id}/reconcile")).await?,
+                        output,
+                    );
                 }
             }
             Self::Increase(increase) => output.show(&increase.run(client).await?),
@@ -256,7 +259,7 @@ async fn set(client: &Client, id: u64, changes: &Changes) -> Result<Value, CliEr
     let budget = client.get(&path).await?;
     let mut body = json!({});
     if let Some(limit) = &changes.limit {
-        body["limit"] = budget_limit::amount_for(&budget, limit)?;
+        body["limit"] = convert_and_describe_budget_limit::amount_for(&budget, limit)?;
     }
     if let Some(rule) = &changes.auto_resolve {
         body["auto_resolve"] = rule.clone();

@@ -2,7 +2,7 @@
 
 mod welcome_message;
 
-use crate::commands::init::{self, InitOptions};
+use crate::commands::generate_starter_config::{self, InitOptions};
 use crate::error::CliError;
 use crate::output::{Output, tell};
 use clap::Args;
@@ -37,7 +37,11 @@ pub(crate) struct Serve {
 
 impl Serve {
     fn settings(&self) -> Result<Settings, CliError> {
-        match self.config.as_deref().or(Some(Path::new(init::FILE)).filter(|it| it.exists())) {
+        match self
+            .config
+            .as_deref()
+            .or(Some(Path::new(generate_starter_config::FILE)).filter(|it| it.exists()))
+        {
             Some(file) if self.init_options != InitOptions::default() => {
                 Err(CliError::Usage(format!("write --address and --budget into {}", file.display())))
             }

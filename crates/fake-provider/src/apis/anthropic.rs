@@ -1,10 +1,10 @@
 //! Anthropic's `/v1/messages`: the request, the buffered response, the stream events and the errors.
 
 use crate::apis::bedrock::stop_reason;
-use crate::behaviour::Behaviour;
-use crate::generation::{ApiFormat, Generation};
+use crate::behaviour_settings::Behaviour;
 use crate::http_reply::{self, Reply, event};
-use crate::{prompt, seeded_text};
+use crate::response_plan::{ApiFormat, Generation};
+use crate::{prompt_inspection, seeded_text};
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ pub(crate) struct MessagesRequest {
 impl MessagesRequest {
     /// Returns the texts of the system prompt and the messages.
     pub(crate) fn texts(&self) -> Vec<String> {
-        [prompt::texts(&self.system), prompt::texts(&self.messages)].concat()
+        [prompt_inspection::texts(&self.system), prompt_inspection::texts(&self.messages)].concat()
     }
 
     /// Returns the error for tool calls and results that do not pair up.
@@ -49,8 +49,8 @@ impl MessagesRequest {
     /// Plans the response to this request.
     pub(crate) fn generation(&self, behaviour: Behaviour) -> Generation {
         let limit = Some(self.max_tokens.unwrap_or(0));
-        let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
-        let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
+        let tools = if self.tools.is_null() { 0 } else { prompt_inspection::tokens(&self.tools.to_string()) };
+        let texts: u64 = self.texts().iter().map(|text| prompt_inspection::tokens(text)).sum();
         Generation {
             calls: self.forced_calls(),
             ..Generation::new(&self.model, texts + tools, limit, ApiFormat::Anthropic, behaviour)
@@ -59,7 +59,7 @@ impl MessagesRequest {
 
     fn forced_calls(&self) -> Vec<String> {
         let tools = self.tools.as_array().into_iter().flatten();
-        prompt::forced_calls(
+        prompt_inspection::forced_calls(
             tools,
             "/name",
             self.tool_choice["type"] == "any",

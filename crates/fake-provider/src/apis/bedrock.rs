@@ -2,10 +2,10 @@
 //!
 //! It rejects the tool conversations that Bedrock rejects.
 
-use crate::behaviour::Behaviour;
-use crate::generation::{ApiFormat, Generation};
+use crate::behaviour_settings::Behaviour;
 use crate::http_reply::{self, Reply};
-use crate::{prompt, seeded_text};
+use crate::response_plan::{ApiFormat, Generation};
+use crate::{prompt_inspection, seeded_text};
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -43,7 +43,11 @@ pub(crate) struct ConverseRequest {
 impl ConverseRequest {
     /// Returns the texts of the system prompt and the messages.
     pub(crate) fn texts(&self) -> Vec<String> {
-        [prompt::texts(&self.system), self.messages.iter().flat_map(prompt::texts).collect()].concat()
+        [
+            prompt_inspection::texts(&self.system),
+            self.messages.iter().flat_map(prompt_inspection::texts).collect(),
+        ]
+        .concat()
     }
 
     /// Returns Bedrock's error for unpaired tool calls, a missing `toolConfig` or an invalid signature.
@@ -73,9 +77,12 @@ impl ConverseRequest {
     /// Plans the response to this request.
     pub(crate) fn generation(&self, model: &str, behaviour: Behaviour) -> Generation {
         let limit = self.inference_config["maxTokens"].as_u64();
-        let tools =
-            if self.tool_config.is_null() { 0 } else { prompt::tokens(&self.tool_config.to_string()) };
-        let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
+        let tools = if self.tool_config.is_null() {
+            0
+        } else {
+            prompt_inspection::tokens(&self.tool_config.to_string())
+        };
+        let texts: u64 = self.texts().iter().map(|text| prompt_inspection::tokens(text)).sum();
         let format =
             ApiFormat::Bedrock { thinks: self.additional_model_request_fields.get("thinking").is_some() };
         Generation {
@@ -87,7 +94,7 @@ impl ConverseRequest {
     fn forced_calls(&self) -> Vec<String> {
         let choice = &self.tool_config["toolChoice"];
         let tools = self.tool_config["tools"].as_array().into_iter().flatten();
-        prompt::forced_calls(
+        prompt_inspection::forced_calls(
             tools,
             "/toolSpec/name",
             choice.get("any").is_some(),

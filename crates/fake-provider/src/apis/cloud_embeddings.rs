@@ -2,7 +2,7 @@
 
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::http_reply::{self, Reply};
-use crate::prompt;
+use crate::prompt_inspection;
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
@@ -32,7 +32,7 @@ impl Embedder {
             Self::Cohere => (&json["texts"], &json["output_dimension"]),
         };
         serde_json::from_value(
-            json!({"model": model, "input": prompt::texts(input), "dimensions": dimensions}),
+            json!({"model": model, "input": prompt_inspection::texts(input), "dimensions": dimensions}),
         )
     }
 
@@ -55,5 +55,5 @@ impl Embedder {
 }
 
 fn prediction((values, text): (&Value, String)) -> Value {
-    json!({"embeddings": {"values": values, "statistics": {"token_count": prompt::tokens(&text)}}})
+    json!({"embeddings": {"values": values, "statistics": {"token_count": prompt_inspection::tokens(&text)}}})
 }

@@ -1,10 +1,10 @@
 //! Cohere's `/v1/chat`, `/v1/embed` and `/v1/rerank`. Chat usage reports both processed and billed tokens.
 
 use crate::apis::openai_embeddings::EmbeddingsRequest;
-use crate::behaviour::Behaviour;
-use crate::generation::{ApiFormat, Generation};
+use crate::behaviour_settings::Behaviour;
 use crate::http_reply::{self, Reply, event};
-use crate::{prompt, seeded_text};
+use crate::response_plan::{ApiFormat, Generation};
+use crate::{prompt_inspection, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -27,21 +27,21 @@ pub(crate) struct ChatRequest {
 impl ChatRequest {
     /// Returns the texts of the messages.
     pub(crate) fn texts(&self) -> Vec<String> {
-        prompt::texts(&self.messages)
+        prompt_inspection::texts(&self.messages)
     }
 
     /// Returns the error for tool calls and results that do not pair up.
     pub(crate) fn pairing_error(&self) -> Option<&'static str> {
-        prompt::pairing_error(&self.messages)
+        prompt_inspection::pairing_error(&self.messages)
     }
 
     /// Plans the response to this request.
     pub(crate) fn generation(&self, behaviour: Behaviour) -> Generation {
-        let tools: u64 = self.tools.iter().map(|tool| prompt::tokens(&tool.to_string())).sum();
-        let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
+        let tools: u64 = self.tools.iter().map(|tool| prompt_inspection::tokens(&tool.to_string())).sum();
+        let texts: u64 = self.texts().iter().map(|text| prompt_inspection::tokens(text)).sum();
         let must_call = self.tool_choice.as_deref() == Some("REQUIRED");
         Generation {
-            calls: prompt::forced_calls(&self.tools, "/function/name", must_call, None),
+            calls: prompt_inspection::forced_calls(&self.tools, "/function/name", must_call, None),
             ..Generation::new(&self.model, texts + tools, self.max_tokens, ApiFormat::Cohere, behaviour)
         }
     }

@@ -1,10 +1,10 @@
 //! The Gemini API's `/v1/models/MODEL:METHOD`. It rejects the tool conversations that Gemini rejects.
 
 use crate::apis::openai_embeddings::EmbeddingsRequest;
-use crate::behaviour::Behaviour;
-use crate::generation::{ApiFormat, Generation};
+use crate::behaviour_settings::Behaviour;
 use crate::http_reply::{self, Reply};
-use crate::{prompt, seeded_text};
+use crate::response_plan::{ApiFormat, Generation};
+use crate::{prompt_inspection, seeded_text};
 use hyper::StatusCode;
 use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
@@ -36,8 +36,11 @@ pub(crate) struct GenerateRequest {
 impl GenerateRequest {
     /// Returns the texts of the system instruction and the turns.
     pub(crate) fn texts(&self) -> Vec<String> {
-        [prompt::texts(&self.system_instruction), self.contents.iter().flat_map(prompt::texts).collect()]
-            .concat()
+        [
+            prompt_inspection::texts(&self.system_instruction),
+            self.contents.iter().flat_map(prompt_inspection::texts).collect(),
+        ]
+        .concat()
     }
 
     /// Returns Gemini's error for unsigned tool calls, or calls and results that do not pair up.
@@ -63,8 +66,8 @@ impl GenerateRequest {
     /// Plans the response to this request.
     pub(crate) fn generation(&self, model: &str, behaviour: Behaviour) -> Generation {
         let limit = self.generation_config["maxOutputTokens"].as_u64();
-        let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
-        let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
+        let tools = if self.tools.is_null() { 0 } else { prompt_inspection::tokens(&self.tools.to_string()) };
+        let texts: u64 = self.texts().iter().map(|text| prompt_inspection::tokens(text)).sum();
         let format = ApiFormat::Gemini { thinks: self.generation_config.get("thinkingConfig").is_some() };
         Generation {
             calls: self.forced_calls(),
@@ -162,7 +165,7 @@ pub(crate) struct EmbedRequest {
 impl EmbedRequest {
     /// Converts the request to OpenAI's format.
     pub(crate) fn embeddings(&self, model: &str) -> Result<EmbeddingsRequest, serde_json::Error> {
-        let input: Vec<String> = self.requests.iter().flat_map(prompt::texts).collect();
+        let input: Vec<String> = self.requests.iter().flat_map(prompt_inspection::texts).collect();
         let dimensions = self.requests.first().map(|request| &request["outputDimensionality"]);
         serde_json::from_value(json!({"model": model, "input": input, "dimensions": dimensions}))
     }

@@ -1,8 +1,8 @@
 //! OpenAI's `/v1/chat/completions`: the request and the buffered response.
 
-use crate::behaviour::Behaviour;
-use crate::generation::{ApiFormat, Generation};
-use crate::{prompt, seeded_text};
+use crate::behaviour_settings::Behaviour;
+use crate::response_plan::{ApiFormat, Generation};
+use crate::{prompt_inspection, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -33,18 +33,18 @@ struct StreamOptions {
 impl ChatRequest {
     /// Returns the texts of the messages.
     pub(crate) fn texts(&self) -> Vec<String> {
-        prompt::texts(&self.messages)
+        prompt_inspection::texts(&self.messages)
     }
 
     /// Returns the error for tool calls and results that do not pair up.
     pub(crate) fn pairing_error(&self) -> Option<&'static str> {
-        prompt::pairing_error(&self.messages)
+        prompt_inspection::pairing_error(&self.messages)
     }
 
     /// Counts the tokens of the messages and tool declarations.
     pub(crate) fn prompt_tokens(&self) -> u64 {
-        let messages: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
-        let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
+        let messages: u64 = self.texts().iter().map(|text| prompt_inspection::tokens(text)).sum();
+        let tools = if self.tools.is_null() { 0 } else { prompt_inspection::tokens(&self.tools.to_string()) };
         messages + tools
     }
 
@@ -62,7 +62,7 @@ impl ChatRequest {
     fn forced_calls(&self) -> Vec<String> {
         let only = self.tool_choice["function"]["name"].as_str();
         let tools = self.tools.as_array().into_iter().flatten();
-        prompt::forced_calls(tools, "/function/name", self.tool_choice == "required", only)
+        prompt_inspection::forced_calls(tools, "/function/name", self.tool_choice == "required", only)
     }
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn completion(generation: &Generation, id: &str) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::behaviour::UsageReport;
+    use crate::behaviour_settings::UsageReport;
 
     fn request(fields: &str) -> ChatRequest {
         let text = format!("{{\"model\": \"m\", \"messages\": [{{\"content\": \"12345678\"}}]{fields}}}");

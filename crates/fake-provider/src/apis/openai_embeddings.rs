@@ -1,6 +1,6 @@
 //! OpenAI's `/v1/embeddings`. Each vector depends only on the seed and its input.
 
-use crate::{prompt, seeded_text};
+use crate::{prompt_inspection, seeded_text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
@@ -30,7 +30,7 @@ enum Encoding {
 impl EmbeddingsRequest {
     /// Returns the texts to embed.
     pub(crate) fn texts(&self) -> Vec<String> {
-        prompt::texts(&self.input)
+        prompt_inspection::texts(&self.input)
     }
 
     /// Counts the tokens of all inputs. In an input of token ids, each id counts as one.
@@ -63,7 +63,7 @@ impl EmbeddingsRequest {
 
 fn tokens(input: &Value) -> u64 {
     match input {
-        Value::String(text) => prompt::tokens(text),
+        Value::String(text) => prompt_inspection::tokens(text),
         Value::Array(parts) => parts.iter().map(tokens).sum(),
         Value::Number(_) => 1,
         Value::Null | Value::Bool(_) | Value::Object(_) => 0,

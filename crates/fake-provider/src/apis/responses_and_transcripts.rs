@@ -1,9 +1,9 @@
 //! OpenAI's Responses and transcription APIs, buffered and streamed.
 
-use crate::behaviour::Behaviour;
-use crate::generation::{ApiFormat, Generation};
+use crate::behaviour_settings::Behaviour;
 use crate::http_reply::event;
-use crate::{prompt, seeded_text};
+use crate::response_plan::{ApiFormat, Generation};
+use crate::{prompt_inspection, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -25,12 +25,13 @@ pub(crate) struct ResponsesRequest {
 impl ResponsesRequest {
     /// Returns the texts of the instructions and the input.
     pub(crate) fn texts(&self) -> Vec<String> {
-        [prompt::texts(&self.instructions), prompt::texts(&self.input)].concat()
+        [prompt_inspection::texts(&self.instructions), prompt_inspection::texts(&self.input)].concat()
     }
 
     /// Plans the response to this request. The `history` tokens of earlier responses count as prompt.
     pub(crate) fn generation(&self, behaviour: Behaviour, history: u64) -> Generation {
-        let prompt_tokens = history + self.texts().iter().map(|text| prompt::tokens(text)).sum::<u64>();
+        let prompt_tokens =
+            history + self.texts().iter().map(|text| prompt_inspection::tokens(text)).sum::<u64>();
         let format = ApiFormat::Responses { previous: self.previous_response_id.clone() };
         Generation::new(&self.model, prompt_tokens, self.max_output_tokens, format, behaviour)
     }

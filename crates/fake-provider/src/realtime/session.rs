@@ -3,9 +3,9 @@
 //!
 //! Audio counts as speech unless it is all zeros. Speech ends when zeros follow it.
 
-use crate::behaviour::{Behaviour, UsageReport};
-use crate::bill::{OpenEntry, Outcome};
-use crate::{prompt, seeded_text};
+use crate::behaviour_settings::{Behaviour, UsageReport};
+use crate::billed_token_log::{OpenEntry, Outcome};
+use crate::{prompt_inspection, seeded_text};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -103,8 +103,8 @@ impl Session {
                 vec![json!({"type": "session.updated", "event_id": "event_1", "session": self.settings})]
             }
             "conversation.item.create" => {
-                let texts = prompt::texts(&event["item"]);
-                self.history.text += texts.iter().map(|text| prompt::tokens(text)).sum::<u64>();
+                let texts = prompt_inspection::texts(&event["item"]);
+                self.history.text += texts.iter().map(|text| prompt_inspection::tokens(text)).sum::<u64>();
                 item(&event["item"])
             }
             "input_audio_buffer.append" => self.append(event["audio"].as_str().unwrap_or_default(), open),
@@ -158,7 +158,7 @@ impl Session {
     fn start_response(&mut self, options: &Value, open: OpenBill<'_>) -> Vec<Value> {
         let instructions =
             options["instructions"].as_str().or(self.settings["instructions"].as_str()).unwrap_or_default();
-        let prompt = self.history.plus(Tokens { text: prompt::tokens(instructions), audio: 0 });
+        let prompt = self.history.plus(Tokens { text: prompt_inspection::tokens(instructions), audio: 0 });
         let (behaviour, entry) = open(&self.model, prompt.total());
         let limit = options["max_output_tokens"].as_u64().or(self.settings["max_output_tokens"].as_u64());
         let limit = limit.filter(|_| !behaviour.ignores_max_tokens).unwrap_or(u64::MAX);
@@ -258,7 +258,7 @@ fn merge(settings: &mut Value, changes: &Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bill::Bill;
+    use crate::billed_token_log::Bill;
     use hyper::HeaderMap;
 
     #[test]

@@ -4,10 +4,10 @@ use super::{BEHAVIOUR_HEADER, Call, parse};
 use crate::http_reply::Reply;
 use crate::strict::model_family::Model;
 use crate::strict::{self, Vendor};
-use crate::strict_rejections::Rejected;
-use crate::strict_response::Accepted;
-use crate::vendor_urls::Endpoint;
-use crate::{prompt, seeded_text};
+use crate::strict_rejection_log_and_errors::Rejected;
+use crate::strict_response_encoding::Accepted;
+use crate::vendor_url_parsing::Endpoint;
+use crate::{prompt_inspection, seeded_text};
 use bytes::Bytes;
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
@@ -26,7 +26,7 @@ impl Call<'_> {
     ) -> Result<Option<(String, Bytes)>, Box<Reply>> {
         let may_be_on = self.behaviour.strict
             || self.headers.contains_key(BEHAVIOUR_HEADER)
-            || prompt::has_directive(bytes);
+            || prompt_inspection::has_directive(bytes);
         if !may_be_on {
             return Ok(None);
         }
@@ -36,7 +36,8 @@ impl Call<'_> {
         // The handlers report a malformed body or behaviour themselves.
         let Ok(mut body @ Value::Object(_)) = parse::<Value>(bytes) else { return Ok(None) };
         let prompts = ["system", "systemInstruction", "instructions", "messages", "contents", "input"];
-        let texts: Vec<String> = prompts.iter().flat_map(|name| prompt::texts(&body[*name])).collect();
+        let texts: Vec<String> =
+            prompts.iter().flat_map(|name| prompt_inspection::texts(&body[*name])).collect();
         let Some(behaviour) = self.adjusted(&texts).ok().filter(|behaviour| behaviour.strict) else {
             return Ok(None);
         };

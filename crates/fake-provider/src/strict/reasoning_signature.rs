@@ -1,7 +1,7 @@
 //! Signatures for reasoning: keyed hashes that the provider verifies without state. They are not secure.
 
+use super::api_and_vendor_enums::Vendor;
 use super::model_family::{Family, Model};
-use super::vendor::Vendor;
 use crate::seeded_text::draw;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

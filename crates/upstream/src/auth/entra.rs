@@ -3,7 +3,7 @@
 use super::Issued;
 use super::env_files_and_http::{AuthContext, form, request, url_encode};
 use super::error::{AuthError, Fault};
-use super::oauth_token::TokenResponse;
+use super::parse_oauth_token_response::TokenResponse;
 use http::Method;
 use quorate_domain::Secret;
 

@@ -2,8 +2,8 @@
 
 use super::env_files_and_http::{AuthContext, form, request};
 use super::error::{AuthError, Fault};
-use super::oauth_token::{TokenResponse, token};
-use super::{Issued, TemporaryCredential, jwt};
+use super::parse_oauth_token_response::{TokenResponse, token};
+use super::{Issued, TemporaryCredential, sign_google_jwt};
 use crate::http_client_cache::Purpose;
 use http::Method;
 use http::header::CONTENT_TYPE;
@@ -164,7 +164,7 @@ impl ServiceAccount {
         let (issuer, audience) = (&self.client_email, &self.token_uri);
         let claims =
             json!({ "iss": issuer, "aud": audience, "scope": SCOPE, "iat": now, "exp": now + TTL_S });
-        let signed = jwt::signed(self.private_key_id.as_deref(), &claims, &self.private_key);
+        let signed = sign_google_jwt::signed(self.private_key_id.as_deref(), &claims, &self.private_key);
         let request = signed.and_then(|assertion| {
             let grant = ("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer");
             form(&self.token_uri, &[grant, ("assertion", assertion.expose().as_str())])

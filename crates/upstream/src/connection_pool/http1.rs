@@ -6,7 +6,7 @@
 use super::SendError;
 use super::connector::Socket;
 use crate::error_chain::BoxError;
-use crate::send_guard::GuardedBody;
+use crate::pre_send_check::GuardedBody;
 use futures_util::FutureExt;
 use futures_util::task::AtomicWaker;
 use http::{Request, Response};

@@ -3,7 +3,7 @@
 use super::SendError;
 use super::connector::Socket;
 use crate::error_chain::BoxError;
-use crate::send_guard::GuardedBody;
+use crate::pre_send_check::GuardedBody;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use h2::client::SendRequest;

@@ -5,11 +5,11 @@
 
 use crate::admin_client::Client;
 use crate::commands::cluster::status;
-use crate::commands::node::Drain;
+use crate::commands::manage_cluster_members::Drain;
 use crate::error::CliError;
 use crate::output::{Output, tell};
 use crate::support::confirm_plan::PlanOptions;
-use crate::support::node_progress::Stopwatch;
+use crate::support::poll_drain_and_removal::Stopwatch;
 use clap::Args;
 use quorate_input::duration;
 use serde_json::Value;

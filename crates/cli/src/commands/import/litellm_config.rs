@@ -3,7 +3,7 @@
 use crate::error::CliError;
 use crate::output::{Output, printable, tell};
 use crate::read_input_file;
-use crate::support::render_toml;
+use crate::support::render_config_as_toml;
 use quorate_input::{Document, Format};
 use quorate_litellm::Verdict;
 use quorate_node::{ConfigFile, environment};
@@ -30,7 +30,7 @@ pub(super) fn translate(file: &Path, output: &Output) -> Result<(), CliError> {
         );
         counts.push(format!("{} {word}", lines.len()));
     }
-    let text = format!("{header}\n{}", render_toml::render(&config));
+    let text = format!("{header}\n{}", render_config_as_toml::render(&config));
     output.sentence(&text, &json!({ "config": config, "report": report.0 }));
     tell(&counts.join(", "));
     if config["routes"].is_null() {

@@ -2,7 +2,7 @@
 
 use super::{litellm_config, read_litellm_tables};
 use crate::admin_client::Client;
-use crate::commands::apply_and_export;
+use crate::commands::apply_and_export_config;
 use crate::error::CliError;
 use crate::output::{Output, cell, printable, tell};
 use crate::support::revocation_output::check_revocation;
@@ -89,7 +89,7 @@ async fn write(client: &Client, documents: &[Value], overwrite: bool) -> Result<
                 objects(&documents[..index])
             ));
         };
-        let done = apply_and_export::send(client, &format!("keep_existing={}", !overwrite), document)
+        let done = apply_and_export_config::send(client, &format!("keep_existing={}", !overwrite), document)
             .await
             .inspect_err(stopped)?;
         check_revocation(&done, "a blocked key is disabled".to_owned()).inspect_err(stopped)?;

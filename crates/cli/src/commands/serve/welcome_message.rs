@@ -1,7 +1,7 @@
 //! Tells a new user how to send a first request, once the node is ready.
 
 use crate::admin_client::Client;
-use crate::commands::init::KEY_FILE;
+use crate::commands::generate_starter_config::KEY_FILE;
 use crate::error::CliError;
 use crate::output::{Output, cell};
 use crate::read_input_file;

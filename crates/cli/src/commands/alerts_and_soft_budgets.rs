@@ -1,0 +1,110 @@
+//! `quorate alerts` and `quorate soft-budget`.
+
+use crate::admin_client::Client;
+use crate::error::CliError;
+use crate::output::{Column, Output, tell};
+use crate::support::convert_and_describe_budget_limit;
+use clap::Subcommand;
+use quorate_domain::Subject;
+use quorate_input::Limit;
+use serde_json::json;
+
+const ALERTS: &[Column] = &[("NUMBER", "/number"), ("AT", "/at"), ("KIND", "/kind"), ("MESSAGE", "/message")];
+const SOFT_BUDGETS: &[Column] = &[
+    ("ID", "/id"),
+    ("SUBJECT", "/subject"),
+    ("UNIT", "/unit"),
+    ("WINDOW", "/window"),
+    ("LIMIT", "/limit"),
+    ("USED", "/used"),
+    ("WINDOW ENDS", "/window_end"),
+];
+
+#[derive(Subcommand)]
+pub(crate) enum AlertsVerb {
+    /// List the alerts that have fired, newest first.
+    List {
+        /// The most alerts to list, up to 1000.
+        #[arg(long, short = 'n', default_value_t = 20)]
+        limit: usize,
+    },
+    /// Fire a test alert, which every receiver gets.
+    Test,
+}
+
+#[derive(Subcommand)]
+pub(crate) enum SoftBudgetVerb {
+    /// Create a soft budget, or change its limit.
+    ///
+    /// An existing soft budget is changed if it has the same subject, unit and window. See
+    /// `docs/alerts.md#soft-budgets`.
+    #[command(alias = "create")]
+    Set {
+        /// The subject whose spending is watched.
+        ///
+        /// Write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, provider:NAME or
+        /// model:NAME.
+        subject: Subject,
+        /// The limit and its window.
+        ///
+        /// Write 5M (tokens), '$400' or '100 requests', followed by /hour, /day, /week or /month.
+        #[arg(value_parser = Limit::parse)]
+        limit: Limit,
+    },
+    /// List soft budgets and their usage.
+    List,
+    /// Delete a soft budget.
+    Delete {
+        /// The soft budget's id, as `soft-budget list` shows it.
+        id: u64,
+    },
+}
+
+impl AlertsVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::List { limit } => {
+                output.list(&client.get(&format!("/alerts?limit={limit}")).await?, ALERTS);
+            }
+            Self::Test => {
+                let alert = client.post("/alerts/test", &json!({})).await?;
+                let sentence = format!(
+                    "alert {} has fired; the leader logs a warning if a receiver does not accept it",
+                    alert["number"]
+                );
+                output.sentence(&sentence, &alert);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl SoftBudgetVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::Set { subject, limit } => {
+                let mut body = convert_and_describe_budget_limit::new_budget(&limit, None)?;
+                if !body["bucket"].is_null() {
+                    return Err(CliError::Usage(
+                        "a soft budget cannot be a rate: write a window, as in '$400/month'".to_owned(),
+                    ));
+                }
+                convert_and_describe_budget_limit::echo(&body, &limit);
+                body["subject"] = json!(subject.to_string());
+                output.show(&client.put("/soft-budgets", &body).await?);
+            }
+            Self::List => {
+                let list = client.get("/soft-budgets").await?;
+                output.list(&list, SOFT_BUDGETS);
+                if list["partial"] == true {
+                    tell("warning: a node's latest spend is missing: `quorate spend` says which");
+                }
+            }
+            Self::Delete { id } => {
+                client.delete(&format!("/soft-budgets/{id}")).await?;
+                tell(&format!("soft budget {id} is deleted"));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,424 @@
+//! `quorate key`.
+
+mod cost_bound_flags;
+
+use crate::admin_client::{Client, escaped};
+use crate::error::CliError;
+use crate::output::{Column, Output, tell};
+use crate::support::budget_calendar_flags::CalendarFields;
+use crate::support::convert_and_describe_budget_limit;
+use crate::support::crud_subcommands::{FieldMap, listed, overlay};
+use crate::support::revocation_output::{check_revocation, show_with_created_keys};
+use clap::{Args, Subcommand, ValueEnum};
+use cost_bound_flags::{BoundFlags, restore_defaults};
+use quorate_input::Limit;
+use quorate_input::duration;
+use serde_json::{Map, Value, json};
+
+/// The subcommands for API keys. A key is revoked rather than deleted, so its id is never reused.
+#[derive(Subcommand)]
+pub(crate) enum KeyVerb {
+    /// Create a virtual key or an admin key.
+    ///
+    /// Its secret is shown only once.
+    Create {
+        /// The key's role.
+        ///
+        /// The scope of a role is the key's --organisation, --team or --user. See `docs/access.md#roles`.
+        #[arg(long, value_enum, ignore_case = true, default_value_t = Role::Client)]
+        role: Role,
+        /// A budget, rate limit or concurrency limit for this key.
+        ///
+        /// Write a budget as 5M/day (tokens), '$12.50/month' or '100 requests/day', a rate limit as '60 rpm'
+        /// or '100k tpm', and a concurrency limit as '10 permits'. This option can be repeated.
+        #[arg(long, value_parser = Limit::parse)]
+        budget: Vec<Limit>,
+        #[command(flatten)]
+        calendar: CalendarFields,
+        #[command(flatten)]
+        fields: KeyFields,
+    },
+    /// List keys.
+    List {
+        /// List only the keys with all these words in their id, label, role, state, owner or tags.
+        #[arg(long)]
+        search: Option<String>,
+    },
+    /// Show one key.
+    Show {
+        /// The key's id.
+        id: u64,
+    },
+    /// Change a key's settings.
+    ///
+    /// Only the options that you give are changed, and the value `-` clears one.
+    Set {
+        /// The key's id.
+        id: u64,
+        #[command(flatten)]
+        fields: KeyFields,
+    },
+    /// Issue a new secret and keep the key's budgets and limits.
+    ///
+    /// Without an overlap, the old secret is revoked as by `key revoke`.
+    Rotate {
+        /// The key's id.
+        id: u64,
+        /// How long the old secret stays valid, such as 48h.
+        ///
+        /// The maximum is 90d.
+        #[arg(long, value_parser = duration::millis, default_value = "0s")]
+        overlap: u64,
+    },
+    /// Revoke a key permanently, and wait until no node accepts it.
+    ///
+    /// The `withdrawn` field shows how that was confirmed. A node that is cut off may still accept a key that
+    /// can be served without a quorum (grant-only, open). The command then names those nodes and exits with
+    /// 9.
+    Revoke {
+        /// The key's id.
+        id: u64,
+    },
+    /// Stop a key on all nodes until it is enabled.
+    ///
+    /// The command waits as `key revoke` does.
+    Disable {
+        /// The key's id.
+        id: u64,
+    },
+    /// Let a disabled key work again.
+    Enable {
+        /// The key's id.
+        id: u64,
+    },
+    /// Generate a secret for a configuration file, offline.
+    Mint,
+}
+
+/// The settings of a key that `key create` and `key set` share.
+#[derive(Args)]
+pub(crate) struct KeyFields {
+    /// A display name for the key.
+    #[arg(long)]
+    label: Option<String>,
+    /// The organisation whose budgets the key spends.
+    ///
+    /// The default is that of its team or user.
+    #[arg(long, aliases = ["org", "organization"])]
+    organisation: Option<String>,
+    /// The team whose budgets the key spends.
+    ///
+    /// The default is that of its user.
+    #[arg(long)]
+    team: Option<String>,
+    /// The user whose budgets the key spends.
+    #[arg(long)]
+    user: Option<String>,
+    /// Restrict the key to this route.
+    ///
+    /// This option can be repeated. `all` lifts the restriction.
+    #[arg(long)]
+    model: Vec<String>,
+    /// Restrict the key to this client address or range, such as 192.0.2.0/24.
+    ///
+    /// This option can be repeated. `-` clears the list.
+    #[arg(long)]
+    address: Vec<String>,
+    /// How a node without a quorum treats the key's requests.
+    ///
+    /// This applies once the node has had no quorum for longer than `limits.revocation_bound_ms`.
+    #[arg(long, value_enum, ignore_case = true)]
+    without_quorum: Option<WithoutQuorum>,
+    /// How a revocation affects the key's open streams.
+    #[arg(long, value_enum, ignore_case = true)]
+    on_revocation: Option<OnRevocation>,
+    /// A tag for all of the key's requests.
+    ///
+    /// This option can be repeated. `-` clears the list.
+    #[arg(long)]
+    tag: Vec<String>,
+    /// A tag that clients may add with the x-quorate-tags header.
+    ///
+    /// This option can be repeated. `-` clears the list.
+    #[arg(long)]
+    request_tag: Vec<String>,
+    /// Whether requests must name an end user.
+    #[arg(long, value_enum, ignore_case = true)]
+    end_user: Option<EndUserPolicy>,
+    /// A provider to which the key may send any request, with the cluster's credentials.
+    ///
+    /// This option can be repeated. `-` clears the list.
+    #[arg(long)]
+    passthrough: Vec<String>,
+    /// Use only models in this region.
+    ///
+    /// `-` allows any region.
+    #[arg(long)]
+    region: Option<String>,
+    /// Use only models with zero data retention.
+    #[arg(long)]
+    zero_retention: Option<bool>,
+    /// Record the bodies of requests and responses.
+    ///
+    /// This has no effect with --zero-retention. See `docs/records.md#bodies`.
+    #[arg(long)]
+    record_bodies: Option<bool>,
+    /// Let the key's role read recorded bodies.
+    ///
+    /// An admin always may.
+    #[arg(long)]
+    read_bodies: Option<bool>,
+    /// A guardrail for all of the key's requests.
+    ///
+    /// This option can be repeated. The given guardrails replace the list, and `-` clears it.
+    #[arg(long)]
+    guardrail: Vec<String>,
+    /// When the key expires.
+    ///
+    /// Write a duration such as 90d, a date, or an RFC 3339 time such as 2030-01-31T12:00:00Z.
+    #[arg(long)]
+    expires: Option<String>,
+    #[command(flatten)]
+    bounds: BoundFlags,
+}
+
+/// The treatment of a key's requests on a node that cannot know whether the key was revoked.
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum WithoutQuorum {
+    /// Reject them.
+    Closed,
+    /// Serve them while the node's grants last. A revoked key may be accepted indefinitely.
+    GrantOnly,
+    /// Serve them even beyond their budgets, and report the overspend later. A revoked key may be accepted
+    /// indefinitely.
+    Open,
+}
+
+/// The treatment of a key's open streams when it is revoked.
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum OnRevocation {
+    /// Let them finish.
+    FinishStreams,
+    /// End them with an error within `limits.revocation_bound_ms`.
+    CutStreams,
+}
+
+/// Whether a key's requests must name the end user they are for.
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum EndUserPolicy {
+    /// Accept requests without an end user; no end-user budget applies to them.
+    Optional,
+    /// Reject requests without an end user.
+    Required,
+}
+
+/// The role of a key, which determines its permissions.
+#[derive(Clone, Copy, ValueEnum)]
+#[value(rename_all = "snake_case")]
+pub(crate) enum Role {
+    /// Send model requests.
+    Client,
+    /// Use the whole admin API, even if the key has an owner.
+    Admin,
+    /// Read the cluster, and manage its nodes.
+    Operator,
+    /// Read the cluster, or one organisation or team.
+    Viewer,
+    /// Manage an organisation's teams, users, keys and budgets.
+    #[value(alias = "org-admin")]
+    OrgAdmin,
+    /// Manage a team's users, keys and budgets.
+    #[value(alias = "team-admin")]
+    TeamAdmin,
+    /// Manage a user's own keys.
+    Member,
+    /// Provision users and groups, for an identity provider.
+    Scim,
+}
+
+const COLUMNS: &[Column] = &[
+    ("ID", "/id"),
+    ("LABEL", "/label"),
+    ("ROLE", "/role"),
+    ("STATE", "/state"),
+    ("OWNER", "/owner"),
+    ("MODELS", "/allowed_models"),
+    ("EXPIRES", "/expires_at"),
+    ("REVISION", "/revision"),
+];
+/// The fields of a key that `key set` writes back.
+const WRITABLE_FIELDS: [&str; 17] = [
+    "label",
+    "owner",
+    "allowed_models",
+    "allowed_addresses",
+    "expires_at",
+    "without_quorum",
+    "on_revocation",
+    "tags",
+    "request_tags",
+    "end_user",
+    "passthrough",
+    "region",
+    "zero_retention",
+    "bounds",
+    "record_bodies",
+    "guardrails",
+    "read_bodies",
+];
+const SHOWN_ONCE: &str = "this is the only time the secret is shown";
+
+impl KeyFields {
+    fn given(&self) -> FieldMap {
+        let owner = FieldMap::default()
+            .with("organisation", self.organisation.clone())
+            .with("team", self.team.clone())
+            .with("user", self.user.clone());
+        let models = match self.model.as_slice() {
+            [] => None,
+            [all] if all == "all" => Some(json!("all")),
+            models => Some(json!(models)),
+        };
+        let parts = FieldMap::default()
+            .with("label", self.label.clone())
+            .nested("owner", owner)
+            .with("allowed_models", models)
+            .with("allowed_addresses", listed(&self.address))
+            .with("without_quorum", self.without_quorum.map(WithoutQuorum::api_name))
+            .with("on_revocation", self.on_revocation.map(OnRevocation::api_name))
+            .with("tags", listed(&self.tag))
+            .with("request_tags", listed(&self.request_tag))
+            .with("end_user", self.end_user.map(EndUserPolicy::api_name))
+            .with("passthrough", listed(&self.passthrough))
+            .with("region", self.region.clone())
+            .with("zero_retention", self.zero_retention)
+            .with("record_bodies", self.record_bodies)
+            .with("read_bodies", self.read_bodies)
+            .with("guardrails", listed(&self.guardrail))
+            .nested("bounds", self.bounds.given());
+        match self.expires.as_deref().map(|text| (text, duration::millis(text))) {
+            None => parts,
+            Some((_, Ok(millis))) => parts.with("expires_at", Some("-")).with("expires_in_ms", Some(millis)),
+            // This looks like a malformed duration. Send it anyway, so that the server explains the error.
+            Some((text, Err(_))) if !text.contains(['-', '/']) && text.ends_with(char::is_alphabetic) => {
+                parts.with("expires_in_ms", Some(text))
+            }
+            Some((time, Err(_))) => parts.with("expires_at", Some(time)),
+        }
+    }
+}
+
+impl KeyVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::Create { role, budget, calendar, fields } => {
+                let mut budgets: Vec<_> = budget
+                    .iter()
+                    .map(|it| convert_and_describe_budget_limit::new_budget(it, None))
+                    .collect::<Result<_, _>>()?;
+                calendar.put_into(&mut budgets)?;
+                let mut parts = fields.given().into_map();
+                parts.get_mut("bounds").into_iter().for_each(restore_defaults);
+                let role = role.to_possible_value().map(|it| it.get_name().to_owned());
+                parts.insert("role".to_owned(), json!(role));
+                parts.insert("budgets".to_owned(), json!(budgets));
+                let mut created = client.post("/keys", &Value::Object(parts)).await?;
+                let warning = created.as_object_mut().and_then(|fields| fields.remove("warning"));
+                output.show(&created);
+                budgets
+                    .iter()
+                    .zip(&budget)
+                    .for_each(|(budget, limit)| convert_and_describe_budget_limit::echo(budget, limit));
+                if let Some(Value::String(warning)) = warning {
+                    tell(&format!("warning: {warning}"));
+                }
+                tell(SHOWN_ONCE);
+            }
+            Self::List { search } => {
+                let query = search.map(|words| format!("?search={}", escaped(&words))).unwrap_or_default();
+                let keys = client.get(&format!("/keys{query}")).await?;
+                if output.is_table() && !query.is_empty() && keys["items"] == json!([]) {
+                    tell("no key matches");
+                } else {
+                    output.list(&keys, COLUMNS);
+                }
+            }
+            Self::Show { id } => output.show(&client.get(&format!("/keys/{id}")).await?),
+            Self::Set { id, fields } => output.show(&set(client, id, fields.given().into_map()).await?),
+            Self::Rotate { id, overlap } => {
+                let rotated =
+                    client.post(&format!("/keys/{id}/rotate"), &json!({ "overlap_ms": overlap })).await?;
+                output.show(&rotated);
+                tell(SHOWN_ONCE);
+                check_revocation(&rotated, format!("the old secret of key {id} is revoked"))?;
+            }
+            Self::Revoke { id } => change_state(client, output, id, "revoke").await?,
+            Self::Disable { id } => change_state(client, output, id, "disable").await?,
+            Self::Enable { id } => change_state(client, output, id, "enable").await?,
+            Self::Mint => mint(output)?,
+        }
+        Ok(())
+    }
+}
+
+impl WithoutQuorum {
+    const fn api_name(self) -> &'static str {
+        match self {
+            Self::Closed => "closed",
+            Self::GrantOnly => "grant_only",
+            Self::Open => "open",
+        }
+    }
+}
+
+impl EndUserPolicy {
+    const fn api_name(self) -> &'static str {
+        match self {
+            Self::Optional => "optional",
+            Self::Required => "required",
+        }
+    }
+}
+
+impl OnRevocation {
+    const fn api_name(self) -> &'static str {
+        match self {
+            Self::FinishStreams => "finish_streams",
+            Self::CutStreams => "cut_streams",
+        }
+    }
+}
+
+async fn change_state(client: &Client, output: &Output, id: u64, verb: &str) -> Result<(), CliError> {
+    let changed = client.post(&format!("/keys/{id}/{verb}"), &json!({})).await?;
+    show_with_created_keys(&changed, output);
+    check_revocation(&changed, format!("key {id} is {verb}d"))
+}
+
+/// Reads the key, applies the given fields, and writes it back unless it was changed concurrently.
+async fn set(client: &Client, id: u64, given: Map<String, Value>) -> Result<Value, CliError> {
+    if given.is_empty() {
+        return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
+    }
+    let path = format!("/keys/{id}");
+    let mut key = client.get(&path).await?;
+    let revision = key["revision"].clone();
+    if let Value::Object(fields) = &mut key {
+        fields.retain(|name, _| WRITABLE_FIELDS.contains(&name.as_str()));
+        overlay(fields, given);
+        fields.get_mut("bounds").into_iter().for_each(restore_defaults);
+    }
+    client.put(&format!("{path}?expected_revision={revision}"), &key).await
+}
+
+fn mint(output: &Output) -> Result<(), CliError> {
+    let text = quorate_node::mint_key().map_err(|error| CliError::Io {
+        what: "generate a key".to_owned(),
+        cause: std::io::Error::other(error.to_string()),
+    })?;
+    output.sentence(text.expose(), &json!({ "secret": text.expose() }));
+    tell(
+        "store it in a file or a variable, and refer to it in the configuration: secret = \"${file:/path}\"",
+    );
+    Ok(())
+}

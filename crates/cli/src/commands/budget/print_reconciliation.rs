@@ -1,0 +1,38 @@
+//! `quorate budget reconcile`.
+
+use crate::output::{Column, Output, cell};
+use crate::support::request_record_filter_flags::warn_of_missing;
+use serde_json::{Value, json};
+
+const COLUMNS: &[Column] =
+    &[("", "/sign"), ("LINE", "/line"), ("AMOUNT", "/amount"), ("MEANING", "/meaning")];
+const LINES: [(&str, &str, &str); 8] = [
+    ("", "recorded", "usage that providers reported, by the records"),
+    ("+", "assumed", "batches and requests without usage, charged their bound"),
+    ("+", "crash_charged", "what crashed nodes may have spent"),
+    ("+", "in_doubt", "what dead sessions hold"),
+    ("+", "overspend", "spent without a quorum"),
+    ("+", "unrecorded", "charged, but without a record"),
+    ("-", "unreported", "recorded, but not reported to the ledger"),
+    ("=", "ledger", "what counts against the limit"),
+];
+
+/// Prints a budget's lines, for the current window and the earlier ones.
+pub(super) fn print(budget: &Value, output: &Output) {
+    output.json_only(budget);
+    let earlier = budget["earlier_windows"].as_array().into_iter().flatten();
+    for window in [budget].into_iter().chain(earlier).filter(|_| output.is_table()) {
+        let since =
+            window["window_start"].as_str().map(|start| format!(", from {start}")).unwrap_or_default();
+        let heading = format!(
+            "budget {} of {} in {}{since}",
+            window["id"],
+            cell(&window["subject"]),
+            cell(&window["unit"])
+        );
+        output.sentence(&heading, window);
+        let rows = LINES.map(|(sign, line, meaning)| json!({ "sign": sign, "line": line, "amount": window[line], "meaning": meaning }));
+        output.rows(&json!(rows), COLUMNS);
+    }
+    warn_of_missing(budget);
+}

@@ -1,0 +1,44 @@
+//! `quorate budget increase`.
+
+use crate::admin_client::Client;
+use crate::error::CliError;
+use crate::support::convert_and_describe_budget_limit::amount_for;
+use clap::Args;
+use quorate_input::Limit;
+use quorate_input::duration;
+use serde_json::{Value, json};
+
+#[derive(Args)]
+pub(crate) struct Increase {
+    /// The budget's id.
+    id: u64,
+    /// The amount to add to the limit, in the budget's unit.
+    ///
+    /// It replaces an earlier increase.
+    #[arg(value_parser = Limit::parse, required_unless_present = "end")]
+    amount: Option<Limit>,
+    /// How long the increase lasts, such as 3d or 12h.
+    ///
+    /// By default, it lasts until the current window ends.
+    #[arg(long = "for", value_parser = duration::millis)]
+    duration: Option<u64>,
+    /// End the increase now.
+    ///
+    /// Give no amount with this option.
+    #[arg(long, conflicts_with_all = ["amount", "duration"])]
+    end: bool,
+}
+
+impl Increase {
+    /// Applies the change, and returns the updated budget.
+    pub(super) async fn run(self, client: &Client) -> Result<Value, CliError> {
+        let budget = format!("/budgets/{}", self.id);
+        let path = format!("{budget}/increase");
+        let Some(amount) = self.amount else {
+            client.delete(&path).await?;
+            return client.get(&budget).await;
+        };
+        let amount = amount_for(&client.get(&budget).await?, &amount)?;
+        client.put(&path, &json!({ "amount": amount, "duration_ms": self.duration })).await
+    }
+}

@@ -1,0 +1,203 @@
+//! `quorate requests`: lists, shows and follows request records.
+
+use crate::admin_client::{Client, escaped};
+use crate::error::CliError;
+use crate::output::{Column, Output, cell, printable, tell};
+use crate::support::request_record_filter_flags::{Filters, Query, Source, warn_of_missing};
+use clap::Subcommand;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::time::Duration;
+
+const PAGE_MAX: usize = 1_000;
+const TAIL_INTERVAL: Duration = Duration::from_secs(1);
+/// The period that each poll covers. Polls overlap, because the records of different nodes arrive out of
+/// order.
+const TAIL_WINDOW: &str = "15s";
+const TAIL_WINDOW_RECORDS_MAX: usize = 10_000;
+
+const COLUMNS: &[Column] = &[
+    ("ENDED", "/ended_at"),
+    ("REQUEST ID", "/request_id"),
+    ("STATUS", "/status"),
+    ("KEY", "/key"),
+    ("TEAM", "/team"),
+    ("ROUTE", "/route"),
+    ("MODEL", "/model"),
+    ("TOKENS", "/total_tokens"),
+    ("USD", "/cost_usd"),
+    ("MS", "/duration_ms"),
+    ("ERROR", "/error"),
+];
+const ATTEMPTS: &[Column] = &[
+    ("ATTEMPT AT MS", "/start_ms"),
+    ("PROVIDER", "/provider"),
+    ("MODEL", "/model"),
+    ("STATUS", "/status"),
+    ("MS", "/duration_ms"),
+    ("TOKENS", "/total_tokens"),
+    ("USD", "/cost_usd"),
+    ("ERROR", "/error"),
+];
+const GUARDRAILS: &[Column] =
+    &[("GUARDRAIL", "/name"), ("STAGE", "/stage"), ("RESULT", "/result"), ("FOUND", "/found")];
+const RELATED: &[Column] = &[
+    ("SAME ID", "/kind"),
+    ("ENDED", "/ended_at"),
+    ("STATUS", "/status"),
+    ("MODEL", "/model"),
+    ("USD", "/cost_usd"),
+];
+const FEEDBACK: &[Column] =
+    &[("FEEDBACK", "/ended_at"), ("SCORE", "/score"), ("NAME", "/name"), ("COMMENT", "/comment")];
+
+#[derive(Subcommand)]
+pub(crate) enum RequestsVerb {
+    /// List requests, newest first.
+    List {
+        /// The start: a date such as 2026-12-01, an RFC 3339 time, or an age such as 7d.
+        #[arg(long, alias = "since")]
+        from: Option<String>,
+        /// The end.
+        ///
+        /// A date includes that day.
+        #[arg(long, alias = "until")]
+        to: Option<String>,
+        /// The most requests to list.
+        #[arg(long, short = 'n', default_value_t = 20)]
+        limit: usize,
+        #[command(flatten)]
+        filters: Filters,
+    },
+    /// Show one request, with its attempts and feedback.
+    Show {
+        /// The x-request-id of its response.
+        request_id: String,
+        /// Also show its body and its response's, if they were recorded.
+        #[arg(long)]
+        bodies: bool,
+        #[command(flatten)]
+        source: Source,
+    },
+    /// Print requests as they end, one per line, until Ctrl-C.
+    ///
+    /// The output starts with the requests of the last 15 seconds.
+    Tail {
+        #[command(flatten)]
+        filters: Filters,
+    },
+}
+
+impl RequestsVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::List { from, to, limit, filters } => {
+                let (items, last) =
+                    fetch(client, &filters.query().with("from", from).with("to", to), limit).await?;
+                match items.is_empty() && output.is_table() {
+                    true => tell("no request matches"),
+                    false => output.list(&json!({ "items": items }), COLUMNS),
+                }
+                if output.is_table() && !last["next_cursor"].is_null() {
+                    tell("there are more: raise --limit");
+                }
+                warn_of_missing(&last);
+            }
+            Self::Show { request_id, bodies, source } => {
+                let path = format!("/requests/{}", escaped(request_id.trim()).replace('/', "%2F"));
+                let request =
+                    client.get(&source.query().with("bodies", bodies.then_some(true)).at(&path)).await?;
+                show(request.clone(), output);
+                warn_of_missing(&request);
+            }
+            Self::Tail { filters } => {
+                tail(client, &filters.query().with("from", [TAIL_WINDOW]), output).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns up to `limit` records, and the last response with the missing nodes of any page.
+async fn fetch(client: &Client, query: &Query, limit: usize) -> Result<(Vec<Value>, Value), CliError> {
+    let (mut items, mut last) = (Vec::new(), Value::Null);
+    loop {
+        let page = query
+            .clone()
+            .with("limit", [PAGE_MAX.min(limit - items.len())])
+            .with("cursor", last["next_cursor"].as_str());
+        let mut response = client.get(&page.at("/requests")).await?;
+        items.extend(response["items"].as_array_mut().map(std::mem::take).unwrap_or_default());
+        if last["partial"] == true {
+            (response["partial"], response["missing_nodes"]) = (true.into(), last["missing_nodes"].take());
+        }
+        last = response;
+        if items.len() >= limit || last["next_cursor"].is_null() {
+            return Ok((items, last));
+        }
+    }
+}
+
+fn show(mut request: Value, output: &Output) {
+    let (true, Some(fields)) = (output.is_table(), request.as_object_mut()) else {
+        return output.show(&request);
+    };
+    let [attempts, guardrails, related, feedback, bodies, ..] =
+        ["attempts", "guardrails", "related", "feedback", "bodies", "partial", "missing_nodes"]
+            .map(|name| fields.remove(name));
+    fields.retain(|name, value| !(value.is_null() || (name.ends_with("_tokens") && *value == 0)));
+    output.show(&request);
+    for (rows, columns) in
+        [(attempts, ATTEMPTS), (guardrails, GUARDRAILS), (related, RELATED), (feedback, FEEDBACK)]
+    {
+        output.rows(&rows.unwrap_or_default(), columns);
+    }
+    match bodies {
+        None => {}
+        Some(Value::Null) => {
+            tell(
+                "no bodies are kept: they need record_bodies on the key or route, a call to a model, and must not have expired",
+            );
+        }
+        Some(bodies) => {
+            for part in ["request", "response"] {
+                let lines = bodies[part].as_str().unwrap_or("(not text)").lines().map(printable);
+                output.sentence(&format!("\n{part}:\n{}", lines.collect::<Vec<_>>().join("\n")), &bodies);
+            }
+            if bodies["truncated"] == true {
+                tell("a body was longer than 1 MiB, and is cut");
+            }
+        }
+    }
+}
+
+async fn tail(client: &Client, query: &Query, output: &Output) -> Result<(), CliError> {
+    let (mut printed, mut missing) = (BTreeSet::new(), Value::Null);
+    loop {
+        let (items, last) = fetch(client, query, TAIL_WINDOW_RECORDS_MAX).await?;
+        let id = |item: &Value| item["id"].to_string();
+        if !last["next_cursor"].is_null() && items.last().is_some_and(|oldest| !printed.contains(&id(oldest)))
+        {
+            tell("warning: some requests are skipped, as there are too many: add a filter");
+        }
+        for item in items.iter().rev().filter(|item| !printed.contains(&id(item))) {
+            let cells =
+                COLUMNS.iter().map(|(_, pointer)| cell(item.pointer(pointer).unwrap_or(&Value::Null)));
+            let line =
+                if output.is_table() { cells.collect::<Vec<_>>().join("  ") } else { item.to_string() };
+            if writeln!(std::io::stdout(), "{line}").is_err() {
+                return Ok(());
+            }
+        }
+        // A partial page lacks records that the next one may have again.
+        if last["partial"] != true {
+            printed.clear();
+        }
+        printed.extend(items.iter().map(id));
+        if std::mem::replace(&mut missing, last["partial"].clone()) != true {
+            warn_of_missing(&last);
+        }
+        tokio::time::sleep(TAIL_INTERVAL).await;
+    }
+}

@@ -1,0 +1,73 @@
+//! Builds the HTTP response for a generation, and bills it if it is not streamed.
+
+use crate::apis::{anthropic, bedrock, cohere, gemini, openai_chat, responses_and_transcripts};
+use crate::billed_token_log::{OpenEntry, Outcome};
+use crate::concurrency_stats::InFlight;
+use crate::http_reply::{self, Body, Reply};
+use crate::response_plan::{ApiFormat, Generation};
+use crate::streamed_response;
+use crate::strict_response_encoding::Encoded;
+use bytes::Bytes;
+use futures_util::StreamExt;
+use http_body_util::{BodyExt, StreamBody};
+use hyper::StatusCode;
+use hyper::body::Frame;
+use std::io;
+
+/// Builds a buffered or streamed response. Strict mode passes its own encoding in `encoded`.
+pub(crate) fn build(
+    is_stream: bool,
+    generation: Generation,
+    encoded: Option<Encoded>,
+    entry: OpenEntry,
+    in_flight: InFlight,
+) -> Reply {
+    let request_id = entry.request_id().to_owned();
+    let reply = if is_stream {
+        let media_type = generation.format.stream_type();
+        let body = streamed_response::body(generation, encoded, entry, in_flight);
+        http_reply::with_header(
+            http_reply::reply(StatusCode::OK, media_type, body),
+            "cache-control",
+            "no-cache",
+        )
+    } else {
+        http_reply::reply(StatusCode::OK, "application/json", buffered(&generation, encoded, entry))
+    };
+    http_reply::with_header(reply, "x-request-id", &request_id)
+}
+
+fn buffered(generation: &Generation, encoded: Option<Encoded>, mut entry: OpenEntry) -> Body {
+    entry.generate(generation.completion_tokens());
+    let lenient = || match &generation.format {
+        ApiFormat::OpenAi => openai_chat::completion(generation, entry.request_id()),
+        ApiFormat::Anthropic => anthropic::message(generation, entry.request_id()),
+        ApiFormat::Gemini { .. } => gemini::buffered(generation, entry.request_id()),
+        ApiFormat::Bedrock { .. } => bedrock::buffered(generation, entry.request_id()),
+        ApiFormat::Cohere => cohere::buffered(generation, entry.request_id()),
+        ApiFormat::Responses { .. } | ApiFormat::Transcript { .. } => {
+            responses_and_transcripts::buffered(generation, entry.request_id())
+        }
+    };
+    let body = encoded.map_or_else(lenient, |encoded| encoded.buffered);
+    let body = Bytes::from(body.to_string());
+    if generation.behaviour.cut_after_chunks.is_some() {
+        entry.close(Outcome::Cut);
+        return cut_in_half(&body);
+    }
+    entry.close(Outcome::Finished);
+    http_reply::full_body(body)
+}
+
+/// Returns a body that sends the first half and then breaks the connection.
+fn cut_in_half(body: &Bytes) -> Body {
+    let half = body.slice(..body.len() / 2);
+    let broken = async {
+        // hyper discards unwritten data when a body fails. Yielding once makes it write first.
+        tokio::task::yield_now().await;
+        Err(io::Error::other("simulated disconnect"))
+    };
+    let frames =
+        futures_util::stream::iter([Ok(Frame::data(half))]).chain(futures_util::stream::once(broken));
+    StreamBody::new(frames).boxed_unsync()
+}
