@@ -3,8 +3,8 @@
 //! The changes are applied in order, and references are checked after the last one. A rejection rolls back
 //! all of them.
 
-mod access_changes;
-mod tenant_move_effects;
+mod account_and_login_changes;
+mod revoke_keys_and_transfer_budgets;
 mod track_tenant_moves;
 
 pub use track_tenant_moves::{BudgetTransfer, BudgetTransfers};

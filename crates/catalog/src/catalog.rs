@@ -1,17 +1,17 @@
 //! The [`Catalog`] and its accessors. The child modules add lookups and checks.
 
+pub(crate) mod applicable_budget_subjects;
 pub(crate) mod authenticate;
-pub(crate) mod budget_subjects;
-pub(crate) mod cache_purges;
+pub(crate) mod backfill_tenant_identity_tables;
+pub(crate) mod check_cache_purged;
 pub(crate) mod check_invariants;
 mod check_references;
+mod find_user_by_login_or_scim_id;
 pub(crate) mod generic_table_and_undo;
-mod identity_lookups;
 mod indirectly_disabled_keys;
 pub(crate) mod litellm_key_lookup;
-pub(crate) mod resolve_tenants;
-pub(crate) mod sealed_object_ids;
-pub(crate) mod tenant_identity_upgrade;
+pub(crate) mod owner_tenants_and_limits;
+pub(crate) mod seal_provider_object_ids;
 
 use crate::tables::keys_by_id_and_user::KeyTable;
 use crate::versioned_object::Table;

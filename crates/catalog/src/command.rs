@@ -1,10 +1,10 @@
 //! The commands that change the catalogue. The log stores them, so [`crate::stored`] limits how they may
 //! change.
 
-pub(crate) mod access_change;
+pub(crate) mod account_and_login_change;
 pub(crate) mod expected_revision;
 
-use crate::format_level::LEVEL_JSON;
+use crate::cluster_level_constants::LEVEL_JSON;
 use crate::{
     AccessChange, ApiKeyText, Digest, Expected, GuardrailSpec, KeySpec, ModelSpec, NewKey, ObjectId,
     OrganisationSpec, Pepper, PromptEdit, ProviderSpec, RouteSpec, TeamSpec, UserSpec,

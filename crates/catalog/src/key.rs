@@ -1,8 +1,8 @@
 //! API keys: their settings, roles, secrets and digests.
 
 pub(crate) mod api_key;
-pub(crate) mod cost_bound_policy;
 pub(crate) mod creator;
 pub(crate) mod peppered_digest;
+pub(crate) mod request_cost_bound_settings;
 pub(crate) mod role;
 pub(crate) mod secret_text_format;

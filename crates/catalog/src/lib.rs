@@ -9,15 +9,15 @@
 
 mod apply;
 mod catalog;
+mod check_model_meets_request;
+mod cluster_level_constants;
 mod command;
 mod command_outcome;
 mod credential_encryption;
 mod deprecated_rust_aliases;
-mod format_level;
 mod guardrail;
 mod key;
 mod model;
-mod model_requirements;
 mod price;
 mod prompt;
 mod provider;
@@ -25,23 +25,24 @@ mod route;
 pub mod stored;
 mod tables;
 mod tenant;
-mod value;
+mod validated_values;
 mod versioned_object;
 
 #[cfg(test)]
 mod test_fixtures;
 
 pub use apply::{BudgetTransfer, BudgetTransfers};
+pub use catalog::applicable_budget_subjects::{Attribution, EndUser};
 pub use catalog::authenticate::AuthenticationFailure;
-pub use catalog::budget_subjects::{Attribution, EndUser};
-pub use catalog::cache_purges::CacheOrigin;
+pub use catalog::backfill_tenant_identity_tables::{Departures, PastChange};
+pub use catalog::check_cache_purged::CacheOrigin;
 pub use catalog::check_invariants::BrokenInvariant;
 pub use catalog::litellm_key_lookup::imported_key_hash;
-pub use catalog::resolve_tenants::Tenants;
-pub use catalog::sealed_object_ids::{StoredObjectKind, StoredObjectRef};
-pub use catalog::tenant_identity_upgrade::{Departures, PastChange};
+pub use catalog::owner_tenants_and_limits::Tenants;
+pub use catalog::seal_provider_object_ids::{StoredObjectKind, StoredObjectRef};
 pub use catalog::{Catalog, Foundation};
-pub use command::access_change::AccessChange;
+pub use check_model_meets_request::{ModelRequirements, UnmetRequirement};
+pub use command::account_and_login_change::AccessChange;
 pub use command::expected_revision::Expected;
 pub use command::{Actor, Apply, Change, Command, Founding};
 pub use command_outcome::{Outcome, Rejection};
@@ -50,15 +51,14 @@ pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, Guardr
 pub use key::api_key::{
     AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, NewKey, OnRevocation, Owner, WithoutQuorum,
 };
-pub use key::cost_bound_policy::{Allowance, BoundPolicy, UnknownFields};
 pub use key::creator::{Creator, CreatorId};
 pub use key::peppered_digest::{Digest, Pepper};
+pub use key::request_cost_bound_settings::{Allowance, BoundPolicy, UnknownFields};
 pub use key::role::Role;
 pub use key::secret_text_format::{ApiKeyText, MalformedKey};
 pub use model::ability::Ability;
-pub use model::published_listing::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
+pub use model::price_list_entry::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
 pub use model::{MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer};
-pub use model_requirements::{ModelRequirements, UnmetRequirement};
 pub use price::{
     BillableUsage, ContextTier, ContextTiers, ContextTiersError, MissingRate, MissingRates, Multiplier,
     MultiplierError, Priced, Prices, RegionPrices, ServiceTierPrice, ServiceTierPrices, TokenClass, ToolFees,
@@ -70,10 +70,10 @@ pub use prompt::{
     Weights,
 };
 pub use provider::base_url::{BaseUrl, BaseUrlError};
-pub use provider::cloud_auth::{Auth, AwsAuth, AwsName, AwsNameError, AwsRole, EntraAuth};
+pub use provider::cloud_auth_settings::{Auth, AwsAuth, AwsName, AwsNameError, AwsRole, EntraAuth};
 pub use provider::credential::{Credential, CredentialError, Reference};
 pub use provider::credential_pool::{CredentialPool, CredentialPoolError};
-pub use provider::health_check::{CheckPath, CheckPathError, HealthCheck};
+pub use provider::health_check_settings::{CheckPath, CheckPathError, HealthCheck};
 pub use provider::{
     Dialect, Provider, ProviderSpec, ProviderTls, RetryRule, RetryRules, Timeouts, WhenClientLeaves,
 };
@@ -83,11 +83,11 @@ pub use route::target_conditions::{Conditions, ConditionsError, RequestAttribute
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
 pub use tables::accounts_and_logins::{AccessTables, Account, Group, Login, Principal};
 pub use tables::guardrails_prompts_purges::ContentTables;
-pub use tables::tenant_identity::{Link, OlderData, Person, TenancyTables};
+pub use tables::reused_name_tracking::{Link, OlderData, Person, TenancyTables};
 pub use tenant::{Organisation, OrganisationSpec, Team, TeamSpec, User, UserSpec};
-pub use value::fraction::Fraction;
-pub use value::header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
-pub use value::short_text::{Text, TextError};
+pub use validated_values::fraction::Fraction;
+pub use validated_values::header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
+pub use validated_values::short_text::{Text, TextError};
 pub use versioned_object::{Object, ObjectId};
 
 #[doc(hidden)]

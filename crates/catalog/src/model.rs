@@ -1,7 +1,7 @@
 //! Models: their providers, prices, token limits and capabilities.
 
 pub(crate) mod ability;
-pub(crate) mod published_listing;
+pub(crate) mod price_list_entry;
 
 use crate::{Ability, Completion, Object, ObjectId, Prices, Rejection, Text};
 use quorate_domain::{Name, RequestRules, Tokens};

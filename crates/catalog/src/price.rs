@@ -3,24 +3,24 @@
 //! [`Prices::cost`] prices actual usage, and [`Prices::bound`] prices the most that a request can use. A
 //! field that is `None` was left out, and may be completed from the model catalogue.
 
+mod assumed_rate_flags;
 mod config_input;
 mod context_tiers;
-mod cost;
-mod missing_rates;
 mod multiplier;
-mod service_tiers_and_regions;
+mod serde_usd_per_million;
+mod service_tier_and_region_multipliers;
 mod token_class;
 mod tool_fees;
-mod usd_per_million;
+mod usage_cost_and_bound;
 
+pub use assumed_rate_flags::{MissingRate, MissingRates};
 pub(crate) use config_input::WrittenPrices;
 pub use context_tiers::{ContextTier, ContextTiers, ContextTiersError};
-pub use cost::{BillableUsage, Priced, UsageLimits};
-pub use missing_rates::{MissingRate, MissingRates};
 pub use multiplier::{Multiplier, MultiplierError};
-pub use service_tiers_and_regions::{RegionPrices, ServiceTierPrice, ServiceTierPrices};
+pub use service_tier_and_region_multipliers::{RegionPrices, ServiceTierPrice, ServiceTierPrices};
 pub use token_class::TokenClass;
 pub use tool_fees::ToolFees;
+pub use usage_cost_and_bound::{BillableUsage, Priced, UsageLimits};
 
 use multiplier::scale;
 use quorate_domain::{PicoUsdPerToken, UnitPrice};
@@ -39,40 +39,40 @@ const IMAGE_OUTPUT_TIMES: u64 = 20;
 #[serde(try_from = "WrittenPrices")]
 pub struct Prices {
     /// Prompt tokens.
-    #[serde(with = "usd_per_million")]
+    #[serde(with = "serde_usd_per_million")]
     pub input: PicoUsdPerToken,
     /// Prompt tokens read from the cache. Default: `input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     pub cached_input: Option<PicoUsdPerToken>,
     /// Prompt tokens written to the cache. Default: `input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     pub cache_write: Option<PicoUsdPerToken>,
     /// Output tokens.
-    #[serde(with = "usd_per_million")]
+    #[serde(with = "serde_usd_per_million")]
     pub output: PicoUsdPerToken,
     /// Reasoning tokens. Default: `output`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     pub reasoning: Option<PicoUsdPerToken>,
     /// Audio tokens of the prompt. Default: `input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     pub audio_input: Option<PicoUsdPerToken>,
     /// Audio tokens read from the cache. Default: `audio_input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     pub cached_audio_input: Option<PicoUsdPerToken>,
     /// Audio tokens of the output. Default: `output`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     pub audio_output: Option<PicoUsdPerToken>,
     /// Prompt tokens written to the cache for an hour. Default: twice `input`, and at least `cache_write`.
-    #[serde(with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     pub cache_write_1h: Option<PicoUsdPerToken>,
     /// Image tokens of the prompt. Default: `input`.
-    #[serde(with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     pub image_input: Option<PicoUsdPerToken>,
     /// Image tokens read from the cache. Default: `cached_input`.
-    #[serde(with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     pub cached_image_input: Option<PicoUsdPerToken>,
     /// Image tokens of the output. Default: 20 times `output` up to USD 120, and at least `output`.
-    #[serde(with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     pub image_output: Option<PicoUsdPerToken>,
     /// Rates for long prompts. An empty list states that there are none.
     #[serde(skip_serializing_if = "Option::is_none")]

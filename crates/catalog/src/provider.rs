@@ -1,10 +1,10 @@
 //! Providers: their addresses, credentials, timeouts and retry rules.
 
 pub(crate) mod base_url;
-pub(crate) mod cloud_auth;
+pub(crate) mod cloud_auth_settings;
 pub(crate) mod credential;
 pub(crate) mod credential_pool;
-pub(crate) mod health_check;
+pub(crate) mod health_check_settings;
 
 use crate::{Auth, BaseUrl, Credential, CredentialPool, HeaderName, HealthCheck, Object, Rejection, Text};
 use quorate_domain::{Name, Span};

@@ -45,7 +45,7 @@ mod provider_v1;
 mod route_v1;
 mod tenant_v1;
 
-pub use crate::format_level::{LEVEL_JSON, LEVEL_TENANCY};
+pub use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_TENANCY};
 
 use serde::de::{self, DeserializeOwned, SeqAccess, Visitor};
 use serde::{Deserializer, Serialize, Serializer};

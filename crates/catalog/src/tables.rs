@@ -4,4 +4,4 @@
 pub(crate) mod accounts_and_logins;
 pub(crate) mod guardrails_prompts_purges;
 pub(crate) mod keys_by_id_and_user;
-pub(crate) mod tenant_identity;
+pub(crate) mod reused_name_tracking;

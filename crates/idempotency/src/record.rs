@@ -1,6 +1,6 @@
 //! The record of one request with an `Idempotency-Key`.
 
-use crate::tenant_shares::Share;
+use crate::per_tenant_storage_quotas::Share;
 use crate::{Digest, StoredResponse};
 use quorate_domain::{BootId, KeyId, LogTime, SessionId, Span};
 use serde::{Deserialize, Serialize};

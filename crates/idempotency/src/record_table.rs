@@ -1,7 +1,7 @@
 //! The table of records: applies committed commands, expires records, evicts responses and serves lookups.
 
+use crate::per_tenant_storage_quotas::{KeyTenants, Share, TenantShares, TenantsByKey};
 use crate::record::{Record, State};
-use crate::tenant_shares::{KeyTenants, Share, TenantShares, TenantsByKey};
 use crate::{Begin, Command, Digest, End, Ending, Outcome, RecordId, StoredResponse};
 use quorate_domain::{KeyId, LogTime, SessionId};
 use serde::{Deserialize, Serialize};

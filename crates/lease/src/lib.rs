@@ -13,17 +13,17 @@
 //!
 //! The argument is in docs/adr/0010-freshness-lease.md. `tests/revocation_bound` checks it in a simulation.
 
-mod departed_nodes;
+mod admission_lease;
+mod departed_lease_holders;
 mod deprecated_rust_aliases;
-mod lease;
-mod renewals;
-mod revocation_bound;
+mod renew_from_leader;
+mod revocation_bound_timings;
 mod revocation_wait;
 
-pub use departed_nodes::Departures;
+pub use admission_lease::{Lease, LeaseSnapshot};
+pub use departed_lease_holders::Departures;
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Asked, Confirmed, Held, Standing, Withdrawal};
-pub use lease::{Lease, LeaseSnapshot};
-pub use renewals::{RenewalRequest, RenewalResponse, Renewals};
-pub use revocation_bound::RevocationBound;
+pub use renew_from_leader::{RenewalRequest, RenewalResponse, Renewals};
+pub use revocation_bound_timings::RevocationBound;
 pub use revocation_wait::{RevocationStatus, RevocationWait};

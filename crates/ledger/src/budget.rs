@@ -1,18 +1,18 @@
 //! A budget: a limit for one subject, with an account for each window.
 
-pub(crate) mod end_user_shares;
+pub(crate) mod end_user_slots_per_tenant;
 pub(crate) mod end_user_template;
 pub(crate) mod lookup_table;
 pub(crate) mod rate_limit_refill;
 pub(crate) mod spec;
-pub(crate) mod temporary_increase;
+pub(crate) mod temporary_increase_table;
 pub(crate) mod time_zones;
 
-use crate::account::Terms;
 use crate::budget::rate_limit_refill::{BucketLevel, RefillState};
 use crate::budget::time_zones::TimeZones;
-use crate::session::grants_in_doubt::RESOLUTIONS_KEPT;
+use crate::node_session::grants_in_doubt::RESOLUTIONS_KEPT;
 use crate::vec_map::VecMap;
+use crate::window_account::Terms;
 use crate::{Account, BudgetSpec, Origin, Resolution};
 use quorate_domain::{Amount, LogTime, Revision, SessionId, Span, Window, WindowId};
 use serde::{Deserialize, Serialize};

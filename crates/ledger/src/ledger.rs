@@ -1,16 +1,16 @@
 //! The ledger's state, the dispatch of commands, and the lifecycle of budgets and sessions.
 
+mod apply_sync_message;
 mod crash_settlement;
-mod grant_and_report;
 mod import_budgets;
 mod provision_end_users;
 mod raise_limit_temporarily;
-mod record_overspend;
-mod resolve_doubt;
+mod record_spending_without_quorum;
+mod resolve_grants_in_doubt;
 
-use crate::account::{Proof, Terms};
 use crate::budget::lookup_table::BudgetTable;
 use crate::budget::time_zones::TimeZones;
+use crate::window_account::{Proof, Terms};
 use crate::{
     Account, Budget, BudgetSpec, Command, EndUserShares, Expected, Increases, NodeRecord, OpenSession,
     Outcome, PutBudget, PutTemplate, Rejection, Session, SessionState, Template,

@@ -26,18 +26,18 @@
 //! ```
 //!
 //! 1. **Made.** A session sends a [`GrantRequest`] in a [`Sync`](struct@Sync) message, which `Ledger::sync`
-//!    in `ledger/grant_and_report.rs` applies. `Account::grant` in `account/grant_and_recall.rs` grants
-//!    enough for the queued requests, plus at most a fair share of the pool. The amount is added to the
-//!    session's [`Holding`] and leaves [`Account::free`] at once.
+//!    in `ledger/apply_sync_message.rs` applies. `Account::grant` in `window_account/grant_and_recall.rs`
+//!    grants enough for the queued requests, plus at most a fair share of the pool. The amount is added to
+//!    the session's [`Holding`] and leaves [`Account::free`] at once.
 //! 2. **Spent.** The node spends the grant locally, and the ledger sees no single request. Before it spends,
 //!    the node writes a [`Watermark`] to its journal: the most that it may spend of the grant.
 //! 3. **Reported.** Later messages carry a [`SpendingReport`] with the totals used and returned.
-//!    `Account::record_report` in `account.rs` keeps the larger of the stored and the reported total, so a
-//!    repeated or late report changes nothing (I4).
+//!    `Account::record_report` in `window_account.rs` keeps the larger of the stored and the reported total,
+//!    so a repeated or late report changes nothing (I4).
 //! 4. **Recalled.** When the pool runs low or the grants exceed the limit, `Account::begin_recall` in
-//!    `account/grant_and_recall.rs` puts the window into [`Mode::Central`]. Each holder sees this in its
-//!    replica, returns its unused grant and sends a [`RecallAck`]. `Account::serve_queue`, in the same file,
-//!    then grants request by request. [`RecallState`] adds up the returns of each recall round, and
+//!    `window_account/grant_and_recall.rs` puts the window into [`Mode::Central`]. Each holder sees this in
+//!    its replica, returns its unused grant and sends a [`RecallAck`]. `Account::serve_queue`, in the same
+//!    file, then grants request by request. [`RecallState`] adds up the returns of each recall round, and
 //!    [`Ledger::availability`] uses that total to prove a denial (G2).
 //! 5. **Lost in a crash.** The restarted node sends its journal as [`Evidence`] in [`Command::OpenSession`].
 //!    `Ledger::settle_earlier_sessions` in `ledger/crash_settlement.rs` charges each grant up to its
@@ -60,42 +60,42 @@
 //! There are two deliberate exceptions. An operator can resolve a doubt with too low an amount, and a budget
 //! can opt into [`AutoResolve::AsReportedMayOverspend`].
 
-mod account;
 mod budget;
 mod budget_report;
 mod command;
+mod command_outcome;
 mod deprecated_rust_aliases;
 mod ledger;
-mod outcome;
-mod request_availability;
-mod session;
+mod node_session;
+mod queued_request_wait_or_deny;
 mod sync_message;
 mod vec_map;
+mod window_account;
 
-pub use account::holding::Holding;
-pub use account::queue_snapshot::QueueSnapshot;
-pub use account::recall_rounds::{RecallState, RoundEvidence, RoundTotal};
-pub use account::{Account, Mode};
-pub use budget::end_user_shares::EndUserShares;
+pub use budget::end_user_slots_per_tenant::EndUserShares;
 pub use budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin, Template};
 pub use budget::spec::{BudgetSpec, Kind, Reserve};
-pub use budget::temporary_increase::{Increase, Increases};
+pub use budget::temporary_increase_table::{Increase, Increases};
 pub use budget::{Budget, NEXT_WINDOW_LEAD};
 pub use budget_report::{BudgetReport, EndUsers, HolderState, HoldingReport};
 pub use command::{
     Command, Expected, OpenSession, ProvisionEndUser, PutBudget, PutTemplate, Resolve, UploadWatermarks,
 };
+pub use command_outcome::{GrantResponse, Outcome, RecallView, Rejection, View};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{
     ASKED_AHEAD, Answer, Ask, Begun, Central, Heard, Mark, MeetEndUser, PLACES_MAX, Patience, Place,
     Prospect, Shown, Spell, Standing, Tally, TellMarks, Turns,
 };
 pub use ledger::{Ledger, Violation};
-pub use outcome::{GrantResponse, Outcome, RecallView, Rejection, View};
-pub use request_availability::{Availability, QueuePosition, Shortage, WaitLimit};
-pub use session::grants_in_doubt::{AutoResolve, Doubt, Resolution};
-pub use session::journal_evidence::{Evidence, TimeMark, Watermark};
-pub use session::{NodeRecord, Session, SessionState};
+pub use node_session::grants_in_doubt::{AutoResolve, Doubt, Resolution};
+pub use node_session::journal_spending_evidence::{Evidence, TimeMark, Watermark};
+pub use node_session::{NodeRecord, Session, SessionState};
+pub use queued_request_wait_or_deny::{Availability, QueuePosition, Shortage, WaitLimit};
 pub use sync_message::{
     GrantRequest, Overspent, QUEUE_ENTRIES_MAX, QueueEntry, RecallAck, SpendingReport, Sync, Urgency,
 };
+pub use window_account::per_session_grant_totals::Holding;
+pub use window_account::queue_at_recall_start::QueueSnapshot;
+pub use window_account::recall_rounds::{RecallState, RoundEvidence, RoundTotal};
+pub use window_account::{Account, Mode};

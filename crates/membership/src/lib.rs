@@ -16,37 +16,37 @@
 //! The code cites the invariants M1 to M6 of docs/INVARIANTS.md where it keeps them. The trust model behind
 //! [`verify_peer`] is in docs/adr/0023-identity-and-trust.md.
 
+mod data_types;
 mod deprecated_rust_aliases;
-mod model;
+mod membership_table;
 mod policy;
-mod state_machine;
 
+pub use data_types::autopilot_settings::{AutopilotSettings, Mode, VOTERS_MAX};
+pub use data_types::certificate_authority::{
+    AUTHORITY_LEFT_MIN, Authority, ImportedRoot, PendingRoot, Phase, Root, RootImportError,
+};
+pub use data_types::command::{Admission, Command, Founding, NodeStarted, Outcome, Recovery};
+pub use data_types::command_rejection::Rejection;
+pub use data_types::compare_and_set_change::{Change, ConditionalChange, HandOver, Successor};
+pub use data_types::disk_and_clock_health::{DiskPressure, DiskUse, Unfit};
+pub use data_types::drain_state::{DRAIN_WITHIN, Drain, NodeState, Progress, Report, Requester};
+pub use data_types::event_log::{Event, EventKind, Events, NodeLabel};
+pub use data_types::join_token::{JoinToken, NewToken, Token, TokenError, TokenId, Tokens};
+pub use data_types::node_record::{
+    Certificate, Eligibility, Levels, NodeRecord, Profile, Replacement, STARTS_PER_MOVE, is_rolled_back,
+};
+pub use data_types::nodes_fenced_by_recovery::{Fence, Fenced};
+pub use data_types::storage_root_and_plan_ids::{PlanId, RootId, StorageId};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{
     Ask, Ballot, BroughtRoot, By, CAUGHT_UP, Card, Fill, Introduction, MOVED, Mismatch, Named, Next, Order,
     SILENT, Seen, Sight, Standing, Strength, Unsuitable, What, Wish, heir, judge, wish,
 };
-pub use model::autopilot_settings::{AutopilotSettings, Mode, VOTERS_MAX};
-pub use model::certificate_authority::{
-    AUTHORITY_LEFT_MIN, Authority, ImportedRoot, PendingRoot, Phase, Root, RootImportError,
-};
-pub use model::command::{Admission, Command, Founding, NodeStarted, Outcome, Recovery};
-pub use model::conditional_change::{Change, ConditionalChange, HandOver, Successor};
-pub use model::drain_state::{DRAIN_WITHIN, Drain, NodeState, Progress, Report, Requester};
-pub use model::event_log::{Event, EventKind, Events, NodeLabel};
-pub use model::fenced_nodes::{Fence, Fenced};
-pub use model::identifiers::{PlanId, RootId, StorageId};
-pub use model::join_token::{JoinToken, NewToken, Token, TokenError, TokenId, Tokens};
-pub use model::machine_health::{DiskPressure, DiskUse, Unfit};
-pub use model::node_record::{
-    Certificate, Eligibility, Levels, NodeRecord, Profile, Replacement, STARTS_PER_MOVE, is_rolled_back,
-};
-pub use model::rejection::Rejection;
+pub use membership_table::{FIRST_LINEAGE, Membership};
 pub use policy::autopilot::{AutopilotAction, autopilot_action};
-pub use policy::change_plan::{ChangeRequest, Plan, Tolerance};
-pub use policy::check_verdict::{Check, Verdict};
+pub use policy::change_preview::{ChangeRequest, Plan, Tolerance};
 pub use policy::fault_tolerance::{Presence, UNREACHABLE_AFTER, VoterCount};
-pub use policy::leader_choice::{Objection, next_leader, objection};
-pub use policy::leader_view::{CAUGHT_UP_LAG, LeaderView, NodeView};
-pub use policy::peer_identity::{IdentityMismatch, PeerIdentity, verify_peer};
-pub use state_machine::{FIRST_LINEAGE, Membership};
+pub use policy::leadership_transfer_target::{Objection, next_leader, objection};
+pub use policy::node_reachability_and_lag::{CAUGHT_UP_LAG, LeaderView, NodeView};
+pub use policy::safety_check_result::{Check, Verdict};
+pub use policy::verify_peer_identity::{IdentityMismatch, PeerIdentity, verify_peer};

@@ -1,10 +1,10 @@
 //! Decisions that read the [`Membership`](crate::Membership) without changing it.
 
 pub(crate) mod autopilot;
-pub(crate) mod change_plan;
-pub(crate) mod check_verdict;
+pub(crate) mod change_preview;
 pub(crate) mod fault_tolerance;
-pub(crate) mod leader_choice;
-pub(crate) mod leader_view;
-pub(crate) mod peer_identity;
+pub(crate) mod leadership_transfer_target;
+pub(crate) mod node_reachability_and_lag;
+pub(crate) mod safety_check_result;
+pub(crate) mod verify_peer_identity;
 pub(crate) mod voter_selection;

@@ -1,8 +1,8 @@
 //! The failover plan of one request: which target it tries next, when it waits, and when it gives up.
 
-use crate::attempt_failure::{Reason, Remedy};
 use crate::circuit_breaker::CoolDown;
-use crate::target_order::TargetOrder;
+use crate::classify_attempt_failure::{Reason, Remedy};
+use crate::load_balancing_order::TargetOrder;
 use crate::{AttemptFailure, Breadth, Cause, RetryBudget, SeededRng, TargetChoice, TargetStats};
 use quorate_catalog::RouteSpec;
 use quorate_domain::Name;

@@ -13,23 +13,23 @@
 //! | `circuit_breaker`, `credential_pool` | Implement one breaker, and the choice of a credential |
 //! | `retry_budget`, `seeded_rng` | Limit a node's retries, and supply reproducible random numbers |
 
-mod attempt_failure;
+mod choose_credential;
 mod circuit_breaker;
-mod credential_pool;
+mod classify_attempt_failure;
 mod deprecated_rust_aliases;
 mod difficulty;
 mod failover_plan;
 mod latency_average;
-mod provider_preferences;
+mod load_balancing_order;
+mod openrouter_provider_preferences;
 mod retry_budget;
 mod seeded_rng;
 mod session_affinity;
 mod target_health;
-mod target_order;
 
-pub use attempt_failure::{AttemptFailure, Cause};
+pub use choose_credential::CredentialCriteria;
 pub use circuit_breaker::{CoolDown, StreamPart};
-pub use credential_pool::CredentialCriteria;
+pub use classify_attempt_failure::{AttemptFailure, Cause};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{
     About, Choice, Learned, Lots, Notice, Outlook, Repeats, Standing, Turn, Whom, Wishes,
@@ -37,9 +37,9 @@ pub use deprecated_rust_aliases::{
 pub use difficulty::difficulty;
 pub use failover_plan::{GiveUp, Plan, Policy, Step};
 pub use latency_average::Latency;
-pub use provider_preferences::{Breadth, ProviderPreferences, Sort};
+pub use load_balancing_order::{TargetChoice, TargetStats};
+pub use openrouter_provider_preferences::{Breadth, ProviderPreferences, Sort};
 pub use retry_budget::RetryBudget;
 pub use seeded_rng::SeededRng;
 pub use session_affinity::Affinity;
 pub use target_health::{CooldownNotice, FailureEffects, Health, NoticeSubject, TargetKey, TargetStatus};
-pub use target_order::{TargetChoice, TargetStats};

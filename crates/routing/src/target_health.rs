@@ -1,8 +1,8 @@
 //! A node's circuit breakers and failed health checks, and the cool-down notices that it shares with others.
 
-use crate::attempt_failure::Blame;
+use crate::choose_credential::CredentialBreakers;
 use crate::circuit_breaker::{Breaker, CoolDown, StreamPart};
-use crate::credential_pool::CredentialBreakers;
+use crate::classify_attempt_failure::Blame;
 use crate::{Affinity, AttemptFailure, Cause, CredentialCriteria};
 use quorate_domain::{CredentialId, MonoTime, Name, Span};
 use serde::{Deserialize, Serialize};

@@ -35,7 +35,7 @@
 //!    cumulative, so the next message makes up for a lost one. A grant that is idle for a minute is returned
 //!    in the same way.
 //! 4. **Recalled.** When a budget runs low, the ledger recalls its unused grants. [`Wallet::follow`] sees the
-//!    recall in the local replica. `Account::follow` in `account.rs` then stops local reservations and
+//!    recall in the local replica. `Account::follow` in `window_account.rs` then stops local reservations and
 //!    returns the unused amount, and the next sync message acknowledges the round. From then on the ledger
 //!    grants request by request, and [`Wallet::reject_queued`] denies a request only with proof (G2).
 //! 5. **Lost in a crash.** The wallet is in memory and dies with its process. The next session sends the
@@ -57,27 +57,27 @@
 //! before the client sees the end of its response. Overspend ([`Wallet::overdraw`]) is on disk before the
 //! request is sent.
 
-mod account;
-mod crash_tally;
+mod crash_surviving_spend_tally;
 mod deprecated_rust_aliases;
 mod ledger_sync_state;
-mod overspend;
-mod receipt;
+mod per_request_charge_receipt;
 mod request_cost;
 mod request_queue;
 mod reservation;
 mod reserve_errors;
-mod session_state;
+mod session_lifecycle_state;
+mod spending_without_quorum;
 mod wallet;
+mod window_account;
 
-pub use account::watermark::WatermarkWrite;
-pub use account::{Account, Statement};
-pub use crash_tally::{FinalTally, TallyStore};
+pub use crash_surviving_spend_tally::{FinalTally, TallyStore};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Marked, Marks, Speech, Withheld};
-pub use overspend::{Overdrafts, OverspendMark};
-pub use receipt::{Receipt, ReceiptLine};
+pub use per_request_charge_receipt::{Receipt, ReceiptLine};
 pub use request_cost::{Charge, Cost, Need};
 pub use reservation::{Overrun, Reservation};
 pub use reserve_errors::{Cause, Refusal, ReserveError};
+pub use spending_without_quorum::{Overdrafts, OverspendMark};
 pub use wallet::{JournalBatch, SyncMessage, Wallet};
+pub use window_account::journaled_spend_watermark::WatermarkWrite;
+pub use window_account::{Account, Statement};

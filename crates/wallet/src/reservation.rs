@@ -1,6 +1,6 @@
 //! A request's reservation on each of its budgets, which it holds until it settles (I7).
 
-use crate::overspend::{Entry, Overdrawn};
+use crate::spending_without_quorum::{Entry, Overdrawn};
 use crate::{Account, Charge, Cost, Need, Receipt, ReceiptLine};
 use quorate_domain::{Amount, BudgetId, Unit, WindowId};
 use quorate_ledger::Reserve;

@@ -1,9 +1,9 @@
 //! The wallet's state, its lock order, and the lookup and retirement of its accounts.
 
-mod deny_requests;
+mod deny_queued_requests;
 mod journal_batch;
 mod ledger_sync;
-mod next_window;
+mod next_window_grants;
 mod reserve;
 mod serve_queue;
 
@@ -12,7 +12,7 @@ pub use ledger_sync::SyncMessage;
 
 use crate::ledger_sync_state::{ReportCursor, SyncState};
 use crate::request_queue::RequestQueue;
-use crate::session_state::SessionState;
+use crate::session_lifecycle_state::SessionState;
 use crate::{Account, Overdrafts};
 use crossbeam::queue::SegQueue;
 use parking_lot::{Mutex, RwLock};

@@ -1,6 +1,6 @@
 //! The roles of keys. `quorate_access` defines their permissions.
 
-use crate::format_level::LEVEL_JSON;
+use crate::cluster_level_constants::LEVEL_JSON;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -3,7 +3,7 @@
 //!
 //! A key always has 61 bytes, so that scanners can find leaked keys and a bad paste can be detected offline.
 
-use crate::value::base62;
+use crate::validated_values::base62;
 use quorate_domain::{KeyId, Secret};
 
 const PREFIX: &str = "qk_";

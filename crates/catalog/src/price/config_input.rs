@@ -1,7 +1,7 @@
 //! Prices as an operator writes them. Every field is optional, because a model that is billed by units needs
 //! no token rates.
 
-use super::{ContextTiers, RegionPrices, ServiceTierPrices, ToolFees, usd_per_million};
+use super::{ContextTiers, RegionPrices, ServiceTierPrices, ToolFees, serde_usd_per_million};
 use quorate_domain::{PicoUsdPerToken, UnitPrice};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -13,54 +13,54 @@ use serde::Deserialize;
 pub(crate) struct WrittenPrices {
     /// The rate for prompt tokens. It is required, except that it defaults to 0 if `per_image`, `per_second`,
     /// `per_character` or `per_search` is set.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) input: Option<PicoUsdPerToken>,
     /// The rate for prompt tokens read from the provider's cache. The default is `input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) cached_input: Option<PicoUsdPerToken>,
     /// The rate for prompt tokens written to the provider's cache. The default is `input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) cache_write: Option<PicoUsdPerToken>,
     /// The rate for output tokens. It is required, except that it defaults to 0 if `per_image`, `per_second`,
     /// `per_character` or `per_search` is set.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) output: Option<PicoUsdPerToken>,
     /// The rate for reasoning tokens. The default is `output`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) reasoning: Option<PicoUsdPerToken>,
     /// The rate for audio in the prompt. The default is `input`. It is required if `media_tokens_max.audio`
     /// is set.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) audio_input: Option<PicoUsdPerToken>,
     /// The rate for audio read from the cache. The default is `audio_input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) cached_audio_input: Option<PicoUsdPerToken>,
     /// The rate for generated audio. The default is `output`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) audio_output: Option<PicoUsdPerToken>,
     /// The rate for prompt tokens written to the cache for an hour. The default is twice `input`, and at
     /// least `cache_write`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) cache_write_1h: Option<PicoUsdPerToken>,
     /// The rate for images in the prompt. The default is `input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) image_input: Option<PicoUsdPerToken>,
     /// The rate for images read from the cache. The default is `cached_input`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) cached_image_input: Option<PicoUsdPerToken>,
     /// The rate for generated images. The default is 20 times `output`, up to $120, and at least `output`.
-    #[serde(with = "usd_per_million::optional")]
+    #[serde(with = "serde_usd_per_million::optional")]
     #[schemars(with = "Option<String>")]
     pub(super) image_output: Option<PicoUsdPerToken>,
     /// Up to three sets of rates for long prompts.

@@ -1,6 +1,6 @@
 //! Context tiers: the rates that apply to a whole request once its prompt passes a length.
 
-use super::{TokenClass, usd_per_million};
+use super::{TokenClass, serde_usd_per_million};
 use quorate_domain::{PicoUsdPerToken, Tokens};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,36 +14,36 @@ pub struct ContextTier {
     /// Cached tokens count towards it.
     pub above: Tokens,
     /// The rate for prompt tokens in this tier.
-    #[serde(with = "usd_per_million")]
+    #[serde(with = "serde_usd_per_million")]
     #[schemars(with = "String")]
     pub input: PicoUsdPerToken,
     /// The rate for output tokens in this tier.
-    #[serde(with = "usd_per_million")]
+    #[serde(with = "serde_usd_per_million")]
     #[schemars(with = "String")]
     pub output: PicoUsdPerToken,
     /// The rate for cache reads in this tier. The default is the base rate, raised in the same proportion as
     /// `input`.
-    #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(default, with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub cached_input: Option<PicoUsdPerToken>,
     /// The rate for cache writes in this tier. The default is the base rate, raised in the same proportion as
     /// `input`.
-    #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(default, with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub cache_write: Option<PicoUsdPerToken>,
     /// The rate for one-hour cache writes in this tier. The default is the base rate, raised in the same
     /// proportion as `input`.
-    #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(default, with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub cache_write_1h: Option<PicoUsdPerToken>,
     /// The rate for reasoning tokens in this tier. The default is the base rate, raised in the same
     /// proportion as `output`.
-    #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(default, with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub reasoning: Option<PicoUsdPerToken>,
     /// The rate for audio in the prompt in this tier. The default is the base rate, raised in the same
     /// proportion as `input`.
-    #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(default, with = "serde_usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub audio_input: Option<PicoUsdPerToken>,
 }

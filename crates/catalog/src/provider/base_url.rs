@@ -1,6 +1,6 @@
 //! A provider's base URL: http or https, without user information, query or fragment.
 
-use crate::value::string_conversions::string_conversions;
+use crate::validated_values::validated_string_serde::string_conversions;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;

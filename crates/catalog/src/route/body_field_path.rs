@@ -1,6 +1,6 @@
 //! The path of a field in a request body, such as `metadata.team`.
 
-use crate::value::string_conversions::string_conversions;
+use crate::validated_values::validated_string_serde::string_conversions;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Settles a crashed node's sessions from the watermarks in its journal (G4).
 
 use super::Ledger;
-use crate::account::Proof;
-use crate::session::Uploaded;
+use crate::node_session::Uploaded;
+use crate::window_account::Proof;
 use crate::{Doubt, Evidence, NodeRecord, OpenSession, Outcome, SessionState, UploadWatermarks, Watermark};
 use quorate_domain::{Amount, BootId, BudgetId, NodeId, SessionId, Unit, WindowId};
 use std::collections::BTreeMap;

@@ -6,13 +6,13 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that finds something else has failed")]
 
 mod exhaustive_model_check;
-mod model_cluster;
-mod model_node;
+mod simulated_cluster;
+mod simulated_node;
 
-use model_cluster::{Cluster, Delivery, Step};
 use proptest::prelude::*;
 use quorate_domain::Period;
 use quorate_ledger::Kind;
+use simulated_cluster::{Cluster, Delivery, Step};
 
 const NODES: usize = 3;
 

@@ -4,7 +4,7 @@
 //! only learners that have been caught up for a while, and never makes the quorum depend on unreachable nodes
 //! (M3).
 
-use crate::model::event_log::ids;
+use crate::data_types::event_log::ids;
 use crate::policy::voter_selection::{Voters, best_learner, make_odd, may_vote, shrunk};
 use crate::{
     Change, DRAIN_WITHIN, Eligibility, LeaderView, Membership, Mode, NodeRecord, NodeState, NodeView,

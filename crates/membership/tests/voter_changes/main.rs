@@ -3,10 +3,10 @@
 #[cfg(test)]
 mod autopilot;
 #[cfg(test)]
-mod change_plans;
+mod change_previews;
 #[cfg(test)]
 mod cluster_fixture;
 #[cfg(test)]
-mod leader_choice;
+mod leadership_transfer_target;
 #[cfg(test)]
 mod safety_properties;

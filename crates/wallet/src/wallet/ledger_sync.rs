@@ -7,8 +7,8 @@ mod grant_requests;
 mod prefetch_grants;
 mod spending_reports;
 
-use crate::account::ViewChange;
 use crate::ledger_sync_state::SyncState;
+use crate::window_account::ViewChange;
 use crate::{Account, Statement, Wallet};
 use grant_requests::QueueRequester;
 use prefetch_grants::Prefetcher;

@@ -8,13 +8,13 @@
 )]
 
 mod estimated_reservations;
+mod excess_charges_after_session_end;
 mod grants_and_watermarks;
 mod lost_grant_responses;
 mod mass_window_rollover;
 mod next_window_grants;
-mod overrun_at_session_end;
-mod overspend;
-mod recalled_accounts;
 mod request_denials;
+mod spending_during_grant_recall;
+mod spending_without_quorum;
 mod sync_messages;
 mod wallet_fixture;

@@ -2,10 +2,10 @@
 //! expired.
 
 use crate::Wallet;
-use crate::account::{Account, GRANT_REQUESTS_MIN};
 use crate::ledger_sync_state::SyncState;
 use crate::request_queue::{QueuedRequest, RequestQueue};
-use crate::wallet::deny_requests::is_servable;
+use crate::wallet::deny_queued_requests::is_servable;
+use crate::window_account::{Account, GRANT_REQUESTS_MIN};
 use quorate_domain::{Amount, BudgetId, MonoTime, Round};
 use quorate_ledger::{Budget, GrantRequest, Ledger, QUEUE_ENTRIES_MAX, QueueEntry, Urgency};
 use std::collections::BTreeSet;

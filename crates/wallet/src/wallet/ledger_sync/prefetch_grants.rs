@@ -4,8 +4,8 @@
 //! A hundred thousand accounts may be active. They are scanned a few times a second, off the request path.
 
 use crate::Wallet;
-use crate::account::Account;
 use crate::ledger_sync_state::PrefetchState;
+use crate::window_account::Account;
 use quorate_domain::{Amount, BudgetId, MonoTime};
 use quorate_ledger::{GrantRequest, Ledger, Urgency};
 use std::collections::BTreeSet;

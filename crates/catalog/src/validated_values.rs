@@ -4,4 +4,4 @@ pub(crate) mod base62;
 pub(crate) mod fraction;
 pub(crate) mod header_name;
 pub(crate) mod short_text;
-pub(crate) mod string_conversions;
+pub(crate) mod validated_string_serde;

@@ -1,6 +1,6 @@
 //! Changes to accounts, groups, logins and credential encryption.
 
-use crate::format_level::{LEVEL_JSON, LEVEL_TENANCY};
+use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_TENANCY};
 use crate::{Creator, Expected, Group, Link, Login, NewKey, Owner, Role};
 use quorate_domain::{KeyId, Name};
 use serde::{Deserialize, Serialize};

@@ -3,8 +3,8 @@
 //! A plan is a pure function of the table and the leader's view. It is applied as one [`ConditionalChange`],
 //! which carries the revision at which the plan was made (M4).
 
-use crate::model::event_log::ids;
-use crate::policy::leader_choice;
+use crate::data_types::event_log::ids;
+use crate::policy::leadership_transfer_target;
 use crate::policy::voter_selection::{best_learner, make_odd, may_vote, weakest_voter};
 use crate::{
     AutopilotSettings, CAUGHT_UP_LAG, Change, Check, ConditionalChange, Eligibility, HandOver, LeaderView,
@@ -188,7 +188,7 @@ impl<'a> Draft<'a> {
                 ((settings != *self.table.autopilot()).then_some(Change::Autopilot(settings)), same)
             }
             ChangeRequest::Lead { from, to } => {
-                let (change, checks) = leader_choice::plan(self.table, self.view, (from, to))?;
+                let (change, checks) = leadership_transfer_target::plan(self.table, self.view, (from, to))?;
                 self.checks.extend(checks);
                 (change, same)
             }

@@ -16,7 +16,7 @@
 //! meantime. The round proves nothing about that holder, but the next round does.
 
 use crate::QueueEntry;
-use crate::account::queue_snapshot::QueueSnapshot;
+use crate::window_account::queue_at_recall_start::QueueSnapshot;
 use quorate_domain::{Amount, PlaceId, Round, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

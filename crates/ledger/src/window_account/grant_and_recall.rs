@@ -1,6 +1,6 @@
 //! Decides how much to grant, and when to recall unused grants.
 
-use super::queue_snapshot::QueueSnapshot;
+use super::queue_at_recall_start::QueueSnapshot;
 use super::recall_rounds::{Holder, RecallState, RoundStart};
 use super::request_queue::{QueuedRequest, RequestQueue};
 use super::{Account, Mode, Terms};

@@ -1,6 +1,6 @@
 //! The membership table, and the commands that admit nodes and record their starts, certificates and levels.
 
-use crate::model::command::{Admission, Command, Founding, NodeStarted, Outcome};
+use crate::data_types::command::{Admission, Command, Founding, NodeStarted, Outcome};
 use crate::{
     Authority, AutopilotSettings, Certificate, Eligibility, EventKind, Events, Fence, NodeLabel, NodeRecord,
     NodeState, Profile, Rejection, Requester, Root, RootId, STARTS_PER_MOVE, StorageId, Successor, TokenId,

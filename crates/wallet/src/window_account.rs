@@ -8,13 +8,13 @@
 //! amounts and refunds at once. A request can then reserve only a grant that the ledger has *designated* for
 //! it.
 
-mod adaptive_slice_size;
-mod overrun;
-pub(crate) mod watermark;
+mod adaptive_grant_size;
+mod charges_above_reservation;
+pub(crate) mod journaled_spend_watermark;
 
-use crate::account::adaptive_slice_size::SliceSizer;
-use crate::crash_tally::Totals;
-use crate::session_state::SessionState;
+use crate::crash_surviving_spend_tally::Totals;
+use crate::session_lifecycle_state::SessionState;
+use crate::window_account::adaptive_grant_size::SliceSizer;
 use crossbeam::utils::CachePadded;
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, Span, Window, WindowId};

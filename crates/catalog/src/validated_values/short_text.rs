@@ -1,6 +1,6 @@
 //! A short single-line text, such as a label, a description or an upstream model name.
 
-use crate::value::string_conversions::string_conversions;
+use crate::validated_values::validated_string_serde::string_conversions;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Borrow;

@@ -132,7 +132,7 @@ pub fn verify_peer(
 mod tests {
     use super::*;
     use crate::STARTS_PER_MOVE;
-    use crate::state_machine::tests::{founded, identity};
+    use crate::membership_table::tests::{founded, identity};
 
     const CLUSTER: ClusterId = ClusterId::new(9);
 

@@ -1,7 +1,7 @@
 //! Validated header names: extra headers for a provider, and request headers that a route's conditions may
 //! test.
 
-use crate::value::string_conversions::string_conversions;
+use crate::validated_values::validated_string_serde::string_conversions;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! environment.
 
 use crate::Text;
-use crate::value::string_conversions::string_conversions;
+use crate::validated_values::validated_string_serde::string_conversions;
 use quorate_domain::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Sessions. A session is one run of a node as a holder of grants.
 
 pub(crate) mod grants_in_doubt;
-pub(crate) mod journal_evidence;
+pub(crate) mod journal_spending_evidence;
 
 use crate::Watermark;
 use quorate_domain::{Amount, BootId, BudgetId, LogTime, NodeId, SessionId, WindowId};

@@ -3,7 +3,7 @@
 //! A denial is justified even if something was unreserved, as long as requests ahead in the queue would have
 //! taken it.
 
-use crate::account::request_queue::RequestQueue;
+use crate::window_account::request_queue::RequestQueue;
 use quorate_domain::{Amount, PlaceId, SessionId};
 use serde::{Deserialize, Serialize};
 

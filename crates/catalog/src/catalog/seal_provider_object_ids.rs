@@ -4,7 +4,7 @@
 //! MAC that binds both to the key's owner. Only this cluster can compute the MAC. Every node can therefore
 //! resolve the id, and no key of another owner can use it.
 
-use crate::value::base62;
+use crate::validated_values::base62;
 use crate::{ApiKey, Catalog, Tenants};
 use quorate_domain::Name;
 

@@ -1,7 +1,7 @@
 //! Resolves grants in doubt, by an operator's decision or by a budget's rule.
 
 use super::Ledger;
-use crate::account::Proof;
+use crate::window_account::Proof;
 use crate::{Doubt, Outcome, Rejection, Resolution, Resolve, Session, SessionState};
 use quorate_domain::{Amount, BudgetId, LogTime, SessionId, Unit, WindowId};
 

@@ -6,13 +6,13 @@
 //! - I4: the granted, used and returned amounts of a holding never decrease.
 
 mod grant_and_recall;
-pub(crate) mod holding;
-pub(crate) mod queue_snapshot;
+pub(crate) mod per_session_grant_totals;
+pub(crate) mod queue_at_recall_start;
 pub(crate) mod recall_rounds;
 pub(crate) mod request_queue;
 
-use crate::account::request_queue::RequestQueue;
 use crate::vec_map::VecMap;
+use crate::window_account::request_queue::RequestQueue;
 use crate::{Holding, QueueEntry, RecallState, RoundEvidence, SpendingReport, Watermark};
 use quorate_domain::{Amount, Round, SessionId, Window};
 use serde::{Deserialize, Serialize};

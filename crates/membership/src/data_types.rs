@@ -3,12 +3,12 @@
 pub(crate) mod autopilot_settings;
 pub(crate) mod certificate_authority;
 pub(crate) mod command;
-pub(crate) mod conditional_change;
+pub(crate) mod command_rejection;
+pub(crate) mod compare_and_set_change;
+pub(crate) mod disk_and_clock_health;
 pub(crate) mod drain_state;
 pub(crate) mod event_log;
-pub(crate) mod fenced_nodes;
-pub(crate) mod identifiers;
 pub(crate) mod join_token;
-pub(crate) mod machine_health;
 pub(crate) mod node_record;
-pub(crate) mod rejection;
+pub(crate) mod nodes_fenced_by_recovery;
+pub(crate) mod storage_root_and_plan_ids;
