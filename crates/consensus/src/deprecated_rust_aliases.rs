@@ -19,7 +19,7 @@ pub use crate::host::RecordVisitor as Visit;
 #[doc(hidden)]
 pub use crate::host::WriterHandle as Hands;
 #[doc(hidden)]
-pub use crate::host::write_timer::WriteTimer as Underway;
+pub use crate::host::write_stall_timer::WriteTimer as Underway;
 #[doc(hidden)]
 pub use crate::recovery::LogPosition as At;
 #[doc(hidden)]

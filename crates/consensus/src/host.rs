@@ -3,25 +3,25 @@
 //!
 //! [`Host::machine`] is the real host. Admitting a request calls nothing in this module.
 
-mod disk;
-mod network;
+mod database_traits;
+mod disk_traits;
+mod network_traits;
 mod os_disk;
 mod read_only_database;
 mod rocksdb_tables;
-mod tables;
 mod tcp;
 pub(crate) mod write_batching;
-pub(crate) mod write_timer;
+pub(crate) mod write_stall_timer;
 
 #[doc(hidden)]
 pub use crate::deprecated_rust_aliases::{Content, Hands, Lots, Room, Visit};
 pub use crate::randomness::{RaftRng, seed_this_thread};
-pub use disk::{Disk, DiskFile, DiskSpace, Job, WriterHandle};
-pub use network::{BoxedFuture, Network, Socket, Stream};
-pub use tables::{Durability, RecordVisitor, Table, Tables, Write};
+pub use database_traits::{Durability, RecordVisitor, Table, Tables, Write};
+pub use disk_traits::{Disk, DiskFile, DiskSpace, Job, WriterHandle};
+pub use network_traits::{BoxedFuture, Network, Socket, Stream};
 
 pub(crate) use crate::randomness::{fill, random};
-pub(crate) use disk::{replace_file, run_blocking};
+pub(crate) use disk_traits::{replace_file, run_blocking};
 pub(crate) use read_only_database::open_read_only;
 
 use os_disk::MachineDisk;

@@ -17,8 +17,8 @@
 //! 4. Raft replicates the entry. On each node, `LogStore::append` (`store/raft_log.rs`) queues it, and
 //!    [`WriterWork::write`] reports it as stored only after an fsync. The entry is committed once a majority
 //!    of the voters has stored it.
-//! 5. Each node applies the entry in `State::apply` (`state_machine/state.rs`). A retry with a known [`OpId`]
-//!    gets its first [`Outcome`] and has no second effect. The entry and its outcomes extend
+//! 5. Each node applies the entry in `State::apply` (`replicated_state/state.rs`). A retry with a known
+//!    [`OpId`] gets its first [`Outcome`] and has no second effect. The entry and its outcomes extend
 //!    [`State::log_digest`], which the nodes compare to detect divergence (I9).
 //! 6. The leader returns the [`Outcome`] to the proposing node, which may not have applied the entry yet. For
 //!    a linearizable read of [`Replica::state`], call [`Replica::read_barrier`] first.
@@ -28,18 +28,19 @@
 //! # The life of a node
 //!
 //! 1. [`Replica::start`] binds the peer address and locks the data directory. `Bootstrap::run`
-//!    (`replica/startup/bootstrap.rs`) counts the start in the directory's [`Identity`]. It then founds a
-//!    cluster, joins one or resumes, as [`Start`] says.
+//!    (`replica/startup/load_or_create_identity.rs`) counts the start in the directory's [`Identity`]. It
+//!    then founds a cluster, joins one or resumes, as [`Start`] says.
 //! 2. A joining node sends its token to a seed (`join` in `replica/startup/join_cluster.rs`). The leader
 //!    gives it an id and a certificate (`PeerHandler::join` in `replica/peer_handler.rs`).
 //! 3. [`Runner::run`] starts the node's tasks. `Registration::run` (`replica/members/register_start.rs`)
 //!    records this start in the node table. A node whose directory was copied or moved does not [take
-//!    part](Replica::takes_part) in Raft before that (M2). `replica/copy_quarantine.rs` describes the states.
+//!    part](Replica::takes_part) in Raft before that (M2). `replica/copied_data_dir_quarantine.rs` describes
+//!    the states.
 //! 4. On the leader, `Reconciler::run` (`replica/members/reconciler.rs`) adds the node to Raft as a learner.
 //!    It makes the node a voter when the node table says so (M3).
 //! 5. The running node renews its lease (`replica/lease/renewal.rs`) and its certificate
 //!    (`replica/members/certificate_renewal.rs`). It gives up leadership if its disk or clock is unhealthy
-//!    (`replica/leadership/health_poll.rs`).
+//!    (`replica/leadership/poll_peers_and_step_down.rs`).
 //! 6. When its owner cancels it, [`Runner::run`] transfers leadership, stops Raft and closes the log. It
 //!    stops by itself with a [`RunError`] if, for example, its disk fails, it was removed or its state
 //!    diverged.
@@ -55,9 +56,9 @@
 //! | [`recovery`] | Backups, and work on the directories of stopped nodes |
 //! | `transport` | Connections between peers |
 //! | `trust` | Certificates and the identities of peers |
-//! | `watermark_journal` | The durable bound on each session's spending |
+//! | `spend_watermark_journal` | The durable bound on each session's spending |
 //! | `store` | The Raft log and snapshots on disk |
-//! | `state_machine` | The replicated state |
+//! | `replicated_state` | The replicated state |
 //! | [`host`] | The disk and the network, which the cluster simulator replaces |
 //! | `codec` | The byte format of everything stored or sent |
 
@@ -66,32 +67,32 @@ mod command;
 mod deprecated_rust_aliases;
 pub mod host;
 mod metrics;
-mod raft;
 mod raft_runtime;
+mod raft_types;
 mod randomness;
 pub mod recovery;
 mod replica;
-mod state_machine;
+mod replicated_state;
+mod spend_watermark_journal;
 mod store;
 mod store_error;
 mod transport;
 mod trust;
-mod watermark_journal;
 
 pub use codec::CodecError;
 pub use command::{Batch, Command, OpId, Outcome, Proposal};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::Underway;
 pub use host::write_batching::WriterWork;
-pub use host::write_timer::WriteTimer;
+pub use host::write_stall_timer::WriteTimer;
 pub use metrics::{JournalMetrics, Metrics};
 pub use replica::{
     ChangeError, MachineLimits, PeerStatus, ProposeError, ReadError, Replica, Role, RunError, Runner,
     Settings, SnapshotPolicy, Start, StartError, Status, Timings,
 };
-pub use state_machine::{Fingerprint, State};
+pub use replicated_state::{Fingerprint, State};
+pub use spend_watermark_journal::Journal;
 pub use store::Identity;
 pub use store_error::StoreError;
 pub use transport::Refusal;
 pub use trust::CERTIFICATE_LIFETIME;
-pub use watermark_journal::Journal;

@@ -5,20 +5,21 @@
 //! - [`confirm_moved`] lets a moved directory run without the other nodes' confirmation.
 //! - [`renew_certificate`] replaces a certificate that expired while the node was off.
 //!
-//! The modules `choose_copy`, `unlogged_spend`, `recovery_entries`, `entry_text` and `plan_text` do no I/O.
+//! The modules `choose_copy`, `unlogged_spend`, `recovery_entries`, `describe_log_entries` and `plan_text` do
+//! no I/O.
 
 mod backup_file;
 mod choose_copy;
-mod confirm_move;
-mod entry_text;
+mod confirm_moved_data_dir;
+mod describe_log_entries;
 mod error;
-mod expired_certificate;
 mod inspect_backup;
 mod plan_and_apply;
 mod plan_format;
 mod plan_text;
 mod read_data_dir;
 mod recovery_entries;
+mod renew_expired_certificate;
 mod restore_backup;
 mod unlogged_spend;
 mod verify_data_dir;
@@ -26,12 +27,12 @@ mod verify_data_dir;
 #[doc(hidden)]
 pub use crate::deprecated_rust_aliases::{At, Wanted, moved};
 pub use backup_file::{BackupFile, Contents};
-pub use confirm_move::confirm_moved;
+pub use confirm_moved_data_dir::confirm_moved;
 pub use error::RecoveryError;
-pub use expired_certificate::renew_certificate;
 pub use inspect_backup::inspect;
 pub use plan_and_apply::{Applied, apply, plan};
 pub use plan_format::{Charged, CopyRead, LeftBehind, LogPosition, Plan, Uncertain, Unknowable};
+pub use renew_expired_certificate::renew_certificate;
 pub use restore_backup::{RestoreOptions, Restored, restore};
 pub use verify_data_dir::{Verified, verify};
 

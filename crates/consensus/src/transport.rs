@@ -6,21 +6,21 @@
 mod client;
 mod connection_limit;
 mod frame;
-mod handler;
 mod handshake;
+mod handshake_rejections;
 mod inbound_streams;
 mod message;
 mod raft_network;
-mod rejections;
+mod request_handler_trait;
 mod server;
 
 pub(crate) use client::{Dialer, Lane, Link, LinkError, LinkTask, Links, OneShotError, request_once};
-pub(crate) use handler::RequestHandler;
 pub use handshake::Refusal;
 pub(crate) use handshake::{Credentials, HandshakeError};
+pub(crate) use handshake_rejections::Rejections;
 pub(crate) use message::{AppendV1, Certified, Chunk, Joined, LeaderHint, Pulse, Request, Response};
 pub(crate) use raft_network::Network;
-pub(crate) use rejections::Rejections;
+pub(crate) use request_handler_trait::RequestHandler;
 pub(crate) use server::Listener;
 
 #[cfg(test)]

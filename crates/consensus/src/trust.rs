@@ -1,20 +1,20 @@
 //! The certificates and identities by which peers trust each other (docs/adr/0023-identity-and-trust.md).
 //!
-//! `issue_certificates` creates keys and certificates, and `import_root` accepts an operator's own authority.
-//! `keyring` stores this node's keys, `verify_chain` checks a peer's certificate, and `peer_registry` checks
-//! its identity.
+//! `issue_certificates` creates keys and certificates, and `validate_imported_root` accepts an operator's own
+//! authority. `node_tls_credentials` stores this node's keys, `verify_chain` checks a peer's certificate, and
+//! `peer_identity_checks` checks its identity.
 
-mod import_root;
 mod issue_certificates;
-mod keyring;
-mod peer_registry;
+mod node_tls_credentials;
+mod peer_identity_checks;
+mod validate_imported_root;
 mod verify_chain;
 
-pub(crate) use import_root::accept;
 pub use issue_certificates::CERTIFICATE_LIFETIME;
 pub(crate) use issue_certificates::{KeySeed, Lifetime, PublicKey, generate_key, public, root, sign};
-pub(crate) use keyring::{JoinCredentials, KeyMaterial, Keyring};
-pub(crate) use peer_registry::{LocalIdentity, PeerAddress, PeerBoot, PeerRegistry, StoredIndexes};
+pub(crate) use node_tls_credentials::{JoinCredentials, KeyMaterial, Keyring};
+pub(crate) use peer_identity_checks::{LocalIdentity, PeerAddress, PeerBoot, PeerRegistry, StoredIndexes};
+pub(crate) use validate_imported_root::accept;
 pub(crate) use verify_chain::{cluster_in, foreign_cluster, is_certificate_of};
 
 #[cfg(test)]

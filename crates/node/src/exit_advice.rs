@@ -3,8 +3,8 @@
 //! The advice summarises the last column of the table in `docs/errors/README.md`.
 
 use crate::ExitCode;
+use crate::bootstrap_errors::{InitialStateRejected, TokenFileError};
 use crate::security::bootstrap_secret::BootstrapFileError;
-use crate::startup_errors::{InitialStateRejected, TokenFileError};
 use quorate_catalog::KeyringError;
 use quorate_consensus::{Refusal, RunError, StartError, StoreError};
 use quorate_gateway::JournalFailure;

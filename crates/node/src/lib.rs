@@ -5,6 +5,7 @@
 
 mod background;
 mod bootstrap;
+mod bootstrap_errors;
 mod clock;
 mod config;
 mod data_dir;
@@ -17,24 +18,23 @@ mod generate_secrets;
 mod lifecycle;
 mod logging;
 mod offline_recovery;
-mod response_cache_peers;
+mod response_cache_wiring;
 mod security;
-mod startup_errors;
 mod tasks;
 mod wallet_tally_file;
 
 pub use background::log_time_ticker::run_log_ticker;
 pub use clock::SystemClock;
-pub use config::alerts_table::AlertSettings;
+pub use config::alerts_section::AlertSettings;
 pub use config::errors::ConfigError;
 pub use config::file_format::Config;
 pub use config::initial_state::InitialState;
 pub use config::json_schema::config_schema;
 pub use config::load_file::{ConfigFile, OBJECT_TABLES};
+pub use config::load_security_settings::SecuritySettings;
 pub use config::memory_and_connection_limits::Capacity;
-pub use config::records_and_exporters_tables::RecordSettings;
+pub use config::records_and_exporters_sections::RecordSettings;
 pub use config::secret_reference::{ReferenceError, environment, resolve};
-pub use config::security_settings::SecuritySettings;
 pub use config::validate_settings::{ClusterSettings, FirstStart, Settings};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Beginning, BridgedJournal, BridgedReplica, Ended, keep_time};

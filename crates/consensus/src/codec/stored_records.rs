@@ -2,7 +2,7 @@
 //! change these bytes.
 
 use crate::command::Batch;
-use crate::raft;
+use crate::raft_types;
 use openraft::EntryPayload;
 use openraft::vote::RaftVote as _;
 use serde::{Deserialize, Serialize};
@@ -93,45 +93,45 @@ impl From<BadMembership> for std::io::Error {
     }
 }
 
-impl From<&raft::Vote> for VoteV1 {
-    fn from(vote: &raft::Vote) -> Self {
+impl From<&raft_types::Vote> for VoteV1 {
+    fn from(vote: &raft_types::Vote) -> Self {
         let leader = vote.leader_id();
         Self { term: leader.term, node: leader.node_id, committed: vote.is_committed() }
     }
 }
 
-impl From<VoteV1> for raft::Vote {
+impl From<VoteV1> for raft_types::Vote {
     fn from(vote: VoteV1) -> Self {
-        Self::from_leader_id(raft::LeaderId { term: vote.term, node_id: vote.node }, vote.committed)
+        Self::from_leader_id(raft_types::LeaderId { term: vote.term, node_id: vote.node }, vote.committed)
     }
 }
 
-impl From<&raft::LogId> for LogIdV1 {
-    fn from(id: &raft::LogId) -> Self {
+impl From<&raft_types::LogId> for LogIdV1 {
+    fn from(id: &raft_types::LogId) -> Self {
         let leader = id.committed_leader_id();
         Self { term: leader.term, node: leader.node_id, index: id.index() }
     }
 }
 
-impl From<LogIdV1> for raft::LogId {
+impl From<LogIdV1> for raft_types::LogId {
     fn from(id: LogIdV1) -> Self {
-        Self::new(raft::LeaderId { term: id.term, node_id: id.node }, id.index)
+        Self::new(raft_types::LeaderId { term: id.term, node_id: id.node }, id.index)
     }
 }
 
-impl From<&raft::Membership> for MembershipV1 {
-    fn from(membership: &raft::Membership) -> Self {
+impl From<&raft_types::Membership> for MembershipV1 {
+    fn from(membership: &raft_types::Membership) -> Self {
         let addresses = membership.nodes().map(|(id, peer)| (*id, peer.address.clone())).collect();
         Self { voters: membership.get_joint_config().clone(), addresses }
     }
 }
 
-impl TryFrom<MembershipV1> for raft::Membership {
+impl TryFrom<MembershipV1> for raft_types::Membership {
     type Error = BadMembership;
 
     fn try_from(stored: MembershipV1) -> Result<Self, BadMembership> {
-        let peers: BTreeMap<u64, raft::Peer> =
-            stored.addresses.into_iter().map(|(id, address)| (id, raft::Peer { address })).collect();
+        let peers: BTreeMap<u64, raft_types::Peer> =
+            stored.addresses.into_iter().map(|(id, address)| (id, raft_types::Peer { address })).collect();
         if stored.voters.is_empty() && peers.is_empty() {
             return Ok(Self::default());
         }
@@ -139,8 +139,8 @@ impl TryFrom<MembershipV1> for raft::Membership {
     }
 }
 
-impl From<&raft::Entry> for EntryV1 {
-    fn from(entry: &raft::Entry) -> Self {
+impl From<&raft_types::Entry> for EntryV1 {
+    fn from(entry: &raft_types::Entry) -> Self {
         let payload = match &entry.payload {
             EntryPayload::Blank => PayloadV1::Blank,
             EntryPayload::Normal(batch) => PayloadV1::Batch(batch.clone()),
@@ -150,7 +150,7 @@ impl From<&raft::Entry> for EntryV1 {
     }
 }
 
-impl TryFrom<EntryV1> for raft::Entry {
+impl TryFrom<EntryV1> for raft_types::Entry {
     type Error = BadMembership;
 
     fn try_from(stored: EntryV1) -> Result<Self, BadMembership> {
@@ -163,8 +163,8 @@ impl TryFrom<EntryV1> for raft::Entry {
     }
 }
 
-impl From<&raft::SnapshotMeta> for SnapshotMetaV1 {
-    fn from(meta: &raft::SnapshotMeta) -> Self {
+impl From<&raft_types::SnapshotMeta> for SnapshotMetaV1 {
+    fn from(meta: &raft_types::SnapshotMeta) -> Self {
         Self {
             last: meta.last_log_id.as_ref().map(Into::into),
             membership_at: meta.last_membership.log_id().as_ref().map(Into::into),
@@ -173,14 +173,17 @@ impl From<&raft::SnapshotMeta> for SnapshotMetaV1 {
     }
 }
 
-impl TryFrom<SnapshotMetaV1> for raft::SnapshotMeta {
+impl TryFrom<SnapshotMetaV1> for raft_types::SnapshotMeta {
     type Error = BadMembership;
 
     fn try_from(stored: SnapshotMetaV1) -> Result<Self, BadMembership> {
         let membership = stored.membership.try_into()?;
         Ok(Self {
             last_log_id: stored.last.map(Into::into),
-            last_membership: raft::StoredMembership::new(stored.membership_at.map(Into::into), membership),
+            last_membership: raft_types::StoredMembership::new(
+                stored.membership_at.map(Into::into),
+                membership,
+            ),
         })
     }
 }

@@ -1,39 +1,39 @@
 //! Tests that the stored formats never change: frozen samples must decode, and the encoder must still write
 //! the same bytes.
 
-mod access;
-mod alerts;
-mod audit;
-mod bulk_import;
-mod catalogue;
-mod frozen_samples;
-mod guardrails_and_prompts;
-mod idempotency;
-mod json_specs;
-mod ledger;
-mod membership;
+mod access_samples;
+mod alert_samples;
+mod audit_samples;
+mod bulk_import_samples;
+mod catalogue_samples;
+mod compare_with_frozen_bytes;
+mod guardrail_and_prompt_samples;
+mod idempotency_samples;
+mod ledger_samples;
+mod membership_samples;
 mod reference_decoder;
-mod snapshot_state;
-mod tenancy;
+mod snapshot_state_samples;
+mod specs_stored_as_json;
+mod tenancy_samples;
 
 use super::stored_records::MembershipV1;
 use super::*;
 use crate::command::{Batch, Command, OpId, Proposal};
-use crate::raft;
-use frozen_samples::Samples;
-pub(crate) use frozen_samples::frozen;
+use crate::raft_types;
+use compare_with_frozen_bytes::Samples;
+pub(crate) use compare_with_frozen_bytes::frozen;
 use openraft::EntryPayload;
 use quorate_domain::{BootId, LogTime};
 use std::collections::{BTreeMap, BTreeSet};
 
-fn log_id() -> raft::LogId {
-    raft::LogId::new(raft::LeaderId { term: 7, node_id: 3 }, 1_234)
+fn log_id() -> raft_types::LogId {
+    raft_types::LogId::new(raft_types::LeaderId { term: 7, node_id: 3 }, 1_234)
 }
 
-fn membership() -> raft::Membership {
-    let peers: BTreeMap<u64, raft::Peer> =
-        [1, 2, 3, 4].map(|id| (id, raft::Peer { address: format!("10.0.0.{id}:7001") })).into();
-    raft::Membership::new(vec![BTreeSet::from([1, 2]), BTreeSet::from([1, 2, 3])], peers).unwrap()
+fn membership() -> raft_types::Membership {
+    let peers: BTreeMap<u64, raft_types::Peer> =
+        [1, 2, 3, 4].map(|id| (id, raft_types::Peer { address: format!("10.0.0.{id}:7001") })).into();
+    raft_types::Membership::new(vec![BTreeSet::from([1, 2]), BTreeSet::from([1, 2, 3])], peers).unwrap()
 }
 
 fn batch() -> Batch {
@@ -41,15 +41,15 @@ fn batch() -> Batch {
     let proposals = vec![
         Proposal {
             origin: Some(OpId { boot: BootId::new(0xB007), sequence: 42 }),
-            command: Command::Membership(membership::admission()),
+            command: Command::Membership(membership_samples::admission()),
         },
         Proposal { origin: None, command: Command::Membership(withdraw) },
     ];
     Batch { at: LogTime::from_millis(1_800_000_000_000), proposals: proposals.into() }
 }
 
-fn entry(payload: EntryPayload<Batch, u64, raft::Peer>) -> raft::Entry {
-    raft::Entry { log_id: log_id(), payload }
+fn entry(payload: EntryPayload<Batch, u64, raft_types::Peer>) -> raft_types::Entry {
+    raft_types::Entry { log_id: log_id(), payload }
 }
 
 fn raft_records(samples: &mut Samples) {
@@ -59,9 +59,9 @@ fn raft_records(samples: &mut Samples) {
     samples.check("v1_entry_batch", Kind::Entry, &EntryV1::from(&entry(EntryPayload::Normal(batch()))));
     let membership_entry = EntryV1::from(&entry(EntryPayload::Membership(membership())));
     samples.check("v1_entry_membership", Kind::Entry, &membership_entry);
-    let meta = raft::SnapshotMeta {
+    let meta = raft_types::SnapshotMeta {
         last_log_id: Some(log_id()),
-        last_membership: raft::StoredMembership::new(Some(log_id()), membership()),
+        last_membership: raft_types::StoredMembership::new(Some(log_id()), membership()),
     };
     samples.check("v1_snapshot_meta", Kind::SnapshotMeta, &SnapshotMetaV1::from(&meta));
 }
@@ -77,16 +77,16 @@ fn journal(samples: &mut Samples) {
 /// Checks each command as the log stores it, alone in an entry.
 fn commands(samples: &mut Samples) {
     let all = [
-        ledger::commands(),
-        catalogue::commands(),
-        membership::commands(),
-        idempotency::commands(),
-        audit::commands(),
-        alerts::commands(),
-        guardrails_and_prompts::commands(),
-        access::commands(),
-        bulk_import::commands(),
-        tenancy::commands(),
+        ledger_samples::commands(),
+        catalogue_samples::commands(),
+        membership_samples::commands(),
+        idempotency_samples::commands(),
+        audit_samples::commands(),
+        alert_samples::commands(),
+        guardrail_and_prompt_samples::commands(),
+        access_samples::commands(),
+        bulk_import_samples::commands(),
+        tenancy_samples::commands(),
     ]
     .concat();
     for (name, command) in all {
@@ -100,8 +100,13 @@ fn commands(samples: &mut Samples) {
 
 /// Checks the outcomes, which the state stores in order to answer retries.
 fn outcomes(samples: &mut Samples) {
-    let all =
-        [ledger::outcomes(), catalogue::outcomes(), membership::outcomes(), idempotency::outcomes()].concat();
+    let all = [
+        ledger_samples::outcomes(),
+        catalogue_samples::outcomes(),
+        membership_samples::outcomes(),
+        idempotency_samples::outcomes(),
+    ]
+    .concat();
     for (name, outcomes) in all {
         samples.check(&format!("v1_outcome_{name}"), Kind::State, &outcomes);
     }
@@ -114,14 +119,14 @@ fn frozen_samples_round_trip_and_cover_every_variant() {
     journal(&mut samples);
     commands(&mut samples);
     outcomes(&mut samples);
-    samples.check("v1_membership", Kind::State, &membership::memberships());
-    snapshot_state::check(&mut samples);
-    json_specs::check(&mut samples);
-    audit::check(&mut samples);
-    alerts::check(&mut samples);
-    guardrails_and_prompts::check(&mut samples);
-    access::check(&mut samples);
-    tenancy::check(&mut samples);
+    samples.check("v1_membership", Kind::State, &membership_samples::memberships());
+    snapshot_state_samples::check(&mut samples);
+    specs_stored_as_json::check(&mut samples);
+    audit_samples::check(&mut samples);
+    alert_samples::check(&mut samples);
+    guardrail_and_prompt_samples::check(&mut samples);
+    access_samples::check(&mut samples);
+    tenancy_samples::check(&mut samples);
     samples.check_that_none_is_missing();
 }
 
@@ -131,12 +136,12 @@ fn raft_types_round_trip_through_the_stored_types() {
         [EntryPayload::Blank, EntryPayload::Normal(batch()), EntryPayload::Membership(membership())]
     {
         let original = entry(payload);
-        assert_eq!(raft::Entry::try_from(EntryV1::from(&original)).unwrap(), original);
+        assert_eq!(raft_types::Entry::try_from(EntryV1::from(&original)).unwrap(), original);
     }
-    let vote = raft::Vote::new_committed(7, 3);
-    assert_eq!(raft::Vote::from(VoteV1::from(&vote)), vote);
-    let empty = raft::Membership::default();
-    assert_eq!(raft::Membership::try_from(MembershipV1::from(&empty)).unwrap(), empty);
+    let vote = raft_types::Vote::new_committed(7, 3);
+    assert_eq!(raft_types::Vote::from(VoteV1::from(&vote)), vote);
+    let empty = raft_types::Membership::default();
+    assert_eq!(raft_types::Membership::try_from(MembershipV1::from(&empty)).unwrap(), empty);
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! The work of a database's writer thread: takes all queued changes, writes them as one batch, syncs once and
 //! then notifies the callers in order.
 
-use super::tables::{Durability, Tables, Write};
-use super::write_timer::WriteTimer;
+use super::database_traits::{Durability, Tables, Write};
+use super::write_stall_timer::WriteTimer;
 use crate::metrics::SyncMetrics;
-use crate::raft;
+use crate::raft_types;
 use crate::store_error::StoreError;
 use crossbeam::channel::Receiver;
 use openraft::storage::IOFlushed;
@@ -22,7 +22,7 @@ pub(crate) enum Done {
     /// None. The change needs no fsync of its own, and a crash may lose it.
     Unsynced,
     /// openraft. The log's durable index is raised too.
-    Flushed { callback: IOFlushed<raft::Types>, entries: u64, last: u64, durable: Arc<AtomicU64> },
+    Flushed { callback: IOFlushed<raft_types::Types>, entries: u64, last: u64, durable: Arc<AtomicU64> },
     /// A waiting caller.
     Reply { entries: u64, sender: oneshot::Sender<Result<(), StoreError>> },
 }

@@ -5,8 +5,8 @@
 //! authority's key.
 
 use crate::codec::{self, CodecError, HEADER_LEN, Kind, SnapshotMetaV1};
-use crate::raft;
-use crate::state_machine::{SnapshotState, State};
+use crate::raft_types;
+use crate::replicated_state::{SnapshotState, State};
 use crate::store_error::StoreError;
 use bytes::Bytes;
 use quorate_domain::{ClusterId, LogTime, Revision};
@@ -64,7 +64,7 @@ impl BackupFile {
 }
 
 impl Head {
-    fn of(meta: &raft::SnapshotMeta, frozen: &SnapshotState) -> Self {
+    fn of(meta: &raft_types::SnapshotMeta, frozen: &SnapshotState) -> Self {
         let (term, index) = meta.last_log_id.map_or((0, 0), |last| (last.leader_id.term, last.index));
         let members = &frozen.members;
         Self {
@@ -84,7 +84,7 @@ impl Head {
 #[derive(Debug)]
 pub(crate) struct Backup {
     pub(crate) head: Head,
-    pub(crate) last: raft::LogId,
+    pub(crate) last: raft_types::LogId,
     pub(crate) state: State,
     pub(crate) size: u64,
     pub(crate) sha256: [u8; SUM],
@@ -113,7 +113,7 @@ impl Backup {
         let head: Head = codec::decode(Kind::Backup, head).map_err(unreadable)?;
         check_level(head.level, path)?;
         let meta: SnapshotMetaV1 = codec::decode(Kind::SnapshotMeta, meta).map_err(unreadable)?;
-        let meta = raft::SnapshotMeta::try_from(meta).map_err(|error| corrupt(&error.to_string()))?;
+        let meta = raft_types::SnapshotMeta::try_from(meta).map_err(|error| corrupt(&error.to_string()))?;
         let frozen = SnapshotState::decode(rest).map_err(unreadable)?;
         let state = State::default();
         state.restore(&meta, frozen);

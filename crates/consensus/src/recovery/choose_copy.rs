@@ -1,7 +1,7 @@
 //! Chooses the best of several surviving directories, and determines how much of its log is known to be
 //! committed.
 
-use crate::raft;
+use crate::raft_types;
 use quorate_domain::NodeId;
 use std::collections::BTreeSet;
 
@@ -13,8 +13,8 @@ pub(super) type Voters = Vec<BTreeSet<u64>>;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CopySummary {
     pub(super) node: NodeId,
-    pub(super) last: raft::LogId,
-    pub(super) committed: Option<raft::LogId>,
+    pub(super) last: raft_types::LogId,
+    pub(super) committed: Option<raft_types::LogId>,
 }
 
 /// The result of the comparison.
@@ -24,7 +24,7 @@ pub(super) struct Choice {
     pub(super) best: usize,
     pub(super) why: &'static str,
     /// The last entry that any directory knows to be committed.
-    pub(super) proven: Option<raft::LogId>,
+    pub(super) proven: Option<raft_types::LogId>,
     /// Whether the unread nodes could have committed more by themselves.
     pub(super) others_decide: bool,
 }
@@ -90,8 +90,8 @@ fn reason(copies: &[CopySummary], winner: &CopySummary) -> &'static str {
 mod tests {
     use super::*;
 
-    fn id(term: u64, index: u64) -> raft::LogId {
-        raft::LogId::new(raft::LeaderId { term, node_id: 1 }, index)
+    fn id(term: u64, index: u64) -> raft_types::LogId {
+        raft_types::LogId::new(raft_types::LeaderId { term, node_id: 1 }, index)
     }
 
     fn summary(node: u64, last: (u64, u64), committed: (u64, u64)) -> CopySummary {

@@ -8,9 +8,9 @@ use super::plan_format::{Charged, CopyRead, FORMAT, LeftBehind, LogPosition, Pla
 use super::read_data_dir::DataDir;
 use super::recovery_entries::{self, Survivor};
 use super::unlogged_spend::UnloggedSpend;
-use super::{entry_text, plan_text};
+use super::{describe_log_entries, plan_text};
 use crate::host::Host;
-use crate::raft;
+use crate::raft_types;
 use crate::store::{ClusterIdentity, Identity};
 use quorate_domain::{LogTime, NodeId};
 use quorate_ledger::SessionState;
@@ -159,13 +159,13 @@ impl DataDir {
     }
 
     /// Describes the entries after `proven`.
-    fn uncertain_entries(&self, proven: Option<raft::LogId>) -> Vec<Uncertain> {
+    fn uncertain_entries(&self, proven: Option<raft_types::LogId>) -> Vec<Uncertain> {
         let entries = self.log.entries.iter().filter(|entry| Some(entry.log_id) > proven);
         entries
             .map(|entry| Uncertain {
                 at: entry.log_id.into(),
-                log_time_ms: entry_text::time(entry),
-                asks: entry_text::of(entry),
+                log_time_ms: describe_log_entries::time(entry),
+                asks: describe_log_entries::of(entry),
             })
             .collect()
     }

@@ -5,11 +5,11 @@ use super::error::RecoveryError;
 use super::plan_format::LogPosition;
 use crate::codec::{self, EntryV1, Kind};
 use crate::host::Host;
-use crate::raft;
-use crate::state_machine::State;
+use crate::raft_types;
+use crate::replicated_state::State;
+use crate::spend_watermark_journal::{Journal, JournalContents};
 use crate::store::{ClusterIdentity, Database, Identity, LOG, META, Snapshots, StoredLog};
 use crate::store_error::StoreError;
-use crate::watermark_journal::{Journal, JournalContents};
 use openraft::EntryPayload;
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
@@ -33,13 +33,13 @@ pub(super) struct DataDir {
     pub(super) state: State,
     /// The memberships under which entries may have been committed: the last one known to be committed, and
     /// all later ones.
-    pub(super) memberships: Vec<raft::StoredMembership>,
+    pub(super) memberships: Vec<raft_types::StoredMembership>,
     /// The node's watermark journal.
     pub(super) journal: JournalContents,
     /// The last entry.
-    pub(super) last: raft::LogId,
+    pub(super) last: raft_types::LogId,
     /// The last entry that is known to be committed.
-    pub(super) committed: Option<raft::LogId>,
+    pub(super) committed: Option<raft_types::LogId>,
     /// A SHA-256 of the identity, vote, snapshot and log entries.
     pub(super) digest: [u8; 32],
 }
@@ -102,7 +102,7 @@ impl DataDir {
 
 /// Checks that `entry` directly follows the applied state. A snapshot that ends before the log begins leaves
 /// a gap.
-fn check_contiguous(dir: &Path, state: &State, entry: &raft::Entry) -> Result<(), StoreError> {
+fn check_contiguous(dir: &Path, state: &State, entry: &raft_types::Entry) -> Result<(), StoreError> {
     let expected = state.progress().0.map_or(0, |applied| applied.index + 1);
     if entry.log_id.index == expected {
         return Ok(());
@@ -124,8 +124,8 @@ pub(super) fn load_identity(dir: &Path) -> Result<(Identity, ClusterIdentity), R
     Ok((identity, place))
 }
 
-impl From<raft::LogId> for LogPosition {
-    fn from(id: raft::LogId) -> Self {
+impl From<raft_types::LogId> for LogPosition {
+    fn from(id: raft_types::LogId) -> Self {
         Self { term: id.leader_id.term, index: id.index }
     }
 }

@@ -5,8 +5,8 @@
 use super::unlogged_spend::UnloggedSpend;
 use crate::codec::VoteV1;
 use crate::command::{Batch, Command, Proposal};
-use crate::raft::{self, Peer};
-use crate::state_machine::State;
+use crate::raft_types::{self, Peer};
+use crate::replicated_state::State;
 use crate::store::StoredLog;
 use openraft::EntryPayload;
 use quorate_domain::{ClusterId, NodeId};
@@ -25,7 +25,7 @@ pub(super) struct Survivor {
     /// Its peer address.
     pub(super) address: String,
     /// The last entry of the copy.
-    pub(super) last: raft::LogId,
+    pub(super) last: raft_types::LogId,
     /// The highest term it knows of.
     pub(super) term: u64,
 }
@@ -70,15 +70,17 @@ fn entries(
     let proposals = commands.map(|command| Proposal { origin: None, command }).collect();
     let batch = Batch { at: state.time(), proposals };
 
-    let leader =
-        raft::LeaderId { term: keeper.term.max(keeper.last.leader_id.term) + 1, node_id: keeper.node.get() };
-    let at = |offset| raft::LogId::new(leader, keeper.last.index + offset);
+    let leader = raft_types::LeaderId {
+        term: keeper.term.max(keeper.last.leader_id.term) + 1,
+        node_id: keeper.node.get(),
+    };
+    let at = |offset| raft_types::LogId::new(leader, keeper.last.index + offset);
     let peers = BTreeMap::from([(keeper.node.get(), Peer { address: keeper.address.clone() })]);
     let voters = vec![BTreeSet::from([keeper.node.get()])];
-    let membership = raft::Membership::new(voters, peers).expect("its only voter has an address");
+    let membership = raft_types::Membership::new(voters, peers).expect("its only voter has an address");
     let entries = vec![
-        raft::Entry { log_id: at(1), payload: EntryPayload::Membership(membership) },
-        raft::Entry { log_id: at(2), payload: EntryPayload::Normal(batch) },
+        raft_types::Entry { log_id: at(1), payload: EntryPayload::Membership(membership) },
+        raft_types::Entry { log_id: at(2), payload: EntryPayload::Normal(batch) },
     ];
     let vote = VoteV1 { term: leader.term, node: leader.node_id, committed: true };
     StoredLog { vote: Some(vote), committed: Some(at(2)), purged: None, entries }

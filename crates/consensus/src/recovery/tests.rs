@@ -7,12 +7,12 @@ use super::*;
 use crate::codec::VoteV1;
 use crate::command::{Batch, Command, Proposal};
 use crate::host::Host;
-use crate::raft::{self, Peer};
-use crate::state_machine::State;
+use crate::raft_types::{self, Peer};
+use crate::replicated_state::State;
+use crate::spend_watermark_journal::JournalContents;
 use crate::store::{ClusterIdentity, Database, Identity, LOG, META, StoredLog};
 use crate::store_error::StoreError;
 use crate::trust::tests::{ManualClock, NOW, profile_at};
-use crate::watermark_journal::JournalContents;
 use openraft::EntryPayload;
 use quorate_catalog::{ApiKeyText, Founding as CatalogFounding};
 use quorate_domain::{
@@ -46,21 +46,21 @@ fn profile(node: u64) -> Profile {
     }
 }
 
-fn at(term: u64, index: u64) -> raft::LogId {
-    raft::LogId::new(raft::LeaderId { term, node_id: 1 }, index)
+fn at(term: u64, index: u64) -> raft_types::LogId {
+    raft_types::LogId::new(raft_types::LeaderId { term, node_id: 1 }, index)
 }
 
-fn batch(id: raft::LogId, commands: Vec<Command>) -> raft::Entry {
+fn batch(id: raft_types::LogId, commands: Vec<Command>) -> raft_types::Entry {
     let proposals = commands.into_iter().map(|command| Proposal { origin: None, command }).collect();
     let batch = Batch { at: LogTime::from_millis(1_000 * id.index), proposals };
-    raft::Entry { log_id: id, payload: EntryPayload::Normal(batch) }
+    raft_types::Entry { log_id: id, payload: EntryPayload::Normal(batch) }
 }
 
-fn voters(id: raft::LogId) -> raft::Entry {
+fn voters(id: raft_types::LogId) -> raft_types::Entry {
     let peers: BTreeMap<u64, Peer> =
         [1, 2, 3].map(|node| (node, Peer { address: format!("10.0.0.{node}:7000") })).into();
-    let membership = raft::Membership::new(vec![BTreeSet::from([1, 2, 3])], peers).unwrap();
-    raft::Entry { log_id: id, payload: EntryPayload::Membership(membership) }
+    let membership = raft_types::Membership::new(vec![BTreeSet::from([1, 2, 3])], peers).unwrap();
+    raft_types::Entry { log_id: id, payload: EntryPayload::Membership(membership) }
 }
 
 fn members() -> Vec<Command> {
@@ -124,7 +124,7 @@ fn ask(session: u64, sequence: u64, need: u64) -> Command {
 }
 
 /// Returns the log of a three-node cluster with a budget of 100, of which each node holds a grant.
-fn log() -> Vec<raft::Entry> {
+fn log() -> Vec<raft_types::Entry> {
     vec![
         voters(at(1, 0)),
         batch(at(1, 1), members()),
@@ -144,13 +144,13 @@ impl DataDirs {
         Self { root: TempDir::new().unwrap() }
     }
 
-    fn node(&self, node: u64, entries: Vec<raft::Entry>, committed: u64) -> PathBuf {
+    fn node(&self, node: u64, entries: Vec<raft_types::Entry>, committed: u64) -> PathBuf {
         let dir = self.root.path().join(format!("node-{node}"));
         self.write(&dir, node, entries, committed);
         dir
     }
 
-    fn write(&self, dir: &Path, node: u64, entries: Vec<raft::Entry>, committed: u64) {
+    fn write(&self, dir: &Path, node: u64, entries: Vec<raft_types::Entry>, committed: u64) {
         assert!(dir.starts_with(self.root.path()));
         std::fs::create_dir_all(dir).unwrap();
         let disk = Host::machine().disk;
@@ -238,9 +238,9 @@ fn a_plan_lists_proven_and_uncertain_entries_and_changes_nothing() {
 #[test]
 fn the_commit_index_of_either_of_two_copies_counts_as_proven() {
     let nodes = DataDirs::new();
-    let five = |mut entries: Vec<raft::Entry>| {
+    let five = |mut entries: Vec<raft_types::Entry>| {
         let peers: BTreeMap<u64, Peer> = (1..=5).map(|node| (node, Peer::default())).collect();
-        let membership = raft::Membership::new(vec![(1..=5).collect()], peers).unwrap();
+        let membership = raft_types::Membership::new(vec![(1..=5).collect()], peers).unwrap();
         entries[0].payload = EntryPayload::Membership(membership);
         entries
     };

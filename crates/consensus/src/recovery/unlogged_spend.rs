@@ -4,8 +4,8 @@
 //! from such grants, and any overrun beyond them. Recovery records both as overspend, because no grant in the
 //! recovered ledger accounts for them.
 
-use crate::state_machine::State;
-use crate::watermark_journal::JournalContents;
+use crate::replicated_state::State;
+use crate::spend_watermark_journal::JournalContents;
 use quorate_domain::{Amount, BootId, BudgetId, NodeId, Unit};
 use quorate_ledger::{Command, Evidence, Holding, Ledger, OpenSession, Outcome, Overspent, Sync, Watermark};
 use std::collections::BTreeMap;

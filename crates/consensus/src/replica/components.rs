@@ -1,15 +1,15 @@
 //! The components of a replica, one per mechanism. The runner gives each task only those that it uses.
 
-use super::copy_quarantine::Quarantine;
-use super::gossip::Gossip;
+use super::application_rpc::CallHandler;
+use super::best_effort_messages::Gossip;
+use super::copied_data_dir_quarantine::Quarantine;
 use super::health::node_health::Health;
-use super::leadership::leader_view::Leadership;
+use super::leadership::follower_progress::Leadership;
 use super::lease::lease_state::LeaseState;
-use super::local_node::LocalNode;
 use super::members::certificate_renewal::Certificates;
 use super::members::register_start::Registration;
-use super::peer_calls::CallHandler;
 use super::propose::proposer::Proposer;
+use super::shared_raft_handles::LocalNode;
 use super::storage_handles::Storage;
 use std::fmt;
 use std::sync::{Arc, OnceLock};

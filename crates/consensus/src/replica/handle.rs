@@ -1,15 +1,15 @@
 //! The handle through which the rest of the node uses the cluster.
 
+use super::application_rpc;
 use super::components::Components;
 use super::error::{ChangeError, ProposeError, ReadError};
 use super::health::cluster_status::Status;
 use super::health::disk_space;
 use super::lease::revocation_barrier;
-use super::peer_calls;
 use crate::command::{Command, Outcome};
-use crate::host::write_timer::WriteTimer;
+use crate::host::write_stall_timer::WriteTimer;
 use crate::recovery::BackupFile;
-use crate::state_machine::State;
+use crate::replicated_state::State;
 use crate::transport::{Lane, Request, Response};
 use crate::{host, trust};
 use openraft::ReadPolicy;
@@ -158,7 +158,7 @@ impl Replica {
     /// # Errors
     /// Returns the reason why there is no reply, as text for operators.
     pub async fn call(&self, node: NodeId, message: Vec<u8>, timeout: Duration) -> Result<Vec<u8>, String> {
-        peer_calls::call(&self.0.local, node, message, timeout).await
+        application_rpc::call(&self.0.local, node, message, timeout).await
     }
 
     /// Returns a backup of this node's current state. While the state is copied, applying entries waits but

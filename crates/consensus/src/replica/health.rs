@@ -4,4 +4,4 @@ pub(super) mod cluster_status;
 pub(super) mod disk_space;
 pub(super) mod divergence_check;
 pub(super) mod node_health;
-pub(super) mod peer_digests;
+pub(super) mod peer_digest_agreement;

@@ -1,5 +1,5 @@
 //! Decides whether this node should lead, and transfers leadership if another node is better suited.
 
-pub(super) mod health_poll;
-pub(super) mod leader_view;
+pub(super) mod follower_progress;
+pub(super) mod poll_peers_and_step_down;
 mod transfer;

@@ -4,11 +4,11 @@ use super::components::Components;
 use super::error::ChangeError;
 use super::lease::revocation_barrier::APPLY_TIMEOUT;
 use super::propose::batcher::NotWritten;
-use super::{copy_quarantine, peer_calls};
+use super::{application_rpc, copied_data_dir_quarantine};
 use crate::command::{Command, Outcome, Proposal};
 use crate::transport::{AppendV1, Joined, Request, RequestHandler, Response};
 use crate::trust::PublicKey;
-use crate::{codec, raft};
+use crate::{codec, raft_types};
 use futures_util::StreamExt as _;
 use openraft::ReadPolicy;
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -59,7 +59,7 @@ impl RequestHandler for PeerHandler {
                 Response::Pulse(self.0.health.own_status(), self.0.local.registry.peer_addresses())
             }
             Request::Call(message) => {
-                peer_calls::serve(self.0.call_handler.get(), peer, message.0.into()).await
+                application_rpc::serve(self.0.call_handler.get(), peer, message.0.into()).await
             }
             Request::Tell(message) => self.deliver_gossip(message),
             Request::Applied { index } => self.applied(index).await,
@@ -114,8 +114,8 @@ impl RequestHandler for PeerHandler {
     /// this cannot happen.
     async fn check_log_conflict(
         &self,
-        leader: raft::LeaderId,
-        mut log_ids: impl Iterator<Item = raft::LogId> + Send,
+        leader: raft_types::LeaderId,
+        mut log_ids: impl Iterator<Item = raft_types::LogId> + Send,
     ) -> Result<(), String> {
         let committed = self.0.local.raft.metrics().borrow_watched().local_committed;
         let Some(committed) = committed.filter(|ours| log_ids.any(|theirs| !fit_one_log(*ours, theirs)))
@@ -177,8 +177,8 @@ impl PeerHandler {
             return self.not_leader();
         }
         let (original_responds, has_quorum_without) = tokio::join!(
-            copy_quarantine::original_responds(local, &start),
-            copy_quarantine::has_quorum_without(local, start.node)
+            copied_data_dir_quarantine::original_responds(local, &start),
+            copied_data_dir_quarantine::has_quorum_without(local, start.node)
         );
         if original_responds {
             let cloned = membership::Outcome::Rejected(Rejection::Cloned);
@@ -274,6 +274,6 @@ impl PeerHandler {
 
 /// Returns whether both ids can be in one log: leaders never decrease along a log, and each index has one
 /// entry.
-fn fit_one_log(one: raft::LogId, other: raft::LogId) -> bool {
+fn fit_one_log(one: raft_types::LogId, other: raft_types::LogId) -> bool {
     one.cmp(&other) == one.index.cmp(&other.index)
 }

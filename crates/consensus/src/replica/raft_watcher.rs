@@ -2,9 +2,9 @@
 //! stopped.
 
 use super::error::RunError;
-use super::local_node::LocalNode;
+use super::shared_raft_handles::LocalNode;
 use super::storage_handles::Storage;
-use crate::raft::Types;
+use crate::raft_types::Types;
 use openraft::RaftMetrics;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_domain::NodeId;

@@ -4,7 +4,7 @@ use super::peer_handler::PeerHandler;
 use super::*;
 use crate::codec::{self, HEADER_LEN, Kind};
 use crate::host::Host;
-use crate::raft::{LeaderId, LogId};
+use crate::raft_types::{LeaderId, LogId};
 use crate::transport::{
     Credentials, Dialer, Refusal, Rejections, Request, RequestHandler as _, Response, request_once,
 };

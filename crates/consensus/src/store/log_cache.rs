@@ -1,6 +1,6 @@
 //! A cache of the newest log entries, so that replicating and applying seldom read the disk.
 
-use crate::raft;
+use crate::raft_types;
 use std::collections::VecDeque;
 use std::ops::Range;
 
@@ -14,18 +14,18 @@ pub(super) struct LogCache {
     bytes: usize,
     /// The index of the log's first entry, whether cached or not.
     oldest: u64,
-    last: Option<raft::LogId>,
+    last: Option<raft_types::LogId>,
 }
 
 #[derive(Debug)]
 struct CachedEntry {
-    entry: raft::Entry,
+    entry: raft_types::Entry,
     bytes: usize,
 }
 
 impl LogCache {
     /// Returns the id of the log's last entry, whether cached or not.
-    pub(super) const fn last(&self) -> Option<raft::LogId> {
+    pub(super) const fn last(&self) -> Option<raft_types::LogId> {
         self.last
     }
 
@@ -41,7 +41,7 @@ impl LogCache {
     }
 
     /// Adds the next entry. If the cache is too large, evicts the oldest entries up to index `durable`.
-    pub(super) fn push(&mut self, entry: raft::Entry, bytes: usize, durable: u64) {
+    pub(super) fn push(&mut self, entry: raft_types::Entry, bytes: usize, durable: u64) {
         if self.last.is_none() {
             self.oldest = entry.log_id.index;
         }
@@ -54,13 +54,13 @@ impl LogCache {
     }
 
     /// Drops the entries after `last`, which becomes the last entry.
-    pub(super) fn truncate(&mut self, last: Option<raft::LogId>) {
+    pub(super) fn truncate(&mut self, last: Option<raft_types::LogId>) {
         while self.entries.back().is_some_and(|item| last.is_none_or(|id| item.entry.log_id.index > id.index))
         {
             let removed = self.entries.pop_back();
             self.bytes -= removed.map_or(0, |item| item.bytes);
         }
-        let unchanged = |id: &raft::LogId| self.last.is_none_or(|ours| id.index >= ours.index);
+        let unchanged = |id: &raft_types::LogId| self.last.is_none_or(|ours| id.index >= ours.index);
         if !last.as_ref().is_some_and(unchanged) {
             self.last = last.filter(|id| id.index >= self.oldest);
         }
@@ -78,7 +78,7 @@ impl LogCache {
     }
 
     /// Returns the cached entries in `range`, with their sizes.
-    pub(super) fn range(&self, range: Range<u64>) -> impl Iterator<Item = (&raft::Entry, usize)> {
+    pub(super) fn range(&self, range: Range<u64>) -> impl Iterator<Item = (&raft_types::Entry, usize)> {
         let first = self.first_index().unwrap_or(u64::MAX);
         let skip = usize::try_from(range.start.saturating_sub(first)).unwrap_or(usize::MAX);
         self.entries

@@ -4,16 +4,16 @@ use super::raft_log::{COMMITTED, PURGED, VOTE, read_meta, scan_entries};
 use super::{Database, Keyspace, LOG, META};
 use crate::codec::{self, EntryV1, Kind, LogIdV1, VoteV1};
 use crate::host::Write;
-use crate::raft;
+use crate::raft_types;
 use crate::store_error::StoreError;
 
 /// The whole content of a log database.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoredLog {
     pub(crate) vote: Option<VoteV1>,
-    pub(crate) committed: Option<raft::LogId>,
-    pub(crate) purged: Option<raft::LogId>,
-    pub(crate) entries: Vec<raft::Entry>,
+    pub(crate) committed: Option<raft_types::LogId>,
+    pub(crate) purged: Option<raft_types::LogId>,
+    pub(crate) entries: Vec<raft_types::Entry>,
 }
 
 impl StoredLog {
@@ -39,8 +39,9 @@ impl StoredLog {
     pub(crate) fn writes(&self) -> Vec<Write> {
         let keys = Keyspace::default();
         let record = |tag, value| Write::Put { table: META, key: keys.tag(tag), value };
-        let log_id = |tag, id: raft::LogId| record(tag, codec::encode(Kind::LogId, &LogIdV1::from(&id)));
-        let entry = |entry: &raft::Entry| {
+        let log_id =
+            |tag, id: raft_types::LogId| record(tag, codec::encode(Kind::LogId, &LogIdV1::from(&id)));
+        let entry = |entry: &raft_types::Entry| {
             let value = codec::encode(Kind::Entry, &EntryV1::from(entry));
             Write::Put { table: LOG, key: keys.at(entry.log_id.index), value }
         };

@@ -1,15 +1,15 @@
 //! Implements openraft's log storage: the entries, the vote, and the committed and purged positions.
 
-use super::database::raise_format;
+use super::database_key_layout::raise_format;
 use super::log_cache::LogCache;
-use super::node_starts::{LoggedStart, NodeStarts};
+use super::node_start_index::{LoggedStart, NodeStarts};
 use super::{Database, Keyspace, LOG, META, Writer};
 use crate::codec::{self, EntryV1, Kind, LogIdV1, VoteV1};
 use crate::host::write_batching::{Change, Done};
-use crate::host::write_timer::WriteTimer;
+use crate::host::write_stall_timer::WriteTimer;
 use crate::host::{Disk, Write};
 use crate::metrics::SyncMetrics;
-use crate::raft::{self, Types};
+use crate::raft_types::{self, Types};
 use crate::store_error::StoreError;
 use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
@@ -52,16 +52,16 @@ struct Shared {
 /// Frequently read data, as it will be on disk after the queued writes.
 #[derive(Debug, Default)]
 struct Cached {
-    vote: Option<raft::Vote>,
-    committed: Option<raft::LogId>,
-    purged: Option<raft::LogId>,
+    vote: Option<raft_types::Vote>,
+    committed: Option<raft_types::LogId>,
+    purged: Option<raft_types::LogId>,
     tail: LogCache,
     starts: NodeStarts,
 }
 
 /// Returns the cluster level that a release must know to decode the entry. Only a finalized cluster proposes
 /// one.
-fn level_of(entry: &raft::Entry) -> u32 {
+fn level_of(entry: &raft_types::Entry) -> u32 {
     let EntryPayload::Normal(batch) = &entry.payload else { return 1 };
     batch.proposals.iter().map(|proposal| proposal.command.level()).max().unwrap_or(1)
 }
@@ -113,7 +113,7 @@ impl LogStore {
     }
 
     /// Returns the id of the last purged entry.
-    pub(crate) fn purged(&self) -> Option<raft::LogId> {
+    pub(crate) fn purged(&self) -> Option<raft_types::LogId> {
         self.0.cached.read().purged
     }
 
@@ -172,7 +172,7 @@ impl LogStore {
 
     /// Reads consecutive entries, from the cache where possible. Stops after `bytes_max`, but returns at
     /// least one entry of a non-empty range.
-    fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<raft::Entry>, StoreError> {
+    fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<raft_types::Entry>, StoreError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         // Hold the lock throughout. An entry that left the cache in between would leave a gap.
@@ -197,7 +197,7 @@ impl LogStore {
         Ok(entries)
     }
 
-    fn read_from_disk(&self, index: u64) -> Result<(raft::Entry, usize), StoreError> {
+    fn read_from_disk(&self, index: u64) -> Result<(raft_types::Entry, usize), StoreError> {
         let database = self.database()?;
         let Some(bytes) = database.get(LOG, &self.0.keys.at(index))? else {
             let cause = format!("entry {index} is missing");
@@ -231,8 +231,8 @@ impl Cached {
 /// Visits each entry after `purged` with its stored size. Fails on a gap or a damaged entry.
 pub(super) fn scan_entries(
     database: &Database,
-    purged: Option<raft::LogId>,
-    mut visit: impl FnMut(raft::Entry, usize),
+    purged: Option<raft_types::LogId>,
+    mut visit: impl FnMut(raft_types::Entry, usize),
 ) -> Result<(), StoreError> {
     let keys = Keyspace::default();
     let mut expected = purged.map(|purged| purged.index + 1);
@@ -248,11 +248,11 @@ pub(super) fn scan_entries(
     })
 }
 
-fn decode_entry(database: &Database, index: u64, bytes: &[u8]) -> Result<raft::Entry, StoreError> {
+fn decode_entry(database: &Database, index: u64, bytes: &[u8]) -> Result<raft_types::Entry, StoreError> {
     let corrupt = |cause: String| StoreError::Corrupt { dir: database.dir.clone(), cause };
     let stored: EntryV1 =
         codec::decode(Kind::Entry, bytes).map_err(|error| StoreError::from_codec(&database.dir, &error))?;
-    let entry = raft::Entry::try_from(stored).map_err(|error| corrupt(error.to_string()))?;
+    let entry = raft_types::Entry::try_from(stored).map_err(|error| corrupt(error.to_string()))?;
     if entry.log_id.index == index {
         Ok(entry)
     } else {
@@ -274,15 +274,19 @@ impl RaftLogReader<Types> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + Send>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<raft::Entry>, io::Error> {
+    ) -> Result<Vec<raft_types::Entry>, io::Error> {
         Ok(self.read(self.present(&range), usize::MAX)?)
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<raft::Entry>, io::Error> {
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> Result<Vec<raft_types::Entry>, io::Error> {
         Ok(self.read(self.present(&(start..end)), READ_BYTES)?)
     }
 
-    async fn read_vote(&mut self) -> Result<Option<raft::Vote>, io::Error> {
+    async fn read_vote(&mut self) -> Result<Option<raft_types::Vote>, io::Error> {
         Ok(self.0.cached.read().vote)
     }
 }
@@ -299,13 +303,13 @@ impl RaftLogStorage<Types> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &raft::Vote) -> Result<(), io::Error> {
+    async fn save_vote(&mut self, vote: &raft_types::Vote) -> Result<(), io::Error> {
         self.0.writer.write(vec![self.put_meta(VOTE, Kind::Vote, &VoteV1::from(vote))]).await?;
         self.0.cached.write().vote = Some(*vote);
         Ok(())
     }
 
-    async fn save_committed(&mut self, committed: Option<raft::LogId>) -> Result<(), io::Error> {
+    async fn save_committed(&mut self, committed: Option<raft_types::LogId>) -> Result<(), io::Error> {
         let write = match &committed {
             Some(id) => self.put_meta(COMMITTED, Kind::LogId, &LogIdV1::from(id)),
             None => Write::Delete { table: META, key: self.0.keys.tag(COMMITTED) },
@@ -314,13 +318,13 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(self.0.writer.submit(Change { writes: vec![write], done: Done::Unsynced }).await?)
     }
 
-    async fn read_committed(&mut self) -> Result<Option<raft::LogId>, io::Error> {
+    async fn read_committed(&mut self) -> Result<Option<raft_types::LogId>, io::Error> {
         Ok(self.0.cached.read().committed)
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> Result<(), io::Error>
     where
-        I: IntoIterator<Item = raft::Entry> + Send,
+        I: IntoIterator<Item = raft_types::Entry> + Send,
         I::IntoIter: Send,
     {
         let mut writes = Vec::new();
@@ -342,7 +346,7 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(self.0.writer.submit(Change { writes, done }).await?)
     }
 
-    async fn truncate_after(&mut self, last: Option<raft::LogId>) -> Result<(), io::Error> {
+    async fn truncate_after(&mut self, last: Option<raft_types::LogId>) -> Result<(), io::Error> {
         let (first, end) = {
             let mut cached = self.0.cached.write();
             let end = cached.tail.last().map_or(0, |id| id.index + 1);
@@ -358,7 +362,7 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(())
     }
 
-    async fn purge(&mut self, upto: raft::LogId) -> Result<(), io::Error> {
+    async fn purge(&mut self, upto: raft_types::LogId) -> Result<(), io::Error> {
         let keys = self.0.keys;
         let from = {
             let mut cached = self.0.cached.write();

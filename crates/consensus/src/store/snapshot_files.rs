@@ -3,8 +3,8 @@
 
 use crate::codec::{self, HEADER_LEN, Kind, SnapshotMetaV1};
 use crate::host::{Disk, DiskFile, Host};
-use crate::raft;
-use crate::state_machine::SnapshotState;
+use crate::raft_types;
+use crate::replicated_state::SnapshotState;
 use crate::store_error::StoreError;
 use parking_lot::Mutex;
 use std::io::ErrorKind;
@@ -28,7 +28,7 @@ pub(crate) struct SnapshotFile {
 pub(crate) struct Snapshots {
     pub(crate) disk: Arc<dyn Disk>,
     pub(super) dir: PathBuf,
-    current: Mutex<Option<(raft::SnapshotMeta, PathBuf)>>,
+    current: Mutex<Option<(raft_types::SnapshotMeta, PathBuf)>>,
     drafts: AtomicU64,
 }
 
@@ -70,7 +70,7 @@ impl Snapshots {
     }
 
     /// Returns the current snapshot's metadata and open file.
-    pub(crate) fn current(&self) -> Result<Option<(raft::SnapshotMeta, SnapshotFile)>, StoreError> {
+    pub(crate) fn current(&self) -> Result<Option<(raft_types::SnapshotMeta, SnapshotFile)>, StoreError> {
         let current = self.current.lock();
         let Some((meta, path)) = current.as_ref() else { return Ok(None) };
         Ok(Some((meta.clone(), SnapshotFile::open(&*self.disk, path)?)))
@@ -85,7 +85,7 @@ impl Snapshots {
     }
 
     /// Fails unless the current snapshot covers all purged entries.
-    pub(crate) fn check_covers(&self, purged: Option<raft::LogId>) -> Result<(), StoreError> {
+    pub(crate) fn check_covers(&self, purged: Option<raft_types::LogId>) -> Result<(), StoreError> {
         let covered = self.current.lock().as_ref().and_then(|(meta, _)| meta.last_log_id);
         match purged {
             Some(purged) if covered.is_none_or(|covered| covered.index < purged.index) => {
@@ -102,7 +102,7 @@ impl Snapshots {
     /// Writes a snapshot and makes it the current one. Blocks until it is durable.
     pub(crate) fn write(
         &self,
-        meta: &raft::SnapshotMeta,
+        meta: &raft_types::SnapshotMeta,
         state: &SnapshotState,
     ) -> Result<SnapshotFile, StoreError> {
         let mut incoming = self.receive()?;
@@ -126,7 +126,7 @@ impl Snapshots {
     /// is purged. This happens when a build finishes after a newer snapshot was installed.
     pub(crate) fn adopt(
         &self,
-        meta: &raft::SnapshotMeta,
+        meta: &raft_types::SnapshotMeta,
         file: &SnapshotFile,
     ) -> Result<SnapshotFile, StoreError> {
         let mut current = self.current.lock();
@@ -150,7 +150,7 @@ impl Snapshots {
 }
 
 /// Returns a name that sorts by index, and then by term.
-fn file_name(meta: &raft::SnapshotMeta) -> String {
+fn file_name(meta: &raft_types::SnapshotMeta) -> String {
     let (index, term) = meta.last_log_id.map_or((0, 0), |id| (id.index + 1, id.leader_id.term));
     format!("{index:020}-{term:020}.{FINISHED}")
 }
@@ -163,7 +163,7 @@ impl SnapshotFile {
     }
 
     /// Reads only the snapshot's metadata.
-    pub(crate) fn meta(&self) -> Result<raft::SnapshotMeta, StoreError> {
+    pub(crate) fn meta(&self) -> Result<raft_types::SnapshotMeta, StoreError> {
         let header = self.bytes(0, HEADER_LEN as u64)?;
         let length = self.first_record(&header)?;
         let stored: SnapshotMetaV1 = codec::decode(Kind::SnapshotMeta, &self.bytes(0, length)?)
@@ -172,7 +172,7 @@ impl SnapshotFile {
     }
 
     /// Reads the metadata and the state.
-    pub(crate) fn read(&self) -> Result<(raft::SnapshotMeta, SnapshotState), StoreError> {
+    pub(crate) fn read(&self) -> Result<(raft_types::SnapshotMeta, SnapshotState), StoreError> {
         let bytes = self.bytes(0, self.size)?;
         let meta = self.meta()?;
         let state = usize::try_from(self.first_record(&bytes)?).map_or(&[][..], |start| &bytes[start..]);

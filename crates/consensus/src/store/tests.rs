@@ -6,7 +6,7 @@ use crate::command::Batch;
 use crate::host::write_batching::{Change, Done};
 use crate::host::{Disk, Host, Write};
 use crate::metrics::Metrics;
-use crate::raft::{self, Types};
+use crate::raft_types::{self, Types};
 use crate::store_error::StoreError;
 use crate::trust::tests::ManualClock;
 use openraft::EntryPayload;
@@ -39,19 +39,19 @@ impl StoreBuilder<Types, LogStore, StateStore, TempDir> for Fresh {
     }
 }
 
-fn log_id(index: u64) -> raft::LogId {
-    raft::LogId::new(raft::LeaderId { term: 1, node_id: 1 }, index)
+fn log_id(index: u64) -> raft_types::LogId {
+    raft_types::LogId::new(raft_types::LeaderId { term: 1, node_id: 1 }, index)
 }
 
-fn entry(index: u64) -> raft::Entry {
+fn entry(index: u64) -> raft_types::Entry {
     let batch = Batch { at: LogTime::from_millis(index), proposals: Vec::new().into() };
-    raft::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
+    raft_types::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
 }
 
-fn entry_with(index: u64, command: crate::Command) -> raft::Entry {
+fn entry_with(index: u64, command: crate::Command) -> raft_types::Entry {
     let proposals = vec![crate::Proposal { origin: None, command }].into();
     let batch = Batch { at: LogTime::from_millis(index), proposals };
-    raft::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
+    raft_types::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
 }
 
 fn disk() -> Arc<dyn Disk> {
@@ -75,7 +75,7 @@ fn the_store_keeps_openrafts_contract() {
 #[tokio::test]
 async fn entries_vote_and_marks_are_there_after_a_restart() {
     let dir = TempDir::new().unwrap();
-    let vote = raft::Vote::new_committed(3, 2);
+    let vote = raft_types::Vote::new_committed(3, 2);
     {
         let mut log = open(dir.path()).unwrap();
         log.save_vote(&vote).await.unwrap();

@@ -3,8 +3,8 @@
 
 use super::frame::{FRAME_MAX, FrameError, Frames};
 use super::handshake::{self, Credentials, HandshakeError};
+use super::handshake_rejections::Rejections;
 use super::message::{Request, Response};
-use super::rejections::Rejections;
 use crate::codec::{self, Kind};
 use crate::host::{self, Stream};
 use crate::trust::PeerBoot;

@@ -1,10 +1,10 @@
 //! The ordered streams of an inbound connection: appends, snapshot chunks and the responses to the peer.
 
-use super::handler::RequestHandler;
 use super::message::{AppendV1, Response};
+use super::request_handler_trait::RequestHandler;
 use crate::codec::{self, Kind};
 use crate::host::{Disk, run_blocking};
-use crate::raft::{self, Types};
+use crate::raft_types::{self, Types};
 use crate::store::{Incoming, SnapshotFile, Snapshots, StateStore};
 use crate::store_error::StoreError;
 use futures_util::StreamExt as _;
@@ -133,12 +133,12 @@ impl SnapshotReceiver {
 pub(super) async fn install(
     (raft, handler): (&Raft<Types, StateStore>, &impl RequestHandler),
     disk: &dyn Disk,
-    vote: raft::Vote,
+    vote: raft_types::Vote,
     incoming: Incoming,
 ) -> Response {
     let finished = run_blocking(disk, move || {
         let file = incoming.finish()?;
-        Ok::<(raft::SnapshotMeta, SnapshotFile), StoreError>((file.meta()?, file))
+        Ok::<(raft_types::SnapshotMeta, SnapshotFile), StoreError>((file.meta()?, file))
     });
     let (meta, snapshot) = match finished.await {
         Ok(Ok(finished)) => finished,

@@ -3,8 +3,8 @@
 
 use crate::codec::{EntryV1, LogIdV1, VoteV1};
 use crate::command::{Outcome, Proposal};
-use crate::raft::{self, Types};
-use crate::state_machine::Fingerprint;
+use crate::raft_types::{self, Types};
+use crate::replicated_state::Fingerprint;
 use crate::trust::{PeerAddress, PublicKey};
 use bytes::Bytes;
 use openraft::raft::{
@@ -201,14 +201,14 @@ pub(crate) struct VotedV1 {
 
 impl AppendV1 {
     /// Returns the leader that sent the append.
-    pub(crate) fn leader(&self) -> raft::LeaderId {
-        raft::Vote::from(self.vote).leader_id
+    pub(crate) fn leader(&self) -> raft_types::LeaderId {
+        raft_types::Vote::from(self.vote).leader_id
     }
 
     /// Returns the ids that the append shows to be in the sender's log.
-    pub(crate) fn log_ids(&self) -> impl Iterator<Item = raft::LogId> {
+    pub(crate) fn log_ids(&self) -> impl Iterator<Item = raft_types::LogId> {
         let entries = self.entries.iter().map(|entry| entry.log_id);
-        self.previous.into_iter().chain(entries).map(raft::LogId::from)
+        self.previous.into_iter().chain(entries).map(raft_types::LogId::from)
     }
 }
 
@@ -227,7 +227,7 @@ impl TryFrom<AppendV1> for AppendEntriesRequest<Types> {
     type Error = std::io::Error;
 
     fn try_from(append: AppendV1) -> Result<Self, std::io::Error> {
-        let entries: Result<_, _> = append.entries.into_iter().map(raft::Entry::try_from).collect();
+        let entries: Result<_, _> = append.entries.into_iter().map(raft_types::Entry::try_from).collect();
         Ok(Self {
             vote: append.vote.into(),
             prev_log_id: append.previous.map(Into::into),
@@ -287,7 +287,7 @@ impl From<&VoteResponse<Types>> for VotedV1 {
 
 impl From<VotedV1> for VoteResponse<Types> {
     fn from(voted: VotedV1) -> Self {
-        Self::new(raft::Vote::from(voted.vote), voted.last.map(Into::into), voted.granted)
+        Self::new(raft_types::Vote::from(voted.vote), voted.last.map(Into::into), voted.granted)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::client::{Lane, Link, LinkError, Links};
 use super::message::{Chunk, Request, Response};
-use crate::raft::{self, Types};
+use crate::raft_types::{self, Types};
 use crate::store::SnapshotFile;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
@@ -55,7 +55,7 @@ impl Network {
         Self { links: links.clone(), takes_part }
     }
 
-    fn peer_lane(&self, target: u64, peer: &raft::Peer, lane: Lane) -> PeerLane {
+    fn peer_lane(&self, target: u64, peer: &raft_types::Peer, lane: Lane) -> PeerLane {
         let link = self.links.to(NodeId::new(target), &peer.address);
         PeerLane { link, lane, takes_part: self.takes_part.clone() }
     }
@@ -64,15 +64,15 @@ impl Network {
 impl RaftNetworkFactory<Types> for Network {
     type Network = PeerLane;
 
-    async fn new_client(&mut self, target: u64, peer: &raft::Peer) -> PeerLane {
+    async fn new_client(&mut self, target: u64, peer: &raft_types::Peer) -> PeerLane {
         self.peer_lane(target, peer, Lane::Bulk)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, peer: &raft::Peer) -> PeerLane {
+    async fn new_heartbeat_client(&mut self, target: u64, peer: &raft_types::Peer) -> PeerLane {
         self.peer_lane(target, peer, Lane::Control)
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, peer: &raft::Peer) -> PeerLane {
+    async fn new_snapshot_client(&mut self, target: u64, peer: &raft_types::Peer) -> PeerLane {
         self.peer_lane(target, peer, Lane::Snapshot)
     }
 }
@@ -124,7 +124,7 @@ impl PeerLane {
 
     async fn send_snapshot(
         &self,
-        vote: &raft::Vote,
+        vote: &raft_types::Vote,
         file: &SnapshotFile,
         within: Duration,
     ) -> Result<SnapshotResponse<Types>, Failure> {
@@ -211,7 +211,7 @@ impl RaftNetworkV2<Types> for PeerLane {
 
     async fn full_snapshot(
         &mut self,
-        vote: raft::Vote,
+        vote: raft_types::Vote,
         snapshot: SnapshotOf<Types, SnapshotFile>,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         option: RPCOption,

@@ -2,14 +2,14 @@
 
 use super::connection_limit::ConnectionLimit;
 use super::frame::{FRAME_MAX, FrameError, Frames};
-use super::handler::RequestHandler;
 use super::handshake::{self, Peer};
+use super::handshake_rejections::Rejections;
 use super::inbound_streams::{AppendStream, ResponseQueue, SnapshotReceiver, install};
 use super::message::{Request, Response};
-use super::rejections::Rejections;
+use super::request_handler_trait::RequestHandler;
 use crate::codec::{self, Kind};
 use crate::host::{Socket, Stream};
-use crate::raft::Types;
+use crate::raft_types::Types;
 use crate::store::{Snapshots, StateStore};
 use crate::trust::{Keyring, PeerBoot, PeerRegistry};
 use futures_util::StreamExt as _;

@@ -3,9 +3,9 @@
 use super::client::{Dialer, Lane, Link, LinkError, Links};
 use super::frame::{FRAME_MAX, FrameError, Frames};
 use super::handshake::{self, Credentials, HandshakeError, Peer, Refusal, Verdict};
+use super::handshake_rejections::Rejections;
 use super::inbound_streams::SnapshotReceiver;
 use super::message::{Chunk, Request, Response};
-use super::rejections::Rejections;
 use crate::codec::{self, CodecError, HEADER_LEN, Kind};
 use crate::host::{Host, Socket, Stream};
 use crate::store::Snapshots;

@@ -3,9 +3,9 @@
 use super::*;
 use crate::host::Host;
 use crate::metrics::Metrics;
-use crate::state_machine::State;
+use crate::replicated_state::State;
 use crate::store::LogStore;
-use crate::store::node_starts::tests::started;
+use crate::store::node_start_index::tests::started;
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _};
 use prometheus_client::registry::Registry;
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, MonoTime, NodeId, Span};
@@ -123,7 +123,7 @@ async fn a_start_is_superseded_as_soon_as_the_log_contains_a_later_one() {
     assert!(!superseded(6, 60) && !superseded(7, 70));
     let leading = |term, node_id| {
         let mut peer = PeerBoot::from(&PeerIdentity { node: NodeId::new(3), starts: 5, ..registry.card() });
-        peer.leader_id = Some(crate::raft::LeaderId { term, node_id });
+        peer.leader_id = Some(crate::raft_types::LeaderId { term, node_id });
         registry.is_superseded(peer)
     };
     assert!(leading(0, 3) && leading(1, 1));

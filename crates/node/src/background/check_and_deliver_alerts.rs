@@ -1,6 +1,6 @@
 //! The tasks that check the alert rules, and deliver fired alerts at least once.
 
-use crate::config::alerts_table::{AlertSettings, Receiver};
+use crate::config::alerts_section::{AlertSettings, Receiver};
 use crate::tasks::Tasks;
 use quorate_alerts::{Alert, Command, Incident, Rules};
 use quorate_audit::Note;

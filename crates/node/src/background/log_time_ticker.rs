@@ -1,7 +1,7 @@
 //! Advances log time on an idle cluster, so that keys expire and windows end on time. Also triggers
 //! auto-resolve rules.
 
-use crate::background::auto_resolve_doubt;
+use crate::background::auto_resolve_in_doubt_spend;
 use quorate_domain::{Clock, LogTime, Span};
 use quorate_gateway::replica::Replica;
 use quorate_ledger::Command;
@@ -27,7 +27,7 @@ pub async fn run_log_ticker(replica: Arc<dyn Replica>, clock: Arc<dyn Clock>, st
             drop(stop.run_until_cancelled(replica.propose_ledger(Command::Tick, TICK_INTERVAL)).await);
         }
         if is_leader {
-            auto_resolve_doubt::resolve_due(&*replica, &stop).await;
+            auto_resolve_in_doubt_spend::resolve_due(&*replica, &stop).await;
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Makes a starting node a cluster member: it resumes, creates a cluster, joins one, or waits for an
 //! operator.
 
-use crate::bootstrap::await_init_or_join::{SetupCall, SetupCalls};
-use crate::bootstrap::create_cluster::Founder;
+use crate::bootstrap::seed_admin_key_and_objects::Founder;
+use crate::bootstrap::setup_call_channel::{SetupCall, SetupCalls};
+use crate::bootstrap_errors::TokenFileError;
 use crate::data_dir::{copy_detection::DirLocation, rejection_marker};
 use crate::security::bootstrap_secret;
-use crate::startup_errors::TokenFileError;
 use crate::{FirstStart, Settings, exit_advice};
 use anyhow::Result;
 use quorate_consensus::{Identity, Replica, Runner, Start, StartError, Timings};

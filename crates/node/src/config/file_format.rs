@@ -4,11 +4,11 @@
 //! The doc comments of all tables and their fields are the text of `docs/configuration.md`, so write them for
 //! users.
 
-use crate::config::alerts_table::AlertsTable;
-use crate::config::cache_table::CacheTable;
-use crate::config::egress_proxy_table::EgressTable;
-use crate::config::records_and_exporters_tables::{ExporterTable, RecordsTable};
-use crate::config::tls_secrets_sso_tables::{SecretsTable, SsoTable, TlsTable};
+use crate::config::alerts_section::AlertsTable;
+use crate::config::cache_section::CacheTable;
+use crate::config::egress_proxy_section::EgressTable;
+use crate::config::records_and_exporters_sections::{ExporterTable, RecordsTable};
+use crate::config::tls_secrets_sso_sections::{SecretsTable, SsoTable, TlsTable};
 use quorate_catalog::{
     GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };

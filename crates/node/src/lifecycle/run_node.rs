@@ -3,20 +3,20 @@
 use super::open_listeners::{self, ADMIN_GRACE, spawn_server};
 use super::operator_drain::{DrainOutcome, OperatorDrain};
 use super::stop_signals::StopSignal;
-use crate::background::record_store_and_exporters::RunningRecords;
+use crate::background::start_request_records::RunningRecords;
 use crate::background::{check_and_deliver_alerts, log_time_ticker};
-use crate::bootstrap::await_init_or_join::SetupCalls;
-use crate::bootstrap::create_cluster::ClusterInit;
 use crate::bootstrap::join_or_create::{Bootstrap, Member};
+use crate::bootstrap::seed_admin_key_and_objects::ClusterInit;
+use crate::bootstrap::setup_call_channel::SetupCalls;
 use crate::data_dir::copy_detection::{self, DirLocation};
 use crate::data_dir::write_watchdog::{Watchdog, WatchedDatabase};
 use crate::data_dir::{ballast_file, rejection_marker};
 use crate::gateway_consensus_adapter::{JournalAdapter, ReplicaAdapter};
 use crate::security::bootstrap_secret;
-use crate::security::encryption_at_rest::Encryption;
+use crate::security::encryption_key_check_and_scrub::Encryption;
 use crate::tasks::{ClientThreads, OnEnd, TaskExit, Tasks};
 use crate::wallet_tally_file::TallyFile;
-use crate::{Settings, SystemClock, dispatch_peer_calls, environment, logging, response_cache_peers};
+use crate::{Settings, SystemClock, dispatch_peer_calls, environment, logging, response_cache_wiring};
 use anyhow::{Context, Result, anyhow};
 use futures_util::future::OptionFuture;
 use prometheus_client::registry::Registry;
@@ -97,7 +97,7 @@ pub async fn serve(settings: Settings) -> Result<()> {
             RunningRecords::start(record_settings, &data_dir, &member.replica, &clock, record_metrics).await;
         admin.attach_records(Arc::clone(&records.insert(started?).cluster));
     }
-    let cache = response_cache_peers::create(settings.cache, &member.replica, &clock);
+    let cache = response_cache_wiring::create(settings.cache, &member.replica, &clock);
     let encryption = Encryption::new(&member.replica, &settings.security.keyring, &data_dir);
     admin.attach_peer_keys(encryption.clone());
     dispatch_peer_calls::serve(

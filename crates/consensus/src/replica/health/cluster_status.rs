@@ -1,8 +1,8 @@
 //! A node's view of the cluster, for operators and tests.
 
 use super::node_health::Health;
-use crate::raft::Types;
-use crate::state_machine::Fingerprint;
+use crate::raft_types::Types;
+use crate::replicated_state::Fingerprint;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{RaftMetrics, ServerState};
 use quorate_domain::{ClusterId, NodeId, Span};

@@ -3,7 +3,7 @@
 
 use super::node_health::Health;
 use crate::host::{DiskSpace, run_blocking};
-use crate::replica::local_node::LocalNode;
+use crate::replica::shared_raft_handles::LocalNode;
 use crate::replica::storage_handles::Storage;
 use crate::store::snapshot_fits;
 use openraft::async_runtime::watch::WatchReceiver as _;

@@ -2,10 +2,10 @@
 //! docs/adr/0015-history.md).
 
 use super::node_health::Health;
-use super::peer_digests::{self, Responses};
+use super::peer_digest_agreement::{self, Responses};
 use crate::replica::lease::revocation_barrier::APPLY_TIMEOUT;
-use crate::replica::local_node::LocalNode;
-use crate::state_machine::{DIGEST_VERSION, Fingerprint};
+use crate::replica::shared_raft_handles::LocalNode;
+use crate::replicated_state::{DIGEST_VERSION, Fingerprint};
 use crate::transport::{Lane, Request, Response};
 use futures_util::future::join_all;
 use quorate_domain::NodeId;
@@ -27,8 +27,8 @@ pub(crate) async fn run(health: Arc<Health>) -> (Fingerprint, BTreeSet<NodeId>) 
         report(&health, &voters, ours, &responses);
         // Only this round's responses count. An old result of a node that has stopped says nothing about the
         // remaining nodes.
-        let different = peer_digests::different(ours, &responses);
-        if peer_digests::is_majority(&different, &voters) {
+        let different = peer_digest_agreement::different(ours, &responses);
+        if peer_digest_agreement::is_majority(&different, &voters) {
             return (ours, different);
         }
     }

@@ -1,9 +1,9 @@
 //! The health of this node and its peers: disk space, write stalls and clock skew
 //! (docs/adr/0027-machine-faults.md). This module only stores and evaluates measurements.
 
-use super::peer_digests::PeerDigests;
-use crate::replica::local_node::LocalNode;
+use super::peer_digest_agreement::PeerDigests;
 use crate::replica::settings::MachineLimits;
+use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::Pulse;
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, NodeId, Span};

@@ -1,6 +1,6 @@
 //! Transfers leadership from this node to another voter.
 
-use super::leader_view::Leadership;
+use super::follower_progress::Leadership;
 use crate::replica::error::ChangeError;
 use quorate_domain::NodeId;
 use quorate_membership::{self as membership, Objection};

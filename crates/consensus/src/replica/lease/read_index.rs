@@ -4,7 +4,7 @@
 //! arrived. Only one round runs at a time. With two-second leases, the cluster needs at most ten rounds a
 //! second, however many nodes it has.
 
-use crate::replica::local_node::LocalNode;
+use crate::replica::shared_raft_handles::LocalNode;
 use openraft::ReadPolicy;
 use quorate_domain::MonoTime;
 use quorate_lease::RevocationBound;

@@ -2,7 +2,7 @@
 
 use super::lease_state::LeaseState;
 use super::revocation_barrier;
-use crate::replica::local_node::LocalNode;
+use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{Lane, Request, Response};
 use quorate_domain::NodeId;
 use quorate_lease::{RenewalResponse, Renewals};

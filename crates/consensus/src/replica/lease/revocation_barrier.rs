@@ -1,7 +1,7 @@
 //! Waits until a revocation has taken effect on every node (G3, I10).
 
 use super::lease_state::LeaseState;
-use crate::replica::local_node::LocalNode;
+use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{Lane, Request, Response};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;

@@ -3,8 +3,8 @@
 
 use crate::command::{Command, Outcome};
 use crate::host::{Disk, run_blocking};
-use crate::replica::local_node::LocalNode;
 use crate::replica::propose::proposer::Proposer;
+use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{Certified, Lane, Request, Response};
 use crate::trust::{self, KeyMaterial, Keyring, Lifetime, PublicKey};
 use quorate_domain::{LogTime, NodeId, Span};

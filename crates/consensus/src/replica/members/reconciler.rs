@@ -5,10 +5,10 @@
 //! old one stopped.
 
 use crate::command::Command;
-use crate::raft::{Peer, Types};
-use crate::replica::leadership::leader_view::Leadership;
-use crate::replica::local_node::LocalNode;
+use crate::raft_types::{Peer, Types};
+use crate::replica::leadership::follower_progress::Leadership;
 use crate::replica::propose::proposer::Proposer;
+use crate::replica::shared_raft_handles::LocalNode;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{ChangeMembers, RaftMetrics, ReadPolicy};
 use quorate_membership::{

@@ -1,12 +1,12 @@
 //! Records this node in the node table: the founding of a new cluster, each start, and its name and
-//! addresses. Stops the node if the cluster rejects its identity (M2). `replica/copy_quarantine.rs` describes
-//! the states.
+//! addresses. Stops the node if the cluster rejects its identity (M2).
+//! `replica/copied_data_dir_quarantine.rs` describes the states.
 
 use crate::command::{Command, Outcome, Proposal};
-use crate::replica::copy_quarantine::Quarantine;
+use crate::replica::copied_data_dir_quarantine::Quarantine;
 use crate::replica::error::RunError;
-use crate::replica::local_node::LocalNode;
 use crate::replica::propose::proposer::Proposer;
+use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{HandshakeError, Lane, Refusal, Request, Response};
 use crate::trust::{Keyring, LocalIdentity, PeerBoot};
 use futures_util::StreamExt as _;

@@ -1,7 +1,7 @@
 //! Batches groups of proposals into log entries on the leader, with a few entries in flight at a time.
 
 use crate::command::{Batch, Outcome, Proposal};
-use crate::replica::local_node::LocalNode;
+use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::LeaderHint;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -90,7 +90,7 @@ async fn write(local: Arc<LocalNode>, groups: Vec<Group>) {
     }
 }
 
-type WriteError = RaftError<crate::raft::Types, ClientWriteError<crate::raft::Types>>;
+type WriteError = RaftError<crate::raft_types::Types, ClientWriteError<crate::raft_types::Types>>;
 
 fn not_written(error: WriteError) -> NotWritten {
     match error {
@@ -106,7 +106,7 @@ fn not_written(error: WriteError) -> NotWritten {
     }
 }
 
-fn hint(forward: ForwardToLeader<crate::raft::Types>) -> Option<LeaderHint> {
+fn hint(forward: ForwardToLeader<crate::raft_types::Types>) -> Option<LeaderHint> {
     let (node, peer) = (forward.leader_id?, forward.leader_node?);
     Some(LeaderHint { node: NodeId::new(node), address: peer.address })
 }

@@ -7,7 +7,7 @@ use super::batcher::{ENTRY_BYTES, ENTRY_PROPOSALS, Group, NotWritten};
 use crate::codec;
 use crate::command::{Command, OpId, Outcome, Proposal};
 use crate::replica::error::ProposeError;
-use crate::replica::local_node::LocalNode;
+use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{Lane, LeaderHint, LinkError, Request, Response};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;

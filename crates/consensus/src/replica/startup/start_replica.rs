@@ -1,27 +1,27 @@
 //! Starts a replica: binds the peer address, opens the log, establishes the identity and starts Raft.
 
-use super::bootstrap::{self, Bootstrap, Bootstrapped};
+use super::load_or_create_identity::{self, Bootstrap, Bootstrapped};
 use crate::host::{Host, Socket};
 use crate::metrics::Metrics;
-use crate::raft::{Peer, Types};
+use crate::raft_types::{Peer, Types};
 use crate::replica::components::Components;
-use crate::replica::copy_quarantine::Quarantine;
+use crate::replica::copied_data_dir_quarantine::Quarantine;
 use crate::replica::error::StartError;
 use crate::replica::handle::Replica;
 use crate::replica::health::node_health::Health;
-use crate::replica::leadership::leader_view::Leadership;
+use crate::replica::leadership::follower_progress::Leadership;
 use crate::replica::lease::lease_state::LeaseState;
 use crate::replica::lease::read_index::REQUESTS_MAX;
-use crate::replica::local_node::LocalNode;
 use crate::replica::members::certificate_renewal::Certificates;
 use crate::replica::members::register_start::Registration;
 use crate::replica::peer_handler::PeerHandler;
 use crate::replica::propose::batcher::GROUPS_MAX;
 use crate::replica::propose::proposer::{PENDING_MAX, Proposer};
-use crate::replica::runner::{Queues, Runner};
 use crate::replica::settings::{Settings, Start};
+use crate::replica::shared_raft_handles::LocalNode;
+use crate::replica::start_and_stop_tasks::{Queues, Runner};
 use crate::replica::storage_handles::Storage;
-use crate::state_machine::State;
+use crate::replicated_state::State;
 use crate::store::{ClusterIdentity, LogStore, Snapshots, StateStore};
 use crate::store_error::StoreError;
 use crate::transport::{Credentials, Dialer, Links, Listener, Network, Rejections};
@@ -66,7 +66,7 @@ impl Replica {
         // The log's lock also protects the identity file, because a second process fails here.
         host.disk.create_dir(&settings.dir).map_err(|error| StoreError::from_io(&settings.dir, &error))?;
         let log = LogStore::open(&*host.disk, &settings.dir.join("raft"), metrics.log.clone())?;
-        let profile = bootstrap::profile(&settings, address);
+        let profile = load_or_create_identity::profile(&settings, address);
         let bootstrapper =
             Bootstrap { host: &host, settings: &settings, clock: &clock, profile: &profile, log: &log };
         let bootstrapped = bootstrapper.run(start).await?;
@@ -130,7 +130,7 @@ impl OpenedNode {
 
     /// Starts the transport and Raft, and builds the handle and the runner around them.
     async fn run(self) -> Result<(Replica, Runner), StartError> {
-        let (boot, snapshots) = (BootId::new(bootstrap::random()?), self.snapshots()?);
+        let (boot, snapshots) = (BootId::new(load_or_create_identity::random()?), self.snapshots()?);
         let (store, applied) = self.state_store(&snapshots);
         let (state, storage) = (store.state().clone(), self.storage(&store));
         let registry = Arc::new(self.register(boot, &state));

@@ -1,0 +1,17 @@
+//! The replicated state: the catalogue, the ledger, the node table and their companions. Only committed
+//! entries change it.
+//!
+//! [`State::apply`] is the entry point. It does no I/O and takes its time from the entry, so all replicas
+//! compute the same state (I9).
+
+mod assign_records_to_tenants;
+mod leader_history;
+mod log_digest;
+mod retry_dedup;
+mod snapshot_sections;
+mod state;
+
+pub(crate) use log_digest::DIGEST_VERSION;
+pub use log_digest::Fingerprint;
+pub(crate) use state::SnapshotState;
+pub use state::State;

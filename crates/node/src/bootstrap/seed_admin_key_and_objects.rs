@@ -1,0 +1,202 @@
+//! Initialises a new cluster with its pepper, its first admin key and the objects of the configuration file.
+
+use crate::bootstrap_errors::InitialStateRejected;
+use crate::generate_secrets::random_bytes;
+use crate::{InitialState, mint_key};
+use anyhow::{Context, bail};
+use quorate_catalog::{
+    AccessChange, Actor, ApiKeyText, Apply, Change, Command, Founding, Keyring, Outcome, Pepper,
+};
+use quorate_domain::{Clock, ClusterId, LogTime, Revision, Secret};
+use quorate_gateway::admin::{Initialised, SetupError};
+use quorate_gateway::replica::{Replica, Unavailable};
+use quorate_gateway::time_zones;
+use quorate_ledger::{Expected, Rejection};
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The timeout of one proposal or read.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The polling interval for the first membership entry and the first lease.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// The delay between two attempts to reach a leader.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// The file in the data directory that receives the first admin key.
+const TOKEN_FILE: &str = "admin-token";
+
+/// The trigger for founding a cluster.
+pub(crate) enum Founder {
+    /// The configuration file asks for it, or an operator did at an earlier start. No caller waits for the
+    /// admin key. If a crash prevented the key's creation, it is created now.
+    Unattended,
+    /// An operator called `cluster init`, and waits for the admin key.
+    Caller(oneshot::Sender<Result<Initialised, SetupError>>),
+}
+
+/// The founder's initialisation of the cluster, once Raft runs. It is safe to repeat after a crash at any
+/// point.
+pub(crate) struct ClusterInit {
+    pub(crate) replica: Arc<dyn Replica>,
+    pub(crate) cluster: ClusterId,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) data_dir: PathBuf,
+    pub(crate) initial_state: InitialState,
+    pub(crate) keyring: Keyring,
+}
+
+impl ClusterInit {
+    /// Runs [`ClusterInit::initialise`] again when the founder restarts.
+    ///
+    /// Only a rejected configuration file stops the node. Other errors, such as a temporary loss of quorum,
+    /// are logged.
+    pub(crate) async fn complete_after_restart(self, founder: Founder) -> anyhow::Result<()> {
+        match self.initialise(founder).await {
+            Err(error) if error.is::<InitialStateRejected>() => Err(error),
+            Err(error) => {
+                let error = format!("{error:#}");
+                tracing::error!(error, "cannot create the objects listed in the configuration file");
+                Ok(())
+            }
+            Ok(()) => Ok(()),
+        }
+    }
+
+    /// Creates the first admin key and the objects of the configuration file, where they are missing.
+    pub(crate) async fn initialise(self, founder: Founder) -> anyhow::Result<()> {
+        // There is no deadline, because a restarted founder must wait for a quorum like any other node.
+        while let Err(unavailable) = self.replica.read_barrier(TIMEOUT).await {
+            if unavailable == Unavailable::Stopped {
+                return Ok(());
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+        // The leader sets a new cluster's format level with its first membership entry. Until then, a setting
+        // that needs a later level would be rejected.
+        while self.replica.membership().read().cluster().is_none() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        let is_new = self.replica.catalog().read().foundation().is_none();
+        match founder {
+            Founder::Unattended if is_new => {
+                let token = mint_key()?;
+                // Write the file first. Committing a key that is stored nowhere would lock operators out for
+                // good.
+                save_admin_key(&token, &self.data_dir)?;
+                self.found_catalog(&token).await?;
+            }
+            Founder::Unattended => {}
+            Founder::Caller(caller) => drop(caller.send(self.found_for_caller().await)),
+        }
+        self.encrypt_new_cluster().await?;
+        create_missing_objects(&*self.replica, &self.initial_state, &self.keyring, self.clock.wall()).await
+    }
+
+    /// Turns encryption on if this node has a key, and nothing has happened since it founded the cluster.
+    async fn encrypt_new_cluster(&self) -> anyhow::Result<()> {
+        let (level, is_alone) = {
+            let members = self.replica.membership().read();
+            (members.level(), members.iter().count() == 1)
+        };
+        let is_untouched = is_alone && self.replica.catalog().read().revision() == Revision::default().next();
+        let Some(key) = self.keyring.ids().into_iter().next().filter(|_| is_untouched) else { return Ok(()) };
+        apply_changes(&*self.replica, vec![AccessChange::RequireEncryption(key).into()], level).await
+    }
+
+    async fn found_for_caller(&self) -> Result<Initialised, SetupError> {
+        let failed = |error: anyhow::Error| SetupError::Failed(format!("{error:#}"));
+        let token = mint_key().map_err(failed)?;
+        // The caller may have disconnected, and the key must not be lost with the connection.
+        save_admin_key(&token, &self.data_dir).map_err(failed)?;
+        self.found_catalog(&token).await.map_err(failed)?;
+        self.encrypt_new_cluster().await.map_err(failed)?;
+        // Until the first lease, `cluster status` would report a lost quorum.
+        let leased = async {
+            while self.replica.lease().left(self.clock.mono()).is_zero() {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        drop(tokio::time::timeout(TIMEOUT, leased).await);
+        Ok(Initialised { cluster: self.cluster, node: self.replica.node(), admin_token: token })
+    }
+
+    /// Generates the pepper, and founds the catalogue with it and with the given admin key.
+    async fn found_catalog(&self, admin: &Secret<String>) -> anyhow::Result<()> {
+        let pepper = Secret::new(random_bytes()?);
+        let founding = Founding {
+            cluster: self.cluster,
+            admin: ApiKeyText::parse_id(admin.expose())?,
+            admin_digest: Pepper::new(pepper.clone()).digest(admin.expose()),
+            pepper,
+        };
+        let outcome = self.replica.propose_catalog(Command::Found(founding), TIMEOUT).await;
+        match outcome.context("cannot found the cluster")? {
+            Outcome::Applied { .. } => Ok(()),
+            Outcome::Rejected(rejection) => bail!("cannot found the cluster: {rejection}"),
+        }
+    }
+}
+
+/// Writes the first admin key to a file that only the node's user can read.
+fn save_admin_key(token: &Secret<String>, data_dir: &Path) -> anyhow::Result<()> {
+    let path = data_dir.join(TOKEN_FILE);
+    let mut options = std::fs::OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = options.open(&path).with_context(|| format!("cannot write {}", path.display()))?;
+    file.write_all(token.expose().as_bytes())?;
+    file.sync_all()?;
+    tracing::info!(path = %path.display(), "the first admin key is in this file: set QUORATE_TOKEN_FILE");
+    Ok(())
+}
+
+/// Creates the objects of the configuration file that the cluster lacks.
+///
+/// Existing objects stay as they are, because an operator may have changed them since the file was written.
+async fn create_missing_objects(
+    replica: &dyn Replica,
+    initial_state: &InitialState,
+    keyring: &Keyring,
+    now: LogTime,
+) -> anyhow::Result<()> {
+    let level = replica.membership().read().level();
+    let mut changes = initial_state.missing_in(&replica.catalog().read(), level, now);
+    keyring.encrypt_changes(&replica.catalog().read(), &mut changes)?;
+    check_level(&changes, level)?;
+    // Budgets come first, so that a new key is never usable without them.
+    let budgets = initial_state.budgets_in(&replica.catalog().read());
+    for wanted in budgets {
+        time_zones::tell(replica, &wanted.spec.kind, now, TIMEOUT).await?;
+        let put = wanted.command(Expected::Absent);
+        if let quorate_ledger::Outcome::Rejected(rejection) = replica.propose_ledger(put, TIMEOUT).await?
+            && !matches!(rejection, Rejection::BudgetExists(_))
+        {
+            return Err(InitialStateRejected(rejection.to_string()).into());
+        }
+    }
+    apply_changes(replica, changes, level).await
+}
+
+async fn apply_changes(replica: &dyn Replica, changes: Vec<Change>, level: u32) -> anyhow::Result<()> {
+    check_level(&changes, level)?;
+    if !changes.is_empty() {
+        let reason = Some("configuration file".to_owned());
+        let apply = Apply { actor: Actor::Node(replica.node()), reason, changes };
+        if let Outcome::Rejected(rejection) = replica.propose_catalog(Command::Apply(apply), TIMEOUT).await? {
+            return Err(InitialStateRejected(rejection.to_string()).into());
+        }
+    }
+    Ok(())
+}
+
+/// Rejects a file that uses a setting which the cluster cannot store before `upgrade finalize`.
+fn check_level(changes: &[Change], level: u32) -> Result<(), InitialStateRejected> {
+    let Some(change) = changes.iter().find(|change| change.level() > level) else { return Ok(()) };
+    Err(InitialStateRejected(format!(
+        "`{change}` uses a setting that needs level {}, and the cluster is at level {level}; leave the setting out \
+         until all nodes run this release and you have run `quorate upgrade finalize`",
+        change.level()
+    )))
+}
