@@ -65,7 +65,7 @@ def test_a_broken_invariant_raises_an_alert_and_fails_the_doctor(tmp_path):
         assert violation in json.dumps(finding)
         assert violation in eventually(alerts, 60, "the alert")[0]
 
-        # The runbook's repair: the next snapshot has no such budget.
+        # The next snapshot has no such budget.
         admin.delete(f"/budgets/{budget['id']}")
         for _ in range(110):
             admin.key()

@@ -49,7 +49,7 @@
 //! A grant counts against the limit from the moment when it is made, not from the moment when it is reported
 //! (I1). A node that crashes with unreported spending has therefore spent only an amount that no other node
 //! can be granted. Silence never returns that amount to the pool, because a silent node may still be
-//! spending. Only the node's own report or journal does.
+//! spending. Only the node's own report or journal does, or a resolution of the doubt.
 //!
 //! The journal is safe evidence, because a node spends only below a watermark that is already on its disk
 //! (I2). Anything above the watermark was never spent. A journal that is lost, copied or older than the
@@ -57,8 +57,11 @@
 //! messages have no effect (I4). A crash can therefore waste budget, but cannot make providers bill more than
 //! the limit (G1, I3).
 //!
-//! There are two deliberate exceptions. An operator can resolve a doubt with too low an amount, and a budget
-//! can opt into [`AutoResolve::AsReportedMayOverspend`].
+//! This assumes that a disk keeps what it has synced. The ledger cannot detect a volume that was reverted to
+//! a state at or after the node's last report (`docs/operations/old-backup.md`).
+//!
+//! There are also two deliberate exceptions. An operator can resolve a doubt with too low an amount, and a
+//! budget can opt into [`AutoResolve::AsReportedMayOverspend`].
 
 mod budget;
 mod budget_report;

@@ -4,9 +4,9 @@
 //! that the node spends locally. The cluster's side is in [`quorate_ledger`], and `docs/quotas.md` describes
 //! the protocol for operators. Ids such as I2 refer to `docs/INVARIANTS.md`.
 //!
-//! The request path costs a few atomic operations and one line in the tally. It waits for no disk and no
-//! other node. The crate does no I/O, reads no clock and runs no tasks. It decides the slower work, which two
-//! loops in `quorate-gateway-funds` carry out: the *journal writer* and the *ledger sync*.
+//! A request that a grant covers costs a few atomic operations and one line in the tally. It waits for no
+//! disk and no other node. The crate does no I/O, reads no clock and runs no tasks. It decides the slower
+//! work, which two loops in `quorate-gateway-funds` carry out: the *journal writer* and the *ledger sync*.
 //!
 //! # The life of a grant
 //!
@@ -50,8 +50,9 @@
 //! requests in flight, however long ago the last report was.
 //!
 //! The ledger counts the whole grant against the limit from the start, and after a crash it frees only the
-//! part above the watermark. If the journal is lost or rolled back, the whole grant stays in doubt and counts
-//! as spent. A crash can therefore waste budget, but the same amount is never granted twice (G1).
+//! part above the watermark. If the journal is lost, or older than the node's last report, the whole grant
+//! stays in doubt and counts as spent. So while disks keep what they have synced, a crash can waste budget,
+//! but the same amount is never granted twice (G1).
 //!
 //! Two kinds of spending lie outside watermarks, and both are journalled too. An [`Overrun`] is on disk
 //! before the client sees the end of its response. Overspend ([`Wallet::overdraw`]) is on disk before the

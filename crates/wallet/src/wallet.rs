@@ -27,6 +27,9 @@ const SHARDS: usize = 16;
 
 /// The accounts of one session, and the queue of requests that wait for grants or for the journal.
 ///
+/// [`Wallet::follow`], [`Wallet::next_sync`] and [`Wallet::apply_sync_response`] must not run concurrently.
+/// Two callers could create two accounts for one window (I2).
+///
 /// # Lock order
 ///
 /// A thread that holds one of these locks may take only later ones:

@@ -1,8 +1,9 @@
 //! A node's account of one window of one budget.
 //!
 //! In the protocol's notation, A is granted, U used (settled), I in flight (reserved), R returned and W the
-//! watermark. The account keeps `W ≤ A − R`. Requests compete for a single number, the headroom `W − (U +
-//! I)`, which is never negative. So `U + I ≤ W ≤ A − R` (I2) holds at every instant, in any order of events.
+//! watermark. The account keeps `W ≤ A − R`. Requests compete for a single number, the headroom
+//! `W − (U + I)`, which is never negative. So `U + I ≤ W ≤ A − R` (I2) holds at every instant, in any order
+//! of events.
 //!
 //! While the ledger is in central mode, the account is *recalled*. It has no headroom, and it returns unused
 //! amounts and refunds at once. A request can then reserve only a grant that the ledger has *designated* for

@@ -145,7 +145,7 @@ impl std::fmt::Debug for WriterWork {
 
 impl std::fmt::Debug for QueuedBatch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Taken").field("changes", &self.changes.len()).finish_non_exhaustive()
+        f.debug_struct("QueuedBatch").field("changes", &self.changes.len()).finish_non_exhaustive()
     }
 }
 

@@ -42,7 +42,7 @@ pub struct State {
     /// The applied-log digest. It has its own lock, so that its readers do not wait for a snapshot. It is
     /// written only under `progress`, and is locked last and briefly.
     history: Mutex<LogDigest>,
-    /// The result of the last [`State::check_invariants`]. It is not replicated, and is locked alone.
+    /// The result of the last [`State::check_invariants`]. It is not replicated, and is locked last.
     broken_invariant: Mutex<Option<Violation>>,
     /// Locked before any other lock, to change the state or to read all of it at one index.
     progress: Mutex<Progress>,

@@ -22,7 +22,7 @@ pub struct Identity {
     pub storage: StorageId,
     /// The node's identity in its cluster, once it has founded or joined one.
     pub place: Option<ClusterIdentity>,
-    /// The number of starts on this directory, plus [`MOVED`](quorate_membership::STARTS_PER_MOVE) for each move. A
+    /// The number of starts on this directory, plus [`quorate_membership::STARTS_PER_MOVE`] for each move. A
     /// start is counted before any peer learns of it.
     pub starts: u64,
 }

@@ -157,6 +157,7 @@ impl Ledger {
                 self.release(session, budget, window);
             }
         }
+        // This fences the session (I4). Only the holdings that are still open are in doubt.
         self.put_in_doubt(session);
     }
 

@@ -14,8 +14,9 @@ pub enum Evidence {
         /// The watermarks. A grant without one, here or in an earlier upload, was never spent from.
         marks: Vec<Watermark>,
     },
-    /// The journal is lost, or is a copy that may end before those sessions did. All outstanding grants stay
-    /// in doubt, but the overrun in these watermarks is still charged.
+    /// The journal is a copy that may end before those sessions did. All outstanding grants stay in doubt,
+    /// but the overrun in these watermarks is still charged. A lost journal is created anew, and its
+    /// generation of 0 shows the loss.
     Old(Vec<Watermark>),
 }
 

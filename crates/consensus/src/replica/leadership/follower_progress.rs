@@ -110,9 +110,11 @@ impl Leadership {
     /// status.
     pub(crate) fn view(&self) -> LeaderView {
         self.leader_view().unwrap_or_else(|| {
-            let metrics = self.local.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            let peers = self.health.peers_in(&metrics);
+            let (peers, leader) = {
+                let metrics = self.local.raft.metrics();
+                let metrics = metrics.borrow_watched();
+                (self.health.peers_in(&metrics), metrics.current_leader)
+            };
             let silent = |peer: &PeerStatus| match peer.silent {
                 Some(silent) => silent,
                 None if peer.node == self.local.id => Span::default(),
@@ -121,7 +123,7 @@ impl Leadership {
             let node_view =
                 |peer: &PeerStatus| NodeView { lag: peer.lag, silent: silent(peer), caught_up: None };
             LeaderView {
-                leader: metrics.current_leader.map_or(self.local.id, NodeId::new),
+                leader: leader.map_or(self.local.id, NodeId::new),
                 voters: peers.iter().filter(|peer| peer.votes).map(|peer| peer.node).collect(),
                 nodes: peers.iter().map(|peer| (peer.node, node_view(peer))).collect(),
                 unfit: self.unfit(),

@@ -19,8 +19,8 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// The capacity of this node's queue of proposals. Each has a waiting caller.
 pub(crate) const PENDING_MAX: usize = 16_384;
-/// The limit on operations with an id in flight. The state machine remembers more than this, so it forgets
-/// none that may still be retried.
+/// The limit on operations with an id in flight. The state machine remembers more than this, so it
+/// forgets one only if later operations overtake a stalled retry. That retry is then reported as timed out.
 const OPERATIONS_MAX: usize = 512;
 /// The limit on this node's groups in flight.
 const GROUPS_IN_FLIGHT_MAX: usize = 4;
@@ -55,7 +55,7 @@ pub(crate) struct Proposer {
     local: Arc<LocalNode>,
     /// The sequence number of the next operation id.
     sequence: AtomicU64,
-    /// Limits the operations in flight, so that the state machine forgets none while it may still be retried.
+    /// Limits the operations in flight, so that the state machine remembers them for their retries.
     operations: Semaphore,
     pending: mpsc::Sender<Pending>,
     groups: mpsc::Sender<Group>,
