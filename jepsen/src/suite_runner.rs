@@ -1,6 +1,7 @@
 //! Runs many trials, each as a child process and some in parallel.
 //!
-//! A round runs each workload once. A [soak](crate::soak_all_workloads_and_nemeses) continues until time is up.
+//! A round runs each workload once. A [soak](crate::soak_all_workloads_and_nemeses) continues until time is
+//! up.
 
 use crate::checkers::Verdict;
 use crate::history::event_payload_types::Plan;

@@ -3,8 +3,8 @@
 use crate::mutants::mutation::{Edit, Mutation};
 
 const RATE_LIMIT_REFILL: &str = "crates/ledger/src/budget/rate_limit_refill.rs";
-const GRANT_AND_REPORT: &str = "crates/ledger/src/ledger/grant_and_report.rs";
-const DENY_REQUESTS: &str = "crates/wallet/src/wallet/deny_requests.rs";
+const GRANT_AND_REPORT: &str = "crates/ledger/src/ledger/apply_sync_message.rs";
+const DENY_REQUESTS: &str = "crates/wallet/src/wallet/deny_queued_requests.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
@@ -51,7 +51,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "debt-is-forgiven",
         why: "usage above estimates must refill before anything is granted",
         edits: &[Edit {
-            file: "crates/ledger/src/account.rs",
+            file: "crates/ledger/src/window_account.rs",
             right: "limit.saturating_sub(self.committed).saturating_sub(self.beyond_grants())",
             wrong: "limit.saturating_sub(self.committed)",
         }],
@@ -67,7 +67,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
                 wrong: "AutoResolve::AsSpent { after: if refill.span().millis() > 0 { quorate_domain::Span::from_millis(0) } else { refill.span() } }",
             },
             Edit {
-                file: "crates/ledger/src/ledger/resolve_doubt.rs",
+                file: "crates/ledger/src/ledger/resolve_grants_in_doubt.rs",
                 right: "let left_ms @ 1.. = doubt.since.plus(refill.span())",
                 wrong: "let left_ms @ u64::MAX.. = doubt.since.plus(refill.span())",
             },
@@ -108,7 +108,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "one-bucketful-for-all",
         why: "the spending of earlier requests also refills within a later request's wait timeout",
         edits: &[Edit {
-            file: "crates/ledger/src/request_availability.rs",
+            file: "crates/ledger/src/queued_request_wait_or_deny.rs",
             right: "let is_first = wait.ahead.is_zero();",
             wrong: "let is_first = wait.ahead.is_zero() || true;",
         }],

@@ -54,7 +54,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "snapshot-not-in-memory",
         why: "an installed snapshot is stored on disk but does not replace the state in memory",
         edits: &[Edit {
-            file: "crates/consensus/src/store/state_store.rs",
+            file: "crates/consensus/src/store/openraft_state_machine.rs",
             right: "store.state.restore(&meta, frozen);",
             wrong: "drop(frozen);",
         }],
@@ -104,7 +104,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "lease-from-later",
         why: "a lease counts from three seconds after the question, and outlasts the bound",
         edits: &[Edit {
-            file: "crates/lease/src/renewals.rs",
+            file: "crates/lease/src/renew_from_leader.rs",
             right: "end: bound.lease_end(request.0) };",
             wrong: "end: bound.lease_end(request.0.plus(Span::from_millis(3_000))) };",
         }],

@@ -2,7 +2,7 @@
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const WATERMARK: &str = "crates/wallet/src/account/watermark.rs";
+const WATERMARK: &str = "crates/wallet/src/window_account/journaled_spend_watermark.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
@@ -29,7 +29,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "overrun-told-first",
         why: "the client sees the end of a response whose overrun a crash can still lose",
         edits: &[Edit {
-            file: "crates/wallet/src/account/overrun.rs",
+            file: "crates/wallet/src/window_account/charges_above_reservation.rs",
             right: "balances.durable_overrun.max(balances.reported.overrun) >= upto",
             wrong: "balances.durable_overrun.max(balances.reported.overrun) >= upto || true",
         }],

@@ -2,11 +2,11 @@
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const LEDGER_ACCOUNT: &str = "crates/ledger/src/account.rs";
-const QUEUE_SNAPSHOT: &str = "crates/ledger/src/account/queue_snapshot.rs";
-const RECALL_ROUNDS: &str = "crates/ledger/src/account/recall_rounds.rs";
-const WALLET_ACCOUNT: &str = "crates/wallet/src/account.rs";
-const DENY_REQUESTS: &str = "crates/wallet/src/wallet/deny_requests.rs";
+const LEDGER_ACCOUNT: &str = "crates/ledger/src/window_account.rs";
+const QUEUE_SNAPSHOT: &str = "crates/ledger/src/window_account/queue_at_recall_start.rs";
+const RECALL_ROUNDS: &str = "crates/ledger/src/window_account/recall_rounds.rs";
+const WALLET_ACCOUNT: &str = "crates/wallet/src/window_account.rs";
+const DENY_REQUESTS: &str = "crates/wallet/src/wallet/deny_queued_requests.rs";
 const LEDGER_SYNC: &str = "crates/wallet/src/wallet/ledger_sync.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
@@ -14,7 +14,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "no-barrier",
         why: "only a recall round shows how much is unreserved in other nodes' grants",
         edits: &[Edit {
-            file: "crates/ledger/src/request_availability.rs",
+            file: "crates/ledger/src/queued_request_wait_or_deny.rs",
             right: "let Some(evidence) = proof else { return Availability::Open };",
             wrong: "let Some(evidence) = proof else {\n            return Availability::Held { doubtful: Amount::ZERO, lost: Amount::ZERO };\n        };",
         }],
@@ -169,7 +169,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "old-quotes-served",
         why: "an amount granted for a request in grant mode is part of a slice that other requests may have spent",
         edits: &[Edit {
-            file: "crates/ledger/src/account/grant_and_recall.rs",
+            file: "crates/ledger/src/window_account/grant_and_recall.rs",
             right: "terms: &Terms<'_>) {\n        self.forget_all_served();\n        self.last_round",
             wrong: "terms: &Terms<'_>) {\n        self.last_round",
         }],
@@ -199,7 +199,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "old-asks-heard",
         why: "an old message queues requests that have left, and dequeues those that have arrived since",
         edits: &[Edit {
-            file: "crates/ledger/src/ledger/grant_and_report.rs",
+            file: "crates/ledger/src/ledger/apply_sync_message.rs",
             right: "        if is_new {\n            self.apply_request(",
             wrong: "        if is_new || true {\n            self.apply_request(",
         }],
@@ -229,7 +229,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "last-come-first-served",
         why: "later requests overtake earlier ones",
         edits: &[Edit {
-            file: "crates/ledger/src/account/request_queue.rs",
+            file: "crates/ledger/src/window_account/request_queue.rs",
             right: "(!queued.place.is_last_call, queued.arrival)",
             wrong: "(!queued.place.is_last_call, u64::MAX - queued.arrival)",
         }],

@@ -2,7 +2,7 @@
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const LEDGER_ACCOUNT: &str = "crates/ledger/src/account.rs";
+const LEDGER_ACCOUNT: &str = "crates/ledger/src/window_account.rs";
 const LEDGER: &str = "crates/ledger/src/ledger.rs";
 const CRASH_SETTLEMENT: &str = "crates/ledger/src/ledger/crash_settlement.rs";
 
@@ -11,7 +11,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "no-fencing",
         why: "a session in doubt counts as dead, so its later messages must have no effect",
         edits: &[Edit {
-            file: "crates/ledger/src/ledger/grant_and_report.rs",
+            file: "crates/ledger/src/ledger/apply_sync_message.rs",
             right: "if info.state != SessionState::Live {\n            return Ok(Outcome::Fenced);",
             wrong: "if false {\n            return Ok(Outcome::Fenced);",
         }],

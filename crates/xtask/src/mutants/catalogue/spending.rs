@@ -2,9 +2,9 @@
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const LEDGER_ACCOUNT: &str = "crates/ledger/src/account.rs";
-const WALLET_ACCOUNT: &str = "crates/wallet/src/account.rs";
-const OVERSPEND: &str = "crates/wallet/src/overspend.rs";
+const LEDGER_ACCOUNT: &str = "crates/ledger/src/window_account.rs";
+const WALLET_ACCOUNT: &str = "crates/wallet/src/window_account.rs";
+const OVERSPEND: &str = "crates/wallet/src/spending_without_quorum.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
@@ -101,7 +101,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "overspend-counted-anew",
         why: "overspend that was already reported is counted again",
         edits: &[Edit {
-            file: "crates/ledger/src/ledger/record_overspend.rs",
+            file: "crates/ledger/src/ledger/record_spending_without_quorum.rs",
             right: "let more = reported.total.saturating_sub(known);",
             wrong: "let more = reported.total.min(reported.total.saturating_sub(known).saturating_mul(u64::MAX));",
         }],

@@ -2,7 +2,7 @@
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const NEXT_WINDOW: &str = "crates/wallet/src/wallet/next_window.rs";
+const NEXT_WINDOW: &str = "crates/wallet/src/wallet/next_window_grants.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
@@ -29,7 +29,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "charged-before-it-began",
         why: "a crash must charge nothing to a window that had not begun",
         edits: &[Edit {
-            file: "crates/ledger/src/session/journal_evidence.rs",
+            file: "crates/ledger/src/node_session/journal_spending_evidence.rs",
             right: "mark.session != self.session || mark.window.start() <= self.upto",
             wrong: "mark.session != self.session || mark.window.start() <= self.upto || !mark.spent_bound.is_zero()",
         }],

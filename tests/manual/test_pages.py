@@ -1,0 +1,50 @@
+"""The manual stays short, and its links and the source files that it and the code's comments name exist."""
+
+import re
+
+from manual_blocks import FENCE, ROOT, pages
+
+HAND_WRITTEN_WORDS_MAX = 50_000
+# A generated part ends at a closing comment, or else with its page.
+GENERATED = re.compile(r"^<!--.*?(^<!-- (end|/).*?$|\Z)", re.MULTILINE | re.DOTALL)
+# A file that an example in CONTRIBUTING.md adds.
+IMAGINARY = "/pipeline/limit_question.rs\n"
+MANUAL = [*pages(), "CHANGELOG.md"]
+SOURCES = [path for folder in ("crates", "jepsen", "tests/bench") for path in (ROOT / folder).rglob("*.rs")]
+
+
+def prose(path):
+    return FENCE.sub("", path.read_text())
+
+
+def anchors(path):
+    headings = re.findall(r"(?m)^#+ (.*)$", prose(path))
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def test_the_hand_written_pages_stay_within_their_word_limit():
+    texts = (GENERATED.sub("", (ROOT / page).read_text()) for page in MANUAL if "/adr/" not in page)
+    assert sum(len(text.split()) for text in texts) <= HAND_WRITTEN_WORDS_MAX
+
+
+def test_only_the_upgrade_page_names_format_levels():
+    named = {page for page in MANUAL if re.search(r"(?i)\blevels? \d", prose(ROOT / page)) and "/adr/" not in page}
+    assert named == {"docs/upgrade.md"}
+
+
+def test_every_link_leads_to_a_file_and_a_heading():
+    broken = []
+    for path in (ROOT / page for page in (*MANUAL, "jepsen/README.md", "tests/bench/README.md")):
+        for file, anchor in re.findall(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)", prose(path)):
+            target = path.parent / file if file else path
+            if not target.exists() or (anchor and anchor not in anchors(target)):
+                broken.append(f"{path.relative_to(ROOT)}: {file}#{anchor}")
+    assert broken == []
+
+
+def test_every_source_file_that_a_page_or_a_comment_names_exists():
+    known = "".join(f"/{path.relative_to(ROOT)}\n" for path in SOURCES)
+    texts = {page: prose(ROOT / page) for page in (*MANUAL, "jepsen/README.md")}
+    texts |= {path: "".join(re.findall(r"(?m)^ *//.*\n", path.read_text())) for path in SOURCES}
+    named = ((place, file) for place, text in texts.items() for file in re.findall(r"`([a-z][a-z\d_/-]*\.rs)\b", text))
+    assert [f"{place}: {file}" for place, file in named if f"/{file}\n" not in known + IMAGINARY] == []
