@@ -45,8 +45,9 @@ def test_a_broken_invariant_raises_an_alert_and_fails_the_doctor(tmp_path):
     try:
         file.wait_for(process, "/readyz")
         admin = Admin(url, (file.data / "admin-token").read_text().strip())
-        admin.post("/teams", {"name": "a"})
-        budget = admin.post(f"/budgets?spent={SPENT}", {"subject": "team:a", "unit": "tokens", "limit": 100 * SPENT})
+        admin.call("POST", "/teams", {"name": "a"})
+        limit = {"subject": "team:a", "unit": "tokens", "limit": 100 * SPENT}
+        budget = admin.call("POST", f"/budgets?spent={SPENT}", limit)
         for _ in range(110):
             admin.key()
         eventually(lambda: admin.get("/machines")["snapshot"], 60, "a snapshot")
@@ -66,7 +67,7 @@ def test_a_broken_invariant_raises_an_alert_and_fails_the_doctor(tmp_path):
         assert violation in eventually(alerts, 60, "the alert")[0]
 
         # The next snapshot has no such budget.
-        admin.delete(f"/budgets/{budget['id']}")
+        admin.call("DELETE", f"/budgets/{budget['id']}")
         for _ in range(110):
             admin.key()
         eventually(lambda: admin.get("/machines")["broken_invariant"] is None, 60, "a sound snapshot")
