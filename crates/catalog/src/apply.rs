@@ -4,10 +4,10 @@
 //! all of them.
 
 mod account_and_login_changes;
-mod revoke_keys_and_transfer_budgets;
-mod track_tenant_moves;
+mod cascade_to_keys_and_budgets;
+mod track_tenants_moved_between_orgs;
 
-pub use track_tenant_moves::{BudgetTransfer, BudgetTransfers};
+pub use track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers};
 
 use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Span, Subject};
 use std::sync::Arc;
-use track_tenant_moves::Placements;
+use track_tenants_moved_between_orgs::Placements;
 
 impl Catalog {
     /// The most changes in one command. The limit keeps log entries small.
@@ -345,6 +345,6 @@ impl Transaction<'_> {
 #[cfg(test)]
 mod guardrail_prompt_purge_tests;
 #[cfg(test)]
-mod tenant_move_tests;
+mod tenant_recreate_and_reparent_tests;
 #[cfg(test)]
 mod tests;

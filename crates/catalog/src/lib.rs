@@ -8,8 +8,8 @@
 //! Start with [`Catalog`], then read [`Change`]. [`Catalog::validate`] lists the invariants.
 
 mod apply;
+mod capability_region_retention_check;
 mod catalog;
-mod check_model_meets_request;
 mod cluster_level_constants;
 mod command;
 mod command_outcome;
@@ -32,6 +32,7 @@ mod versioned_object;
 mod test_fixtures;
 
 pub use apply::{BudgetTransfer, BudgetTransfers};
+pub use capability_region_retention_check::{ModelRequirements, UnmetRequirement};
 pub use catalog::applicable_budget_subjects::{Attribution, EndUser};
 pub use catalog::authenticate::AuthenticationFailure;
 pub use catalog::backfill_tenant_identity_tables::{Departures, PastChange};
@@ -41,17 +42,16 @@ pub use catalog::litellm_key_lookup::imported_key_hash;
 pub use catalog::owner_tenants_and_limits::Tenants;
 pub use catalog::seal_provider_object_ids::{StoredObjectKind, StoredObjectRef};
 pub use catalog::{Catalog, Foundation};
-pub use check_model_meets_request::{ModelRequirements, UnmetRequirement};
 pub use command::account_and_login_change::AccessChange;
 pub use command::expected_revision::Expected;
 pub use command::{Actor, Apply, Change, Command, Founding};
 pub use command_outcome::{Outcome, Rejection};
 pub use credential_encryption::{EncryptionKey, Keyring, KeyringError};
 pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
-pub use key::api_key::{
+pub use key::creator::{Creator, CreatorId};
+pub use key::key_owner_permissions_and_expiry::{
     AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, NewKey, OnRevocation, Owner, WithoutQuorum,
 };
-pub use key::creator::{Creator, CreatorId};
 pub use key::peppered_digest::{Digest, Pepper};
 pub use key::request_cost_bound_settings::{Allowance, BoundPolicy, UnknownFields};
 pub use key::role::Role;

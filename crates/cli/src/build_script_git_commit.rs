@@ -1,4 +1,5 @@
 //! The build script: finds the commit for `quorate --version`. Outside a checkout, set `QUORATE_COMMIT`.
+#![expect(clippy::print_stdout, reason = "a build script gives Cargo its instructions on standard output")]
 
 use std::path::Path;
 use std::process::Command;

@@ -17,10 +17,10 @@
 //! | `states_a_campaign_must_reach`, `event_log_and_determinism_digest` | Used by every layer |
 //! | `random_streams`, `true_time_of_run` | Used by every layer |
 
+mod check_invariants_against_true_bills;
 mod cluster;
 mod event_log_and_determinism_digest;
 mod inject_faults;
-mod invariant_checker;
 mod random_plan;
 mod random_streams;
 mod run_in_subprocess;

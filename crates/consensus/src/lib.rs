@@ -39,8 +39,8 @@
 //! 4. On the leader, `Reconciler::run` (`replica/members/reconciler.rs`) adds the node to Raft as a learner.
 //!    It makes the node a voter when the node table says so (M3).
 //! 5. The running node renews its lease (`replica/lease/renewal.rs`) and its certificate
-//!    (`replica/members/certificate_renewal.rs`). It gives up leadership if its disk or clock is unhealthy
-//!    (`replica/leadership/poll_peers_and_step_down.rs`).
+//!    (`replica/members/sync_roots_renew_and_sign_certs.rs`). It gives up leadership if its disk or clock is
+//!    unhealthy (`replica/leadership/poll_health_and_step_down_if_unfit.rs`).
 //! 6. When its owner cancels it, [`Runner::run`] transfers leadership, stops Raft and closes the log. It
 //!    stops by itself with a [`RunError`] if, for example, its disk fails, it was removed or its state
 //!    diverged.

@@ -4,7 +4,7 @@
 //! [`State::apply`] is the entry point. It does no I/O and takes its time from the entry, so all replicas
 //! compute the same state (I9).
 
-mod assign_records_to_tenants;
+mod apply_tenancy_to_budgets_and_alerts;
 mod leader_history;
 mod log_digest;
 mod retry_dedup;

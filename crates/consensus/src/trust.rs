@@ -6,14 +6,16 @@
 
 mod issue_certificates;
 mod node_tls_credentials;
-mod peer_identity_checks;
+mod peer_handshake_checks_and_addresses;
 mod validate_imported_root;
 mod verify_chain;
 
 pub use issue_certificates::CERTIFICATE_LIFETIME;
 pub(crate) use issue_certificates::{KeySeed, Lifetime, PublicKey, generate_key, public, root, sign};
 pub(crate) use node_tls_credentials::{JoinCredentials, KeyMaterial, Keyring};
-pub(crate) use peer_identity_checks::{LocalIdentity, PeerAddress, PeerBoot, PeerRegistry, StoredIndexes};
+pub(crate) use peer_handshake_checks_and_addresses::{
+    LocalIdentity, PeerAddress, PeerBoot, PeerRegistry, StoredIndexes,
+};
 pub(crate) use validate_imported_root::accept;
 pub(crate) use verify_chain::{cluster_in, foreign_cluster, is_certificate_of};
 

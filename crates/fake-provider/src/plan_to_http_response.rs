@@ -4,7 +4,7 @@ use crate::apis::{anthropic, bedrock, cohere, gemini, openai_chat, responses_and
 use crate::billed_token_log::{OpenEntry, Outcome};
 use crate::concurrency_stats::InFlight;
 use crate::http_reply::{self, Body, Reply};
-use crate::response_plan::{ApiFormat, Generation};
+use crate::planned_tokens_tool_calls_and_usage::{ApiFormat, Generation};
 use crate::streamed_response;
 use crate::strict_response_encoding::Encoded;
 use bytes::Bytes;

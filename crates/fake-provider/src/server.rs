@@ -14,8 +14,8 @@ use crate::behaviour_settings::{Behaviour, OnDisconnect};
 use crate::billed_token_log::{self, OpenEntry};
 use crate::concurrency_stats::InFlight;
 use crate::http_reply::{self, Reply};
+use crate::planned_tokens_tool_calls_and_usage::Generation;
 use crate::realtime::{self, PendingSession};
-use crate::response_plan::Generation;
 use crate::shared_state::Shared;
 use crate::strict_response_encoding::Accepted;
 use crate::{

@@ -5,7 +5,7 @@ use crate::behaviour_settings::OnDisconnect;
 use crate::billed_token_log::{OpenEntry, Outcome};
 use crate::concurrency_stats::InFlight;
 use crate::http_reply::Body;
-use crate::response_plan::{ApiFormat, Generation};
+use crate::planned_tokens_tool_calls_and_usage::{ApiFormat, Generation};
 use crate::seeded_text;
 use crate::strict_response_encoding::Encoded;
 use bytes::Bytes;

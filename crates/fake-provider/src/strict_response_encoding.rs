@@ -16,7 +16,7 @@ mod openai_responses;
 pub(crate) use accepted_request::Accepted;
 pub(crate) use model_turn::Encoded;
 
-use crate::response_plan::Generation;
+use crate::planned_tokens_tool_calls_and_usage::Generation;
 use crate::seeded_text;
 use crate::strict::Api;
 use model_turn::{Turn, named_event};

@@ -16,17 +16,17 @@
 
 mod command;
 mod deprecated_rust_aliases;
+mod key_and_fingerprint_sha256;
 mod per_tenant_storage_quotas;
 mod record;
 mod record_table;
-mod request_digest;
 mod stored_response;
 
 pub use command::{Begin, Command, End, Ending, Outcome};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Answer, Broken, Found, Name};
+pub use key_and_fingerprint_sha256::Digest;
 pub use per_tenant_storage_quotas::{KeyTenants, TenantsByKey};
 pub use record::{Owner, RecordId};
 pub use record_table::{IndexMismatch, Lookup, Records};
-pub use request_digest::Digest;
 pub use stored_response::StoredResponse;

@@ -10,7 +10,7 @@ pub(crate) mod time_zones;
 
 use crate::budget::rate_limit_refill::{BucketLevel, RefillState};
 use crate::budget::time_zones::TimeZones;
-use crate::node_session::grants_in_doubt::RESOLUTIONS_KEPT;
+use crate::node_session::dead_session_maybe_spent_grants::RESOLUTIONS_KEPT;
 use crate::vec_map::VecMap;
 use crate::window_account::Terms;
 use crate::{Account, BudgetSpec, Origin, Resolution};

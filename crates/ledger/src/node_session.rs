@@ -1,6 +1,6 @@
 //! Sessions. A session is one run of a node as a holder of grants.
 
-pub(crate) mod grants_in_doubt;
+pub(crate) mod dead_session_maybe_spent_grants;
 pub(crate) mod journal_spending_evidence;
 
 use crate::Watermark;

@@ -28,6 +28,7 @@ pub use data_types::certificate_authority::{
 pub use data_types::command::{Admission, Command, Founding, NodeStarted, Outcome, Recovery};
 pub use data_types::command_rejection::Rejection;
 pub use data_types::compare_and_set_change::{Change, ConditionalChange, HandOver, Successor};
+pub use data_types::data_dir_root_cert_and_recovery_ids::{PlanId, RootId, StorageId};
 pub use data_types::disk_and_clock_health::{DiskPressure, DiskUse, Unfit};
 pub use data_types::drain_state::{DRAIN_WITHIN, Drain, NodeState, Progress, Report, Requester};
 pub use data_types::event_log::{Event, EventKind, Events, NodeLabel};
@@ -36,7 +37,6 @@ pub use data_types::node_record::{
     Certificate, Eligibility, Levels, NodeRecord, Profile, Replacement, STARTS_PER_MOVE, is_rolled_back,
 };
 pub use data_types::nodes_fenced_by_recovery::{Fence, Fenced};
-pub use data_types::storage_root_and_plan_ids::{PlanId, RootId, StorageId};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{
     Ask, Ballot, BroughtRoot, By, CAUGHT_UP, Card, Fill, Introduction, MOVED, Mismatch, Named, Next, Order,

@@ -2,8 +2,8 @@
 
 pub(crate) mod alerts_section;
 pub(crate) mod cache_section;
+pub(crate) mod collect_all_problems;
 pub(crate) mod egress_proxy_section;
-pub(crate) mod errors;
 pub(crate) mod expand_route_patterns;
 pub(crate) mod file_format;
 pub(crate) mod initial_state;

@@ -2,8 +2,8 @@
 //!
 //! Each error carries advice and an exit code for the command line.
 
-use crate::data_dir::copy_detection::DirLocation;
-use crate::data_dir::rejection_marker;
+use crate::data_dir_guards::copy_detection::DirLocation;
+use crate::data_dir_guards::rejection_marker;
 use crate::{ExitCode, SystemClock};
 use quorate_consensus::StoreError;
 use quorate_consensus::recovery::{

@@ -3,8 +3,8 @@
 pub(crate) mod add_rare_faults;
 pub(crate) mod clock_drift;
 pub(crate) mod crash_and_partition_scenarios;
-pub(crate) mod estimated_rate_limit_plans;
 pub(crate) mod plan_format;
+pub(crate) mod plans_with_random_token_estimates;
 pub(crate) mod random_plan;
 pub(crate) mod recall_race_scenarios;
-pub(crate) mod scenario_builders;
+pub(crate) mod shared_parts_of_scripted_plans;

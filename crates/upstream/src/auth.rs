@@ -4,6 +4,7 @@
 //! identity service. It caches the credential and renews it before it expires. Each request applies the
 //! credential just before it is sent.
 
+mod add_token_or_signature_to_request;
 mod aws;
 mod aws_sigv4;
 mod credential_refresher;
@@ -15,12 +16,11 @@ mod method;
 mod parse_oauth_token_response;
 mod s3_signer;
 mod sign_google_jwt;
-mod temporary_credential;
 
+use add_token_or_signature_to_request::Issued;
+pub(crate) use add_token_or_signature_to_request::TemporaryCredential;
 pub(crate) use credential_refresher::CredentialRefresher;
 pub(crate) use env_files_and_http::AuthContext;
 pub use error::AuthError;
 pub use method::{Auth, AwsRole};
 pub use s3_signer::S3Signer;
-use temporary_credential::Issued;
-pub(crate) use temporary_credential::TemporaryCredential;

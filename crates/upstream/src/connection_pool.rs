@@ -5,14 +5,14 @@
 //! opens a connection.
 
 mod connector;
-mod http1;
+mod http1_connection_in_request_task;
+mod http1_or_http2_response_body;
 mod http2;
-mod response_body;
 mod send_error;
 mod state;
 
 pub(crate) use connector::{Connector, GATEWAY_AGENT};
-pub(crate) use response_body::ResponseBody;
+pub(crate) use http1_or_http2_response_body::ResponseBody;
 pub(crate) use send_error::SendError;
 pub(crate) use state::Pool;
 pub use state::PoolSettings;
@@ -22,9 +22,9 @@ use crate::pre_send_check::GuardedBody;
 use connector::Negotiated;
 use http::header::{HOST, PROXY_AUTHORIZATION};
 use http::{Request, Response, Uri};
+use http1_or_http2_response_body::Http1Body;
 use http2::Phase;
 use quorate_domain::MonoTime;
-use response_body::Http1Body;
 use state::{AGE_MAX, State};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -36,7 +36,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The connection or stream that the pool assigns to a request.
 enum Offer {
-    Idle(Box<http1::Connection>),
+    Idle(Box<http1_connection_in_request_task::Connection>),
     Stream { slot: http2::Slot, is_established: bool },
     Nothing,
 }
@@ -140,9 +140,13 @@ impl Pool {
         Offer::Stream { slot, is_established: false }
     }
 
-    async fn open_http1(&self) -> Result<Option<Box<http1::Connection>>, BoxError> {
+    async fn open_http1(
+        &self,
+    ) -> Result<Option<Box<http1_connection_in_request_task::Connection>>, BoxError> {
         match self.connector.connect().await? {
-            Negotiated::Http1(socket) => http1::Connection::open(socket, self.clock.mono()).await.map(Some),
+            Negotiated::Http1(socket) => {
+                http1_connection_in_request_task::Connection::open(socket, self.clock.mono()).await.map(Some)
+            }
             Negotiated::Http2(_) => {
                 self.state.lock().expects_http2 = true;
                 Ok(None)
@@ -156,7 +160,10 @@ impl Pool {
                 Negotiated::Http2(socket) => http2::Connection::run(&connection, socket).await,
                 Negotiated::Http1(socket) => {
                     if let Some(pool) = pool.upgrade() {
-                        pool.put_back(http1::Connection::open(socket, pool.clock.mono()).await?);
+                        pool.put_back(
+                            http1_connection_in_request_task::Connection::open(socket, pool.clock.mono())
+                                .await?,
+                        );
                         pool.state.lock().expects_http2 = false;
                     }
                     http2::Connection::enter(&connection, Phase::Declined);

@@ -10,7 +10,7 @@
 mod default_settings;
 
 mod auth {
-    mod aws;
+    mod aws_key_sources_and_roles;
     mod entra;
     mod fixture;
     mod google;

@@ -1,6 +1,6 @@
 //! `quorate route`.
 
-use crate::commands::response_cache_purge_and_flags::CacheFlags;
+use crate::commands::cache_purge_and_route_cache_flags::CacheFlags;
 use crate::output::Column;
 use crate::support::crud_subcommands::{FieldMap, Fields, listed};
 use clap::{Args, ValueEnum};

@@ -1,7 +1,7 @@
 //! The state that all tasks of a run share, and queries about the running nodes.
 
+use crate::check_invariants_against_true_bills::Checker;
 use crate::event_log_and_determinism_digest::Story;
-use crate::invariant_checker::Checker;
 use crate::random_plan::{FaultTarget, Plan};
 use crate::random_streams::SeededRng;
 use crate::simulated_host::crash_at_chosen_point::CrashTrigger;

@@ -1,8 +1,8 @@
 //! Simulates clients and the provider. Requests run the gateway's own admission, queue, send guard and
 //! settlement. Only HTTP, routing and the sizing of a request are simulated.
 
+use crate::check_invariants_against_true_bills::{HoldingKey, Wait};
 use crate::cluster::world_state_shared_by_tasks::{LiveNode, World};
-use crate::invariant_checker::{HoldingKey, Wait};
 use crate::random_plan::{Provider, ROUTE, RequestPlan};
 use crate::states_a_campaign_must_reach::Reached;
 use crate::workloads::reserve_and_record_overspend_allowance::PendingOverspend;

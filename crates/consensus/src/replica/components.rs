@@ -3,11 +3,11 @@
 use super::application_rpc::CallHandler;
 use super::best_effort_messages::Gossip;
 use super::copied_data_dir_quarantine::Quarantine;
-use super::health::node_health::Health;
+use super::health::disk_and_clock_health_of_nodes::Health;
 use super::leadership::follower_progress::Leadership;
-use super::lease::lease_state::LeaseState;
-use super::members::certificate_renewal::Certificates;
+use super::lease::own_lease_and_peer_lease_bounds::LeaseState;
 use super::members::register_start::Registration;
+use super::members::sync_roots_renew_and_sign_certs::Certificates;
 use super::propose::proposer::Proposer;
 use super::shared_raft_handles::LocalNode;
 use super::storage_handles::Storage;

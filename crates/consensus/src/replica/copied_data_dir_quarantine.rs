@@ -44,7 +44,7 @@
 //! - A quarantined node stands for no election, ignores the votes that it receives
 //!   (`transport/raft_network.rs`) and rejects Raft's requests (`transport/server.rs`).
 //! - Peers drop their connections to the original as soon as their log holds the copy's start, even
-//!   uncommitted (`store/node_start_index.rs` and `PeerRegistry::is_superseded`).
+//!   uncommitted (`store/track_node_restarts_in_log.rs` and `PeerRegistry::is_superseded`).
 
 use super::shared_raft_handles::LocalNode;
 use crate::transport::{Lane, Refusal, Rejections, Request};

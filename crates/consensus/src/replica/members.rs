@@ -1,7 +1,7 @@
 //! Tasks that maintain the membership: voters, addresses, certificates and recorded starts.
 
-pub(super) mod certificate_renewal;
-pub(super) mod fence_nodes_after_recovery;
 pub(super) mod reconciler;
 pub(super) mod rediscover_through_seeds;
 pub(super) mod register_start;
+pub(super) mod stop_nodes_left_behind_by_recovery;
+pub(super) mod sync_roots_renew_and_sign_certs;

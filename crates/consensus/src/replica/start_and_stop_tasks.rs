@@ -4,11 +4,11 @@ use super::components::Components;
 use super::error::RunError;
 use super::health::{disk_space, divergence_check};
 use super::leadership::follower_progress::Leadership;
-use super::leadership::poll_peers_and_step_down;
+use super::leadership::poll_health_and_step_down_if_unfit;
 use super::lease::read_index::{self, IndexReply};
 use super::lease::renewal;
 use super::members::reconciler::Reconciler;
-use super::members::{fence_nodes_after_recovery, rediscover_through_seeds};
+use super::members::{rediscover_through_seeds, stop_nodes_left_behind_by_recovery};
 use super::peer_handler::PeerHandler;
 use super::propose::batcher::{self, Group};
 use super::propose::proposer::Pending;
@@ -58,11 +58,11 @@ impl Runner {
         tasks.spawn(proposer.clone().run(self.queues.pending));
         tasks.spawn(reconciler.run());
         tasks.spawn(certificates.clone().run());
-        tasks.spawn(fence_nodes_after_recovery::run(local.clone()));
+        tasks.spawn(stop_nodes_left_behind_by_recovery::run(local.clone()));
         tasks.spawn(read_index::run(local.clone(), leases.bound, self.queues.read_index));
         tasks.spawn(renewal::run(local.clone(), leases.clone()));
         tasks.spawn(best_effort_messages::run(local.clone(), gossip.clone()));
-        tasks.spawn(poll_peers_and_step_down::run(
+        tasks.spawn(poll_health_and_step_down_if_unfit::run(
             leadership.clone(),
             quarantine.clone(),
             leases.lease.clone(),

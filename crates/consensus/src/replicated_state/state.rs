@@ -4,7 +4,7 @@ use super::leader_history::LeaderHistory;
 use super::log_digest::{DigestHasher, LogDigest};
 use super::retry_dedup::Dedup;
 use super::snapshot_sections::Sections;
-use super::{Fingerprint, assign_records_to_tenants};
+use super::{Fingerprint, apply_tenancy_to_budgets_and_alerts};
 use crate::codec::{self, CodecError, EntryV1, Kind, LogIdV1, PayloadV1};
 use crate::command::{Batch, Command, Outcome, Proposal};
 use crate::raft_types;
@@ -267,7 +267,8 @@ impl State {
                 Outcome::Membership(outcome)
             }
             Command::Idempotency(command) => {
-                let tenants = assign_records_to_tenants::tenants_of_key(&self.catalog.read(), command.key());
+                let tenants =
+                    apply_tenancy_to_budgets_and_alerts::tenants_of_key(&self.catalog.read(), command.key());
                 let ledger = self.ledger.read();
                 let is_live = |session| ledger.is_live(session);
                 Outcome::Idempotency(
@@ -283,7 +284,7 @@ impl State {
                 Outcome::Ledger(outcome)
             }
             Command::Alerts(command, note) => {
-                let command = assign_records_to_tenants::with_owners(&self.catalog.read(), command);
+                let command = apply_tenancy_to_budgets_and_alerts::with_owners(&self.catalog.read(), command);
                 self.alerts.write().apply(at, command);
                 self.audit.write().append(at, note);
                 Outcome::Done
@@ -297,8 +298,16 @@ impl State {
             self.audit.write().append(at, note);
         }
         if !transfers.is_empty() {
-            let note = assign_records_to_tenants::transfer_budgets(at, &transfers, &mut self.ledger.write());
-            assign_records_to_tenants::transfer_soft_budgets(at, &transfers, &mut self.alerts.write());
+            let note = apply_tenancy_to_budgets_and_alerts::transfer_budgets(
+                at,
+                &transfers,
+                &mut self.ledger.write(),
+            );
+            apply_tenancy_to_budgets_and_alerts::transfer_soft_budgets(
+                at,
+                &transfers,
+                &mut self.alerts.write(),
+            );
             self.audit.write().append(at, note);
         }
         Outcome::Catalog(outcome)
@@ -311,8 +320,14 @@ impl State {
         // Work on copies, so that no two locks are held at once. Only this writer changes the originals.
         let audit = self.audit.read().clone();
         let mut alerts = self.alerts.read().clone();
-        let budgeted = assign_records_to_tenants::budgeted_subjects(&self.ledger.read(), &alerts);
-        assign_records_to_tenants::begin(at, &mut self.catalog.write(), &audit, &mut alerts, budgeted);
+        let budgeted = apply_tenancy_to_budgets_and_alerts::budgeted_subjects(&self.ledger.read(), &alerts);
+        apply_tenancy_to_budgets_and_alerts::begin(
+            at,
+            &mut self.catalog.write(),
+            &audit,
+            &mut alerts,
+            budgeted,
+        );
         *self.alerts.write() = alerts;
     }
 

@@ -1,8 +1,8 @@
 //! Implements openraft's log storage: the entries, the vote, and the committed and purged positions.
 
-use super::database_key_layout::raise_format;
 use super::log_cache::LogCache;
-use super::node_start_index::{LoggedStart, NodeStarts};
+use super::open_database_format_and_key_layout::raise_format;
+use super::track_node_restarts_in_log::{LoggedStart, NodeStarts};
 use super::{Database, Keyspace, LOG, META, Writer};
 use crate::codec::{self, EntryV1, Kind, LogIdV1, VoteV1};
 use crate::host::write_batching::{Change, Done};

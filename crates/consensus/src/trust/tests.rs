@@ -5,7 +5,7 @@ use crate::host::Host;
 use crate::metrics::Metrics;
 use crate::replicated_state::State;
 use crate::store::LogStore;
-use crate::store::node_start_index::tests::started;
+use crate::store::track_node_restarts_in_log::tests::started;
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _};
 use prometheus_client::registry::Registry;
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, MonoTime, NodeId, Span};

@@ -4,7 +4,7 @@
 
 use crate::behaviour_settings::Behaviour;
 use crate::http_reply::{self, Reply};
-use crate::response_plan::{ApiFormat, Generation};
+use crate::planned_tokens_tool_calls_and_usage::{ApiFormat, Generation};
 use crate::{prompt_inspection, seeded_text};
 use hyper::StatusCode;
 use serde::Deserialize;

@@ -3,7 +3,7 @@
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour_settings::Behaviour;
 use crate::http_reply::{self, Reply, event};
-use crate::response_plan::{ApiFormat, Generation};
+use crate::planned_tokens_tool_calls_and_usage::{ApiFormat, Generation};
 use crate::{prompt_inspection, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! OpenAI's `/v1/chat/completions`: the request and the buffered response.
 
 use crate::behaviour_settings::Behaviour;
-use crate::response_plan::{ApiFormat, Generation};
+use crate::planned_tokens_tool_calls_and_usage::{ApiFormat, Generation};
 use crate::{prompt_inspection, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};

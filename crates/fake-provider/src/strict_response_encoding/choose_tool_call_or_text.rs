@@ -2,7 +2,7 @@
 
 use super::Accepted;
 use super::offered_tools_and_call_ids::{Choice, Tool, ToolCall};
-use crate::response_plan::Generation;
+use crate::planned_tokens_tool_calls_and_usage::Generation;
 use crate::strict::json_accessors::{field, list, text};
 use serde_json::{Map, Value, json};
 

@@ -1,7 +1,7 @@
 //! The model's reasoning, text and tool calls, before and after they are encoded.
 
 use super::{Accepted, offered_tools_and_call_ids::ToolCall};
-use crate::response_plan::Generation;
+use crate::planned_tokens_tool_calls_and_usage::Generation;
 use crate::strict::{self, model_family::Family};
 use bytes::Bytes;
 use serde_json::Value;

@@ -139,6 +139,8 @@ impl Ledger {
 
     /// Charges a session up to its watermarks, and returns the rest of its grants to the pool. `boot` is the
     /// process that sent the journal.
+    ///
+    /// The session ends in doubt, which fences it (I4). That doubt covers only holdings that are still open.
     fn settle_by_journal(&mut self, (session, boot): (SessionId, BootId), marks: &Watermarks<'_>) {
         let Some(info) = self.sessions.get(&session) else { return };
         if info.state != SessionState::Live {
@@ -157,7 +159,6 @@ impl Ledger {
                 self.release(session, budget, window);
             }
         }
-        // This fences the session (I4). Only the holdings that are still open are in doubt.
         self.put_in_doubt(session);
     }
 

@@ -7,7 +7,7 @@
     reason = "a test that finds something else has failed"
 )]
 
-mod central_mode_queue;
+mod central_mode_start_end_and_queue;
 mod end_user_budgets;
 mod grants_and_reports;
 mod grants_in_doubt;
@@ -15,9 +15,9 @@ mod imported_spend;
 mod ledger_fixture;
 mod new_session_after_node_restart;
 mod next_window_grants;
+mod overspend_reports_count_once;
 mod queued_request_wait_or_deny;
 mod rate_limit_refill;
 mod recall_rounds;
-mod spending_without_quorum;
 mod temporary_increases;
 mod time_zone_windows;

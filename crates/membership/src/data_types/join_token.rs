@@ -1,6 +1,6 @@
 //! Join tokens: the text that a new node presents, and the record that the cluster keeps of each (M5).
 
-use crate::data_types::storage_root_and_plan_ids::hex;
+use crate::data_types::data_dir_root_cert_and_recovery_ids::hex;
 use crate::{Rejection, RootId};
 use quorate_domain::{ClusterId, LogTime, Secret};
 use serde::{Deserialize, Serialize};

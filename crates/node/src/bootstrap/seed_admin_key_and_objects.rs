@@ -1,7 +1,7 @@
 //! Initialises a new cluster with its pepper, its first admin key and the objects of the configuration file.
 
 use crate::bootstrap_errors::InitialStateRejected;
-use crate::generate_secrets::random_bytes;
+use crate::generate_api_keys_and_random_secrets::random_bytes;
 use crate::{InitialState, mint_key};
 use anyhow::{Context, bail};
 use quorate_catalog::{

@@ -1,6 +1,6 @@
 //! The `[alerts]` table of the configuration file, and its checked form.
 
-use crate::config::errors::Problems;
+use crate::config::collect_all_problems::Problems;
 use crate::config::records_and_exporters_sections::{InvalidField, http_url, required};
 use quorate_alerts::{KINDS, Rules};
 use quorate_domain::{Name, NanoUsd, Secret, Span};

@@ -1,6 +1,6 @@
 //! The `[cache]` table of the configuration file.
 
-use crate::config::errors::Problems;
+use crate::config::collect_all_problems::Problems;
 use quorate_cache::Settings;
 use schemars::JsonSchema;
 use serde::Deserialize;

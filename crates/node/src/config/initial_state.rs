@@ -3,7 +3,7 @@
 //! They are applied to an empty trial catalogue when the file is read. The cluster can therefore reject them
 //! later only if they conflict with a later change.
 
-use crate::config::errors::Problems;
+use crate::config::collect_all_problems::Problems;
 use crate::config::file_format::Config;
 use crate::config::secret_reference;
 use quorate_catalog::stored::LEVEL_JSON;

@@ -1,6 +1,6 @@
 //! Loads the certificates and encryption keys that a configuration names, and validates its single sign-on.
 
-use crate::config::errors::Problems;
+use crate::config::collect_all_problems::Problems;
 use crate::config::file_format::Config;
 use crate::config::secret_reference;
 use quorate_catalog::{EncryptionKey, Keyring};

@@ -1,6 +1,6 @@
 //! How much client load a node admits: memory for requests, and connections. The defaults follow the machine.
 
-use crate::config::errors::Problems;
+use crate::config::collect_all_problems::Problems;
 use crate::config::file_format::Limits;
 use quorate_gateway::memory_needed_for;
 use quorate_gateway::server::CONNECTIONS_MAX;

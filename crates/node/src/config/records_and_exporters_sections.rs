@@ -1,6 +1,6 @@
 //! The `[records]` and `[[exporters]]` tables of the configuration file, and their checked form.
 
-use crate::config::errors::Problems;
+use crate::config::collect_all_problems::Problems;
 use crate::config::secret_reference::resolve;
 use quorate_consensus::MachineLimits;
 use quorate_domain::{Name, Secret, Span};

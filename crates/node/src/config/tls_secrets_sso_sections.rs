@@ -1,6 +1,6 @@
 //! The `[tls]`, `[secrets]` and `[sso]` tables of the configuration file.
 
-use crate::config::errors::Problems;
+use crate::config::collect_all_problems::Problems;
 use crate::config::secret_reference;
 use quorate_access::{EVERYONE, RoleMapping};
 use quorate_catalog::{BaseUrl, Role};

@@ -1,6 +1,6 @@
 //! Validates a configuration and converts it to a node's settings. All problems are reported together.
 
-use crate::config::errors::Problems;
+use crate::config::collect_all_problems::Problems;
 use crate::config::file_format::{self, Config, DEFAULT_ELECTION_MS};
 use crate::config::memory_and_connection_limits::Capacity;
 use crate::wallet_tally_file::require_tmpfs;

@@ -1,6 +1,6 @@
 //! The secret that a new node requires before it founds or joins a cluster.
 
-use crate::generate_secrets::random_secret;
+use crate::generate_api_keys_and_random_secrets::random_secret;
 use quorate_domain::Secret;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};

@@ -4,7 +4,7 @@
 //! partitioned node that keeps spending its share of a rate limit.
 
 use crate::plans::plan_format::{Direction, DiskFate, Fault, FaultKind, KindPlan, Plan, RequestPlan, Timing};
-use crate::plans::scenario_builders::{plan, small, timing};
+use crate::plans::shared_parts_of_scripted_plans::{plan, small, timing};
 use quorate_domain::Refill;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -6,7 +6,7 @@
 //! ledger never sees all of it at once.
 
 use crate::plans::plan_format::{Direction, Fault, FaultKind, Plan, RequestPlan};
-use crate::plans::scenario_builders::{SMALL, plan, small, timing};
+use crate::plans::shared_parts_of_scripted_plans::{SMALL, plan, small, timing};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

@@ -2,7 +2,7 @@
 //! budget until it is spent.
 
 use crate::plans::plan_format::{Plan, RequestPlan, Timing};
-use crate::plans::scenario_builders;
+use crate::plans::shared_parts_of_scripted_plans;
 use crate::simulation::event_loop::{Report, run};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -141,5 +141,5 @@ fn plan(nodes: usize, headroom: u64) -> Plan {
         })
         .collect();
     let timing = Timing { message_us: 1_000, sync_us: 1_000, lost: 0, doubled: 0, late: 0 };
-    Plan { nodes, ..scenario_builders::plan(seed, limit, timing, requests, Vec::new()) }
+    Plan { nodes, ..shared_parts_of_scripted_plans::plan(seed, limit, timing, requests, Vec::new()) }
 }

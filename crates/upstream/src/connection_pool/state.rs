@@ -1,7 +1,7 @@
 //! A pool's settings and connections, and the rules for keeping a connection.
 
 use super::connector::Connector;
-use super::{http1, http2};
+use super::{http1_connection_in_request_task, http2};
 use crate::PrivateAddresses;
 use http::HeaderValue;
 use parking_lot::Mutex;
@@ -46,7 +46,7 @@ pub(crate) struct Pool {
 
 pub(super) struct State {
     /// The idle HTTP/1.1 connections, each with the time of its last use, the latest last.
-    pub(super) idle: Vec<(Box<http1::Connection>, MonoTime)>,
+    pub(super) idle: Vec<(Box<http1_connection_in_request_task::Connection>, MonoTime)>,
     pub(super) shared: Vec<(Arc<http2::Connection>, MonoTime)>,
     /// Whether a new connection is expected to use HTTP/2.
     pub(super) expects_http2: bool,
@@ -78,7 +78,7 @@ impl Pool {
         now.since(created_at) < AGE_MAX && now.since(used_at) < self.settings.idle_connection_time
     }
 
-    pub(super) fn put_back(&self, mut connection: Box<http1::Connection>) {
+    pub(super) fn put_back(&self, mut connection: Box<http1_connection_in_request_task::Connection>) {
         if connection.is_reusable() {
             let (now, mut state) = (self.clock.mono(), self.state.lock());
             if state.idle.len() < self.settings.idle_connections_max {

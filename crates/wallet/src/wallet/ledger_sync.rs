@@ -5,7 +5,7 @@
 
 mod grant_requests;
 mod prefetch_grants;
-mod spending_reports;
+mod report_spend_and_return_idle_grants;
 
 use crate::ledger_sync_state::SyncState;
 use crate::window_account::ViewChange;

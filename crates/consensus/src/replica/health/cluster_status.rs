@@ -1,6 +1,6 @@
 //! A node's view of the cluster, for operators and tests.
 
-use super::node_health::Health;
+use super::disk_and_clock_health_of_nodes::Health;
 use crate::raft_types::Types;
 use crate::replicated_state::Fingerprint;
 use openraft::async_runtime::watch::WatchReceiver as _;

@@ -1,7 +1,7 @@
 //! Monitors free disk space, reports it, and truncates the log before the disk is full
 //! (docs/adr/0027-machine-faults.md).
 
-use super::node_health::Health;
+use super::disk_and_clock_health_of_nodes::Health;
 use crate::host::{DiskSpace, run_blocking};
 use crate::replica::shared_raft_handles::LocalNode;
 use crate::replica::storage_handles::Storage;

@@ -1,7 +1,7 @@
 //! Compares this node's applied-log digest with the voters', and stops the node if a majority differs (I9,
 //! docs/adr/0015-history.md).
 
-use super::node_health::Health;
+use super::disk_and_clock_health_of_nodes::Health;
 use super::peer_digest_agreement::{self, Responses};
 use crate::replica::lease::revocation_barrier::APPLY_TIMEOUT;
 use crate::replica::shared_raft_handles::LocalNode;

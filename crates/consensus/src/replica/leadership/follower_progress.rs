@@ -5,7 +5,7 @@
 
 use crate::raft_types::Types;
 use crate::replica::health::cluster_status::PeerStatus;
-use crate::replica::health::node_health::Health;
+use crate::replica::health::disk_and_clock_health_of_nodes::Health;
 use crate::replica::shared_raft_handles::LocalNode;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{Instant as _, RaftMetrics};

@@ -1,6 +1,6 @@
 //! Renews this node's lease with the leader (G3, docs/adr/0010-freshness-lease.md).
 
-use super::lease_state::LeaseState;
+use super::own_lease_and_peer_lease_bounds::LeaseState;
 use super::revocation_barrier;
 use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{Lane, Request, Response};

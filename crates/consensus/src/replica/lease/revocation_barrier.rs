@@ -1,6 +1,6 @@
 //! Waits until a revocation has taken effect on every node (G3, I10).
 
-use super::lease_state::LeaseState;
+use super::own_lease_and_peer_lease_bounds::LeaseState;
 use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{Lane, Request, Response};
 use futures_util::StreamExt as _;

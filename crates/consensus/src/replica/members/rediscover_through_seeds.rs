@@ -4,7 +4,7 @@
 //! spread the remaining addresses.
 
 use crate::replica::copied_data_dir_quarantine::Quarantine;
-use crate::replica::health::node_health::Health;
+use crate::replica::health::disk_and_clock_health_of_nodes::Health;
 use futures_util::future::join_all;
 use quorate_membership::UNREACHABLE_AFTER;
 use std::collections::BTreeSet;

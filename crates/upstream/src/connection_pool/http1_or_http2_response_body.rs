@@ -1,6 +1,6 @@
 //! The body of a provider's response, whichever connection it arrives on.
 
-use super::{Pool, http1, http2};
+use super::{Pool, http1_connection_in_request_task, http2};
 use crate::error_chain::BoxError;
 use bytes::Bytes;
 use http_body::{Body as _, Frame};
@@ -38,7 +38,7 @@ impl ResponseBody {
 /// An HTTP/1.1 response body. Dropping it returns its connection to the pool, or closes the connection.
 pub(crate) struct Http1Body {
     /// Taken only when it is dropped.
-    pub(super) open: Option<(Incoming, Box<http1::Connection>)>,
+    pub(super) open: Option<(Incoming, Box<http1_connection_in_request_task::Connection>)>,
     pub(super) pool: Arc<Pool>,
 }
 

@@ -3,7 +3,7 @@
 //! These rules start at cluster level 4, because they would change the outcomes of older log entries.
 
 use super::Transaction;
-use super::track_tenant_moves::{BudgetTransfer, BudgetTransfers, Placement};
+use super::track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers, Placement};
 use crate::catalog::generic_table_and_undo::UndoRecord;
 use crate::{ApiKey, Catalog, CreatorId, Expected, KeySpec, Owner, Rejection, Role};
 use quorate_domain::{KeyId, Span, Subject};

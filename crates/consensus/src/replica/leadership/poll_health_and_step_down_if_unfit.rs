@@ -6,7 +6,7 @@
 
 use super::follower_progress::Leadership;
 use crate::replica::copied_data_dir_quarantine::Quarantine;
-use crate::replica::health::node_health::{Health, PeerSample, SKEW_WARN_MS};
+use crate::replica::health::disk_and_clock_health_of_nodes::{Health, PeerSample, SKEW_WARN_MS};
 use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{Lane, Request, Response};
 use futures_util::future::join_all;
