@@ -212,4 +212,4 @@ impl TargetChoice {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -86,6 +86,14 @@ mod tests {
         expected.assert_eq(&history.result(Check::Permits));
     }
 
+    fn both_permits_used() -> TestHistory {
+        let mut history = TestHistory::new();
+        history.budget("a", Unit::Permits, Span::Lifetime, 2);
+        history.served("r1", 10..100, &[("a", 1)], 5);
+        history.served("r2", 20..100, &[("a", 1)], 5);
+        history
+    }
+
     #[test]
     fn as_many_run_as_there_are_permits() {
         check(&[(10, 20), (15, 30), (20, 40)], &expect!["Valid: the limit was reached and held"]);
@@ -99,10 +107,7 @@ mod tests {
     #[test]
     fn permits_come_back_after_a_crash() {
         let crashed = |after: &[(&str, u64)]| {
-            let mut history = TestHistory::new();
-            history.budget("a", Unit::Permits, Span::Lifetime, 2);
-            history.served("r1", 10..100, &[("a", 1)], 5);
-            history.served("r2", 20..100, &[("a", 1)], 5);
+            let mut history = both_permits_used();
             history.fault("kill", 150..200, &["n1"], Effect::Crashed);
             history.served("back", 200..250, &[("a", 1)], 5);
             for (name, began) in after {
@@ -127,10 +132,7 @@ mod tests {
     #[test]
     fn permits_in_doubt_need_not_be_used_again() {
         let in_doubt = |amount: u64| {
-            let mut history = TestHistory::new();
-            history.budget("a", Unit::Permits, Span::Lifetime, 2);
-            history.served("r1", 10..100, &[("a", 1)], 5);
-            history.served("r2", 20..100, &[("a", 1)], 5);
+            let mut history = both_permits_used();
             history.fault("membership", 150..200, &["n1"], Effect::Doubted);
             history.served("back", 200..250, &[], 5);
             history.served("r3", 5_000..8_000, &[("a", 1)], 5);
@@ -145,10 +147,7 @@ mod tests {
 
     #[test]
     fn leaked_permits_are_found_even_if_reported_as_in_doubt() {
-        let mut history = TestHistory::new();
-        history.budget("a", Unit::Permits, Span::Lifetime, 2);
-        history.served("r1", 10..100, &[("a", 1)], 5);
-        history.served("r2", 20..100, &[("a", 1)], 5);
+        let mut history = both_permits_used();
         history.fault("kill", 150..200, &["n1"], Effect::Crashed);
         history.served("back", 200..250, &[], 5);
         history.rejected("denied", 5_000..7_000, &[("a", 1)], "budget_held");

@@ -1,24 +1,21 @@
 //! Tests of the order of attempts, the pauses between them, and when a plan gives up.
 
 use super::*;
+use crate::load_balancing_order::tests::targets;
 use crate::{Breadth, Cause, CoolDown, RetryBudget, SeededRng, TargetStatus};
 use expect_test::{Expect, expect};
 use proptest::prelude::{Just, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::strategy::Strategy as _;
-use quorate_catalog::{Fallbacks, Strategy, Target};
+use quorate_catalog::{Fallbacks, Strategy};
 use quorate_domain::Name;
 
 const POLICY: Policy = Policy { attempts_max: 4, patience: Duration::from_secs(2) };
 
 fn route(strategy: Strategy, weights: &[u32]) -> RouteSpec {
-    let target = |(index, weight): (usize, &u32)| Target {
-        weight: *weight,
-        ..Target::new(Name::parse(&format!("m{index}")).expect("a letter and a digit make a name"))
-    };
     RouteSpec {
         name: Name::parse("gpt").expect("letters make a name"),
         strategy,
-        targets: weights.iter().enumerate().map(target).collect(),
+        targets: targets(weights),
         fallbacks: Fallbacks::default(),
         prefix: false,
         hedge: None,

@@ -15,7 +15,7 @@ const ALL: [Strategy; 6] = [
     Strategy::Consistent,
 ];
 
-fn targets(weights: &[u32]) -> Vec<Target> {
+pub(crate) fn targets(weights: &[u32]) -> Vec<Target> {
     let target = |(index, weight): (usize, &u32)| Target {
         weight: *weight,
         ..Target::new(Name::parse(&format!("m{index}")).unwrap())

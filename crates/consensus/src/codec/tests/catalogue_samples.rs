@@ -1,5 +1,6 @@
 //! Samples of the catalogue's commands and outcomes.
 
+use super::guardrail_and_prompt_samples::name;
 use crate::command;
 use quorate_catalog::{
     Ability, Actor, AllowedModels, ApiKeyText, Apply, Auth, AwsAuth, AwsName, AwsRole, BaseUrl, Change,
@@ -10,7 +11,7 @@ use quorate_catalog::{
     Tokenizer, UserSpec, WhenClientLeaves, WithoutQuorum,
 };
 use quorate_domain::{
-    ClusterId, KeyId, LogTime, Name, NodeId, PicoUsdPerToken, Revision, Secret, Span, Tags, Tokens,
+    ClusterId, KeyId, LogTime, NodeId, PicoUsdPerToken, Revision, Secret, Span, Tags, Tokens,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,10 +66,6 @@ pub(super) fn populate() -> Command {
     ];
     let changes = specs.into_iter().chain(tenants().map(|(_, change)| change)).chain(keys).collect();
     Command::Apply(Apply { actor: Actor::Key(KEY), reason: None, changes })
-}
-
-fn name(text: &str) -> Name {
-    Name::parse(text).unwrap()
 }
 
 fn text(text: &str) -> Option<Text> {
