@@ -221,6 +221,7 @@ def accepted_keys(file, path="", place="%s"):
     return found
 
 
+@pytest.mark.campaign
 def test_configuration_page_lists_every_key(tmp_path):
     documented = set(documented_defaults())
     # A table needs no row of its own if its keys have one.
