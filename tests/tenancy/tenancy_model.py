@@ -169,11 +169,17 @@ class Model:
     def is_stopped_by_creator(self, key):
         return bool(key.creator) and not (self.works(key.creator) and key.creator.scope.sees(key.place))
 
+    def has_disabled_token_key(self, subject):
+        """A key that an admin disabled stops the user's tokens in every team, so a move is no way around it."""
+        own = (key for (user, _), key in self.token_keys.items() if user == subject)
+        return any(key.is_disabled and not key.ended_in for key in own)
+
     def works(self, principal):
         user = principal.place.user
         return not (
             principal.ended_in
             or principal.is_disabled
+            or (principal.kind == "jwt" and self.has_disabled_token_key(principal.owner.subject))
             or (user and not self.accounts.get(user.subject, True))
             or self.is_stopped_by_tenant(principal)
             or self.is_stopped_by_creator(principal)
@@ -443,6 +449,7 @@ class Model:
     def enable_key(self, name):
         key = self.live_key(name)
         need(key.is_disabled)
+        refuse_unless(self.accounts.get(key.owner.subject, True), "422 invalid_object")
         key.is_disabled = False
 
     def deactivate(self, subject):
@@ -473,6 +480,8 @@ class Model:
         self.principals[name] = Principal(name, "login", group.partition("@")[0], user, group, team)
 
     def send_jwt(self, name, subject, group):
+        need(f"team:{group.partition('@')[2]}" in self.tenants)
+        refuse_unless(not self.has_disabled_token_key(subject), INVALID_KEY)
         user, team = self.sign_on(subject, group, INVALID_KEY)
         slot = token_slot(subject, group)
         if slot not in self.token_keys:
