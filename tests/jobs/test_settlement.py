@@ -70,6 +70,20 @@ def test_cancelled_work_costs_what_is_billed(cluster, jobs, kind):
     assert own.books() == own.bill(jobs) != (0, 0)
 
 
+@pytest.mark.parametrize("outcome", ["failed", "expired", "cancelled"])
+def test_a_gemini_batch_that_ends_without_results_stays_held(cluster, jobs, outcome):
+    own = team(Gemini, cluster)
+    id, held = own.create(), own.books()
+    jobs.finish(outcome=outcome, completed=2)
+    assert own.results(id) == []
+    # This batch is settled after the first has been read.
+    later = own.create()
+    jobs.finish()
+    assert all(own.results(later))
+    eventually(lambda: len(own.open_jobs()) <= 1, what="the later batch's settlement")
+    assert own.books("held") == held and own.books()[0] > own.bill(jobs)[0]
+
+
 def test_a_denial_names_the_hold_and_the_refund_lifts_it(cluster, jobs):
     own = team(OpenAi, cluster, usd="0.005")
     own.create()

@@ -79,11 +79,11 @@ impl JobApi {
                 count => (JobResults::Lines(format!("{}/results", self.path(&at("id")?))), count),
             },
             Self::GeminiBatch => {
-                // Google leaves out a count of zero. It may erase a cancelled batch's results, and still bill them.
+                // Google leaves out a count of zero. A batch that did not succeed has no results, and its
+                // requests may still count as pending although they ran. So only failed requests are free.
                 let n_succeeded = count("metadata.batchStats.successfulRequestCount");
-                let has_none =
-                    count("metadata.batchStats.requestCount").is_some() && n_succeeded.unwrap_or(0) == 0;
-                let is_free = has_none && (has_failed || error == Some("job_expired"));
+                let n_failed = count("metadata.batchStats.failedRequestCount");
+                let is_free = n_failed.is_some() && n_failed == count("metadata.batchStats.requestCount");
                 let results = inline_results(object).into_iter().find(|results| !results.is_empty());
                 (results.map_or(without_results(is_free), JobResults::Inline), n_succeeded)
             }
@@ -175,7 +175,17 @@ mod tests {
                 &free,
             ),
             (GeminiBatch, gemini("BATCH_STATE_RUNNING", json!({})), &None),
-            (GeminiBatch, gemini("BATCH_STATE_EXPIRED", json!({ "requestCount": "2" })), &free),
+            (GeminiBatch, gemini("BATCH_STATE_EXPIRED", json!({ "requestCount": "2" })), &unknown),
+            (
+                GeminiBatch,
+                gemini("BATCH_STATE_FAILED", json!({ "requestCount": "2", "failedRequestCount": "1" })),
+                &unknown,
+            ),
+            (
+                GeminiBatch,
+                gemini("BATCH_STATE_FAILED", json!({ "requestCount": "2", "failedRequestCount": "2" })),
+                &free,
+            ),
             (GeminiBatch, gemini("BATCH_STATE_EXPIRED", json!({})), &unknown),
             (GeminiBatch, gemini("JOB_STATE_FAILED", json!({ "successfulRequestCount": "1" })), &unknown),
             (GeminiBatch, gemini("BATCH_STATE_CANCELLED", json!({ "requestCount": "2" })), &unknown),
