@@ -71,3 +71,22 @@ def test_a_wildcard_names_the_field_that_an_entry_lacks(cluster):
         with pytest.raises(openai.NotFoundError, match="has no `context_tokens`"):
             model.sdk.chat.completions.create(model="any/llama-3.2-1b-preview", messages=HELLO)
         assert not model.provider.received
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_a_usage_of_zeros_is_not_believed(cluster, stream):
+    script = (streamed if stream else completion)(prompt_tokens=0, completion_tokens=0, total_tokens=0)
+    with listed_model(cluster, "groq/llama-3.3-70b-versatile", script) as model:
+        response = model.sdk.chat.completions.create(model=model.name, messages=HELLO, stream=stream)
+        assert list(response) if stream else response.choices
+        eventually(lambda: sum(model.charged()) > 0, what="a charge")
+
+
+def test_a_broken_stream_of_azure_keeps_its_id(cluster):
+    chunks = [{"id": "", "choices": []}, {"id": "chatcmpl-1", "choices": [{"index": 0, "delta": {"content": "a"}}]}]
+    with listed_model(cluster, "azure/gpt-4o", lambda _: (200, chunks)) as model:
+        create = model.sdk.chat.completions.with_raw_response.create
+        response = create(model=model.name, messages=HELLO, stream=True)
+        response.http_response.read()
+        record = eventually(lambda: cluster.admin.get(f"/requests/{response.headers['x-request-id']}"))
+        assert record["response_id"] == "chatcmpl-1"

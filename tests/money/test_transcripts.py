@@ -88,3 +88,10 @@ def test_the_json_of_an_unknown_server_keeps_all_its_fields(cluster):
         cluster.admin.route("own", "own")
         assert model.sdk.audio.transcriptions.create(model="own", file=AUDIO).to_dict() == VERBOSE
         model.assert_used("0.09")
+
+
+def test_a_duration_from_a_model_that_is_billed_by_tokens_counts_32_tokens_a_second(cluster):
+    response = {"text": TEXT, "usage": {"type": "duration", "seconds": 10}}
+    with listed_model(cluster, "openai/gpt-4o-transcribe", lambda _: (200, response)) as model:
+        model.sdk.audio.transcriptions.create(model=model.name, file=AUDIO)
+        model.assert_used("0.00192")

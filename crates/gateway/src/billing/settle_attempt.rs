@@ -177,6 +177,7 @@ impl Settler {
         self.node.metrics.usage_missing(usage);
         let why = match usage {
             ReportedUsage::Absent => return,
+            ReportedUsage::Found(usage) if usage.total() == Tokens::ZERO => return,
             // The usage is in a unit for which the model has no price.
             ReportedUsage::Found(_) => return self.node.metrics.usage_unpriced(MissingRate::Unit),
             ReportedUsage::Unreadable => "it is unreadable",
@@ -228,7 +229,11 @@ fn billable(
         return None;
     }
     let Some(workload) = reserved.workload else {
-        let mut usage = reported.found()?;
+        // Some servers fill the usage with zeros, although every served prompt has tokens.
+        let is_placeholder = |usage: &Usage| {
+            usage.total() == Tokens::ZERO && usage.units == BilledUnits::NONE && usage.stated_cost.is_none()
+        };
+        let mut usage = reported.found().filter(|usage| has_failed || !is_placeholder(usage))?;
         usage.is_preview_search = reserved.has_preview_search;
         if reserved.always_searches && !has_failed {
             usage.tool_calls = usage.tool_calls.max(ToolCalls::NONE.plus(HostedTool::WebSearch, 1));

@@ -23,7 +23,7 @@ const AUDIO_BYTES_PER_SECOND_MIN: u64 = 500;
 /// Some providers bill at least this many seconds for a file.
 const AUDIO_SECONDS_MIN: u64 = 10;
 /// The most tokens that a second of audio is encoded as.
-const AUDIO_TOKENS_PER_SECOND: u64 = 32;
+pub(super) const AUDIO_TOKENS_PER_SECOND: u64 = 32;
 /// The fewest: OpenAI's. Voxtral takes 12.5.
 const AUDIO_TOKENS_PER_SECOND_MIN: u64 = 10;
 

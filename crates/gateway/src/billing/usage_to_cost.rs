@@ -51,6 +51,12 @@ impl<'a> Pricing<'a> {
         if let Some(money) = usage.stated_cost.filter(is_trusted) {
             return Priced { money, ..Priced::default() };
         }
+        if self.lacks_audio_tokens(usage) {
+            let audio = usage.prompt.saturating_mul(unit_cost_bounds::AUDIO_TOKENS_PER_SECOND);
+            let mut priced = self.price(&Usage { prompt: audio, audio_prompt: audio, ..*usage });
+            priced.missing.insert(MissingRate::Unit);
+            return priced;
+        }
         let mut billable = by_class(usage);
         if let Some(workload) = self.workload {
             self.adapt(&mut billable, workload);
@@ -64,6 +70,17 @@ impl<'a> Pricing<'a> {
             None => self.model.price.cost(&billable),
             Some(other) => self.price_two_models(billable, other),
         }
+    }
+
+    /// Returns whether a transcript reports only its seconds, although its model is priced by tokens. A model
+    /// without an output price has its rate per second in `audio_input`.
+    fn lacks_audio_tokens(&self, usage: &Usage) -> bool {
+        let (price, seconds) = (&self.model.price, u64::from(usage.units.seconds));
+        let is_only_seconds = seconds > 0 && usage.total() == Tokens::new(seconds);
+        let is_by_tokens =
+            price.per_second.is_none() && price.audio_input.is_some() && price.output.get() > 0;
+        let is_transcript = matches!(self.workload, Some(Workload::Transcription { .. }));
+        is_transcript && is_only_seconds && is_by_tokens
     }
 
     /// Bills the audio in a chat prompt by its seconds or by its tokens, whichever the model has a price for.

@@ -37,7 +37,8 @@ pub struct StreamReader {
     /// The start of an incomplete event.
     partial_event: BytesMut,
     first_event: Bytes,
-    finish_event: Bytes,
+    /// A later event, for streams whose first one has no id.
+    later_event: Bytes,
     /// The reason of each choice that has finished, by its index.
     ended: BTreeMap<u64, String>,
     progress: StreamProgress,
@@ -134,6 +135,8 @@ enum EventAction {
 
 static USAGE: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""usage""#));
 
+static EMPTY_STRING: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""""#));
+
 static FINISH: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""finish_reason""#));
 
 impl StreamReader {
@@ -147,7 +150,7 @@ impl StreamReader {
             splitter: Splitter::default(),
             partial_event: BytesMut::new(),
             first_event: Bytes::new(),
-            finish_event: Bytes::new(),
+            later_event: Bytes::new(),
             ended: BTreeMap::new(),
             progress: StreamProgress::default(),
         }
@@ -214,7 +217,7 @@ impl StreamReader {
         let head = |event: &Bytes| serde_json::from_slice::<ChunkHead>(&Event::read(event).data?).ok();
         // Azure's first chunk has no id, and neither has that of a Responses stream.
         let first = head(&self.first_event)?;
-        Some(if first.id.is_empty() { head(&self.finish_event).unwrap_or(first) } else { first })
+        Some(if first.id.is_empty() { head(&self.later_event).unwrap_or(first) } else { first })
     }
 
     /// Returns the model of the chunks, and the finish reasons so far.
@@ -272,10 +275,13 @@ impl StreamReader {
         if action == EventAction::Pass {
             self.progress.n_chunks += 1;
             self.progress.n_chunks_without_tokens += u64::from(new_content == NewContent::None);
+            let is_second_after_no_id = self.progress.n_chunks == 2
+                && EMPTY_STRING.find(&self.first_event).is_some()
+                && self.chunk_head().is_some_and(|head| head.id.is_empty());
             if self.progress.n_chunks == 1 {
                 self.first_event = buffer.slice(span);
-            } else if is_generating && self.progress.finished {
-                self.finish_event = buffer.slice(span);
+            } else if is_second_after_no_id || (is_generating && self.progress.finished) {
+                self.later_event = buffer.slice(span);
             }
         }
         action
