@@ -10,8 +10,8 @@ const END: &str = "chargeperiodend endtimeiso endtime endingat end enddate usage
     lineitemusageenddate";
 const AMOUNT: &str = "billedcost cost amountvalue amount totalcost costtotal totalamount billedamount \
     costinbillingcurrency lineitemunblendedcost billed spend total";
-const CURRENCY: &str =
-    "billingcurrency currency amountcurrency currencycode billingcurrencycode lineitemcurrencycode";
+const CURRENCY: &str = "billingcurrency currency amountcurrency currencycode billingcurrencycode lineitemcurrencycode \
+    currencyname billingcurrencyname currencyunit";
 const MODEL: &str = "xmodel model modelname modelid modelversion modelpermaslug lineitem item";
 /// Together these describe a cloud's line, which has no column for the model.
 const DESCRIPTION: &str = "xskumetername skumeter metername lineitemusagetype chargedescription skudescription sku description servicename";
@@ -77,7 +77,9 @@ impl Columns {
             unit: stated.or(is_defined.then_some(AmountUnit::Dollars)),
             may_be_cents: names[day] == "startingat",
             // Azure has the amount in dollars beside that in the account's currency. A bare `$` can be any dollar.
-            currency: find(CURRENCY).filter(|_| !names[amount].ends_with("usd") || has_bare_sign),
+            currency: find(CURRENCY)
+                .or_else(|| find("unit").filter(|_| find("quantity").is_none()))
+                .filter(|_| !names[amount].ends_with("usd") || has_bare_sign),
             model: find(MODEL),
             token_type: find("tokentype"),
             cost_type: find("costtype"),

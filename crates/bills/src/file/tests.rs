@@ -40,6 +40,8 @@ fn a_file_that_cannot_be_read_right_is_refused_with_its_cause() {
         ("date,model,cost\n", "no line with an amount"),
         ("date,model,cost,currency\n2026-12-01,o3,1.5,EUR", "line 2: the amount is in \"EUR\""),
         ("date,model,Cost ($),currency\n2026-12-01,o3,1.5,CAD", "the amount is in \"CAD\""),
+        ("date,model,amount,unit\n2026-12-01,o3,1.5,EUR", "line 2: the amount is in \"EUR\""),
+        ("date,model,cost,Currency name\n2026-12-01,o3,1.5,EUR", "line 2: the amount is in \"EUR\""),
         ("date,model,Cost (EUR)\n2026-12-01,o3,1.5", "\"Cost (EUR)\" is not in US dollars"),
         ("date,model,cost_inr\n2026-12-01,o3,1.5", "is not in US dollars"),
         ("date,model,cost\n2026-12-01,o3,€1.50", "\"€1.50\" is not in US dollars"),
