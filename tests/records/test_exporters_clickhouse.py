@@ -71,7 +71,7 @@ def pages(node, path, /, **parameters):
     found, cursor = [], ""
     while cursor is not None:
         page = node.get(path, cursor=cursor, **parameters)
-        found.append({name: value for name, value in page.items() if name not in ("source", "from", "to")})
+        found.append({name: page[name] for name in page.keys() - {"source", "from", "to", "missing_records"}})
         cursor = page["next_cursor"]
     return found
 
