@@ -1,9 +1,7 @@
-//! Bootstraps and operates the cluster as an operator would, through the shipped script and the admin API.
+//! Bootstraps and operates the cluster as an operator would, through the admin API.
 
 use crate::history::Kind;
-use crate::hosts::isolate_run_in_namespaces::FOLDER;
 use crate::hosts::quorate_node::{Node, join_token_file};
-use crate::hosts::run_system_commands::run_argv;
 use crate::http_client::{Http, Reply, SendError, eventually, request};
 use anyhow::{Context, Result, bail, ensure};
 use hyper::header::HeaderValue;
@@ -11,12 +9,9 @@ use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// The bootstrap script that is shipped to operators.
-const BOOTSTRAP_SCRIPT: &str = include_str!("../../cluster/found.sh");
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(120);
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// The deadline for retries. It is long enough to outlast the faults of other nemeses.
@@ -39,18 +34,20 @@ impl Admin {
     /// place.
     ///
     /// # Errors
-    /// Fails if the script fails or the cluster does not settle in time.
-    pub(crate) async fn bootstrap(http: Http, nodes: &[Node], program: &Path) -> Result<Self> {
-        let (script, token) = (format!("{FOLDER}/found.sh"), format!("{FOLDER}/admin-token"));
-        fs::write(&script, BOOTSTRAP_SCRIPT)?;
-        let urls: Vec<_> = nodes.iter().map(|node| node.admin_url.clone()).collect();
-        let program = format!("QUORATE_BIN={}", program.display());
-        let uses = nodes.len().to_string();
-        run_argv(
-            &["env", &program, "sh", &script, &token, &join_token_file(), &urls[0], &uses].map(str::to_owned),
-        )
-        .await?;
-        let admin = Self { http, token: fs::read_to_string(token)?.trim().to_owned(), urls };
+    /// Fails if the cluster is not founded or does not settle in time.
+    pub(crate) async fn bootstrap(http: Http, nodes: &[Node]) -> Result<Self> {
+        let urls = nodes.iter().map(|node| node.admin_url.clone()).collect();
+        let mut admin = Self { http, token: String::new(), urls };
+        let (empty, uses) = (json!({}), json!({ "uses": nodes.len() }));
+        let init = || admin.call(Method::POST, "/cluster/init", Some(&empty));
+        let founded = eventually(BOOTSTRAP_TIMEOUT, "a cluster", init).await?;
+        founded["admin_token"].as_str().context("no admin key")?.clone_into(&mut admin.token);
+        let create = || admin.call(Method::POST, "/tokens", Some(&uses));
+        let created = eventually(BOOTSTRAP_TIMEOUT, "a join token", create).await?;
+        // The other nodes poll the file, and must not read a part of it.
+        let draft = format!("{}.new", join_token_file());
+        fs::write(&draft, created["token"].as_str().context("no join token")?)?;
+        fs::rename(draft, join_token_file())?;
         // A run is short, so promote new nodes soon after they catch up.
         admin.call(Method::PUT, "/autopilot", Some(&json!({"stable_ms": 1_000}))).await?;
         eventually(BOOTSTRAP_TIMEOUT, "votes", || admin.all_healthy()).await?;

@@ -91,7 +91,7 @@ impl Environment {
         for (index, name) in names.iter().enumerate() {
             nodes.push(Node::start(name, index, FaultInjector::new(name), &programs.quorate, logs).await?);
         }
-        let admin = Admin::bootstrap(http.clone(), &nodes, &programs.quorate).await.context("no cluster")?;
+        let admin = Admin::bootstrap(http.clone(), &nodes).await.context("no cluster")?;
         for node in &mut nodes {
             node.injector.detect_library(&node.process.maps()?);
             node.injector.inject(PLANTED, planted.clone())?;

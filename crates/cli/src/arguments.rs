@@ -12,6 +12,7 @@ use crate::commands::cache_purge_and_route_cache_flags::CacheVerb;
 use crate::commands::cluster::ClusterVerb;
 use crate::commands::completions_and_man::DocsCommand;
 use crate::commands::config_check_and_schema::ConfigCommand;
+use crate::commands::create_kubernetes_secrets::KubernetesVerb;
 use crate::commands::deactivate_and_list_user_accounts::AccountVerb;
 use crate::commands::debug_bundle::Debug;
 use crate::commands::dev_cluster::Dev;
@@ -120,11 +121,17 @@ pub(crate) enum Command {
     /// Read `docs/backup.md` first. Only `snapshot save` needs a running node.
     #[command(subcommand)]
     Snapshot(SnapshotVerb),
-    /// Recover a cluster that has permanently lost its quorum.
+    /// Recover a cluster that has permanently lost its quorum, or all its admin keys.
     ///
-    /// Read `docs/backup.md` first. These commands work on the data directories of stopped nodes.
+    /// Read `docs/backup.md` first. Except for `admin-key`, these commands work on the data directories of
+    /// stopped nodes.
     #[command(subcommand)]
     Recover(RecoverVerb),
+    /// Prepare a cluster on Kubernetes.
+    ///
+    /// The Helm chart runs this. See `cluster/helm/quorate/README.md`.
+    #[command(subcommand)]
+    Kubernetes(KubernetesVerb),
     #[command(flatten)]
     Remote(Box<RemoteCommand>),
     #[command(flatten)]

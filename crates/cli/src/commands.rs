@@ -9,6 +9,7 @@ pub(crate) mod cache_purge_and_route_cache_flags;
 pub(crate) mod cluster;
 pub(crate) mod completions_and_man;
 pub(crate) mod config_check_and_schema;
+pub(crate) mod create_kubernetes_secrets;
 pub(crate) mod deactivate_and_list_user_accounts;
 pub(crate) mod debug_bundle;
 pub(crate) mod dev_cluster;

@@ -55,6 +55,7 @@
 //! | `replica` | The handle and the tasks of a running node |
 //! | [`recovery`] | Backups, and work on the directories of stopped nodes |
 //! | `transport` | Connections between peers |
+//! | [`discovery`] | Calls between nodes that share a secret but not yet a cluster |
 //! | `trust` | Certificates and the identities of peers |
 //! | `spend_watermark_journal` | The durable bound on each session's spending |
 //! | `store` | The Raft log and snapshots on disk |
@@ -65,6 +66,7 @@
 mod codec;
 mod command;
 mod deprecated_rust_aliases;
+pub mod discovery;
 pub mod host;
 mod metrics;
 mod raft_runtime;

@@ -12,7 +12,9 @@ mod verify_chain;
 
 pub use issue_certificates::CERTIFICATE_LIFETIME;
 pub(crate) use issue_certificates::{KeySeed, Lifetime, PublicKey, generate_key, public, root, sign};
-pub(crate) use node_tls_credentials::{JoinCredentials, KeyMaterial, Keyring};
+#[cfg(test)]
+pub(crate) use node_tls_credentials::shared_secret_root;
+pub(crate) use node_tls_credentials::{JoinCredentials, KeyMaterial, Keyring, shared_secret_tls};
 pub(crate) use peer_handshake_checks_and_addresses::{
     LocalIdentity, PeerAddress, PeerBoot, PeerRegistry, StoredIndexes,
 };

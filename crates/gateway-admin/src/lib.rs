@@ -13,6 +13,7 @@ mod auth;
 mod bills;
 mod budgets;
 mod catalog;
+mod changes_by_node;
 mod cluster;
 mod deprecated_rust_aliases;
 mod error;

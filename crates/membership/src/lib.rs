@@ -6,8 +6,8 @@
 //! | Module | Job |
 //! |---|---|
 //! | `policy` | Reads the table to plan changes, run the autopilot, pick a leader and verify peers |
-//! | `state_machine` | Holds the table, [`Membership`], and applies committed commands to it |
-//! | `model` | Defines commands, node records, join tokens, certificates and events |
+//! | `membership_table` | Holds the table, [`Membership`], and applies committed commands to it |
+//! | `data_types` | Defines commands, node records, join tokens, certificates and events |
 //!
 //! An operator's [`ChangeRequest`] becomes a [`Plan`], which lists its safety checks and its fault tolerance.
 //! [`Plan::to_change`] turns it into a [`ConditionalChange`] for the log. The leader also proposes the
@@ -48,5 +48,6 @@ pub use policy::change_preview::{ChangeRequest, Plan, Tolerance};
 pub use policy::fault_tolerance::{Presence, UNREACHABLE_AFTER, VoterCount};
 pub use policy::leadership_transfer_target::{Objection, next_leader, objection};
 pub use policy::node_reachability_and_lag::{CAUGHT_UP_LAG, LeaderView, NodeView};
+pub use policy::replace_lost_node::{Applicant, JoinStep, join_step};
 pub use policy::safety_check_result::{Check, Verdict};
 pub use policy::verify_peer_identity::{IdentityMismatch, PeerIdentity, verify_peer};

@@ -94,6 +94,12 @@ impl Membership {
         node.get() <= self.last_id && !self.nodes.contains_key(&node)
     }
 
+    /// Returns whether the data directory belonged to a node that was removed.
+    #[must_use]
+    pub fn is_retired(&self, storage: StorageId) -> bool {
+        self.retired.contains(&storage)
+    }
+
     /// Returns every id issued so far, including those of removed nodes and those that a recovery skipped.
     pub fn issued_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.last_id).map(NodeId::new)
@@ -215,7 +221,7 @@ impl Membership {
         if self.cluster.is_none() {
             return Err(Rejection::NotFounded);
         }
-        if self.retired.contains(&admission.storage) {
+        if self.is_retired(admission.storage) {
             return Err(Rejection::Removed);
         }
         if !admission.profile.levels.supports(self.level) {

@@ -1,5 +1,6 @@
-//! The background tasks of a serving node: log time, alerts, bills, request records and learned overheads.
+//! The background tasks of a serving node: log time, alerts, bills, records, overheads and the objects file.
 
+pub(crate) mod apply_objects_file;
 pub(crate) mod auto_resolve_in_doubt_spend;
 pub(crate) mod check_and_deliver_alerts;
 pub(crate) mod check_bills_daily;

@@ -3,6 +3,7 @@
 pub(crate) mod alerts_section;
 pub(crate) mod bills_section;
 pub(crate) mod cache_section;
+pub(crate) mod cluster_section;
 pub(crate) mod collect_all_problems;
 pub(crate) mod egress_proxy_section;
 pub(crate) mod expand_route_patterns;

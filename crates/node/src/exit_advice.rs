@@ -3,7 +3,7 @@
 //! The advice summarises the last column of the table in `docs/errors/README.md`.
 
 use crate::ExitCode;
-use crate::bootstrap_errors::{InitialStateRejected, TokenFileError};
+use crate::bootstrap_errors::{AdminKeyFileError, InitialStateRejected, SeedsOfOtherCluster, TokenFileError};
 use crate::bootstrap_secret_and_encryption::bootstrap_secret::BootstrapFileError;
 use quorate_catalog::KeyringError;
 use quorate_consensus::{Refusal, RunError, StartError, StoreError};
@@ -33,6 +33,9 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     if error.is::<InitialStateRejected>() || error.is::<TokenFileError>() || security_advice(error).is_some()
     {
         return ExitCode::Configuration;
+    }
+    if error.is::<SeedsOfOtherCluster>() {
+        return ExitCode::OtherCluster;
     }
     if let Some(error) = error.downcast_ref::<StartError>() {
         return code_of_start(error);
@@ -122,6 +125,9 @@ pub fn next_step(error: &anyhow::Error) -> &'static str {
     if error.is::<InitialStateRejected>() {
         return "the file conflicts with a later change in the cluster: correct one of them";
     }
+    if error.is::<SeedsOfOtherCluster>() {
+        return "give the node its own data directory or an empty one, or correct cluster.seeds";
+    }
     if error.is::<TokenFileError>() {
         return "put a join token into the file: `quorate token create` prints one";
     }
@@ -150,6 +156,7 @@ fn security_advice(error: &anyhow::Error) -> Option<&'static str> {
             error.is::<BootstrapFileError>(),
             "correct the file, or delete it so that the node generates a secret",
         ),
+        (error.is::<AdminKeyFileError>(), "put a key into the file: `quorate key mint` prints one"),
         (error.is::<SsoError>(), "correct sso.ca_file, or install the system's certificate authorities"),
     ];
     steps.into_iter().find_map(|(applies, step)| applies.then_some(step))

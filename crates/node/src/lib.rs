@@ -3,10 +3,12 @@
 //!
 //! This crate makes no decisions about requests or budgets. Start reading at [`serve`].
 
+mod auto_join;
 mod background;
 mod bootstrap;
 mod bootstrap_errors;
 mod bootstrap_secret_and_encryption;
+mod change_membership;
 mod clock;
 mod config;
 mod data_dir_guards;
@@ -17,9 +19,11 @@ mod exit_code;
 mod fetch_vendor_bills;
 mod gateway_consensus_adapter;
 mod generate_api_keys_and_random_secrets;
+mod kubernetes_api;
 mod lifecycle;
 mod logging;
 mod offline_recovery;
+mod recover_admin_key;
 mod response_cache_wiring;
 mod tasks;
 mod wallet_tally_file;
@@ -28,8 +32,9 @@ pub use background::log_time_ticker::run_log_ticker;
 pub use clock::SystemClock;
 pub use config::alerts_section::AlertSettings;
 pub use config::bills_section::BillSettings;
+pub use config::cluster_section::{ClusterSettings, FirstStart, Pod};
 pub use config::collect_all_problems::ConfigError;
-pub use config::file_format::Config;
+pub use config::file_format::{ApplySettings, Config};
 pub use config::initial_state::InitialState;
 pub use config::json_schema::config_schema;
 pub use config::load_file::{ConfigFile, OBJECT_TABLES};
@@ -37,14 +42,16 @@ pub use config::load_security_settings::SecuritySettings;
 pub use config::memory_and_connection_limits::Capacity;
 pub use config::records_and_exporters_sections::RecordSettings;
 pub use config::secret_reference::{ReferenceError, environment, resolve};
-pub use config::validate_settings::{ClusterSettings, FirstStart, Settings};
+pub use config::validate_settings::Settings;
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Beginning, BridgedJournal, BridgedReplica, Ended, keep_time};
 pub use exit_advice::{exit_code, next_step};
 pub use exit_code::ExitCode;
 pub use gateway_consensus_adapter::{JournalAdapter, ReplicaAdapter};
 pub use generate_api_keys_and_random_secrets::{mint_key, random_secret};
+pub use kubernetes_api::create_kubernetes_secret;
 pub use lifecycle::run_node::serve;
 pub use offline_recovery::{OfflineError, Recovery, inspect_snapshot, restore_snapshot};
 pub use quorate_consensus::recovery::{Applied, Contents, Plan, Restored, Verified};
+pub use recover_admin_key::recover_admin_key;
 pub use tasks::{OnEnd, TaskExit, Tasks};

@@ -3,4 +3,5 @@
 pub(crate) mod open_listeners;
 pub(crate) mod operator_drain;
 pub(crate) mod run_node;
+pub(crate) mod stop_pod;
 pub(crate) mod stop_signals;

@@ -1,4 +1,4 @@
-//! `quorate recover`: recovers from a permanent loss of quorum, using the data directories of stopped nodes.
+//! `quorate recover`: recovers from a permanent loss of quorum or of the admin keys, using data directories.
 
 use crate::error::CliError;
 use crate::output::{Output, tell};
@@ -56,6 +56,14 @@ pub(crate) enum RecoverVerb {
         #[arg(long, value_name = "DIR")]
         data_dir: PathBuf,
     },
+    /// Create an admin key through a running node's data directory, and print it.
+    ///
+    /// Use this when all admin keys are lost. Run it as the node's user or as root. The audit log shows the key.
+    AdminKey {
+        /// The data directory.
+        #[arg(long, value_name = "DIR")]
+        data_dir: PathBuf,
+    },
     /// Check a recovered or restored data directory, and show the next steps.
     ///
     /// The command changes nothing.
@@ -67,7 +75,7 @@ pub(crate) enum RecoverVerb {
 }
 
 impl RecoverVerb {
-    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
+    pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         match self {
             Self::Plan { data_dir, out, yes } => {
                 let plan = Recovery::plan(&data_dir)?;
@@ -110,6 +118,17 @@ impl RecoverVerb {
                     &response,
                 );
                 tell("next: start its node again");
+                Ok(())
+            }
+            Self::AdminKey { data_dir } => {
+                let key =
+                    quorate_node::recover_admin_key(&data_dir).await.map_err(|error| CliError::Node {
+                        message: format!("{error:#}"),
+                        next: "run this as the user of a node that is running and has a quorum",
+                        exit: quorate_node::ExitCode::Configuration.number(),
+                    })?;
+                output.sentence(key.expose(), &json!({ "admin_token": key.expose() }));
+                tell("next: store this key, and revoke the lost ones (quorate key list)");
                 Ok(())
             }
             Self::Verify { data_dir } => {

@@ -11,6 +11,7 @@ use super::members::sync_roots_renew_and_sign_certs::Certificates;
 use super::propose::proposer::Proposer;
 use super::shared_raft_handles::LocalNode;
 use super::storage_handles::Storage;
+use crate::discovery::Responder;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
@@ -27,6 +28,7 @@ pub(super) struct Components {
     pub(super) registration: Arc<Registration>,
     pub(super) gossip: Arc<Gossip>,
     pub(super) call_handler: OnceLock<CallHandler>,
+    pub(super) discovery: OnceLock<Box<dyn Responder>>,
 }
 
 impl fmt::Debug for Components {

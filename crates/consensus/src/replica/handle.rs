@@ -153,6 +153,11 @@ impl Replica {
         self.0.call_handler.get_or_init(|| Box::new(handler));
     }
 
+    /// Lets the peer port serve [discovery calls](crate::discovery). Later calls have no effect.
+    pub fn serve_discovery(&self, responder: impl crate::discovery::Responder) {
+        self.0.discovery.get_or_init(|| Box::new(responder));
+    }
+
     /// Passes a message to another member's handler, and returns its reply. Keep both below a megabyte.
     ///
     /// # Errors

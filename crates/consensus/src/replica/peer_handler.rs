@@ -6,9 +6,10 @@ use super::lease::revocation_barrier::APPLY_TIMEOUT;
 use super::propose::batcher::NotWritten;
 use super::{application_rpc, copied_data_dir_quarantine};
 use crate::command::{Command, Outcome, Proposal};
+use crate::host::Stream;
 use crate::transport::{AppendV1, Joined, Request, RequestHandler, Response};
 use crate::trust::PublicKey;
-use crate::{codec, raft_types};
+use crate::{codec, discovery, raft_types};
 use futures_util::StreamExt as _;
 use openraft::ReadPolicy;
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -68,6 +69,13 @@ impl RequestHandler for PeerHandler {
             Request::SnapshotBegin { .. } | Request::SnapshotChunk { .. } | Request::SnapshotEnd { .. } => {
                 failed(&"snapshot chunks must be sent in order")
             }
+        }
+    }
+
+    async fn intercept(&self, stream: Stream) -> Option<Stream> {
+        match self.0.discovery.get() {
+            Some(responder) => discovery::intercept(stream, &**responder, &self.0.local.clock).await,
+            None => Some(stream),
         }
     }
 

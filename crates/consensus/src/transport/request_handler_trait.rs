@@ -1,6 +1,7 @@
 //! The interface through which the server passes peers' requests to the replica.
 
 use super::message::{Request, Response};
+use crate::host::Stream;
 use crate::raft_types::{LeaderId, LogId};
 use crate::trust::PublicKey;
 use quorate_domain::{NodeId, Secret};
@@ -10,6 +11,9 @@ use quorate_membership::{Profile, StorageId, TokenId};
 pub(crate) trait RequestHandler: Clone + Send + Sync + 'static {
     /// Responds to a member's request that does not belong to an ordered stream.
     fn respond(&self, peer: NodeId, request: Request) -> impl Future<Output = Response> + Send;
+
+    /// Serves a new connection if it is a [discovery call](crate::discovery). Returns any other connection.
+    fn intercept(&self, stream: Stream) -> impl Future<Output = Option<Stream>> + Send;
 
     /// Responds to the join request of a caller without a certificate.
     fn join(

@@ -70,6 +70,7 @@ impl<H: RequestHandler> Listener<H> {
 
     /// Performs the handshake, and returns a member's connection. Serves a joining node directly.
     async fn authenticate(self, stream: Stream) -> Option<(Stream, PeerBoot)> {
+        let stream = self.handler.intercept(stream).await?;
         let from = stream.peer.clone();
         match handshake::accept(stream, &self.keyring, &self.registry).await {
             Ok((stream, Peer::Member(peer_boot))) => return Some((stream, peer_boot)),

@@ -6,7 +6,7 @@ use crate::codec::{self, Kind};
 use crate::host::{Disk, replace_file};
 use crate::store_error::StoreError;
 use parking_lot::RwLock;
-use quorate_domain::{Clock, ClusterId, LogTime, NodeId};
+use quorate_domain::{Clock, ClusterId, LogTime, NodeId, Secret};
 use quorate_membership::{Root, RootId};
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
@@ -15,8 +15,9 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 use std::fmt;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -167,6 +168,26 @@ impl JoinCredentials {
         client.resumption = Resumption::disabled();
         Ok(Self { client: Arc::new(client) })
     }
+}
+
+/// Returns the root that every holder of `secret` derives. Its name and key depend on nothing else.
+pub(crate) fn shared_secret_root(secret: &Secret<String>) -> Result<Root, rcgen::Error> {
+    let key = Sha256::new().chain_update("quorate discovery root\0").chain_update(secret.expose()).finalize();
+    issue_certificates::root(ClusterId::new(0), &Secret::new(key.into()), LogTime::default())
+}
+
+/// Returns TLS configurations that trust exactly the holders of `secret`, whatever their clocks say.
+pub(crate) fn shared_secret_tls(
+    secret: &Secret<String>,
+    clock: &Arc<dyn Clock>,
+) -> io::Result<(Arc<ClientConfig>, Arc<ServerConfig>)> {
+    const YEAR_9999: LogTime = LogTime::from_millis(253_370_764_800_000);
+    let root = shared_secret_root(secret).map_err(io::Error::other)?;
+    let key = issue_certificates::generate_key().map_err(|error| io::Error::other(error.to_string()))?;
+    let lifetime = Lifetime { since: LogTime::default(), until: YEAR_9999 };
+    let keys = KeyMaterial::issue(&root, (ClusterId::new(0), NodeId::new(0)), key, lifetime);
+    let configs = tls_configs(keys.map_err(io::Error::other)?, clock).map_err(io::Error::other)?;
+    Ok((configs.client, configs.server))
 }
 
 fn tls_configs(keys: KeyMaterial, clock: &Arc<dyn Clock>) -> Result<TlsConfigs, rustls::Error> {

@@ -38,13 +38,13 @@ const TRANSFERS: &str = "a tenant was last in another organisation: if it moves,
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[expect(clippy::struct_excessive_bools, reason = "they are query parameters")]
-struct ApplyQuery {
-    dry_run: bool,
-    prune: bool,
+pub(crate) struct ApplyQuery {
+    pub(crate) dry_run: bool,
+    pub(crate) prune: bool,
     /// Without it, pruning revokes no key, because that cannot be undone.
-    revoke_keys: bool,
+    pub(crate) revoke_keys: bool,
     /// What exists keeps its settings. It can still be disabled, and take spend.
-    keep_existing: bool,
+    pub(crate) keep_existing: bool,
 }
 
 pub(crate) async fn apply(
@@ -52,20 +52,29 @@ pub(crate) async fn apply(
     parts: Parts,
     body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
-    let ApplyQuery { dry_run, prune, revoke_keys, keep_existing } = query::read(&parts)?;
+    let query = query::read(&parts)?;
     let caller = admin.authenticate_fresh(&parts).await?;
+    apply_document(&admin, &caller, query, body).await.map(Json)
+}
+
+pub(crate) async fn apply_document(
+    admin: &Admin,
+    caller: &Administrator,
+    ApplyQuery { dry_run, prune, revoke_keys, keep_existing }: ApplyQuery,
+    body: JsonBody,
+) -> Result<Value, AdminError> {
     let ApplyRequest { objects, limits, mut tables } = blocking(|| ApplyRequest::read(body)).await?;
     tables.retain(|table| revoke_keys || table != "keys");
     let providers: Vec<_> = objects.providers.iter().map(|it| it.name.clone()).collect();
-    let objects = complete(&admin, objects.changes()).await?;
+    let objects = complete(admin, objects.changes()).await?;
     admin.catch_up().await?;
     let document = Arc::new((objects, limits, prune.then_some(tables)));
-    let (mut catalog, mut budgets) = plan_document(&admin, &document, keep_existing).await?;
+    let (mut catalog, mut budgets) = plan_document(admin, &document, keep_existing).await?;
     catalog.warnings.extend((!catalog.transfers.is_empty()).then(|| TRANSFERS.to_owned()));
     if !catalog.transfers.is_empty() && !dry_run {
         // Writing such a tenant deletes or restarts the budgets of its name, so the document's own must come after it.
-        admin.commit_catalog(&caller, catalog.objects.clone()).await?;
-        budgets = plan_document(&admin, &document, keep_existing).await?.1;
+        admin.commit_catalog(caller, catalog.objects.clone()).await?;
+        budgets = plan_document(admin, &document, keep_existing).await?.1;
     }
 
     let objects = std::mem::take(&mut catalog.objects);
@@ -78,22 +87,21 @@ pub(crate) async fn apply(
     if dry_run {
         response["revision"] = json!(admin.replica()?.catalog().read().revision());
     } else {
-        write_budgets(&admin, &caller, &budgets).await?;
-        response["revision"] = json!(write_catalog(&admin, &caller, objects, &catalog.steps).await?);
+        write_budgets(admin, caller, &budgets).await?;
+        response["revision"] = json!(write_catalog(admin, caller, objects, &catalog.steps).await?);
         if !catalog.stopped.is_empty() || !budgets.writes.is_empty() {
             let unbounded = catalog.stopped.iter().filter(|key| key.may_serve_without_quorum());
-            response["withdrawn"] =
-                await_all_nodes(&admin, unbounded.map(|key| key.created_at).min()).await?;
+            response["withdrawn"] = await_all_nodes(admin, unbounded.map(|key| key.created_at).min()).await?;
         }
         for (budget, _) in &budgets.removals {
-            crud::delete(&admin, &caller, *budget, Expected::Any).await?;
+            crud::delete(admin, caller, *budget, Expected::Any).await?;
         }
         catalog
             .warnings
             .extend(providers.iter().filter_map(|name| admin.request_path.get()?.provider_problem(name)));
     }
     response["warnings"] = json!(catalog.warnings);
-    Ok(Json(response))
+    Ok(response)
 }
 
 /// A document's objects, its keys and budgets, and the tables to prune.

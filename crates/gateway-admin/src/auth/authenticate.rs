@@ -82,7 +82,9 @@ impl Admin {
         let names: Vec<_> = roles.iter().map(Rights::to_string).collect();
         match roles.into_iter().find(|rights| role.is_none_or(|role| rights.to_string() == role)) {
             Some(Rights { role: Role::Client, .. }) => Err(AdminError::NotAdmin),
-            Some(rights) => Ok(Administrator { key, principal, login, rights, roles: names, reason: None }),
+            Some(rights) => {
+                Ok(Administrator { key, principal, login, rights, roles: names, reason: None, node: None })
+            }
             None if names.is_empty() => Err(AdminError::Unauthenticated),
             None => Err(AccessError::Forbidden(Denied(format!(
                 "the selected role is not one of {}",

@@ -4,8 +4,9 @@ use crate::error::AdminError;
 use crate::state::Admin;
 use http::request::Parts;
 use quorate_access::Rights;
-use quorate_catalog::{Actor, Catalog, Creator, Login, Principal, Role};
-use quorate_domain::{KeyId, Subject};
+use quorate_catalog::{Actor, Catalog, Creator, KeySpec, Login, Principal, Role};
+use quorate_domain::{KeyId, NodeId, Subject};
+use quorate_gateway_replica::Replica;
 use std::sync::Arc;
 
 /// The header that gives the reason for a change. The reason is logged with the change.
@@ -25,11 +26,27 @@ pub(crate) struct Administrator {
     /// The names of all roles that the caller can select.
     pub(crate) roles: Vec<String>,
     pub(crate) reason: Option<String>,
+    /// The node that acts by itself. `key` and `principal` then name no real key.
+    pub(crate) node: Option<NodeId>,
 }
 
 impl Administrator {
-    pub(crate) const fn actor(&self) -> Actor {
-        Actor::Key(self.key)
+    /// Returns this node as a caller with the role `admin`.
+    pub(crate) fn of_node(replica: &dyn Replica, reason: &str) -> Result<Self, AdminError> {
+        let (catalog, key) = (replica.catalog().read(), KeyId::new(0));
+        Ok(Self {
+            key,
+            principal: Principal::Key(key, catalog.digest("").ok_or(AdminError::NotInitialised)?),
+            login: None,
+            rights: Rights::new(&catalog, Role::Admin, &KeySpec::default()),
+            roles: Vec::new(),
+            reason: Some(reason.to_owned()),
+            node: Some(replica.node()),
+        })
+    }
+
+    pub(crate) fn actor(&self) -> Actor {
+        self.node.map_or(Actor::Key(self.key), Actor::Node)
     }
 
     /// Returns what a new key notes of this caller. An admin key is not noted, because nothing depends on it.
@@ -69,17 +86,17 @@ impl Administrator {
         &self,
         changes: impl IntoIterator<Item = quorate_audit::Change>,
     ) -> quorate_audit::Note {
-        let (actor, reason) = (self.principal.to_string(), self.reason.clone().unwrap_or_default());
         quorate_audit::Note {
-            actor,
-            reason,
+            actor: self.node.map_or_else(|| self.principal.to_string(), |node| format!("node:{node}")),
+            reason: self.reason.clone().unwrap_or_default(),
             changes: crate::audit_entries::summarise(changes.into_iter().collect()),
         }
     }
 
     /// Logs an accepted change with the caller's key id and reason.
     pub(crate) fn log_change(&self, change: &str) {
-        tracing::info!(admin_key = self.key.get(), reason = self.reason, change, "change accepted");
+        let admin_key = self.node.is_none().then(|| self.key.get());
+        tracing::info!(admin_key, reason = self.reason, change, "change accepted");
     }
 }
 

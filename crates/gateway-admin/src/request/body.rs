@@ -31,6 +31,12 @@ impl VerbatimBody {
     }
 }
 
+impl From<Map<String, Value>> for JsonBody {
+    fn from(object: Map<String, Value>) -> Self {
+        Self(object)
+    }
+}
+
 impl JsonBody {
     /// Parses a body that has been received.
     pub(crate) fn parse(bytes: Result<Bytes, BytesRejection>) -> Result<Self, AdminError> {

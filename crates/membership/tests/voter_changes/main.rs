@@ -9,4 +9,6 @@ mod cluster_fixture;
 #[cfg(test)]
 mod leadership_transfer_target;
 #[cfg(test)]
+mod replace_lost_node;
+#[cfg(test)]
 mod safety_properties;

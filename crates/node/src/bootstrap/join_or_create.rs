@@ -1,6 +1,7 @@
 //! Makes a starting node a cluster member: it resumes, creates a cluster, joins one, or waits for an
 //! operator.
 
+use crate::auto_join::find_cluster::ClusterSearch;
 use crate::bootstrap::seed_admin_key_and_objects::Founder;
 use crate::bootstrap::setup_call_channel::{SetupCall, SetupCalls};
 use crate::bootstrap_errors::TokenFileError;
@@ -8,10 +9,11 @@ use crate::bootstrap_secret_and_encryption::bootstrap_secret;
 use crate::data_dir_guards::{copy_detection::DirLocation, rejection_marker};
 use crate::{FirstStart, Settings, exit_advice};
 use anyhow::Result;
+use futures_util::future::OptionFuture;
 use quorate_consensus::{Identity, Replica, Runner, Start, StartError, Timings};
 use quorate_domain::{Clock, NodeId, Secret};
 use quorate_gateway::admin::{Initialised, SetupError};
-use quorate_membership::JoinToken;
+use quorate_membership::{JoinToken, Rejection};
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
@@ -45,6 +47,8 @@ pub(crate) struct Bootstrap<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) clock: &'a Arc<dyn Clock>,
     pub(crate) metrics: quorate_consensus::Metrics,
+    /// Set if the node joins automatically.
+    pub(crate) search: Option<ClusterSearch>,
 }
 
 impl Bootstrap<'_> {
@@ -52,6 +56,9 @@ impl Bootstrap<'_> {
     ///
     /// Returns `None` if the admin API ends while the node waits.
     pub(crate) async fn become_member(&self, setup_calls: SetupCalls) -> Result<Option<Member>> {
+        if let Some(search) = &self.search {
+            search.check_data_dir().await?;
+        }
         let first = match &self.settings.cluster.first_start {
             FirstStart::Found => Start::Found,
             FirstStart::Join(file) => read_token(file)?.map_or(Start::Resume, Start::Join),
@@ -94,9 +101,11 @@ impl Bootstrap<'_> {
     }
 
     async fn wait_for_setup(&self, mut setup_calls: SetupCalls) -> Result<Option<Member>> {
-        tracing::info!(
-            "this node belongs to no cluster; run `quorate cluster init`, or give it a join token"
-        );
+        if self.search.is_none() {
+            tracing::info!(
+                "this node belongs to no cluster; run `quorate cluster init`, or give it a join token"
+            );
+        }
         bootstrap_secret::announce(
             self.settings.security.bootstrap_secret_file.as_deref(),
             self.settings.admin_listen,
@@ -105,6 +114,12 @@ impl Bootstrap<'_> {
             let call = tokio::select! {
                 call = setup_calls.next() => call,
                 token = self.wait_for_token() => return self.join(token?).await.map(Some),
+                Some(start) = OptionFuture::from(self.search.as_ref().map(ClusterSearch::wait_for_cluster)) => {
+                    match self.start_automatically(start?).await? {
+                        Some(member) => return Ok(Some(member)),
+                        None => continue,
+                    }
+                }
             };
             match call {
                 None => return Ok(None),
@@ -121,6 +136,26 @@ impl Bootstrap<'_> {
                     }
                 },
             }
+        }
+    }
+
+    /// Founds or joins the cluster that the search has chosen. Returns `None` if the search must go on, because
+    /// the cluster has changed since it issued the token.
+    async fn start_automatically(&self, start: Start) -> Result<Option<Member>> {
+        let founder = (start == Start::Found).then_some(Founder::Unattended);
+        match self.start(start).await {
+            Ok((replica, runner)) => Ok(Some(Member::new(replica, runner, founder))),
+            Err(
+                error @ (StartError::NotJoined { .. }
+                | StartError::NotAdmitted {
+                    rejection: Rejection::NameTaken(_) | Rejection::AddressTaken(_) | Rejection::TokenExpired,
+                    ..
+                }),
+            ) => {
+                tracing::warn!(%error, "joining failed; asking the seeds again");
+                Ok(None)
+            }
+            Err(error) => Err(error.into()),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Initialises a new cluster with its pepper, its first admin key and the objects of the configuration file.
 
-use crate::bootstrap_errors::InitialStateRejected;
+use crate::bootstrap_errors::{AdminKeyFileError, InitialStateRejected};
 use crate::generate_api_keys_and_random_secrets::random_bytes;
 use crate::{InitialState, mint_key};
 use anyhow::{Context, bail};
@@ -44,6 +44,7 @@ pub(crate) struct ClusterInit {
     pub(crate) cluster: ClusterId,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) data_dir: PathBuf,
+    pub(crate) admin_key_file: Option<PathBuf>,
     pub(crate) initial_state: InitialState,
     pub(crate) keyring: Keyring,
 }
@@ -51,11 +52,11 @@ pub(crate) struct ClusterInit {
 impl ClusterInit {
     /// Runs [`ClusterInit::initialise`] again when the founder restarts.
     ///
-    /// Only a rejected configuration file stops the node. Other errors, such as a temporary loss of quorum,
+    /// Only a rejected configuration or admin key file stops the node. Other errors, such as a temporary loss of quorum,
     /// are logged.
     pub(crate) async fn complete_after_restart(self, founder: Founder) -> anyhow::Result<()> {
         match self.initialise(founder).await {
-            Err(error) if error.is::<InitialStateRejected>() => Err(error),
+            Err(error) if error.is::<InitialStateRejected>() || error.is::<AdminKeyFileError>() => Err(error),
             Err(error) => {
                 let error = format!("{error:#}");
                 tracing::error!(error, "cannot create the objects listed in the configuration file");
@@ -81,18 +82,29 @@ impl ClusterInit {
         }
         let is_new = self.replica.catalog().read().foundation().is_none();
         match founder {
-            Founder::Unattended if is_new => {
-                let token = mint_key()?;
-                // Write the file first. Committing a key that is stored nowhere would lock operators out for
-                // good.
-                save_admin_key(&token, &self.data_dir)?;
-                self.found_catalog(&token).await?;
-            }
+            Founder::Unattended if is_new => self.found_catalog(&self.first_admin_key()?).await?,
             Founder::Unattended => {}
             Founder::Caller(caller) => drop(caller.send(self.found_for_caller().await)),
         }
         self.encrypt_new_cluster().await?;
         create_missing_objects(&*self.replica, &self.initial_state, &self.keyring, self.clock.wall()).await
+    }
+
+    /// Returns the first admin key, which is in a file before it is committed. A key that is stored nowhere,
+    /// or only sent to a caller who has disconnected, would lock operators out.
+    fn first_admin_key(&self) -> anyhow::Result<Secret<String>> {
+        let Some(file) = &self.admin_key_file else {
+            return generate_admin_key(&self.data_dir.join(TOKEN_FILE));
+        };
+        let read = || {
+            if !file.exists() {
+                return generate_admin_key(file);
+            }
+            let key = Secret::new(quorate_input::text::read(file)?.trim().to_owned());
+            ApiKeyText::parse(key.expose())?;
+            Ok(key)
+        };
+        Ok(read().map_err(|error| AdminKeyFileError { file: file.clone(), cause: format!("{error:#}") })?)
     }
 
     /// Turns encryption on if this node has a key, and nothing has happened since it founded the cluster.
@@ -108,9 +120,7 @@ impl ClusterInit {
 
     async fn found_for_caller(&self) -> Result<Initialised, SetupError> {
         let failed = |error: anyhow::Error| SetupError::Failed(format!("{error:#}"));
-        let token = mint_key().map_err(failed)?;
-        // The caller may have disconnected, and the key must not be lost with the connection.
-        save_admin_key(&token, &self.data_dir).map_err(failed)?;
+        let token = self.first_admin_key().map_err(failed)?;
         self.found_catalog(&token).await.map_err(failed)?;
         self.encrypt_new_cluster().await.map_err(failed)?;
         // Until the first lease, `cluster status` would report a lost quorum.
@@ -140,16 +150,16 @@ impl ClusterInit {
     }
 }
 
-/// Writes the first admin key to a file that only the node's user can read.
-fn save_admin_key(token: &Secret<String>, data_dir: &Path) -> anyhow::Result<()> {
-    let path = data_dir.join(TOKEN_FILE);
+/// Generates the first admin key, and writes it to a file that only the node's user can read.
+fn generate_admin_key(path: &Path) -> anyhow::Result<Secret<String>> {
+    let token = mint_key()?;
     let mut options = std::fs::OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(&path).with_context(|| format!("cannot write {}", path.display()))?;
+    let mut file = options.open(path).with_context(|| format!("cannot write {}", path.display()))?;
     file.write_all(token.expose().as_bytes())?;
     file.sync_all()?;
     tracing::info!(path = %path.display(), "the first admin key is in this file: set QUORATE_TOKEN_FILE");
-    Ok(())
+    Ok(token)
 }
 
 /// Creates the objects of the configuration file that the cluster lacks.

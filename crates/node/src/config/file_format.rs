@@ -30,6 +30,8 @@ pub struct Config {
     pub node: Node,
     /// The settings for finding peers and running Raft. Without this table the node is a cluster of one.
     pub cluster: Option<Cluster>,
+    /// A file of objects that the cluster applies whenever it changes.
+    pub apply: Option<ApplySettings>,
     /// The node's log.
     pub log: Log,
     /// The thresholds for a disk that is filling up.
@@ -168,15 +170,29 @@ pub struct Cluster {
     #[serde(default)]
     pub peer_address: Option<String>,
     /// More peer addresses, as `HOST:PORT`, to try while the node reaches too few members. They are needed
-    /// when all nodes change their addresses at once.
+    /// when all nodes change their addresses at once, and for `auto_join_secret_file`.
     #[serde(default)]
     pub seeds: Vec<String>,
+    /// A file with a secret that all nodes share, by which they form a cluster and rejoin it by themselves.
+    /// The node generates it if it is missing. All nodes need the same `seeds`. See
+    /// `docs/cluster.md#let-nodes-join-by-themselves`.
+    #[serde(default)]
+    pub auto_join_secret_file: Option<PathBuf>,
+    /// The file with the first admin key, which the founding node generates if it is missing. The default is
+    /// a new key in `admin-token` in the data directory.
+    #[serde(default)]
+    pub admin_key_file: Option<PathBuf>,
+    /// Whether the node is a pod of a Kubernetes StatefulSet, with the pod's name as `node.name`. SIGTERM then
+    /// starts a full drain, and the node leaves the cluster if the StatefulSet was scaled down.
+    #[serde(default)]
+    pub stateful_set: bool,
     /// On its first start, the node waits for this file and then joins with the token in it. Without this key
     /// or `found`, the node waits for `quorate cluster init` or `quorate cluster join`.
     #[serde(default)]
     pub join_token_file: Option<PathBuf>,
     /// A file with the secret that `quorate cluster init` and `quorate cluster join` must present. The node
-    /// generates it if it is missing. See `docs/security.md#guard-the-first-start`.
+    /// generates it if it is missing. The default is `auto_join_secret_file`. See
+    /// `docs/security.md#guard-the-first-start`.
     #[serde(default)]
     pub bootstrap_secret_file: Option<PathBuf>,
     /// Whether the node creates a cluster on its first start, without `quorate cluster init`. Set it on one
@@ -204,6 +220,18 @@ pub struct Cluster {
     // election 0.5 to 1.25 times this later.
     #[serde(default = "default_election_ms")]
     pub election_ms: u64,
+}
+
+/// A file of objects that the leader applies whenever its content changes, as `quorate apply` would. Give all
+/// nodes the same file. See `docs/apply.md#apply-a-file-when-it-changes`.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ApplySettings {
+    /// The file, in TOML, YAML or JSON.
+    pub file: PathBuf,
+    /// Whether objects that the file does not list are deleted, as with `--prune`. Keys are never revoked.
+    #[serde(default)]
+    pub prune: bool,
 }
 
 const fn default_clock_skew_max_ms() -> u64 {

@@ -39,7 +39,9 @@ impl SecuritySettings {
             admin_tls,
             keyring: Keyring(keys.collect()),
             sso: config.sso.clone().map(|table| table.check(egress, problems)),
-            bootstrap_secret_file: config.cluster.as_ref().and_then(|it| it.bootstrap_secret_file.clone()),
+            bootstrap_secret_file: config.cluster.as_ref().and_then(|cluster| {
+                cluster.bootstrap_secret_file.clone().or_else(|| cluster.auto_join_secret_file.clone())
+            }),
         }
     }
 }

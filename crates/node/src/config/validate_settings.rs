@@ -1,28 +1,25 @@
 //! Validates a configuration and converts it to a node's settings. All problems are reported together.
 
 use crate::config::bills_section::BillSettings;
+use crate::config::cluster_section::{self, ClusterSettings, dialled_address};
 use crate::config::collect_all_problems::Problems;
-use crate::config::file_format::{self, Config, DEFAULT_ELECTION_MS};
+use crate::config::file_format::{self, ApplySettings, Config, DEFAULT_ELECTION_MS};
 use crate::config::memory_and_connection_limits::Capacity;
 use crate::wallet_tally_file::require_tmpfs;
 use crate::{AlertSettings, InitialState, RecordSettings, SecuritySettings, environment, logging};
-use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
+use quorate_consensus::MachineLimits;
 use quorate_domain::{Name, Span, Tokens};
 use quorate_gateway::server::{CorsOrigins, Forwarding};
 use quorate_gateway::{IdempotencyLimits, JobLimits, RealtimeLimits};
 use quorate_lease::RevocationBound;
 use quorate_membership::Levels;
 use quorate_upstream::{Egress, PrivateAddresses};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A certificate with a shorter lifetime could expire while a busy machine renews it.
-const CERTIFICATE_MIN_MS: u64 = 10_000;
 /// The clocks of healthy machines differ by less, and a slow network allows no more exact measurement.
 const CLOCK_SKEW_MIN_MS: u64 = 500;
-/// An election must need several lost heartbeats, or every brief delay would cause one.
-const HEARTBEATS_PER_ELECTION_MIN: u64 = 3;
 /// A new leader is elected within three times `election_ms`, and the last lease renewal may be a quarter of
 /// the bound old by then. With a smaller factor, every election would end every lease.
 const ELECTIONS_PER_BOUND_MIN: u64 = 5;
@@ -112,38 +109,8 @@ pub struct Settings {
     pub security: SecuritySettings,
     /// The objects, keys and budgets that the configuration file declares.
     pub beginning: InitialState,
-}
-
-/// The settings for finding peers and running Raft.
-#[derive(Clone, Debug)]
-pub struct ClusterSettings {
-    /// The address of the peer port.
-    pub peer_listen: SocketAddr,
-    /// The address that other nodes dial.
-    pub peer_address: Option<String>,
-    /// More peer addresses to try while the node reaches too few members.
-    pub seeds: Vec<String>,
-    /// The lifetime of the certificates that this node signs.
-    pub certificates: Span,
-    /// The policy for taking snapshots and truncating the log.
-    pub snapshots: SnapshotPolicy,
-    /// The action on the first start.
-    pub first_start: FirstStart,
-    /// The interval of the leader's heartbeats.
-    pub heartbeat: Duration,
-    /// The base of the election timeout.
-    pub election: Duration,
-}
-
-/// The action of a node that belongs to no cluster yet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FirstStart {
-    /// Founds a cluster.
-    Found,
-    /// Waits for this file, then joins the cluster with the token in it.
-    Join(PathBuf),
-    /// Waits for `cluster init` or `cluster join`.
-    Wait,
+    /// The file of objects that is applied whenever it changes.
+    pub apply: Option<ApplySettings>,
 }
 
 impl Settings {
@@ -154,8 +121,8 @@ impl Settings {
     pub fn check(config: Config) -> Result<Self, Vec<String>> {
         let mut problems = Problems::default();
         let cluster = match &config.cluster {
-            Some(declared) => cluster(declared, &mut problems),
-            None => single_node(),
+            Some(declared) => cluster_section::check(declared, config.node.name.as_ref(), &mut problems),
+            None => cluster_section::single_node(),
         };
         check_ports_and_sizes(&config, &mut problems);
         let revocation_bound = problems.take("limits.revocation_bound_ms", revocation_bound(&config));
@@ -217,6 +184,7 @@ impl Settings {
             },
             revocation_bound: revocation_bound.unwrap_or(RevocationBound::DEFAULT),
             idempotency,
+            apply: config.apply.clone(),
             beginning: InitialState::read(config, &mut problems),
         };
         if problems.0.is_empty() { Ok(settings) } else { Err(problems.0) }
@@ -258,23 +226,6 @@ fn check_ports_and_sizes(config: &Config, problems: &mut Problems) {
 /// Converts milliseconds to a duration, where 0 means none.
 fn nonzero_duration(millis: u64) -> Option<Duration> {
     (millis > 0).then_some(Duration::from_millis(millis))
-}
-
-/// With fewer entries, a node would spend most of its time on snapshots.
-const SNAPSHOT_ENTRIES_MIN: u64 = 100;
-
-/// Returns the settings of a single-node cluster. Its peer port is a random one on loopback.
-fn single_node() -> ClusterSettings {
-    ClusterSettings {
-        peer_listen: SocketAddr::from(([127, 0, 0, 1], 0)),
-        peer_address: None,
-        seeds: Vec::new(),
-        certificates: CERTIFICATE_LIFETIME,
-        snapshots: SnapshotPolicy::default(),
-        first_start: FirstStart::Found,
-        heartbeat: Duration::from_millis(100),
-        election: Duration::from_millis(DEFAULT_ELECTION_MS),
-    }
 }
 
 fn revocation_bound(config: &Config) -> Result<RevocationBound, String> {
@@ -337,68 +288,6 @@ fn machine(config: &Config, problems: &mut Problems) -> MachineLimits {
     }
     let clock_skew_max = skew_ms.map_or(MachineLimits::DEFAULT.clock_skew_max, Span::from_millis);
     MachineLimits { warn_percent, scarce_percent, read_only_percent, headroom_bytes, clock_skew_max }
-}
-
-fn cluster(declared: &file_format::Cluster, problems: &mut Problems) -> ClusterSettings {
-    if declared.found && declared.join_token_file.is_some() {
-        problems.add("cluster", "set either found = true or join_token_file, not both");
-    }
-    if declared.certificate_ms < CERTIFICATE_MIN_MS {
-        problems.add("cluster.certificate_ms", format_args!("must be at least {CERTIFICATE_MIN_MS}"));
-    }
-    if declared.election_ms < declared.heartbeat_ms.saturating_mul(HEARTBEATS_PER_ELECTION_MIN) {
-        problems.add("cluster.election_ms", "must be at least three times cluster.heartbeat_ms");
-    }
-    if declared.snapshot_entries < SNAPSHOT_ENTRIES_MIN {
-        problems.add("cluster.snapshot_entries", format_args!("must be at least {SNAPSHOT_ENTRIES_MIN}"));
-    }
-    if declared.heartbeat_ms == 0 {
-        problems.add("cluster.heartbeat_ms", "must be more than zero");
-    }
-    let is_wildcard = declared.peer_listen.ip().is_unspecified();
-    if is_wildcard && declared.peer_address.is_none() {
-        problems.add(
-            "cluster.peer_address",
-            "is needed, because other nodes cannot reach this one at 0.0.0.0 or ::",
-        );
-    }
-    if let Some(own) = &declared.peer_address {
-        problems.take("cluster.peer_address", dialled_address(own));
-    }
-    for seed in &declared.seeds {
-        problems.take("cluster.seeds", dialled_address(seed));
-    }
-    let first_start = match (declared.found, &declared.join_token_file) {
-        (true, _) => FirstStart::Found,
-        (false, Some(file)) => FirstStart::Join(file.clone()),
-        (false, None) => FirstStart::Wait,
-    };
-    ClusterSettings {
-        peer_listen: declared.peer_listen,
-        peer_address: declared.peer_address.clone(),
-        seeds: declared.seeds.clone(),
-        certificates: Span::from_millis(declared.certificate_ms),
-        snapshots: SnapshotPolicy { every: declared.snapshot_entries, keep: declared.snapshot_entries / 5 },
-        first_start,
-        heartbeat: Duration::from_millis(declared.heartbeat_ms),
-        election: Duration::from_millis(declared.election_ms),
-    }
-}
-
-/// Checks a `host:port` that nodes dial.
-fn dialled_address(text: &str) -> Result<(), String> {
-    let (host, port) = text.rsplit_once(':').unwrap_or((text, ""));
-    let is_bracketed = host.starts_with('[') && host.ends_with(']');
-    let is_word = !host.is_empty() && !host.contains(char::is_whitespace);
-    let has_port = port.parse::<u16>().is_ok_and(|port| port != 0);
-    if !(has_port && is_word && (is_bracketed || !host.contains(':'))) {
-        return Err(format!("{text:?} is not HOST:PORT"));
-    }
-    let host = host.trim_matches(['[', ']']);
-    if host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {
-        return Err(format!("other nodes cannot reach this one at {host}"));
-    }
-    Ok(())
 }
 
 /// The variable with which upgrade tests imitate an older binary. Its value is a range such as `1-1`.

@@ -2,10 +2,13 @@
 
 use super::open_listeners::{self, ADMIN_GRACE, spawn_server};
 use super::operator_drain::{DrainOutcome, OperatorDrain};
+use super::stop_pod;
 use super::stop_signals::StopSignal;
+use crate::auto_join::admit_nodes;
+use crate::auto_join::find_cluster::ClusterSearch;
 use crate::background::start_request_records::RunningRecords;
 use crate::background::{
-    check_and_deliver_alerts, check_bills_daily, log_time_ticker, save_prompt_overheads,
+    apply_objects_file, check_and_deliver_alerts, check_bills_daily, log_time_ticker, save_prompt_overheads,
 };
 use crate::bootstrap::join_or_create::{Bootstrap, Member};
 use crate::bootstrap::seed_admin_key_and_objects::ClusterInit;
@@ -15,13 +18,16 @@ use crate::bootstrap_secret_and_encryption::encryption_key_check_and_scrub::Encr
 use crate::data_dir_guards::copy_detection::{self, DirLocation};
 use crate::data_dir_guards::write_watchdog::{Watchdog, WatchedDatabase};
 use crate::data_dir_guards::{ballast_file, rejection_marker};
-use crate::fetch_vendor_bills;
 use crate::gateway_consensus_adapter::{JournalAdapter, ReplicaAdapter};
 use crate::tasks::{ClientThreads, OnEnd, TaskExit, Tasks};
 use crate::wallet_tally_file::TallyFile;
-use crate::{Settings, SystemClock, dispatch_peer_calls, environment, logging, response_cache_wiring};
+use crate::{
+    ExitCode, Settings, SystemClock, dispatch_peer_calls, environment, exit_code, fetch_vendor_bills,
+    logging, recover_admin_key, response_cache_wiring,
+};
 use anyhow::{Context, Result, anyhow};
 use futures_util::future::OptionFuture;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_cache::Cache;
 use quorate_consensus::{Journal, JournalMetrics, Replica, Runner};
@@ -70,6 +76,7 @@ pub async fn serve(settings: Settings) -> Result<()> {
     let journal_metrics = JournalMetrics::register(&mut registry, Arc::clone(&clock));
     let metrics = Arc::new(Metrics::new(&mut registry));
     let record_metrics = quorate_records::Metrics::register(&mut registry);
+    let apply_failed = apply_objects_file::register_gauge(&mut registry);
 
     let (setup_handle, setup_calls) = SetupCalls::new(secret_file);
     let admin = Arc::new(
@@ -83,17 +90,14 @@ pub async fn serve(settings: Settings) -> Result<()> {
         admin_tasks.spawn_until_stop("identity provider", Arc::clone(issuer).keep_fresh());
     }
 
-    let bootstrap = Bootstrap { settings: &settings, clock: &clock, metrics: consensus_metrics };
+    let search = ClusterSearch::new(&settings, &clock)?;
+    let bootstrap = Bootstrap { settings: &settings, clock: &clock, metrics: consensus_metrics, search };
     let member = tokio::select! {
         member = bootstrap.become_member(setup_calls) => member?,
         () = stop.received() => None,
     };
     let Some(member) = member else { return Ok(()) };
-    let journal = copy_detection::journal_path(&settings.data_dir);
-    if member.new_location.is_some() {
-        Journal::note_copied(&journal).context("cannot record that the journal was copied")?;
-    }
-    let journal = Journal::open(&journal, journal_metrics).context("cannot open the journal")?;
+    let journal = open_journal(&settings.data_dir, &member, journal_metrics)?;
     let data_dir = settings.data_dir.clone();
     let mut records = None;
     if let Some(record_settings) = &settings.records {
@@ -110,10 +114,29 @@ pub async fn serve(settings: Settings) -> Result<()> {
         records.as_ref().map(|records| &records.cluster),
         &encryption,
     );
-    let node =
-        Node { settings, clock, metrics, admin, operations, admin_tasks, records, cache, issuer, encryption };
+    let node = Node {
+        settings,
+        clock,
+        metrics,
+        admin,
+        operations,
+        admin_tasks,
+        records,
+        cache,
+        issuer,
+        encryption,
+        apply_failed,
+    };
     let ended = node.run(member, journal, client_listener, stop).await;
     ended.inspect_err(|error| rejection_marker::record(&data_dir, error))
+}
+
+fn open_journal(data_dir: &Path, member: &Member, metrics: JournalMetrics) -> Result<Journal> {
+    let journal = copy_detection::journal_path(data_dir);
+    if member.new_location.is_some() {
+        Journal::note_copied(&journal).context("cannot record that the journal was copied")?;
+    }
+    Journal::open(&journal, metrics).context("cannot open the journal")
 }
 
 /// Creates the data directory with access for its owner only, because it holds the pepper and stored
@@ -195,6 +218,7 @@ struct Node {
     cache: Arc<Cache>,
     issuer: Option<Arc<Issuer>>,
     encryption: Arc<Encryption>,
+    apply_failed: Gauge,
 }
 
 impl Node {
@@ -212,6 +236,7 @@ impl Node {
         let replica: Arc<dyn GatewayReplica> = Arc::new(ReplicaAdapter(member.replica));
         self.admin.attach(Arc::clone(&replica));
         self.operations.attach_replica(Arc::clone(&replica));
+        admit_nodes::start(&self.settings, &peers, &replica)?;
 
         let mut background = Tasks::new(CancellationToken::new());
         if let Some(founder) = member.founder {
@@ -234,6 +259,7 @@ impl Node {
             );
         }
         self.follow_encryption(&replica, &mut background);
+        self.watch_files(&replica, &mut background);
         let funds = self.start_funds(&replica, journal, &mut background);
         let proxy = self.proxy(Arc::clone(&replica), funds.clone());
         self.keep_overheads(&proxy, &mut background);
@@ -242,16 +268,11 @@ impl Node {
         let work = Arc::downgrade(&proxy);
         peers.set_request_counter(move || work.upgrade().map_or(0, |proxy| proxy.in_flight()));
         let client_threads = ClientThreads::start().context("cannot start the threads for clients")?;
-        let mut client = client_threads.tasks();
-        let (origins, grace) = (self.settings.cors_origins.clone(), self.settings.drain + CUT_LIMIT);
-        let client_server =
-            server::serve_clients(client_listener, self.client_routes(&proxy), origins, client.stop(), grace);
-        spawn_server(&mut client, "client server", client_server);
-        client.spawn_until_stop("notices", Arc::clone(&proxy).receive_gossip());
-        client.spawn_until_stop("health checks", Arc::clone(&proxy).check_providers());
-        client.spawn_until_stop("jobs", Arc::clone(&proxy).settle_jobs());
-        client.spawn_until_stop("cache", Arc::clone(&self.cache).run());
-        tracing::info!(client = %self.settings.client_listen, admin = %self.settings.admin_listen, "serving");
+        let client = self.serve_clients(client_threads.tasks(), client_listener, &proxy);
+        if let Some(pod) = self.settings.cluster.pod.clone() {
+            let within = self.settings.unready + self.settings.drain;
+            stop.prepare_with(stop_pod::prepare_stop(pod, Arc::clone(&replica), within));
+        }
 
         let operator_drain = OperatorDrain {
             replica,
@@ -262,7 +283,35 @@ impl Node {
         };
         let mut services = Services { client, background, funds_worker: start_funds_worker(&funds), raft };
         let reason = self.serve_until_stopped(&operator_drain, &funds, &mut services, &mut stop).await;
-        self.drain(&proxy, services, reason).await
+        match self.drain(&proxy, services, reason).await {
+            // The pod was scaled down, and has removed itself.
+            Err(error) if stop.is_received() && exit_code(&error) == ExitCode::Removed => Ok(()),
+            ended => ended,
+        }
+    }
+
+    fn serve_clients(&self, mut client: Tasks, listener: server::Listener, proxy: &Arc<Proxy>) -> Tasks {
+        let (origins, grace) = (self.settings.cors_origins.clone(), self.settings.drain + CUT_LIMIT);
+        let server =
+            server::serve_clients(listener, self.client_routes(proxy), origins, client.stop(), grace);
+        spawn_server(&mut client, "client server", server);
+        client.spawn_until_stop("notices", Arc::clone(proxy).receive_gossip());
+        client.spawn_until_stop("health checks", Arc::clone(proxy).check_providers());
+        client.spawn_until_stop("jobs", Arc::clone(proxy).settle_jobs());
+        client.spawn_until_stop("cache", Arc::clone(&self.cache).run());
+        tracing::info!(client = %self.settings.client_listen, admin = %self.settings.admin_listen, "serving");
+        client
+    }
+
+    /// Starts the tasks that act on files: the objects file, and an operator's request for an admin key.
+    fn watch_files(&self, replica: &Arc<dyn GatewayReplica>, tasks: &mut Tasks) {
+        let requests = recover_admin_key::serve_requests(self.settings.data_dir.clone(), self.admin.clone());
+        tasks.spawn_until_stop("admin key requests", requests);
+        if let Some(settings) = self.settings.apply.clone() {
+            let (admin, failed) = (Arc::clone(&self.admin), self.apply_failed.clone());
+            let apply = apply_objects_file::run(settings, admin, Arc::clone(replica), failed);
+            tasks.spawn_until_stop("objects file", apply);
+        }
     }
 
     /// Serves until the node must stop. Meanwhile it carries out operators' drains, and resumes when one is
@@ -350,6 +399,7 @@ impl Node {
             cluster,
             clock: Arc::clone(&self.clock),
             data_dir: self.settings.data_dir.clone(),
+            admin_key_file: self.settings.cluster.admin_key_file.clone(),
             initial_state: self.settings.beginning.clone(),
             keyring: self.settings.security.keyring.clone(),
         }
@@ -467,7 +517,10 @@ impl Node {
         // A node that an operator drained has been unready for long enough.
         if let (StopReason::Signal, false) = (&reason, proxy.is_draining()) {
             proxy.begin_drain();
-            tokio::time::sleep(UNREADY_BEFORE_CLOSING.min(self.settings.unready)).await;
+            // Kubernetes needs the whole time to take a pod out of its Service.
+            let is_pod = self.settings.cluster.pod.is_some();
+            let limit = if is_pod { Duration::MAX } else { UNREADY_BEFORE_CLOSING };
+            tokio::time::sleep(self.settings.unready.min(limit)).await;
         }
         proxy.begin_drain();
         proxy.reject_queued();

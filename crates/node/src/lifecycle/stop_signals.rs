@@ -1,6 +1,7 @@
 //! Listens for SIGTERM and SIGINT, which stop a node.
 
 use anyhow::{Context, Result};
+use futures_util::future::BoxFuture;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The signal handlers. They exist for the node's whole run, so a signal is not lost while no task waits for
@@ -8,20 +9,38 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 pub(crate) struct StopSignal {
     terminate: Signal,
     interrupt: Signal,
+    is_received: bool,
+    preparation: Option<BoxFuture<'static, ()>>,
 }
 
 impl StopSignal {
     pub(crate) fn listen() -> Result<Self> {
         let terminate = signal(SignalKind::terminate()).context("cannot listen for SIGTERM")?;
         let interrupt = signal(SignalKind::interrupt()).context("cannot listen for SIGINT")?;
-        Ok(Self { terminate, interrupt })
+        Ok(Self { terminate, interrupt, is_received: false, preparation: None })
     }
 
-    /// Waits for SIGTERM or SIGINT. Each delivered signal completes one call.
+    /// Sets work that runs after the signal, while the node still serves.
+    pub(crate) fn prepare_with(&mut self, preparation: impl Future<Output = ()> + Send + 'static) {
+        self.preparation = Some(Box::pin(preparation));
+    }
+
+    pub(crate) const fn is_received(&self) -> bool {
+        self.is_received
+    }
+
+    /// Waits for SIGTERM or SIGINT, and then for the preparation. A cancelled call loses no progress.
     pub(crate) async fn received(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
+        if !self.is_received {
+            tokio::select! {
+                _ = self.terminate.recv() => {}
+                _ = self.interrupt.recv() => {}
+            }
+            self.is_received = true;
+        }
+        if let Some(preparation) = &mut self.preparation {
+            preparation.await;
+            self.preparation = None;
         }
     }
 }

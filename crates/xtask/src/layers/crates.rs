@@ -217,7 +217,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("moka", &["cache"]),
     ("openraft", &["consensus"]),
     ("parquet", &["records"]),
-    ("reqwest", &["upstream", "export", "identity", "cli"]),
+    ("reqwest", &["upstream", "export", "identity", "node", "cli"]),
     ("rocksdb", &["consensus"]),
     ("tokio-tun", &["jepsen"]),
 ];

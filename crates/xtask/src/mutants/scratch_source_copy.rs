@@ -183,9 +183,7 @@ mod tests {
     fn the_copy_has_the_files_that_its_sources_embed() -> Result<()> {
         let workspace = Metadata::load()?;
         let files = read_crates(&workspace.closure(NODES.packages)?, &workspace.workspace_root)?;
-        for embedded in ["crates/prices/data/models.json", "cluster/found.sh"] {
-            assert!(files.contains_key(Path::new(embedded)), "{embedded}");
-        }
+        assert!(files.contains_key(Path::new("crates/prices/data/models.json")));
         Ok(())
     }
 

@@ -223,6 +223,7 @@ impl OpenedNode {
             }),
             gossip: Arc::default(),
             call_handler: OnceLock::new(),
+            discovery: OnceLock::new(),
             storage: Arc::new(storage),
             local,
             quarantine,

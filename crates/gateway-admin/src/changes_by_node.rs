@@ -1,0 +1,88 @@
+//! Changes that a node makes without a caller, because a file on its machine asks for them.
+
+use crate::apply_and_export_endpoints::apply::{ApplyQuery, apply_document};
+use crate::audit_entries::action;
+use crate::auth::caller::Administrator;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use quorate_catalog::{ApiKeyText, Change, KeySpec, NewKey, Role, Text};
+use quorate_domain::{LogTime, Secret};
+use serde_json::{Map, Value, json};
+
+/// The audit log's object for a file that a node has applied.
+const OBJECTS_FILE: &str = "objects-file";
+/// The fewest newer entries at which its entry is repeated. The log holds 500 of the largest kind.
+const RENEWAL_DISTANCE_MIN: usize = 200;
+
+impl Admin {
+    /// Applies the objects of a file as `POST /apply` does, and notes the file's digest in the audit log.
+    /// Returns the warnings.
+    ///
+    /// # Errors
+    /// The objects are invalid, or the cluster cannot store them now.
+    pub async fn apply_objects_file(
+        &self,
+        objects: Map<String, Value>,
+        digest: &str,
+        prune: bool,
+    ) -> Result<Value, AdminError> {
+        let caller = Administrator::of_node(&**self.replica()?, "the objects file changed")?;
+        let query = ApplyQuery { prune, ..ApplyQuery::default() };
+        let mut response = apply_document(self, &caller, query, JsonBody::from(objects)).await?;
+        let applied = action("apply", OBJECTS_FILE, &json!({ "sha256": digest }));
+        self.commit_note(caller.note([applied]), CONSENSUS_TIMEOUT).await?;
+        Ok(response["warnings"].take())
+    }
+
+    /// Returns the digests of the applied files that the audit log still has, with their times, newest first.
+    ///
+    /// # Errors
+    /// This node cannot catch up with the cluster.
+    pub async fn applied_objects_files(&self) -> Result<Vec<(String, LogTime)>, AdminError> {
+        self.catch_up().await?;
+        let Some(log) = self.replica()?.audit_log() else { return Ok(Vec::new()) };
+        let log = log.read();
+        let applied = log.entries().rev().filter(|entry| entry.change.object == OBJECTS_FILE);
+        let digest = |after| Some(serde_json::from_str::<Value>(after).ok()?["sha256"].as_str()?.to_owned());
+        Ok(applied.filter_map(|entry| Some((digest(&entry.change.after)?, entry.at))).collect())
+    }
+
+    /// Repeats the latest file's entry once it is in the older half of a long audit log. If the log dropped it,
+    /// the next leader would apply the unchanged file again, and undo later changes.
+    ///
+    /// # Errors
+    /// The cluster cannot store the entry now.
+    pub async fn renew_objects_file_entry(&self) -> Result<(), AdminError> {
+        let replica = self.replica()?;
+        let outdated = replica.audit_log().and_then(|log| {
+            let log = log.read();
+            let mut entries = log.entries().rev().enumerate();
+            let (newer, entry) = entries.find(|(_, entry)| entry.change.object == OBJECTS_FILE)?;
+            (newer > entries.count().max(RENEWAL_DISTANCE_MIN)).then(|| entry.change.clone())
+        });
+        let Some(change) = outdated else { return Ok(()) };
+        let caller = Administrator::of_node(&**replica, "the objects file is unchanged")?;
+        let change = quorate_audit::Change { action: "keep".to_owned(), ..change };
+        self.commit_note(caller.note([change]), CONSENSUS_TIMEOUT).await
+    }
+
+    /// Makes `secret` an admin key, for an operator who has lost all others. It is safe to repeat.
+    ///
+    /// # Errors
+    /// The secret is not the text of a key, or the cluster cannot store it now.
+    pub async fn create_recovery_key(&self, secret: &Secret<String>) -> Result<(), AdminError> {
+        self.catch_up().await?;
+        let replica = self.replica()?;
+        let id =
+            ApiKeyText::parse_id(secret.expose()).map_err(|error| AdminError::Body(error.to_string()))?;
+        let digest = replica.catalog().read().digest(secret.expose()).ok_or(AdminError::NotInitialised)?;
+        if replica.catalog().read().key(id).is_some() {
+            return Ok(());
+        }
+        let caller = Administrator::of_node(&**replica, "quorate recover admin-key")?;
+        let spec = KeySpec { label: Text::parse("recovered").ok(), ..KeySpec::default() };
+        let change = Change::CreateKey(NewKey { id, role: Role::Admin, spec, digest });
+        self.commit_catalog(&caller, vec![change]).await.map(drop)
+    }
+}

@@ -1,0 +1,107 @@
+//! Applies the file of `[apply]` whenever it changes. Only the leader does, because the nodes' copies of a
+//! ConfigMap change at different times.
+
+use crate::{ApplySettings, ConfigFile};
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use quorate_domain::{LogTime, Span};
+use quorate_gateway::admin::Admin;
+use quorate_gateway::replica::Replica;
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The polls to skip after a failure. The cause may pass, as a missing secret or a lost quorum does.
+const POLLS_BETWEEN_RETRIES: u32 = 5;
+
+/// Registers the gauge that is 1 while the file cannot be applied.
+pub(crate) fn register_gauge(registry: &mut Registry) -> Gauge {
+    let failed = Gauge::default();
+    let help = "Whether this node leads and cannot apply the file of `[apply]`";
+    registry.register("apply_failed", help, failed.clone());
+    failed
+}
+
+/// Runs until it is dropped.
+pub(crate) async fn run(
+    settings: ApplySettings,
+    admin: Arc<Admin>,
+    replica: Arc<dyn Replica>,
+    failed: Gauge,
+) {
+    let (mut handled, mut logged) = (None, None);
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let is_leader = replica.status().leader == Some(replica.node());
+        let result = if is_leader {
+            apply_if_changed(&settings, &admin, &mut handled).await
+        } else {
+            handled = None;
+            Ok(())
+        };
+        failed.set(result.is_err().into());
+        if let Err(error) = &result {
+            if logged.as_ref() != Some(error) {
+                tracing::error!(error, file = %settings.file.display(), "cannot apply the objects file");
+            }
+            tokio::time::sleep(POLL_INTERVAL * POLLS_BETWEEN_RETRIES).await;
+        }
+        logged = result.err();
+    }
+}
+
+/// `handled` is the digest and the modification time of the file that this leader has last dealt with.
+async fn apply_if_changed(
+    settings: &ApplySettings,
+    admin: &Admin,
+    handled: &mut Option<(String, LogTime)>,
+) -> Result<(), String> {
+    let version = version(settings).map_err(|error| error.to_string())?;
+    if handled.as_ref() == Some(&version) {
+        return admin.renew_objects_file_entry().await.map_err(|error| error.to_string());
+    }
+    let applied = admin.applied_objects_files().await.map_err(|error| error.to_string())?;
+    if is_new(&version, &applied) {
+        let objects = ConfigFile::read(&settings.file).and_then(|file| file.objects());
+        let Value::Object(objects) = objects.map_err(|error| error.to_string())? else { return Ok(()) };
+        let done = Box::pin(admin.apply_objects_file(objects, &version.0, settings.prune)).await;
+        let warnings = done.map_err(|error| error.to_string())?;
+        tracing::info!(sha256 = version.0, %warnings, "applied the objects file");
+    }
+    *handled = Some(version);
+    Ok(())
+}
+
+fn version(settings: &ApplySettings) -> std::io::Result<(String, LogTime)> {
+    let modified = settings.file.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let digest = Sha256::digest(std::fs::read(&settings.file)?);
+    let digest = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+    Ok((digest, LogTime::default().plus(Span::of(modified))))
+}
+
+/// Returns whether a file must be applied. `applied` lists the applied files, the newest first.
+///
+/// Content that was applied before the latest may be an outdated copy on a new leader. It counts as a rollback
+/// only if it was written after the latest was applied.
+fn is_new((digest, modified): &(String, LogTime), applied: &[(String, LogTime)]) -> bool {
+    match applied.iter().position(|(known, _)| known == digest) {
+        None => true,
+        Some(0) => false,
+        Some(_) => *modified > applied[0].1,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rollback_is_applied_but_an_outdated_copy_is_not() {
+        let file = |digest: &str, millis| (digest.to_owned(), LogTime::from_millis(millis));
+        let applied = [file("b", 20), file("a", 10)];
+        let files = [file("c", 5), file("b", 30), file("a", 9), file("a", 21)];
+        assert_eq!(files.map(|file| is_new(&file, &applied)), [true, false, false, true]);
+    }
+}
