@@ -27,9 +27,9 @@ def test_every_node_of_the_compose_file_is_started_alike_and_has_data_of_its_own
     services = yaml.safe_load(COMPOSE.read_text())["services"]
     nodes = {name: service for name, service in services.items() if name.startswith("node-")}
     assert len(nodes) == 3
-    assert len({str(service["command"]) for service in nodes.values()}) == 1
+    assert all("command" not in service and service["restart"] == "unless-stopped" for service in nodes.values())
     mounts = [volume.split(":")[:2] for service in nodes.values() for volume in service["volumes"]]
     data = [source for source, target in mounts if target == "/var/lib/quorate"]
     assert len(set(data)) == len(nodes)
     assert all(service["read_only"] and service["cap_drop"] == ["ALL"] for service in services.values())
-    assert not any(source == "admin" for source, _ in mounts), "no node reads the admin key"
+    assert sum(source == "admin" for source, _ in mounts) == 1, "only the founder has the admin key"

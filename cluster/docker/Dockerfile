@@ -23,8 +23,9 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 quorate \
     && useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/quorate --shell /usr/sbin/nologin quorate \
-    && install --directory --owner=10001 --group=10001 --mode=0700 /var/lib/quorate /run/quorate/join /run/quorate/admin /run/quorate/bootstrap
+    && install --directory --owner=10001 --group=10001 --mode=0700 /var/lib/quorate /run/quorate/admin /run/quorate/bootstrap
 RUN --mount=from=dist,target=/dist tar -xzf /dist/quorate-*.tar.gz --strip-components=1 --directory=/usr
+COPY cluster/docker/node.toml /etc/quorate/node.toml
 USER 10001:10001
 VOLUME /var/lib/quorate
 # Clients, operators, peers.

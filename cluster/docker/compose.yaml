@@ -1,5 +1,5 @@
-# Three nodes on one machine, each in a container of its own.
-#   docker compose --file cluster/docker/compose.yaml up --detach
+# Three nodes on one machine, each in a container of its own. They form a cluster by themselves.
+#   docker compose --file cluster/docker/compose.yaml up --detach --wait
 #   docker compose --file cluster/docker/compose.yaml run --rm quorate cluster status
 # Clients use the ports 8080, 8180 and 8280. The admin addresses and the first admin key stay inside.
 
@@ -10,11 +10,10 @@ x-node: &node
   build:
     context: ../..
     dockerfile: cluster/docker/Dockerfile
-  # The same line for every node: those without a cluster wait until the token is there.
-  command: [serve, --config, /etc/quorate/node.toml, --join-token-file, /run/quorate/join/join-token]
-  environment: [OPENAI_API_KEY, QUORATE_BOOTSTRAP_SECRET_FILE=/run/quorate/bootstrap/secret]
-  # Docker cannot tell exit codes apart: whatever ends ten times needs a person.
-  restart: on-failure:10
+  environment: [OPENAI_API_KEY]
+  # A node exits with 0 when the engine stops it, and must still return with the engine.
+  restart: unless-stopped
+  healthcheck: {test: [CMD, quorate, probe, readyz], interval: 5s, timeout: 6s, start_period: 2m}
   # Longer than node.drain_ms and 25 seconds.
   stop_grace_period: 1m
   read_only: true
@@ -29,8 +28,8 @@ services:
       - ./node-1.toml:/etc/quorate/node.toml:ro
       - data-1:/var/lib/quorate
       - tallies:/dev/shm
-      - join:/run/quorate/join:ro
       - bootstrap:/run/quorate/bootstrap
+      - admin:/run/quorate/admin
   node-2:
     <<: *node
     ports: ["127.0.0.1:8180:8080"]
@@ -38,7 +37,6 @@ services:
       - ./node-2.toml:/etc/quorate/node.toml:ro
       - data-2:/var/lib/quorate
       - tallies:/dev/shm
-      - join:/run/quorate/join:ro
       - bootstrap:/run/quorate/bootstrap
   node-3:
     <<: *node
@@ -47,21 +45,7 @@ services:
       - ./node-3.toml:/etc/quorate/node.toml:ro
       - data-3:/var/lib/quorate
       - tallies:/dev/shm
-      - join:/run/quorate/join:ro
       - bootstrap:/run/quorate/bootstrap
-
-  # Founds the cluster at node-1, once, and makes a join token for the others at each `up`.
-  found:
-    <<: *node
-    entrypoint: [/usr/share/quorate/found.sh]
-    command: [/run/quorate/admin/admin-token, /run/quorate/join/join-token, "http://node-1:8081", "2"]
-    environment: [QUORATE_BOOTSTRAP_SECRET_FILE=/run/quorate/bootstrap/secret]
-    restart: "no"
-    healthcheck: {disable: true}
-    volumes:
-      - join:/run/quorate/join
-      - admin:/run/quorate/admin
-      - bootstrap:/run/quorate/bootstrap:ro
 
   # For operators: `docker compose run --rm quorate …`.
   quorate:
@@ -83,8 +67,7 @@ volumes:
   # Memory that outlives a node's container while another one runs, so that a crash costs only the requests in flight.
   tallies:
     driver_opts: {type: tmpfs, device: tmpfs, o: "size=64m,mode=1777"}
-  # The join token, which nodes read; the admin key, which they do not.
-  join:
+  # The first admin key, which the founding node generates.
   admin:
-  # The secret that `cluster init` needs. The first node to start generates it.
+  # The secret by which nodes join. The first node to start generates it.
   bootstrap:

@@ -1,7 +1,7 @@
 #!/bin/sh
-# A cluster of real nodes on this machine, made by the same steps as one on three machines: start, found, join.
+# A cluster of real nodes on this machine. The nodes find each other by the seeds in their files.
 #
-#   cluster/local/local.sh start [3|5]   starts what does not run; founds and joins at the first start
+#   cluster/local/local.sh start [3|5]   starts what does not run
 #   cluster/local/local.sh status
 #   cluster/local/local.sh stop          drains and stops all nodes
 #
@@ -22,10 +22,9 @@ die() { say "$*"; exit 1; }
 runs() { [ -s "node-$1.pid" ] && grep -qs "$configs/node-$1.toml" "/proc/$(cat "node-$1.pid")/cmdline"; }
 admin_of() { sed -n 's/^admin_listen = "\(.*\)"/http:\/\/\1/p' "$configs/node-$1.toml"; }
 
-# The same line for every node, at every start: those without a cluster wait until the token is there.
 start_node() {
   runs "$1" && return
-  "$program" serve --config "$configs/node-$1.toml" --join-token-file join-token >>"node-$1.log" 2>&1 </dev/null &
+  "$program" serve --config "$configs/node-$1.toml" >>"node-$1.log" 2>&1 </dev/null &
   echo $! >"node-$1.pid"
   say "node $1 is process $!, its log $folder/node-$1.log"
 }
@@ -38,9 +37,7 @@ all_vote() {
 start() {
   nodes=${1:-3}
   case $nodes in 3 | 5) ;; *) die "3 or 5 nodes, not $nodes" ;; esac
-  rm -f join-token
   for node in $(seq "$nodes"); do start_node "$node"; done
-  QUORATE_BIN=$program "$configs/../found.sh" admin-token join-token "$QUORATE_SERVER" "$nodes"
   export QUORATE_TOKEN_FILE=admin-token
   tries=$((limit_s * 10))
   until all_vote "$nodes"; do

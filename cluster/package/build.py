@@ -19,7 +19,6 @@ ROOT = HERE.parents[1]
 COPIES = {
     "LICENSE": "share/doc/quorate/copyright",
     "CHANGELOG.md": "share/doc/quorate/CHANGELOG.md",
-    "cluster/found.sh": "share/quorate/found.sh",
     "cluster/package/node.toml": "share/quorate/node.toml",
     "cluster/systemd/quorate.service": "lib/systemd/system/quorate.service",
     "cluster/systemd/quorate.sysusers": "lib/sysusers.d/quorate.conf",

@@ -92,6 +92,13 @@ groups:
         annotations:
           summary: "the clock of {{ $labels.instance }} differs from the majority's by {{ $value }} s"
           runbook: docs/operations/clock-skew.md
+      - alert: QuorateApplyFails
+        expr: quorate_apply_failed{job="quorate"} > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot apply the objects file: its log names the cause"
+          runbook: docs/apply.md
       - alert: QuorateCopyRefused
         expr: increase(quorate_copies_refused_total{job="quorate"}[10m]) > 0
         labels: {severity: ticket}

@@ -264,3 +264,15 @@ tests:
             exp_annotations:
               summary: "the certificate authority expires in 10d 0h 0m 0s; nodes will then reject each other"
               runbook: docs/operations/certificates.md
+
+  - name: the objects file is invalid
+    interval: 15s
+    input_series:
+      - {series: 'quorate_apply_failed{job="quorate", instance="a"}', values: '1x20'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: QuorateApplyFails}
+      - eval_time: 3m
+        alertname: QuorateApplyFails
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: a, severity: ticket}
+            exp_annotations: {summary: "a cannot apply the objects file: its log names the cause", runbook: docs/apply.md}

@@ -10,6 +10,7 @@ GENERATED = re.compile(r"^<!--.*?(^<!-- (end|/).*?$|\Z)", re.MULTILINE | re.DOTA
 # A file that an example in CONTRIBUTING.md adds.
 IMAGINARY = "/pipeline/limit_question.rs\n"
 MANUAL = [*pages(), "CHANGELOG.md"]
+CHART_MANUAL = "cluster/helm/quorate/README.md"
 SOURCES = [path for folder in ("crates", "jepsen", "tests/bench") for path in (ROOT / folder).rglob("*.rs")]
 
 
@@ -34,7 +35,7 @@ def test_only_the_upgrade_page_names_format_levels():
 
 def test_every_link_leads_to_a_file_and_a_heading():
     broken = []
-    for path in (ROOT / page for page in (*MANUAL, "jepsen/README.md", "tests/bench/README.md")):
+    for path in (ROOT / page for page in (*MANUAL, "jepsen/README.md", "tests/bench/README.md", CHART_MANUAL)):
         for file, anchor in re.findall(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)", prose(path)):
             target = path.parent / file if file else path
             if not target.exists() or (anchor and anchor not in anchors(target)):

@@ -13,7 +13,6 @@ import pytest
 FILES_EXCEPT = {
     "test_backup.py": ["a_new_cluster_from_a_file", "a_damaged_file", "nobody_without_an_admin_key"],
     "test_certificates.py": [],
-    "test_chart.py": [],
     "test_clock_skew.py": [],
     "test_corruption.py": [],
     "test_debts.py": [],

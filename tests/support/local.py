@@ -24,7 +24,6 @@ class LocalCluster(Cluster):
         self._home = folder / "home"
         self._files = folder / "cluster/local"
         shutil.copytree(SHIPPED / "local", self._files)
-        shutil.copy(SHIPPED / "found.sh", self._files.parent)
         network = f"127.{random.randrange(16, 255)}.{random.randrange(1, 255)}"
         for file in self._files.glob("*.toml"):
             more = "".join(f"\n{field} = {json.dumps(value)}" for field, value in node.items())

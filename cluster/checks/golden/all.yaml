@@ -4,12 +4,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -18,7 +19,7 @@ spec:
       app.kubernetes.io/component: node
   policyTypes: [Ingress]
   ingress:
-    # Nodes, and the job that founds the cluster. Whoever may reach the admin address of a node without a cluster can found one.
+    # The nodes, the backup and the test.
     - from:
         - podSelector:
             matchLabels:
@@ -47,12 +48,13 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -67,85 +69,158 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: prod-quorate-found
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
+---
+# Source: quorate/templates/serviceaccount.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: "gateway"
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+  annotations:
+    eks.amazonaws.com/role-arn: arn:aws:iam::1:role/gateway
 ---
 # Source: quorate/templates/configmap.yaml
-# The file of a node, in which its pod writes its own name and zone.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 data:
   node.toml: |
-    [node]
-    name = "@NAME@"
-    zone = "@ZONE@"
-    data_dir = "/var/lib/quorate/node"
-    client_listen = "0.0.0.0:8080"
-    admin_listen = "0.0.0.0:8081"
-    admin_address = "@NAME@.prod-quorate-peers.gateway.svc:8081"
-    unready_ms = 5000
-    drain_ms = 60000
-
+    exporters = [{ kind = "otlp", name = "traces", url = "http://collector:4318" }]
+    [apply]
+    file = "/etc/quorate-objects/objects.yaml"
+    prune = true
     [cluster]
-    peer_listen = "0.0.0.0:7000"
+    admin_key_file = "/run/quorate/admin/admin-token"
+    auto_join_secret_file = "/run/quorate/bootstrap/bootstrap-secret"
     peer_address = "@NAME@.prod-quorate-peers.gateway.svc:7000"
-    join_token_file = "/run/quorate/join/join-token"
-
+    peer_listen = "0.0.0.0:7000"
+    seeds = ["prod-quorate-0.prod-quorate-peers.gateway.svc:7000", "prod-quorate-1.prod-quorate-peers.gateway.svc:7000", "prod-quorate-2.prod-quorate-peers.gateway.svc:7000", "prod-quorate-3.prod-quorate-peers.gateway.svc:7000", "prod-quorate-4.prod-quorate-peers.gateway.svc:7000", "prod-quorate-peers.gateway.svc:7000"]
+    stateful_set = true
     [limits]
+    body_bytes_max = 104857600
     budget_wait_ms = 500
-    
+    [node]
+    admin_address = "@NAME@.prod-quorate-peers.gateway.svc:8081"
+    admin_listen = "0.0.0.0:8081"
+    answer_details = false
+    client_listen = "0.0.0.0:8080"
+    cors_origins = ["https://app.example.com"]
+    data_dir = "/var/lib/quorate/node"
+    drain_ms = 60000
+    litellm_api = true
+    name = "@NAME@"
+    unready_ms = 5000
+    zone = "@ZONE@"
+    [tls]
+    admin = { certificate_file = "/run/quorate/tls/admin/tls.crt", key_file = "/run/quorate/tls/admin/tls.key" }
+    client = { certificate_file = "/run/quorate/tls/client/tls.crt", key_file = "/run/quorate/tls/client/tls.key" }
+
+---
+# Source: quorate/templates/objects.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: prod-quorate-objects
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+data:
+  objects.yaml: |
+    budgets:
+    - limit: $500/month
+      subject: team:search
+    teams:
+    - name: search
 
 ---
 # Source: quorate/templates/found.yaml
-# Two Secrets, and no more than that; Kubernetes cannot say of which name a new one may be.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: prod-quorate-found
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 rules:
-  - apiGroups: [""]
-    resources: [secrets]
-    verbs: [create]
-  - apiGroups: [""]
-    resources: [secrets]
-    resourceNames: [prod-quorate-admin, prod-quorate-join]
-    verbs: [get, patch]
+  - {apiGroups: [""], resources: [secrets], verbs: [create]}
+---
+# Source: quorate/templates/serviceaccount.yaml
+# A stopping pod reads the number of replicas, to tell a restart from a scale-down.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: prod-quorate
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+rules:
+  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [prod-quorate], verbs: [get]}
 ---
 # Source: quorate/templates/found.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: prod-quorate-found
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: prod-quorate-found
+    helm.sh/chart: quorate-0.2.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: prod-quorate-found}
 subjects:
   - {kind: ServiceAccount, name: prod-quorate-found, namespace: "gateway"}
+
+---
+# Source: quorate/templates/serviceaccount.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: prod-quorate
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: prod-quorate}
+subjects:
+  - {kind: ServiceAccount, name: "gateway", namespace: "gateway"}
 
 ---
 # Source: quorate/templates/services.yaml
@@ -154,12 +229,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-quorate-peers
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -177,12 +253,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
   annotations:
     example.org/internal: "true"
 spec:
@@ -200,12 +277,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-quorate-admin
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
     quorate/service: admin
 spec:
   publishNotReadyAddresses: true
@@ -222,20 +300,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   serviceName: prod-quorate-peers
   replicas: 5
-  # After a power failure all must start at the same time: none is ready before a majority is there. An upgrade goes one by one all the same.
+  # No pod is ready before a majority runs, so all must start together. An upgrade still restarts one at a time.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   minReadySeconds: 10
-  # A volume holds what its node may still spend. Nobody deletes it but a person.
+  # A volume holds what its node may still spend, so only an operator deletes it.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels:
@@ -245,27 +324,23 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: quorate
-        app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.1.0
         app.kubernetes.io/component: node
+        app.kubernetes.io/instance: prod
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: quorate
+        app.kubernetes.io/version: 0.1.0
+        azure.workload.identity/use: "true"
+        helm.sh/chart: quorate-0.2.0
       annotations:
-        checksum/config: 0ab0d7ca6d5165c8eb3b769fffbb9a7ab18a129605879ecf322e9a356d70d730
+        checksum/config: c1e237754d6d62864cb4740e9193c9b29f0fff083f281dc7cb72dbafb6b59d9b
+        kubectl.kubernetes.io/default-container: quorate
         example.org/owner: platform
     spec:
-      automountServiceAccountToken: false
+      serviceAccountName: "gateway"
+      automountServiceAccountToken: true
+      # The time for a drain, as much again in case it fails, and the limits in the node's stop_pod.rs. Most pods need seconds.
+      terminationGracePeriodSeconds: 410
       enableServiceLinks: false
-      # What preStop may take, as much again where it could not drain, and 25 seconds for what comes after that. Most pods need none of it.
-      terminationGracePeriodSeconds: 155
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
       imagePullSecrets:
         - name: registry
       nodeSelector:
@@ -273,15 +348,23 @@ spec:
       tolerations:
         - key: gateway
           operator: Exists
+      priorityClassName:
+        critical
+      securityContext:
+        fsGroupChangePolicy: OnRootMismatch
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+            - matchExpressions:
+              - key: pool
+                operator: In
+                values:
+                - gateway
       topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: quorate
-              app.kubernetes.io/instance: prod
-              app.kubernetes.io/component: node
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
@@ -290,10 +373,32 @@ spec:
               app.kubernetes.io/name: quorate
               app.kubernetes.io/instance: prod
               app.kubernetes.io/component: node
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: quorate
+              app.kubernetes.io/instance: prod
+              app.kubernetes.io/component: node
       initContainers:
+        # An invalid setting stops the rollout here, and `kubectl describe pod` shows its key.
         - name: configure
           image: registry.example/quorate:1.2.3
           imagePullPolicy: Always
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            limits:
+              memory: 8Gi
+            requests:
+              cpu: "1"
+              memory: 1Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           command:
             - /bin/sh
             - -ec
@@ -311,22 +416,36 @@ spec:
           envFrom:
             - secretRef:
                 name: providers
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: template, mountPath: /template, readOnly: true}
             - {name: config, mountPath: /etc/quorate}
             - {name: secret-0, mountPath: /run/quorate/secrets/llm.example.com-tls, readOnly: true}
+            - {name: tls-client, mountPath: /run/quorate/tls/client, readOnly: true}
+            - {name: tls-admin, mountPath: /run/quorate/tls/admin, readOnly: true}
+            - mountPath: /extra
+              name: extra
       containers:
         - name: quorate
           image: registry.example/quorate:1.2.3
           imagePullPolicy: Always
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            limits:
+              memory: 8Gi
+            requests:
+              cpu: "1"
+              memory: 1Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           env:
-            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
-            # For preStop, and for whoever works in the pod.
+            - {name: QUORATE_SERVER, value: "https://localhost:8081"}
+            - {name: QUORATE_CA_FILE, value: /run/quorate/admin/ca.crt}
             - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
+            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
             - name: LOG_TAG
               value: prod
           envFrom:
@@ -336,72 +455,62 @@ spec:
             - {name: clients, containerPort: 8080}
             - {name: admin, containerPort: 8081}
             - {name: peers, containerPort: 7000}
-          # Caught up with the log once. A pod that waits for its cluster has as long as that takes.
+          # Passes once the node has caught up. A pod waits up to half an hour for its cluster before it is restarted.
           startupProbe:
-            httpGet: {path: /startupz, port: admin}
+            httpGet: {path: /startupz, port: admin, scheme: HTTPS}
             periodSeconds: 2
             failureThreshold: 900
           livenessProbe:
-            httpGet: {path: /livez, port: admin}
+            httpGet: {path: /livez, port: admin, scheme: HTTPS}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /readyz, port: admin, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 1
-          lifecycle:
-            # The node is unready for a while, hands leadership over, lets streams end and gives grants back: everybody sees that it drains, and
-            # why. Where that is refused, because other nodes are down or the key is gone, the pod waits until it is out of its service, and SIGTERM
-            # does the same unseen.
-            preStop:
-              exec:
-                command:
-                  - /bin/sh
-                  - -c
-                  - quorate node drain --self --yes --deadline 65s -m "the pod ends" || [ $? = 6 ] || sleep 5
-          resources:
-            limits:
-              memory: 8Gi
-            requests:
-              cpu: "1"
-              memory: 1Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
             - {name: config, mountPath: /etc/quorate, readOnly: true}
-            - {name: secret-0, mountPath: /run/quorate/secrets/llm.example.com-tls, readOnly: true}
-            - {name: join, mountPath: /run/quorate/join, readOnly: true}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
             - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
+            - {name: objects, mountPath: /etc/quorate-objects, readOnly: true}
+            - {name: secret-0, mountPath: /run/quorate/secrets/llm.example.com-tls, readOnly: true}
+            - {name: tls-client, mountPath: /run/quorate/tls/client, readOnly: true}
+            - {name: tls-admin, mountPath: /run/quorate/tls/admin, readOnly: true}
+            - mountPath: /extra
+              name: extra
       volumes:
         - name: template
           configMap: {name: prod-quorate}
         - name: config
           emptyDir: {}
-        - name: secret-0
-          secret: {secretName: "llm.example.com-tls", defaultMode: 0440}
-        # The job makes it when the first node is there. The others wait for it.
-        - name: join
-          secret:
-            secretName: prod-quorate-join
-            optional: true
-            defaultMode: 0440
-        - name: bootstrap
-          secret:
-            secretName: our-bootstrap
-            defaultMode: 0440
         - name: admin
-          secret:
-            secretName: prod-quorate-admin
-            optional: true
-            defaultMode: 0440
+          projected:
+            defaultMode: 288  # 0440
+            sources:
+              - secret: {name: "prod-quorate-admin", optional: true}
+              - secret:
+                  name: "prod-quorate-tls"
+                  items: [{key: ca.crt, path: ca.crt}]
+        - name: bootstrap
+          secret: {secretName: "our-bootstrap", defaultMode: 288}
+        - name: objects
+          configMap: {name: "prod-quorate-objects"}
+        - name: secret-0
+          secret: {secretName: "llm.example.com-tls", defaultMode: 288}
+        - name: tls-client
+          secret: {secretName: "public-tls", defaultMode: 288}
+        - name: tls-admin
+          secret: {secretName: "prod-quorate-tls", defaultMode: 288}
+        - configMap:
+            name: extra
+          name: extra
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
         labels:
           app.kubernetes.io/name: quorate
@@ -413,41 +522,32 @@ spec:
 
 ---
 # Source: quorate/templates/found.yaml
-# Founds the cluster on the first pod, once, and makes a join token at each install and upgrade; keeps both in Secrets. No hook:
-# `helm install --wait` would wait for pods that wait for it.
+# Creates the Secrets that a new cluster needs, and leaves existing ones alone. Random values in the chart would differ in each
+# rendering. A Job cannot be changed, so its name follows its content.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: prod-quorate-found-1
+  name: prod-quorate-found-882a5821
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
-  backoffLimit: 10
-  ttlSecondsAfterFinished: 600
+  backoffLimit: 1000
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: quorate
         app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.1.0
+        app.kubernetes.io/name: quorate
+        azure.workload.identity/use: "true"
         app.kubernetes.io/component: found
     spec:
       restartPolicy: OnFailure
       serviceAccountName: prod-quorate-found
       enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
       imagePullSecrets:
         - name: registry
       nodeSelector:
@@ -455,76 +555,400 @@ spec:
       tolerations:
         - key: gateway
           operator: Exists
-      initContainers:
-        - name: found
+      priorityClassName:
+        critical
+      securityContext:
+        fsGroupChangePolicy: OnRootMismatch
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: create-secrets
           image: registry.example/quorate:1.2.3
           imagePullPolicy: Always
-          command:
-            - /bin/sh
-            - -ec
-            - |
-              umask 077
-              cd /work
-              # Kept from before: the cluster is not founded a second time, whatever has become of the first pod.
-              [ ! -s /run/quorate/admin/admin-token ] || cp /run/quorate/admin/admin-token .
-              /usr/share/quorate/found.sh admin-token join-token \
-                http://prod-quorate-0.prod-quorate-peers.gateway.svc:8081 \
-                5 2h
-              secret() {
-                printf '{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s"}, "stringData": {"%s": "%s"}}\n' \
-                  "$1" "$2" "$(cat "$2")" > "$2.json"
-              }
-              secret prod-quorate-admin admin-token
-              secret prod-quorate-join join-token
-          env:
-            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            limits:
+              cpu: "1"
+              memory: 2Gi
+            requests:
+              cpu: 50m
+              memory: 64Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: work, mountPath: /work}
-            - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
-            - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
-      containers:
-        - name: keep
-          image: registry.example/kubectl:1
-          # The admin key first: without the token the job is just run again.
-          command: [kubectl, apply, --server-side, --force-conflicts, --namespace, "gateway", --filename, /work/admin-token.json, --filename, /work/join-token.json]
-          env:
-            - {name: HOME, value: /work}
+          args:
+            - kubernetes
+            - create-secrets
+            - --admin=prod-quorate-admin
+---
+# Source: quorate/templates/backup.yaml
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: prod-quorate-backup
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+spec:
+  schedule: "17 3 * * *"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/instance: prod
+            app.kubernetes.io/name: quorate
+            azure.workload.identity/use: "true"
+            app.kubernetes.io/component: backup
+        spec:
+          restartPolicy: OnFailure
+          automountServiceAccountToken: false
+          enableServiceLinks: false
+          imagePullSecrets:
+            - name: registry
+          nodeSelector:
+            disk: ssd
+          tolerations:
+            - key: gateway
+              operator: Exists
+          priorityClassName:
+            critical
           securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: work, mountPath: /work}
-      volumes:
-        - name: work
-          emptyDir: {medium: Memory}
-        - name: bootstrap
-          secret:
-            secretName: our-bootstrap
-            defaultMode: 0440
-        - name: admin
-          secret:
-            secretName: prod-quorate-admin
-            optional: true
-            defaultMode: 0440
+            fsGroupChangePolicy: OnRootMismatch
+            runAsNonRoot: true
+            seccompProfile:
+              type: RuntimeDefault
+          containers:
+            - name: backup
+              image: registry.example/quorate:1.2.3
+              imagePullPolicy: Always
+              terminationMessagePolicy: FallbackToLogsOnError
+              resources:
+                limits:
+                  cpu: "1"
+                  memory: 2Gi
+                requests:
+                  cpu: 50m
+                  memory: 64Mi
+              securityContext:
+                allowPrivilegeEscalation: false
+                capabilities:
+                  drop:
+                  - ALL
+                readOnlyRootFilesystem: true
+              # Old files are deleted only after the new one has been verified.
+              command:
+                - /bin/sh
+                - -ec
+                - |
+                  prefix=/backups/prod-quorate
+                  quorate snapshot save "$prefix.$(date -u +%Y%m%dT%H%M%SZ).snapshot"
+                  ls -r "$prefix".*.snapshot | tail -n +4 | xargs -r rm
+              env:
+                - {name: QUORATE_SERVER, value: "https://prod-quorate-admin.gateway.svc:8081"}
+                - {name: QUORATE_CA_FILE, value: /run/quorate/admin/ca.crt}
+                - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
+              volumeMounts:
+                - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+                - {name: backups, mountPath: /backups}
+          volumes:
+            - name: admin
+              projected:
+                defaultMode: 288  # 0440
+                sources:
+                  - secret: {name: "prod-quorate-admin", optional: true}
+                  - secret:
+                      name: "prod-quorate-tls"
+                      items: [{key: ca.crt, path: ca.crt}]
+            - name: backups
+              persistentVolumeClaim: {claimName: "backups"}
+
+---
+# Source: quorate/templates/ingress.yaml
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: prod-quorate
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+  annotations:
+    nginx.ingress.kubernetes.io/backend-protocol: HTTPS
+spec:
+  ingressClassName: "nginx"
+  tls:
+    - hosts:
+      - llm.example.com
+      secretName: public-tls
+  rules:
+    - host: "llm.example.com"
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend: {service: {name: prod-quorate, port: {name: clients}}}
+
+---
+# Source: quorate/templates/certificate.yaml
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: prod-quorate
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+spec:
+  secretName: prod-quorate-tls
+  issuerRef:
+    kind: ClusterIssuer
+    name: private-ca
+  dnsNames:
+    - prod-quorate.gateway.svc
+    - prod-quorate-admin.gateway.svc
+    - "*.prod-quorate-peers.gateway.svc"
+    # For `kubectl port-forward`.
+    - localhost
+    - "admin.example.com"
+
+---
+# Source: quorate/templates/httproute.yaml
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata:
+  name: prod-quorate
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+spec:
+  parentRefs:
+    - name: edge
+  hostnames:
+    - llm.example.com
+  rules:
+    - backendRefs: [{name: prod-quorate, port: 8080}]
+      # A Gateway's default timeout would cut streams.
+      timeouts: {request: 0s}
+
+---
+# Source: quorate/templates/prometheusrule.yaml
+# The alerts of cluster/prometheus, for this release's pods alone.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: prod-quorate
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+    release: prometheus
+spec:
+  groups:
+  - name: quorate
+    rules:
+    - alert: QuorateNoLeader
+      annotations:
+        runbook: docs/operations/lost-quorum.md
+        summary: '{{ $labels.instance }} has no leader: admin changes are rejected,
+          and requests fail once its lease expires'
+      expr: quorate_raft_leader{job="quorate", namespace="gateway", service="prod-quorate-admin"}
+        == 0
+      for: 15s
+      labels:
+        severity: page
+    - alert: QuorateNotFresh
+      annotations:
+        runbook: docs/operations/lost-quorum.md
+        summary: '{{ $labels.instance }} has had no quorum for longer than the revocation
+          bound: it rejects requests'
+      expr: quorate_lease_left_seconds{job="quorate", namespace="gateway", service="prod-quorate-admin"}
+        <= 0
+      for: 15s
+      labels:
+        severity: page
+    - alert: QuorateReplicasDiffer
+      annotations:
+        runbook: docs/operations/corruption.md
+        summary: the state of {{ $labels.instance }} differs from that of {{ $value
+          }} other voters
+      expr: quorate_replicas_differing{job="quorate", namespace="gateway", service="prod-quorate-admin"}
+        > 0
+      labels:
+        severity: page
+    - alert: QuorateInvariantBroken
+      annotations:
+        runbook: docs/operations/corruption.md
+        summary: the ledger of {{ $labels.instance }} breaks an invariant, so a budget
+          may be wrong
+      expr: quorate_ledger_invariant_broken{job="quorate", namespace="gateway", service="prod-quorate-admin"}
+        > 0
+      labels:
+        severity: page
+    - alert: QuorateOverspends
+      annotations:
+        runbook: docs/operations/lost-quorum.md
+        summary: '{{ $labels.instance }} is overspending budgets: it serves open keys
+          without a quorum'
+      expr: increase(quorate_requests_overspending_total{job="quorate", namespace="gateway",
+        service="prod-quorate-admin"}[5m]) > 0
+      labels:
+        severity: page
+    - alert: QuorateNodeDown
+      annotations:
+        runbook: docs/operations/lost-node.md
+        summary: '{{ $labels.instance }} does not respond'
+      expr: up{job="quorate", namespace="gateway", service="prod-quorate-admin"} ==
+        0
+      for: 1m
+      labels:
+        severity: ticket
+    - alert: QuorateToleratesNoFailure
+      annotations:
+        runbook: docs/operations/lost-node.md
+        summary: 'voters are down or drained: one more failure would lose the quorum'
+      expr: |
+        max by (job, namespace, service) (quorate_cluster_tolerance{job="quorate", namespace="gateway", service="prod-quorate-admin"}) < 1
+          and count by (job, namespace, service) (up{job="quorate", namespace="gateway", service="prod-quorate-admin"}) > 2
+      for: 10m
+      labels:
+        severity: page
+    - alert: QuorateFallsBehind
+      annotations:
+        runbook: docs/operations/slow-fsync.md
+        summary: '{{ $labels.instance }} is {{ $value }} log entries behind the other
+          nodes'
+      expr: |
+        max by (job, namespace, service) (quorate_raft_committed_index{job="quorate", namespace="gateway", service="prod-quorate-admin"}) - on (job) group_right () quorate_raft_applied_index{job="quorate", namespace="gateway", service="prod-quorate-admin"} > 1000
+      for: 1m
+      labels:
+        severity: ticket
+    - alert: QuorateSlowDisk
+      annotations:
+        runbook: docs/operations/slow-fsync.md
+        summary: the p99 fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration
+          }}
+      expr: histogram_quantile(0.99, rate(quorate_raft_log_sync_seconds_bucket{job="quorate",
+        namespace="gateway", service="prod-quorate-admin"}[5m])) > 0.1
+      for: 5m
+      labels:
+        severity: ticket
+    - alert: QuorateDiskStalls
+      annotations:
+        runbook: docs/operations/slow-fsync.md
+        summary: 'a disk write on {{ $labels.instance }} took over two seconds: the
+          node avoids leadership'
+      expr: increase(quorate_disk_stalls_total{job="quorate", namespace="gateway", service="prod-quorate-admin"}[10m])
+        > 0
+      labels:
+        severity: ticket
+    - alert: QuorateDiskFills
+      annotations:
+        runbook: docs/operations/disk-full.md
+        summary: '{{ $value | humanizePercentage }} of the disk of {{ $labels.instance
+          }} is used'
+      expr: quorate_disk_used_ratio{job="quorate", namespace="gateway", service="prod-quorate-admin"}
+        > 0.85
+      for: 5m
+      labels:
+        severity: ticket
+    - alert: QuorateClockOff
+      annotations:
+        runbook: docs/operations/clock-skew.md
+        summary: the clock of {{ $labels.instance }} differs from the majority's by
+          {{ $value }} s
+      expr: abs(quorate_clock_skew_seconds{job="quorate", namespace="gateway", service="prod-quorate-admin"})
+        > 0.25
+      for: 1m
+      labels:
+        severity: ticket
+    - alert: QuorateApplyFails
+      annotations:
+        runbook: docs/apply.md
+        summary: '{{ $labels.instance }} cannot apply the objects file: its log names
+          the cause'
+      expr: quorate_apply_failed{job="quorate", namespace="gateway", service="prod-quorate-admin"}
+        > 0
+      for: 2m
+      labels:
+        severity: ticket
+    - alert: QuorateCopyRefused
+      annotations:
+        runbook: docs/operations/duplicate-node.md
+        summary: '{{ $labels.instance }} rejected a peer that uses a copied or outdated
+          data directory'
+      expr: increase(quorate_copies_refused_total{job="quorate", namespace="gateway",
+        service="prod-quorate-admin"}[10m]) > 0
+      labels:
+        severity: ticket
+    - alert: QuorateLeaderKeepsChanging
+      annotations:
+        runbook: docs/operations/slow-fsync.md
+        summary: '{{ $labels.instance }} saw {{ $value | humanize }} leader changes
+          within ten minutes'
+      expr: increase(quorate_raft_leader_changes_total{job="quorate", namespace="gateway",
+        service="prod-quorate-admin"}[10m]) > 5
+      labels:
+        severity: ticket
+    - alert: QuorateAuthorityEnds
+      annotations:
+        runbook: docs/operations/certificates.md
+        summary: the certificate authority expires in {{ $value | humanizeDuration }};
+          nodes will then reject each other
+      expr: min by (job, namespace, service) (quorate_authority_until_seconds{job="quorate",
+        namespace="gateway", service="prod-quorate-admin"} > 0) - time() < 30 * 86400
+      labels:
+        severity: ticket
+    - alert: QuorateBudgetInDoubt
+      annotations:
+        runbook: docs/operations/lost-node.md
+        summary: 'grants of dead nodes are in doubt: they count as spent until they
+          are resolved'
+      expr: max by (job, namespace, service) (quorate_sessions_in_doubt{job="quorate",
+        namespace="gateway", service="prod-quorate-admin"}) > 0
+      for: 10m
+      labels:
+        severity: ticket
+
 ---
 # Source: quorate/templates/servicemonitor.yaml
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
     release: prometheus
 spec:
+  # Makes the job `quorate`, which the shipped alerts and dashboards select.
+  jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:
       app.kubernetes.io/name: quorate
@@ -534,3 +958,78 @@ spec:
     - port: admin
       path: /metrics
       interval: 30s
+      scheme: https
+      tlsConfig:
+        serverName: prod-quorate-admin.gateway.svc
+        ca: {secret: {name: "prod-quorate-tls", key: ca.crt}}
+---
+# Source: quorate/templates/test.yaml
+# `helm test`: passes once the cluster has a quorum and, with three or more nodes, can lose a voter.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: prod-quorate-test
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+    app.kubernetes.io/component: test
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  restartPolicy: OnFailure
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  imagePullSecrets:
+    - name: registry
+  nodeSelector:
+    disk: ssd
+  tolerations:
+    - key: gateway
+      operator: Exists
+  priorityClassName:
+    critical
+  securityContext:
+    fsGroupChangePolicy: OnRootMismatch
+    runAsNonRoot: true
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: test
+      image: registry.example/quorate:1.2.3
+      imagePullPolicy: Always
+      terminationMessagePolicy: FallbackToLogsOnError
+      resources:
+        limits:
+          cpu: "1"
+          memory: 2Gi
+        requests:
+          cpu: 50m
+          memory: 64Mi
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true
+      args: [probe, clusterz]
+      env:
+        - {name: QUORATE_SERVER, value: "https://prod-quorate-admin.gateway.svc:8081"}
+        - {name: QUORATE_CA_FILE, value: /run/quorate/admin/ca.crt}
+        - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
+      volumeMounts:
+        - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+  volumes:
+    - name: admin
+      projected:
+        defaultMode: 288  # 0440
+        sources:
+          - secret: {name: "prod-quorate-admin", optional: true}
+          - secret:
+              name: "prod-quorate-tls"
+              items: [{key: ca.crt, path: ca.crt}]
+

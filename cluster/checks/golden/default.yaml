@@ -4,12 +4,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -18,7 +19,7 @@ spec:
       app.kubernetes.io/component: node
   policyTypes: [Ingress]
   ingress:
-    # Nodes, and the job that founds the cluster. Whoever may reach the admin address of a node without a cluster can found one.
+    # The nodes, the backup and the test.
     - from:
         - podSelector:
             matchLabels:
@@ -37,12 +38,13 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -57,101 +59,122 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: prod-quorate-found
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 ---
-# Source: quorate/templates/bootstrap.yaml
-# Only the founding job has this secret, so no other pod can take over a node that waits for its cluster.
+# Source: quorate/templates/serviceaccount.yaml
 apiVersion: v1
-kind: Secret
+kind: ServiceAccount
 metadata:
-  name: prod-quorate-bootstrap
+  name: "prod-quorate"
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-data:
-  bootstrap-secret: RANDOMRANDOMRANDOMRANDOM
-
+    helm.sh/chart: quorate-0.2.0
 ---
 # Source: quorate/templates/configmap.yaml
-# The file of a node, in which its pod writes its own name and zone.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 data:
   node.toml: |
-    [node]
-    name = "@NAME@"
-    zone = "@ZONE@"
-    data_dir = "/var/lib/quorate/node"
-    client_listen = "0.0.0.0:8080"
-    admin_listen = "0.0.0.0:8081"
-    admin_address = "@NAME@.prod-quorate-peers.gateway.svc:8081"
-    unready_ms = 10000
-    drain_ms = 300000
-
     [cluster]
-    peer_listen = "0.0.0.0:7000"
+    admin_key_file = "/run/quorate/admin/admin-token"
+    auto_join_secret_file = "/run/quorate/bootstrap/bootstrap-secret"
     peer_address = "@NAME@.prod-quorate-peers.gateway.svc:7000"
-    join_token_file = "/run/quorate/join/join-token"
-
-    [log]
-    level = "info"
-    
+    peer_listen = "0.0.0.0:7000"
+    seeds = ["prod-quorate-0.prod-quorate-peers.gateway.svc:7000", "prod-quorate-1.prod-quorate-peers.gateway.svc:7000", "prod-quorate-2.prod-quorate-peers.gateway.svc:7000", "prod-quorate-peers.gateway.svc:7000"]
+    stateful_set = true
+    [node]
+    admin_address = "@NAME@.prod-quorate-peers.gateway.svc:8081"
+    admin_listen = "0.0.0.0:8081"
+    client_listen = "0.0.0.0:8080"
+    data_dir = "/var/lib/quorate/node"
+    drain_ms = 300000
+    name = "@NAME@"
+    unready_ms = 10000
+    zone = "@ZONE@"
 
 ---
 # Source: quorate/templates/found.yaml
-# Two Secrets, and no more than that; Kubernetes cannot say of which name a new one may be.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: prod-quorate-found
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 rules:
-  - apiGroups: [""]
-    resources: [secrets]
-    verbs: [create]
-  - apiGroups: [""]
-    resources: [secrets]
-    resourceNames: [prod-quorate-admin, prod-quorate-join]
-    verbs: [get, patch]
+  - {apiGroups: [""], resources: [secrets], verbs: [create]}
+---
+# Source: quorate/templates/serviceaccount.yaml
+# A stopping pod reads the number of replicas, to tell a restart from a scale-down.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: prod-quorate
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+rules:
+  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [prod-quorate], verbs: [get]}
 ---
 # Source: quorate/templates/found.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: prod-quorate-found
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: prod-quorate-found
+    helm.sh/chart: quorate-0.2.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: prod-quorate-found}
 subjects:
   - {kind: ServiceAccount, name: prod-quorate-found, namespace: "gateway"}
+
+---
+# Source: quorate/templates/serviceaccount.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: prod-quorate
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: prod-quorate}
+subjects:
+  - {kind: ServiceAccount, name: "prod-quorate", namespace: "gateway"}
 
 ---
 # Source: quorate/templates/services.yaml
@@ -160,12 +183,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-quorate-peers
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -183,12 +207,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   type: ClusterIP
   selector:
@@ -204,12 +229,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-quorate-admin
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
     quorate/service: admin
 spec:
   publishNotReadyAddresses: true
@@ -226,20 +252,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: prod-quorate
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
   serviceName: prod-quorate-peers
   replicas: 3
-  # After a power failure all must start at the same time: none is ready before a majority is there. An upgrade goes one by one all the same.
+  # No pod is ready before a majority runs, so all must start together. An upgrade still restarts one at a time.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   minReadySeconds: 10
-  # A volume holds what its node may still spend. Nobody deletes it but a person.
+  # A volume holds what its node may still spend, so only an operator deletes it.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels:
@@ -249,35 +276,30 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: quorate
-        app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.1.0
         app.kubernetes.io/component: node
+        app.kubernetes.io/instance: prod
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: quorate
+        app.kubernetes.io/version: 0.1.0
+        helm.sh/chart: quorate-0.2.0
       annotations:
-        checksum/config: 2d8a747522eebc57cff97558220fa9dbf6b6321995d7c91ed118076adef14161
+        checksum/config: e029bed99c80253b027b72cbb34b53265213a1ec80c4181b91076a89bdb655c9
+        kubectl.kubernetes.io/default-container: quorate
     spec:
-      automountServiceAccountToken: false
+      serviceAccountName: "prod-quorate"
+      automountServiceAccountToken: true
+      # The time for a drain, as much again in case it fails, and the limits in the node's stop_pod.rs. Most pods need seconds.
+      terminationGracePeriodSeconds: 900
       enableServiceLinks: false
-      # What preStop may take, as much again where it could not drain, and 25 seconds for what comes after that. Most pods need none of it.
-      terminationGracePeriodSeconds: 645
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: quorate
-              app.kubernetes.io/instance: prod
-              app.kubernetes.io/component: node
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
@@ -286,10 +308,32 @@ spec:
               app.kubernetes.io/name: quorate
               app.kubernetes.io/instance: prod
               app.kubernetes.io/component: node
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: quorate
+              app.kubernetes.io/instance: prod
+              app.kubernetes.io/component: node
       initContainers:
+        # An invalid setting stops the rollout here, and `kubectl describe pod` shows its key.
         - name: configure
           image: quorate:0.1.0
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "1"
+              memory: 1Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           command:
             - /bin/sh
             - -ec
@@ -302,10 +346,6 @@ spec:
             # Empty where Kubernetes does not label pods with their zone.
             - name: ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: template, mountPath: /template, readOnly: true}
             - {name: config, mountPath: /etc/quorate}
@@ -313,39 +353,7 @@ spec:
         - name: quorate
           image: quorate:0.1.0
           imagePullPolicy: IfNotPresent
-          env:
-            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
-            # For preStop, and for whoever works in the pod.
-            - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
-          ports:
-            - {name: clients, containerPort: 8080}
-            - {name: admin, containerPort: 8081}
-            - {name: peers, containerPort: 7000}
-          # Caught up with the log once. A pod that waits for its cluster has as long as that takes.
-          startupProbe:
-            httpGet: {path: /startupz, port: admin}
-            periodSeconds: 2
-            failureThreshold: 900
-          livenessProbe:
-            httpGet: {path: /livez, port: admin}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          readinessProbe:
-            httpGet: {path: /readyz, port: admin}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 1
-          lifecycle:
-            # The node is unready for a while, hands leadership over, lets streams end and gives grants back: everybody sees that it drains, and
-            # why. Where that is refused, because other nodes are down or the key is gone, the pod waits until it is out of its service, and SIGTERM
-            # does the same unseen.
-            preStop:
-              exec:
-                command:
-                  - /bin/sh
-                  - -c
-                  - quorate node drain --self --yes --deadline 310s -m "the pod ends" || [ $? = 6 ] || sleep 10
+          terminationMessagePolicy: FallbackToLogsOnError
           resources:
             limits:
               memory: 4Gi
@@ -354,12 +362,36 @@ spec:
               memory: 1Gi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          env:
+            - {name: QUORATE_SERVER, value: "http://localhost:8081"}
+            - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
+            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
+          ports:
+            - {name: clients, containerPort: 8080}
+            - {name: admin, containerPort: 8081}
+            - {name: peers, containerPort: 7000}
+          # Passes once the node has caught up. A pod waits up to half an hour for its cluster before it is restarted.
+          startupProbe:
+            httpGet: {path: /startupz, port: admin, scheme: HTTP}
+            periodSeconds: 2
+            failureThreshold: 900
+          livenessProbe:
+            httpGet: {path: /livez, port: admin, scheme: HTTP}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin, scheme: HTTP}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 1
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
             - {name: config, mountPath: /etc/quorate, readOnly: true}
-            - {name: join, mountPath: /run/quorate/join, readOnly: true}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
             - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
       volumes:
@@ -367,23 +399,17 @@ spec:
           configMap: {name: prod-quorate}
         - name: config
           emptyDir: {}
-        # The job makes it when the first node is there. The others wait for it.
-        - name: join
-          secret:
-            secretName: prod-quorate-join
-            optional: true
-            defaultMode: 0440
-        - name: bootstrap
-          secret:
-            secretName: prod-quorate-bootstrap
-            defaultMode: 0440
         - name: admin
-          secret:
-            secretName: prod-quorate-admin
-            optional: true
-            defaultMode: 0440
+          projected:
+            defaultMode: 288  # 0440
+            sources:
+              - secret: {name: "prod-quorate-admin", optional: true}
+        - name: bootstrap
+          secret: {secretName: "prod-quorate-cluster", defaultMode: 288}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
         labels:
           app.kubernetes.io/name: quorate
@@ -394,94 +420,120 @@ spec:
 
 ---
 # Source: quorate/templates/found.yaml
-# Founds the cluster on the first pod, once, and makes a join token at each install and upgrade; keeps both in Secrets. No hook:
-# `helm install --wait` would wait for pods that wait for it.
+# Creates the Secrets that a new cluster needs, and leaves existing ones alone. Random values in the chart would differ in each
+# rendering. A Job cannot be changed, so its name follows its content.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: prod-quorate-found-1
+  name: prod-quorate-found-139f98bf
+  namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
+    helm.sh/chart: quorate-0.2.0
 spec:
-  backoffLimit: 10
-  ttlSecondsAfterFinished: 600
+  backoffLimit: 1000
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: quorate
         app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.1.0
+        app.kubernetes.io/name: quorate
         app.kubernetes.io/component: found
     spec:
       restartPolicy: OnFailure
       serviceAccountName: prod-quorate-found
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      initContainers:
-        - name: found
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: create-secrets
           image: quorate:0.1.0
           imagePullPolicy: IfNotPresent
-          command:
-            - /bin/sh
-            - -ec
-            - |
-              umask 077
-              cd /work
-              # Kept from before: the cluster is not founded a second time, whatever has become of the first pod.
-              [ ! -s /run/quorate/admin/admin-token ] || cp /run/quorate/admin/admin-token .
-              /usr/share/quorate/found.sh admin-token join-token \
-                http://prod-quorate-0.prod-quorate-peers.gateway.svc:8081 \
-                3 1h
-              secret() {
-                printf '{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s"}, "stringData": {"%s": "%s"}}\n' \
-                  "$1" "$2" "$(cat "$2")" > "$2.json"
-              }
-              secret prod-quorate-admin admin-token
-              secret prod-quorate-join join-token
-          env:
-            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            limits:
+              cpu: "1"
+              memory: 2Gi
+            requests:
+              cpu: 50m
+              memory: 64Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: work, mountPath: /work}
-            - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
-            - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
-      containers:
-        - name: keep
-          image: registry.k8s.io/kubectl:v1.34.1
-          # The admin key first: without the token the job is just run again.
-          command: [kubectl, apply, --server-side, --force-conflicts, --namespace, "gateway", --filename, /work/admin-token.json, --filename, /work/join-token.json]
-          env:
-            - {name: HOME, value: /work}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: work, mountPath: /work}
-      volumes:
-        - name: work
-          emptyDir: {medium: Memory}
-        - name: bootstrap
-          secret:
-            secretName: prod-quorate-bootstrap
-            defaultMode: 0440
-        - name: admin
-          secret:
-            secretName: prod-quorate-admin
-            optional: true
-            defaultMode: 0440
+          args:
+            - kubernetes
+            - create-secrets
+            - --admin=prod-quorate-admin
+            - --bootstrap=prod-quorate-cluster
+---
+# Source: quorate/templates/test.yaml
+# `helm test`: passes once the cluster has a quorum and, with three or more nodes, can lose a voter.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: prod-quorate-test
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+    app.kubernetes.io/component: test
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  restartPolicy: OnFailure
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  securityContext:
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    runAsGroup: 10001
+    runAsNonRoot: true
+    runAsUser: 10001
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: test
+      image: quorate:0.1.0
+      imagePullPolicy: IfNotPresent
+      terminationMessagePolicy: FallbackToLogsOnError
+      resources:
+        limits:
+          cpu: "1"
+          memory: 2Gi
+        requests:
+          cpu: 50m
+          memory: 64Mi
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true
+      args: [probe, clusterz]
+      env:
+        - {name: QUORATE_SERVER, value: "http://prod-quorate-admin.gateway.svc:8081"}
+        - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
+      volumeMounts:
+        - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+  volumes:
+    - name: admin
+      projected:
+        defaultMode: 288  # 0440
+        sources:
+          - secret: {name: "prod-quorate-admin", optional: true}
+

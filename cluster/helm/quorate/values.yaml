@@ -1,67 +1,127 @@
-# How many nodes. Three survive the loss of one, five of two. More than seven do not vote, but serve.
+# The manual of this chart is README.md.
+
+# Three nodes survive the loss of one, and five the loss of two. Further nodes serve without voting.
 replicas: 3
 
 image:
   repository: quorate
-  tag: ""                 # the chart's appVersion
+  tag: ""                 # the default is the chart's appVersion
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The job that founds the cluster and makes the join token writes them into Secrets with kubectl.
-kubectlImage: registry.k8s.io/kubectl:v1.34.1
+# The tables of each node's file (docs/configuration.md), such as `node: {litellm_api: true}`. A change restarts the pods in turn.
+settings: {}
+# The same as TOML. Where both have a key, `settings` counts.
+config: ""
 
-# How long a pod that is told to stop goes on serving, but says that it is unready, until every load balancer knows that it leaves.
-unreadySeconds: 10
-# How long requests under way may take to finish after that. Streams of models take minutes.
-drainSeconds: 300
+# Providers, routes, teams and budgets, as `quorate apply` takes them (docs/apply.md). A change is applied without a restart.
+objects: {}
+# A ConfigMap of your own with the key `objects.yaml`, in place of `objects`.
+objectsConfigMap: ""
+# Whether objects that are not listed are deleted.
+pruneObjects: false
 
-# How long a join token is good. The job makes a new one at each `helm upgrade`.
-joinTokenTtl: 1h
-
-# An existing Secret with the key `bootstrap-secret`. Without one the chart generates it. Set this where the chart is
-# rendered without access to the cluster, as by Argo CD, or each rendering has a new value.
-bootstrapSecretName: ""
-
-# More of each node's file, as TOML: [limits], [log].
-config: |
-  [log]
-  level = "info"
-
-# Providers' credentials, as catalogue entries name them: credential = "${env:OPENAI_API_KEY}".
+# The nodes' environment, for references such as `credential: ${env:OPENAI_API_KEY}`.
 env: []
 envFrom: []
-
-# Secrets to mount at /run/quorate/secrets/NAME/, for the files that `config` names, such as those of [tls.client] and
-# [secrets]. The probes and the founding job need an admin port without TLS.
+# Secrets to mount at /run/quorate/secrets/NAME/.
 mountedSecrets: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Secrets of your own. For each that is not named here, a Job creates one unless it exists.
+bootstrapSecretName: ""   # the key `bootstrap-secret`, of at least 16 random characters; its holder can add nodes
+adminSecretName: ""       # the key `admin-token`, from `quorate key mint`; it becomes a new cluster's first admin key
+
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}         # a cloud identity, such as eks.amazonaws.com/role-arn
+
+# How long a stopping pod keeps serving while it reports itself unready, so that load balancers notice.
+unreadySeconds: 10
+# How long running requests may take after that. Streams can last minutes.
+drainSeconds: 300
 
 storage:
   size: 20Gi
-  className: ""           # the cluster's default. Raft waits for each write: local or provisioned SSD, no network file system
+  className: ""           # Raft waits for each write, so use a local or provisioned SSD, and no network file system
+# The resources of a node. Add a CPU limit if a ResourceQuota requires one.
 resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 4Gi}
+# The resources of the chart's Jobs and of its test.
+jobResources:
+  requests: {cpu: 50m, memory: 64Mi}
+  limits: {cpu: "1", memory: 2Gi}
 
 service:
   type: ClusterIP
   port: 80
   annotations: {}
 
-# Who may connect. Peers may only be pods of this release, in any case.
+# Each enabled port reads tls.crt and tls.key from its Secret, whose default name is RELEASE-quorate-tls. The admin port's Secret
+# also needs ca.crt, and a certificate for RELEASE-quorate-admin.NAMESPACE.svc and localhost. A renewal needs no restart.
+tls:
+  client: {enabled: false, secretName: ""}
+  admin: {enabled: false, secretName: ""}
+  # With an issuer, such as {kind: ClusterIssuer, name: private-ca}, cert-manager creates the default Secret.
+  issuerRef: {}
+  dnsNames: []            # more names for that certificate
+
+# Both lead to the client port. Raise your controller's timeout and body limit, because streams last minutes.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  hosts: []
+  tls: []                 # as in an Ingress
+httpRoute:
+  enabled: false
+  parentRefs: []
+  hostnames: []
+
+# Only pods of this release reach the peer port.
 networkPolicy:
   enabled: true
-  clientsFrom: []         # of NetworkPolicyPeer; none: everybody
-  operatorsFrom: []       # the admin address: operators and Prometheus; none: nobody but the job of this chart
+  clientsFrom: []         # NetworkPolicyPeers that may reach the client port; if empty, all may
+  operatorsFrom: []       # those that may reach the admin port, such as Prometheus; if empty, only this release may
 
-# Needs the CRDs of the Prometheus operator. Let networkPolicy.operatorsFrom have its pods, too.
+# These two need the Prometheus operator. Add its pods to networkPolicy.operatorsFrom.
 serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
+
+# Saves snapshots (docs/backup.md) to a PersistentVolumeClaim of your own, with the key in the admin Secret.
+backup:
+  enabled: false
+  claimName: ""
+  schedule: "17 3 * * *"
+  keep: 14
 
 nodeSelector: {}
 tolerations: []
+affinity: {}
+topologySpreadConstraints: []   # if empty, pods are spread over zones and machines
+priorityClassName: ""
+podLabels: {}
 podAnnotations: {}
+# The defaults meet the `restricted` Pod Security Standard. Set a key to null to remove it, as OpenShift needs for the ids.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
 
-# A smaller number of replicas is refused unless this is true: remove the nodes from the cluster first, or it loses its quorum.
-scaleDown: false
+# Starts the pods without their nodes, so that `kubectl exec` can run `quorate recover` or `snapshot restore` on their volumes.
+maintenance: false

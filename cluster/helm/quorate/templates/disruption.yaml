@@ -1,9 +1,7 @@
 # A machine that is drained takes one node at a time: of three, two are enough.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "quorate.name" . }}
-  labels: {{- include "quorate.labels" . | nindent 4 }}
+metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:

@@ -1,16 +1,14 @@
 {{- if .Values.networkPolicy.enabled }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ include "quorate.name" . }}
-  labels: {{- include "quorate.labels" . | nindent 4 }}
+metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{- include "quorate.selector" . | nindent 6 }}
       app.kubernetes.io/component: node
   policyTypes: [Ingress]
   ingress:
-    # Nodes, and the job that founds the cluster. Whoever may reach the admin address of a node without a cluster can found one.
+    # The nodes, the backup and the test.
     - from:
         - podSelector:
             matchLabels: {{- include "quorate.selector" . | nindent 14 }}

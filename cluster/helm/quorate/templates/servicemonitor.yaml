@@ -1,13 +1,13 @@
 {{- if .Values.serviceMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ include "quorate.name" . }}
-  labels: {{- include "quorate.labels" . | nindent 4 }}
+metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
     {{- with .Values.serviceMonitor.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
+  # Makes the job `quorate`, which the shipped alerts and dashboards select.
+  jobLabel: app.kubernetes.io/name
   selector:
     matchLabels: {{- include "quorate.selector" . | nindent 6 }}
       quorate/service: admin
@@ -15,4 +15,10 @@ spec:
     - port: admin
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
+      {{- if .Values.tls.admin.enabled }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "quorate.adminHost" . }}
+        ca: {secret: {name: {{ include "quorate.tlsSecret" (list . "admin") | quote }}, key: ca.crt}}
+      {{- end }}
 {{- end }}

@@ -1,9 +1,7 @@
 # Each pod by its name, ready or not: nodes must find each other before they can be ready.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "quorate.name" . }}-peers
-  labels: {{- include "quorate.labels" . | nindent 4 }}
+metadata: {{- include "quorate.metadata" (list . "-peers") | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -16,9 +14,7 @@ spec:
 # What clients use.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "quorate.name" . }}
-  labels: {{- include "quorate.labels" . | nindent 4 }}
+metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
   {{- with .Values.service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -32,9 +28,7 @@ spec:
 # What operators use: any node, ready or not, for that is when one looks.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "quorate.name" . }}-admin
-  labels: {{- include "quorate.labels" . | nindent 4 }}
+metadata: {{- include "quorate.metadata" (list . "-admin") | nindent 2 }}
     quorate/service: admin
 spec:
   publishNotReadyAddresses: true

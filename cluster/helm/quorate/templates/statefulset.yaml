@@ -1,65 +1,70 @@
-{{- $now := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) }}
-{{- if and $now (not .Values.scaleDown) (gt (int (dig "spec" "replicas" 0 $now)) (int .Values.replicas)) }}
-{{- fail "fewer replicas: remove the nodes from the cluster first (quorate node remove), then set scaleDown=true" }}
+{{- define "quorate.mounts" -}}
+{{- range $number, $name := .Values.mountedSecrets }}
+- {name: secret-{{ $number }}, mountPath: /run/quorate/secrets/{{ $name }}, readOnly: true}
 {{- end }}
+{{- range $port := list "client" "admin" }}
+{{- if (get $.Values.tls $port).enabled }}
+- {name: tls-{{ $port }}, mountPath: /run/quorate/tls/{{ $port }}, readOnly: true}
+{{- end }}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.admin.enabled }}
+{{- $hasObjects := or .Values.objects .Values.objectsConfigMap -}}
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ include "quorate.name" . }}
-  labels: {{- include "quorate.labels" . | nindent 4 }}
+metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
 spec:
   serviceName: {{ include "quorate.name" . }}-peers
   replicas: {{ .Values.replicas }}
-  # After a power failure all must start at the same time: none is ready before a majority is there. An upgrade goes one by one all the same.
+  # No pod is ready before a majority runs, so all must start together. An upgrade still restarts one at a time.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   minReadySeconds: 10
-  # A volume holds what its node may still spend. Nobody deletes it but a person.
+  # A volume holds what its node may still spend, so only an operator deletes it.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {{- include "quorate.selector" . | nindent 6 }}
       app.kubernetes.io/component: node
   template:
     metadata:
-      labels: {{- include "quorate.labels" . | nindent 8 }}
-        app.kubernetes.io/component: node
+      labels: {{- merge (dict "app.kubernetes.io/component" "node") (include "quorate.labels" . | fromYaml) (default dict .Values.podLabels) | toYaml | nindent 8 }}
       annotations:
-        checksum/config: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
+        {{- /* The seeds follow the number of replicas, and are no reason to restart. */}}
+        checksum/config: {{ regexReplaceAll "(?m)^seeds = .*$" (include "quorate.nodeFile" .) "" | sha256sum }}
+        kubectl.kubernetes.io/default-container: quorate
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      # What preStop may take, as much again where it could not drain, and 25 seconds for what comes after that. Most pods need none of it.
-      terminationGracePeriodSeconds: {{ add .Values.unreadySeconds .Values.drainSeconds .Values.unreadySeconds .Values.drainSeconds 25 }}
-      securityContext: {{- include "quorate.podSecurity" . | nindent 8 }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
+      serviceAccountName: {{ include "quorate.serviceAccount" . | quote }}
+      automountServiceAccountToken: true
+      # The time for a drain, as much again in case it fails, and the limits in the node's stop_pod.rs. Most pods need seconds.
+      terminationGracePeriodSeconds: {{ ternary 1 (add (mul 2 (add .Values.unreadySeconds .Values.drainSeconds)) 280) .Values.maintenance }}
+      {{- include "quorate.pod" . | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
       topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
+        {{- with .Values.topologySpreadConstraints }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
+        {{- range $key, $action := dict "topology.kubernetes.io/zone" "ScheduleAnyway" "kubernetes.io/hostname" "DoNotSchedule" }}
+        - topologyKey: {{ $key }}
           maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
+          whenUnsatisfiable: {{ $action }}
           labelSelector:
-            matchLabels: {{- include "quorate.selector" . | nindent 14 }}
+            matchLabels: {{- include "quorate.selector" $ | nindent 14 }}
               app.kubernetes.io/component: node
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          labelSelector:
-            matchLabels: {{- include "quorate.selector" . | nindent 14 }}
-              app.kubernetes.io/component: node
+        {{- end }}
+        {{- end }}
       initContainers:
+        # An invalid setting stops the rollout here, and `kubectl describe pod` shows its key.
         - name: configure
-          image: {{ include "quorate.image" . }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "quorate.container" (list . .Values.resources) | nindent 10 }}
           command:
             - /bin/sh
             - -ec
@@ -78,21 +83,16 @@ spec:
           {{- with .Values.envFrom }}
           envFrom: {{- toYaml . | nindent 12 }}
           {{- end }}
-          securityContext: {{- include "quorate.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - {name: template, mountPath: /template, readOnly: true}
             - {name: config, mountPath: /etc/quorate}
-            {{- range $number, $name := .Values.mountedSecrets }}
-            - {name: secret-{{ $number }}, mountPath: /run/quorate/secrets/{{ $name }}, readOnly: true}
-            {{- end }}
+            {{- with include "quorate.mounts" . | trim }}{{ nindent 12 . }}{{ end }}
       containers:
         - name: quorate
-          image: {{ include "quorate.image" . }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "quorate.container" (list . .Values.resources) | nindent 10 }}
           env:
+            {{- include "quorate.cliEnv" (list . "localhost") | nindent 12 }}
             - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
-            # For preStop, and for whoever works in the pod.
-            - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -103,68 +103,63 @@ spec:
             - {name: clients, containerPort: 8080}
             - {name: admin, containerPort: 8081}
             - {name: peers, containerPort: 7000}
-          # Caught up with the log once. A pod that waits for its cluster has as long as that takes.
+          {{- if .Values.maintenance }}
+          command: [sleep, infinity]
+          {{- else }}
+          # Passes once the node has caught up. A pod waits up to half an hour for its cluster before it is restarted.
           startupProbe:
-            httpGet: {path: /startupz, port: admin}
+            httpGet: {path: /startupz, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 2
             failureThreshold: 900
           livenessProbe:
-            httpGet: {path: /livez, port: admin}
+            httpGet: {path: /livez, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 1
-          lifecycle:
-            # The node is unready for a while, hands leadership over, lets streams end and gives grants back: everybody sees that it drains, and
-            # why. Where that is refused, because other nodes are down or the key is gone, the pod waits until it is out of its service, and SIGTERM
-            # does the same unseen.
-            preStop:
-              exec:
-                command:
-                  - /bin/sh
-                  - -c
-                  - quorate node drain --self --yes --deadline {{ add .Values.unreadySeconds .Values.drainSeconds }}s -m "the pod ends" || [ $? = 6 ] || sleep {{ .Values.unreadySeconds }}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext: {{- include "quorate.containerSecurity" . | nindent 12 }}
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
             - {name: config, mountPath: /etc/quorate, readOnly: true}
-            {{- range $number, $name := .Values.mountedSecrets }}
-            - {name: secret-{{ $number }}, mountPath: /run/quorate/secrets/{{ $name }}, readOnly: true}
-            {{- end }}
-            - {name: join, mountPath: /run/quorate/join, readOnly: true}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
             - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
+            {{- if $hasObjects }}
+            - {name: objects, mountPath: /etc/quorate-objects, readOnly: true}
+            {{- end }}
+            {{- with include "quorate.mounts" . | trim }}{{ nindent 12 . }}{{ end }}
       volumes:
         - name: template
           configMap: {name: {{ include "quorate.name" . }}}
         - name: config
           emptyDir: {}
+        {{- include "quorate.cliVolume" . | nindent 8 }}
+        - name: bootstrap
+          secret: {secretName: {{ include "quorate.bootstrapSecret" . | quote }}, defaultMode: 288}
+        {{- if $hasObjects }}
+        - name: objects
+          configMap: {name: {{ default (printf "%s-objects" (include "quorate.name" .)) .Values.objectsConfigMap | quote }}}
+        {{- end }}
         {{- range $number, $name := .Values.mountedSecrets }}
         - name: secret-{{ $number }}
-          secret: {secretName: {{ quote $name }}, defaultMode: 0440}
+          secret: {secretName: {{ quote $name }}, defaultMode: 288}
         {{- end }}
-        # The job makes it when the first node is there. The others wait for it.
-        - name: join
-          secret:
-            secretName: {{ include "quorate.name" . }}-join
-            optional: true
-            defaultMode: 0440
-        - name: bootstrap
-          secret:
-            secretName: {{ include "quorate.bootstrapSecret" . }}
-            defaultMode: 0440
-        - name: admin
-          secret:
-            secretName: {{ include "quorate.name" . }}-admin
-            optional: true
-            defaultMode: 0440
+        {{- range $port := list "client" "admin" }}
+        {{- if (get $.Values.tls $port).enabled }}
+        - name: tls-{{ $port }}
+          secret: {secretName: {{ include "quorate.tlsSecret" (list $ $port) | quote }}, defaultMode: 288}
+        {{- end }}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
         labels: {{- include "quorate.selector" . | nindent 10 }}
       spec:
