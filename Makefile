@@ -174,6 +174,14 @@ tests/js/node_modules/ready: tests/js/package-lock.json
 .conda-litellm/ready: tests/setup/conda.txt
 	@$(make_conda)
 
+# Kubernetes, and the Debian roots with Docker and systemd, for tests/deploy.
+.conda-deploy/ready: tests/deploy/conda.txt
+	@$(make_conda)
+
+.roots-deploy/ready: tests/deploy/make-roots.sh
+	@$(call install_missing,debootstrap debian-archive-keyring dpkg-dev iproute2)
+	@$(call cached_tools,mkdir "$$tools"; $< "$$tools")
+
 # The program of the last release, built from git history: for the rolling upgrade of tests/released, and the benchmark.
 # It starts from a copy of this tree's release build to reuse dependencies. `tar -m` makes Cargo see our crates as changed.
 .released/ready: tests/released/1dc1ea0a/commit | setup
@@ -219,7 +227,7 @@ ifndef CAMPAIGN_SEED
 CAMPAIGN_SEED := $(shell date +%s)
 endif
 CAMPAIGN_PARTS ?= campaign-rust campaign-simulation fuzz fuzz-scanner instructions campaign-end-to-end campaign-demo campaign-jepsen \
-  failover cooling mutants mutants-cluster
+  deploy-test failover cooling mutants mutants-cluster
 
 # One part at a time, because many of them measure time.
 .PHONY: campaign
@@ -256,7 +264,14 @@ campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready
 
 .PHONY: campaign-end-to-end
 campaign-end-to-end: campaign-binaries campaign-tools ## only the campaign's tests against real processes (PYTEST_ARGS="-k drain")
-	$(CAMPAIGN_ENV) $(PYTEST) -m campaign $(PYTEST_ARGS)
+	$(CAMPAIGN_ENV) $(PYTEST) -m campaign --ignore tests/deploy $(PYTEST_ARGS)
+
+# Without root or micromamba nothing is installed, and the tests are skipped with that reason.
+.PHONY: deploy-test
+deploy-test: campaign-binaries .venv/ready ## the .deb, the Compose file and the chart under real systemd, Docker and Kubernetes; needs root
+	@if [ "$$(id -u)" = 0 ] && command -v micromamba >/dev/null; then \
+	  $(MAKE) --no-print-directory .conda-deploy/ready .roots-deploy/ready .released/ready; fi
+	$(CAMPAIGN_ENV) .venv/bin/python -m pytest tests/deploy --durations 20 $(PYTEST_ARGS)
 
 # The demo checks what it shows, and leaves its cluster running.
 .PHONY: campaign-demo
@@ -451,7 +466,7 @@ instructions: bench-binaries ## count a node's instructions per request with cal
 	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --instructions tests/bench/instructions.json
 
 .PHONY: quality
-quality: setup .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of `pii` (DATA=folder; docs/testing.md); needs root
+quality: setup .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of `pii` (DATA=folder; tests/bench/README.md); needs root
 	cargo build --release --package quorate-bench
 	PYTHONPATH=tests .venv/bin/python tests/content/embed_questions.py $(DATA)/banking77/train.csv $(TARGET)/banking77.jsonl
 	$(TARGET)/release/quorate-bench quality $(DATA) $(TARGET)/banking77.jsonl
