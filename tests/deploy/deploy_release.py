@@ -71,7 +71,7 @@ class Release:
             return [member["is_voter"] for member in found] == [True] * count
 
         eventually(members, WAIT_S, f"{count} voters")
-        return {node["name"]: node["id"] for node in self.quorate("node", "list")["items"]}
+        return {node["name"]: node["id"] for node in self.quorate("node", "list")}
 
     def delete_pod(self, name, *options):
         self.kubectl("delete", "pod", name, *options)

@@ -53,9 +53,9 @@ fn shrink_earlier(dir: &Path, now: LogTime) -> io::Result<()> {
         entries(dir)?.iter().filter(|entry| ![IDENTITY, RECORDS].iter().any(|it| entry.file_name() == *it))
     {
         if entry.file_type()?.is_dir() {
-            fs::remove_dir_all(entry.path())?
+            fs::remove_dir_all(entry.path())?;
         } else {
-            fs::remove_file(entry.path())?
+            fs::remove_file(entry.path())?;
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Validates the table `[cluster]`.
 
 use crate::config::collect_all_problems::Problems;
-use crate::config::file_format::{self, DEFAULT_ELECTION_MS};
+use crate::config::file_format::{self, Config, DEFAULT_ELECTION_MS};
 use quorate_consensus::{CERTIFICATE_LIFETIME, SnapshotPolicy};
 use quorate_domain::{Name, Span};
 use std::net::{IpAddr, SocketAddr};
@@ -63,7 +63,7 @@ pub struct Pod {
 }
 
 /// Returns the settings of a single-node cluster. Its peer port is a random one on loopback.
-pub(super) fn single_node() -> ClusterSettings {
+fn single_node() -> ClusterSettings {
     ClusterSettings {
         peer_listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         peer_address: None,
@@ -79,11 +79,9 @@ pub(super) fn single_node() -> ClusterSettings {
     }
 }
 
-pub(super) fn check(
-    declared: &file_format::Cluster,
-    name: Option<&Name>,
-    problems: &mut Problems,
-) -> ClusterSettings {
+pub(super) fn check(config: &Config, problems: &mut Problems) -> ClusterSettings {
+    let Some(declared) = &config.cluster else { return single_node() };
+    let name = config.node.name.as_ref();
     if declared.auto_join_secret_file.is_some() {
         check_auto_join(declared, problems);
     }

@@ -120,10 +120,7 @@ impl Settings {
     /// Every problem, each with its path.
     pub fn check(config: Config) -> Result<Self, Vec<String>> {
         let mut problems = Problems::default();
-        let cluster = match &config.cluster {
-            Some(declared) => cluster_section::check(declared, config.node.name.as_ref(), &mut problems),
-            None => cluster_section::single_node(),
-        };
+        let cluster = cluster_section::check(&config, &mut problems);
         check_ports_and_sizes(&config, &mut problems);
         let revocation_bound = problems.take("limits.revocation_bound_ms", revocation_bound(&config));
         let idempotency = idempotency(&config.limits, &mut problems);

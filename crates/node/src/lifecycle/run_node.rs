@@ -108,12 +108,8 @@ pub async fn serve(settings: Settings) -> Result<()> {
     let cache = response_cache_wiring::create(settings.cache, &member.replica, &clock);
     let encryption = Encryption::new(&member.replica, &settings.security.keyring, &data_dir);
     admin.attach_peer_keys(encryption.clone());
-    dispatch_peer_calls::serve(
-        &member.replica,
-        &cache,
-        records.as_ref().map(|records| &records.cluster),
-        &encryption,
-    );
+    let cluster_records = records.as_ref().map(|records| &records.cluster);
+    dispatch_peer_calls::serve(&member.replica, &cache, cluster_records, &encryption);
     let node = Node {
         settings,
         clock,
