@@ -1,6 +1,6 @@
 //! Calls between nodes that share a secret but not yet a cluster (docs/adr/0060-automatic-joins.md).
 //!
-//! A call uses the peer port. It starts with the byte [`PREFIX`], which no TLS record starts with, and goes on
+//! A call uses the peer port. It starts with the byte `Q`, which no TLS record starts with, and goes on
 //! as mutual TLS 1.3 under a root whose key is derived from the secret. Each side then sends one message, and
 //! closes its half of the connection. The messages' content is the owner's business.
 
