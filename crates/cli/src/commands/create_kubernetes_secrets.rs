@@ -3,7 +3,8 @@
 use crate::error::CliError;
 use crate::output::tell;
 use clap::Subcommand;
-use quorate_node::{create_kubernetes_secret, mint_key, random_secret};
+use quorate_kubernetes::create_secret;
+use quorate_node::{mint_key, random_secret};
 use std::io;
 
 #[derive(Subcommand)]
@@ -29,7 +30,7 @@ impl KubernetesVerb {
         ];
         for (name, key, value) in secrets {
             let Some(name) = name else { continue };
-            let created = async { create_kubernetes_secret(&name, key, value?.expose()).await }.await;
+            let created = async { create_secret(&name, key, value?.expose()).await }.await;
             let is_new = created.map_err(|error| CliError::Io {
                 what: format!("create the Secret {name}"),
                 cause: io::Error::other(format!("{error:#}")),

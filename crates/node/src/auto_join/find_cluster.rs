@@ -3,10 +3,10 @@
 use super::choose_cluster::{self, Choice, Probe};
 use super::messages::{ADMIT_TIMEOUT, Admission, Request, Status};
 use super::set_aside_data_dir::set_aside;
+use crate::Settings;
 use crate::bootstrap_errors::SeedsOfOtherCluster;
 use crate::bootstrap_secret_and_encryption::bootstrap_secret;
 use crate::data_dir_guards::{ballast_file, rejection_marker};
-use crate::{Settings, kubernetes_api};
 use anyhow::{Context, Result};
 use futures_util::future::join_all;
 use quorate_consensus::discovery::{self, Responder};
@@ -110,7 +110,7 @@ impl ClusterSearch {
     /// seed, and is not in the Service while it is pending, but its volume may have the cluster.
     async fn check_all_pods_responded(&self, responded: usize) -> Result<(), String> {
         let Some(pod) = &self.settings.cluster.pod else { return Ok(()) };
-        match kubernetes_api::desired_replicas(&pod.stateful_set).await {
+        match quorate_kubernetes::desired_replicas(&pod.stateful_set).await {
             Ok(Some(pods)) if pods <= responded as u64 => Ok(()),
             Ok(_) => Err(format!("a new cluster needs all pods, and only {responded} respond")),
             Err(error) => Err(format!("cannot read the StatefulSet: {error:#}")),

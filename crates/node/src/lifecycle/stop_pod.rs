@@ -3,8 +3,8 @@
 //!
 //! The node only orders its own drain here. [`super::operator_drain`] carries it out, like an operator's.
 
+use crate::Pod;
 use crate::change_membership::{self, SafetyChecks};
-use crate::{Pod, kubernetes_api};
 use quorate_domain::Span;
 use quorate_gateway::replica::Replica;
 use quorate_membership::{ChangeRequest, NodeState, Requester};
@@ -121,7 +121,7 @@ async fn is_scaled_down(pod: &Pod) -> bool {
     }
     let mut is_logged = false;
     loop {
-        match kubernetes_api::desired_replicas(&pod.stateful_set).await {
+        match quorate_kubernetes::desired_replicas(&pod.stateful_set).await {
             Ok(replicas) => return replicas.is_some_and(|replicas| (1..=pod.ordinal).contains(&replicas)),
             Err(_) if is_logged => {}
             Err(error) => tracing::warn!(error = format!("{error:#}"), "cannot read the StatefulSet yet"),

@@ -1,6 +1,5 @@
 //! The two calls that a pod makes to Kubernetes' API server, with its service account.
 
-use crate::environment;
 use anyhow::{Context, Result, bail};
 use reqwest::{Certificate, Client, Method, RequestBuilder, StatusCode};
 use serde_json::{Value, json};
@@ -13,7 +12,10 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the number of pods that a StatefulSet should have, or `None` if it was deleted. Uninstalling
 /// deletes the pod's right to ask as well.
-pub(crate) async fn desired_replicas(stateful_set: &str) -> Result<Option<u64>> {
+///
+/// # Errors
+/// The process runs in no pod, or the API server is unreachable or fails.
+pub async fn desired_replicas(stateful_set: &str) -> Result<Option<u64>> {
     let path = format!("statefulsets/{stateful_set}/scale");
     let response = request(Method::GET, "apis/apps/v1", &path)?.send().await?;
     if [StatusCode::NOT_FOUND, StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&response.status()) {
@@ -29,7 +31,7 @@ pub(crate) async fn desired_replicas(stateful_set: &str) -> Result<Option<u64>> 
 ///
 /// # Errors
 /// The process runs in no pod, or the API server is unreachable or refuses.
-pub async fn create_kubernetes_secret(name: &str, key: &str, value: &str) -> Result<bool> {
+pub async fn create_secret(name: &str, key: &str, value: &str) -> Result<bool> {
     let secret = json!({ "metadata": { "name": name }, "stringData": { key: value } });
     let post = request(Method::POST, "api/v1", "secrets")?.header("content-type", "application/json");
     match post.body(secret.to_string()).send().await?.status() {
@@ -38,6 +40,11 @@ pub async fn create_kubernetes_secret(name: &str, key: &str, value: &str) -> Res
         // The body of an error can repeat the value.
         status => bail!("Kubernetes responded with {status}"),
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "the kubelet, not the operator, sets these variables")]
+fn environment(name: &str) -> Result<String> {
+    std::env::var(name).with_context(|| format!("{name} is not set: this process runs in no pod"))
 }
 
 /// Reads the token for each request, because the kubelet replaces it.
