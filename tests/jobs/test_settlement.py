@@ -1,5 +1,6 @@
 """A job holds its bound, and is then charged exactly what the provider bills, whether or not its client asks."""
 
+import json
 import re
 from decimal import Decimal
 from pathlib import Path
@@ -135,6 +136,19 @@ def test_a_batch_is_charged_the_search_that_its_model_always_makes(cluster, jobs
     jobs.finish()
     own.wait_until_settled()
     assert own.books()[0] == own.bill(jobs)[0] + 3 * Decimal("0.025")
+
+
+def test_only_the_request_with_the_preview_search_pays_its_fee(cluster, jobs):
+    own = team(OpenAi, cluster)
+    cluster.admin.made_known(done(cluster, "model", "set", own.name, "--upstream-model", "gpt-4o-search-api"))
+    url, body = "/v1/responses", {"model": own.name, "input": PROMPT, "max_output_tokens": 100, "max_tool_calls": 1}
+    bodies = [body | {"tools": [{"type": tool}]} for tool in ("web_search_preview", "web_search", "web_search")]
+    lines = [json.dumps({"custom_id": f"r{n}", "method": "POST", "url": url, "body": it}) for n, it in enumerate(bodies)]
+    file = own.sdk.files.create(file=("in.jsonl", "\n".join(lines).encode()), purpose="batch")
+    own.sdk.batches.create(input_file_id=file.id, endpoint=url, completion_window="24h")
+    jobs.finish()
+    own.wait_until_settled()
+    assert own.books()[0] == own.bill(jobs)[0] + Decimal("0.025") + 2 * Decimal("0.01")
 
 
 def test_a_batch_holds_the_hidden_prompt_that_its_node_has_learned(cluster, jobs, scripted):

@@ -41,6 +41,15 @@ def test_a_request_without_a_limit_is_charged_what_its_vendor_bills(cluster, tar
         model.assert_used(dollars)
 
 
+@pytest.mark.parametrize("stream", [False, True])
+def test_a_usage_that_does_not_count_the_output_is_charged_the_reservation(cluster, stream):
+    script = (streamed if stream else completion)(completion_tokens=None)
+    with listed_model(cluster, "groq/llama-3.3-70b-versatile", script) as model:
+        response = model.sdk.chat.completions.create(model=model.name, messages=HELLO, max_tokens=1000, stream=stream)
+        assert list(response) if stream else response.choices
+        eventually(lambda: model.charged()[0] > Decimal("0.00079"), what="the price of 1,000 output tokens")
+
+
 def test_a_stated_cost_above_the_reservation_is_an_overrun(cluster):
     with listed_model(cluster, "vercel/google/gemini-2.5-flash", completion(cost=50)) as model:
         model.sdk.chat.completions.create(model=model.name, messages=HELLO, max_tokens=10)

@@ -26,9 +26,6 @@ pub struct JobDetails {
     /// The provider's `price_factor` when the job was opened.
     #[serde(default)]
     pub price_factor: Option<Multiplier>,
-    /// Whether any request has OpenAI's preview search, which usage does not tell from the cheaper one.
-    #[serde(default)]
-    pub has_preview_search: bool,
     /// The start of the job's record: its owner, tags and request id.
     pub record: RequestRecord,
     /// The routes of its requests.
@@ -57,6 +54,9 @@ pub struct RequestGroup {
     pub models: Vec<usize>,
     /// The revision of the first model.
     pub price_revision: Revision,
+    /// Whether they have OpenAI's preview search, which usage does not tell from the cheaper one.
+    #[serde(default)]
+    pub has_preview_search: bool,
     /// The budgets that they are charged to.
     pub budgets: Vec<(BudgetId, Unit)>,
     /// Their number.
@@ -75,21 +75,9 @@ impl JobDetails {
     #[must_use]
     pub fn new(api: JobApi, provider: &ProviderSpec, record: RequestRecord) -> Self {
         let (vendor, price_factor) = (provider.vendor.clone(), provider.price_factor);
-        let (has_preview_search, routes, guardrails, models, groups, files) = Default::default();
+        let (routes, guardrails, models, groups, files) = Default::default();
         let provider = provider.name.clone();
-        Self {
-            api,
-            provider,
-            vendor,
-            price_factor,
-            has_preview_search,
-            record,
-            routes,
-            guardrails,
-            models,
-            groups,
-            files,
-        }
+        Self { api, provider, vendor, price_factor, record, routes, guardrails, models, groups, files }
     }
 
     /// Reads a job's details. Returns `None` if this release cannot.

@@ -72,18 +72,24 @@ impl<'a> JobUsage<'a> {
         self.n_requests
     }
 
-    /// Charges one successful request. `price` returns its usage at a model's prices, or `None` if that is
+    /// Charges one successful request. `price` returns its usage in a group and at a model's prices, or `None` if that is
     /// unknown. It is then charged the largest bound of its group.
     ///
     /// If the id fits several groups, or none, the request counts for the budgets of all of them, at the highest
     /// price (G1).
-    pub fn add_request(&mut self, id: Option<&str>, price: impl Fn(&ModelSpec) -> Option<Usage>) {
+    pub fn add_request(
+        &mut self,
+        id: Option<&str>,
+        price: impl Fn(&RequestGroup, &ModelSpec) -> Option<Usage>,
+    ) {
         let JobDetails { groups, models, .. } = self.details;
         let listed = id.and_then(|id| self.groups_by_id.get(&hash(id))).cloned();
         let candidates = listed.unwrap_or_else(|| (0..groups.len()).collect());
         let in_group = |index: &usize| {
-            let models = groups[*index].models.iter().filter_map(|model| models.get(*model));
-            let usages = models.map(|model| price(model).unwrap_or_else(|| self.assumed_request(*index)));
+            let group = &groups[*index];
+            let models = group.models.iter().filter_map(|model| models.get(*model));
+            let usages =
+                models.map(|model| price(group, model).unwrap_or_else(|| self.assumed_request(*index)));
             Some((*index, usages.max_by_key(|usage| usage.cost_nano_usd)?))
         };
         let dearest = candidates.iter().filter_map(in_group).max_by_key(|(_, usage)| usage.cost_nano_usd);
@@ -162,13 +168,12 @@ impl<'a> JobUsage<'a> {
         let summary = is_kept.then(|| {
             let JobDetails { api, provider, routes, guardrails, .. } = self.details;
             let (provider, routes, guardrails) = (provider.clone(), routes.clone(), guardrails.clone());
-            let (vendor, price_factor, has_preview_search, record, models, groups) = Default::default();
+            let (vendor, price_factor, record, models, groups) = Default::default();
             JobDetails {
                 api: *api,
                 provider,
                 vendor,
                 price_factor,
-                has_preview_search,
                 record,
                 routes,
                 guardrails,
@@ -260,7 +265,7 @@ mod tests {
         let mut usage = JobUsage::new(&details);
         for (id, has_usage) in requests {
             let cost = |model: &ModelSpec| model.price.input.get() / 1_000_000;
-            usage.add_request(Some(id), |model| {
+            usage.add_request(Some(id), |_, model| {
                 has_usage.then(|| Usage { cost_nano_usd: cost(model), ..Usage::default() })
             });
         }

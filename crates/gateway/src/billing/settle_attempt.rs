@@ -51,6 +51,8 @@ impl Settler {
         target: &Target,
         without_usage: WithoutUsage,
     ) -> Charged {
+        let has_output = reserved.workload.is_none() && without_usage != WithoutUsage::Nothing;
+        let usage = if has_output { usage.of_generation() } else { usage };
         let billable = billable(usage, &reserved, &target.model.spec, without_usage);
         if reserved.job.is_some() {
             return Box::pin(self.settle_background(reserved, billable, target, without_usage)).await;

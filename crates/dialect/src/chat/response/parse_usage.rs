@@ -59,6 +59,8 @@ pub struct Usage {
     pub cost_field: CostField,
     /// Whether the web searches were those of OpenAI's preview tool. Only the request shows that.
     pub is_preview_search: bool,
+    /// Whether the provider reported neither an output count nor a total. That is complete only for embeddings.
+    pub lacks_output: bool,
 }
 
 impl Usage {
@@ -251,6 +253,15 @@ impl ReportedUsage {
         self
     }
 
+    /// Returns the usage of a response that has an output. It is unreadable if it does not count that output.
+    #[must_use]
+    pub const fn of_generation(self) -> Self {
+        match self {
+            Self::Found(usage) if usage.lacks_output => Self::Unreadable,
+            Self::Absent | Self::Unreadable | Self::Impossible | Self::Found(_) => self,
+        }
+    }
+
     /// Returns the usage if it was reported, readable and plausible.
     #[must_use]
     pub const fn found(self) -> Option<Usage> {
@@ -333,6 +344,7 @@ impl WireUsage<'_> {
             reasoning: part(reasoning, completion),
             audio_completion: part(completion_details.audio_tokens, completion),
             image_completion: part(completion_details.image_tokens, completion),
+            lacks_output: self.completion_tokens.or(self.output_tokens).or(self.total_tokens).is_none(),
             ..Usage::default()
         })
     }
@@ -537,6 +549,16 @@ mod tests {
         {
             assert_eq!(ReportedUsage::read(value), ReportedUsage::Unreadable, "{value}");
         }
+    }
+
+    #[test]
+    fn a_generation_needs_an_output_count_or_a_total() {
+        let is_read = |fields: &str| {
+            let read = ReportedUsage::read(&format!(r#"{{"prompt_tokens":10{fields}}}"#));
+            read.of_generation().found().is_some()
+        };
+        assert_eq!(["", r#","completion_tokens":null"#].map(is_read), [false; 2]);
+        assert_eq!([r#","completion_tokens":0"#, r#","total_tokens":10"#].map(is_read), [true; 2]);
     }
 
     #[test]

@@ -52,7 +52,7 @@ impl Usage {
         }
     }
 
-    /// Converts to OpenAI's format. Returns `None` if the prompt was not reported.
+    /// Converts to OpenAI's format. Returns `None` if the prompt or the output was not reported.
     ///
     /// `service_tier` is not read: Anthropic's priority tier is capacity that was paid for in advance.
     pub(super) fn to_openai(&self) -> Option<UsageBuilder> {
@@ -64,13 +64,16 @@ impl Usage {
             CacheCreation::one_hour(self.cache_creation).max(all.cache_write_1h_tokens.get());
         let prompt =
             self.input_tokens?.max(all.input_tokens.get()).saturating_add(cached).saturating_add(cache_write);
-        let usage =
-            UsageBuilder::new(prompt, larger(self.output_tokens, all.output_tokens), (cached, cache_write))
-                .with_cache_write_1h(cache_write_1h)
-                .with_tool_calls(ServerToolUse::calls(self.server_tool_use))
-                .with_other_model(self.other_model())
-                .with_tier(self.speed.as_deref().map(ServiceTier::named).unwrap_or_default())
-                .with_region(self.inference_geo.as_deref().map(InferenceRegion::named).unwrap_or_default());
+        let usage = UsageBuilder::new(
+            prompt,
+            self.output_tokens?.max(all.output_tokens.get()),
+            (cached, cache_write),
+        )
+        .with_cache_write_1h(cache_write_1h)
+        .with_tool_calls(ServerToolUse::calls(self.server_tool_use))
+        .with_other_model(self.other_model())
+        .with_tier(self.speed.as_deref().map(ServiceTier::named).unwrap_or_default())
+        .with_region(self.inference_geo.as_deref().map(InferenceRegion::named).unwrap_or_default());
         Some(usage)
     }
 

@@ -52,7 +52,8 @@ pub(super) struct Function {
 /// Decodes a buffered response into a chat completion. Returns `None` if the body cannot be parsed.
 pub(crate) fn decode(body: &[u8], metadata: ResponseMetadata) -> Option<Bytes> {
     let ChatResponse { id, finish_reason: reason, message, usage } = serde_json::from_slice(body).ok()?;
-    let (metadata, usage) = (ResponseMetadata { id, ..metadata }, usage.as_ref().and_then(Usage::to_openai));
+    let (metadata, usage) =
+        (ResponseMetadata { id, ..metadata }, usage.as_ref().and_then(Usage::chat_to_openai));
     let Some(reason) = finish_reason(&reason) else {
         return Some(error::failed_generation(&reason, None, usage));
     };

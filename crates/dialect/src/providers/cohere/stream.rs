@@ -118,7 +118,7 @@ impl Decoder {
 
     fn end(&mut self, end: MessageEnd<'_>, out: &mut Vec<u8>) {
         self.has_ended = true;
-        let usage = end.usage.as_ref().and_then(Usage::to_openai);
+        let usage = end.usage.as_ref().and_then(Usage::chat_to_openai);
         match finish_reason(&end.finish_reason) {
             Some(reason) => {
                 self.chunks.end(reason, out);

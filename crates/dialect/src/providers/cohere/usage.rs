@@ -27,6 +27,11 @@ struct Units<'a> {
 }
 
 impl Usage<'_> {
+    /// Converts the usage of a chat response, which must count its output.
+    pub(super) fn chat_to_openai(&self) -> Option<UsageBuilder> {
+        self.billed_units.as_ref()?.output_tokens.and_then(|_| self.to_openai())
+    }
+
     /// Converts the usage to OpenAI's format. Returns `None` if the billed units are missing.
     pub(super) fn to_openai(&self) -> Option<UsageBuilder> {
         let units = self.billed_units.as_ref()?;

@@ -9,7 +9,7 @@ use quorate_dialect::chat::Usage;
 use quorate_dialect::jobs::JobApi;
 use quorate_dialect::operations::Workload;
 use quorate_domain::{Name, NanoUsd, ServiceTier, Tokens};
-use quorate_jobs::{JobDetails, JobSettlement, JobUsage};
+use quorate_jobs::{JobDetails, JobSettlement, JobUsage, RequestGroup};
 use quorate_ledger::{Command, JobId, Outcome};
 use quorate_records::RequestRecord;
 use quorate_wallet::Cost;
@@ -23,21 +23,21 @@ const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// Returns what one of a job's requests costs at a model, or `None` if its tokens do not determine that.
 pub(super) fn price(
     details: &JobDetails,
-    model: &ModelSpec,
+    (group, model): (&RequestGroup, &ModelSpec),
     mut usage: Usage,
 ) -> Option<quorate_records::Usage> {
     let operation = &*details.record.operation;
     let workload = (operation == Operation::Embeddings.path()).then_some(Workload::Input);
     let is_by_tokens =
         workload.is_some() || operation == "chat" || operation == Operation::Completions.path();
-    if !is_by_tokens || model.price.is_by_units_only() {
+    if !is_by_tokens || model.price.is_by_units_only() || (workload.is_none() && usage.lacks_output) {
         return None;
     }
     if details.api != JobApi::BackgroundResponse {
         // OpenAI's and Google's results name the standard tier.
         usage.tier = ServiceTier::Batch;
     }
-    usage = Usage { is_preview_search: details.has_preview_search, ..with_unasked_search(usage, model) };
+    usage = Usage { is_preview_search: group.has_preview_search, ..with_unasked_search(usage, model) };
     let vendor = details.vendor.as_ref().map(Name::as_str);
     let money = Pricing { vendor, workload, ..Pricing::of(model) }.price(&usage).money;
     let reported = Cost { tokens: usage.total(), money };
@@ -53,7 +53,7 @@ pub(crate) async fn settle_by_usage(node: &Arc<NodeContext>, id: JobId, usage: U
     let Some(job) = node.ledger().jobs().get(id).cloned() else { return };
     let Some(details) = JobDetails::of(&job) else { return };
     let mut total = JobUsage::new(&details);
-    total.add_request(None, |model| price(&details, model, usage));
+    total.add_request(None, |group, model| price(&details, (group, model), usage));
     commit(node, total.settle((id, &job), (None, Vec::new()), node.clock.wall())).await;
 }
 

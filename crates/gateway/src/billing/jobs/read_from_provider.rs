@@ -93,7 +93,7 @@ impl<'a> ProviderJob<'a> {
             let chunk = body.next_chunk().await?;
             while lines.feed(chunk.as_deref()).is_err() {
                 // Only a successful request has such a long result. It is charged its bound.
-                usage.add_request(None, |_| None);
+                usage.add_request(None, |_, _| None);
                 lines.skip_line();
             }
             while let Some(line) = lines.next_line() {
@@ -109,7 +109,9 @@ impl<'a> ProviderJob<'a> {
         let result = self.details.api.read_result(entry).ok_or(PollError::Unreadable)?;
         if let Some(response) = result.response {
             let usage = self.details.api.read_usage(entry.slice(response));
-            total.add_request(result.id.as_deref(), |model| price(self.details, model, usage?));
+            total.add_request(result.id.as_deref(), |group, model| {
+                price(self.details, (group, model), usage?)
+            });
         }
         // Requests share this thread.
         tokio::task::consume_budget().await;

@@ -31,7 +31,6 @@ pub(super) struct BatchBound {
     /// The API and the operation of each request.
     format: (ClientApi, Operation),
     groups: BTreeMap<GroupKey, GroupTotal>,
-    has_preview_search: bool,
 }
 
 /// The budgets of a batch, as they are now.
@@ -55,6 +54,7 @@ struct GroupKey {
     models: Vec<Name>,
     upstream_model: String,
     end_user: Option<String>,
+    has_preview_search: bool,
 }
 
 struct GroupTotal {
@@ -84,7 +84,7 @@ impl BatchBound {
         if provider.spec.forward_credential {
             return Err(RequestError::JOB_WITH_OWN_CREDENTIAL);
         }
-        Ok(Self { api, provider, format, groups: BTreeMap::new(), has_preview_search: false })
+        Ok(Self { api, provider, format, groups: BTreeMap::new() })
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -143,13 +143,13 @@ impl BatchBound {
             models,
             upstream_model: name.to_owned(),
             end_user: line.end_user().map(str::to_owned),
+            has_preview_search: line.as_chat().is_some_and(ChatRequest::has_preview_search),
         };
         let total = match self.groups.entry(key) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(GroupTotal::new(request, name, candidates)?),
         };
         total.count += 1;
-        self.has_preview_search |= line.as_chat().is_some_and(ChatRequest::has_preview_search);
         id.into_iter().for_each(|id| RequestGroup::push_id(&mut total.ids, id));
         if let Inference::Chat(chat) = &mut line {
             let (overheads, kind) = (&request.services.estimates.overheads, chat.prompt_kind());
@@ -193,23 +193,22 @@ impl BatchBound {
         (record.operation, record.credential) =
             (operation.into(), self.provider.spec.credential.as_ref().map(|_| 1));
         let mut details = JobDetails::new(self.api, &self.provider.spec, record);
-        details.has_preview_search = self.has_preview_search;
         details.guardrails = requested_in_header(request.headers.expose());
         let mut groups = BTreeMap::new();
         for ((key, total), budgets) in self.groups.iter().zip(budgets.by_group) {
             details.routes.extend(key.routes.iter().cloned());
             let models: Vec<_> = total.models.iter().map(|model| details.add_model(&model.spec)).collect();
-            let group = groups.entry((&total.route, models.clone(), budgets.clone())).or_insert_with(|| {
-                RequestGroup {
-                    route: total.route.clone(),
-                    models,
-                    price_revision: total.models[0].revision,
-                    budgets,
-                    count: 0,
-                    bound: Default::default(),
-                    request_bound: Default::default(),
-                    ids: String::new(),
-                }
+            let shared = (&total.route, models.clone(), key.has_preview_search, budgets.clone());
+            let group = groups.entry(shared).or_insert_with(|| RequestGroup {
+                route: total.route.clone(),
+                models,
+                price_revision: total.models[0].revision,
+                has_preview_search: key.has_preview_search,
+                budgets,
+                count: 0,
+                bound: Default::default(),
+                request_bound: Default::default(),
+                ids: String::new(),
             });
             total.add_to(group);
         }

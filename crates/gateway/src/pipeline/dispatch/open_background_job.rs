@@ -34,8 +34,6 @@ pub(super) async fn open(
         &target.config.spec,
         job_record(&services.node, state.exchange),
     );
-    details.has_preview_search =
-        state.request.inference.as_chat().is_some_and(ChatRequest::has_preview_search);
     details.record.credential =
         target.provider.credential_number(target.credential.index).map(|it| it as u64);
     let budgets = {
@@ -49,6 +47,7 @@ pub(super) async fn open(
         route,
         models,
         price_revision: target.model.revision,
+        has_preview_search: state.request.inference.as_chat().is_some_and(ChatRequest::has_preview_search),
         budgets,
         count: 1,
         bound,
