@@ -184,6 +184,18 @@ impl BillReport {
         }
     }
 
+    /// Returns why the daily check of a week could not compare it, if that deserves an alert.
+    #[must_use]
+    pub fn why_unchecked(&self) -> Option<&str> {
+        match self.status {
+            BillStatus::Failed => self.error.as_deref(),
+            BillStatus::Partial => Some("the spend of some nodes is missing"),
+            // Even the first day is pending, and it is about to leave the checked week.
+            BillStatus::Pending => Some("the vendor's figures have not been final for a week"),
+            BillStatus::Agrees | BillStatus::Differs | BillStatus::Explained => None,
+        }
+    }
+
     /// Returns the rows that deserve an alert. A difference in traffic on the last finished day does not yet,
     /// because the next day may show that it was a job which straddled midnight.
     pub fn rows_to_alert(&self) -> impl Iterator<Item = &BillRow> {

@@ -214,3 +214,14 @@ fn the_past_of_a_changed_model_is_explained_only_by_the_same_traffic() {
     assert_eq!(rows("ours", Some(10)), [(Differs, vec![Bypassed, UnknownModel]), (Differs, vec![NotBilled])]);
     assert_eq!(rows("openai/passthrough", None), [(Agrees, vec![])]);
 }
+
+#[test]
+fn a_week_is_unchecked_if_spend_is_missing_or_no_day_is_final() {
+    let case = || Case::new().charged(5, "ours", 10, 10).billed(5, "o3", "10", Some(10));
+    let (mut late, mut stalled, mut partial) = (case(), case(), case());
+    late.statement.complete_until = Some(day(2).start());
+    stalled.statement.complete_until = Some(day(1).start());
+    partial.spend.missing.push("node 2 is silent".to_owned());
+    let is_unchecked = |case: Case| case.report(days(1, 7)).why_unchecked().is_some();
+    assert_eq!([case(), late, stalled, partial].map(is_unchecked), [false, false, true, true]);
+}

@@ -26,11 +26,7 @@ impl Admin {
         let report = fetch_and_compare(self, (bill.clone(), source), days).await;
         let report = report.unwrap_or_else(|error| BillReport::failed(bill, days, error.to_string()));
         let now = self.replica()?.ledger().read().time();
-        // That day is about to leave the checked week.
-        let is_stalled = report.pending_from.is_some_and(|day| day <= days.first);
-        let stalled = is_stalled.then_some("the vendor's figures have not been final for a week");
-        let failed =
-            report.error.as_deref().or(stalled).map(|error| failure(bill, error, Day::containing(now)));
+        let failed = report.why_unchecked().map(|error| failure(bill, error, Day::containing(now)));
         self.fire(failed.into_iter().chain(differences(bill, &report)).collect::<Vec<_>>().into_iter(), now)
             .await?;
         let is_complete = matches!(report.status, BillStatus::Agrees | BillStatus::Differs)
