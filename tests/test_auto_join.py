@@ -2,6 +2,7 @@
 
 import random
 import shutil
+import time
 
 import httpx
 import pytest
@@ -110,21 +111,31 @@ def test_the_objects_file_is_applied_when_it_changes_and_a_lost_admin_key_is_rep
     def is_failing():
         return "quorate_apply_failed 1" in httpx.get(f"http://{file.admin}/metrics").text
 
+    backup = shutil.copy2(nodes.objects, nodes.objects.with_suffix(".bak"))
     nodes.objects.write_text("teams: [{nmae: second}]\n")
     nodes.logs(0, "unknown field `nmae`")
     assert is_failing() and nodes.teams() == ["first"]
     nodes.objects.write_text("teams: [{name: second}]\n")
     eventually(lambda: nodes.teams() == ["second"] and not is_failing(), WAIT_S)
+    backup.replace(nodes.objects)
+    eventually(lambda: nodes.teams() == ["first"], WAIT_S, "the rollback to a copy with its old time")
 
     nodes.key_file.unlink()
-    recovered = run("recover", "admin-key", "--data-dir", file.data)
+    recovered = run("recover", "admin-key", "--data-dir", file.data, "-m", "ticket 42")
     assert recovered.returncode == 0, recovered.stderr
     nodes.key_file.write_text(recovered.stdout.strip())
     latest, applied, *_ = nodes.admin(0).items("/audit")
-    assert (latest["actor"], latest["reason"]) == ("node:1", "quorate recover admin-key")
+    assert (latest["actor"], latest["reason"]) == ("node:1", "quorate recover admin-key: ticket 42")
     assert (latest["after"]["role"], applied["object"]) == ("admin", "objects-file")
     refused = run("recover", "admin-key", "--data-dir", file.folder)
     assert refused.returncode == 78 and "not the data directory" in refused.stderr
+
+
+def test_a_typo_beside_a_pods_name_is_the_only_problem_reported(nodes):
+    file = nodes.files[0]
+    file.cluster["stateful_set"], file.node["litelm_api"] = True, True
+    problems = [line for line in file.refused().stderr.splitlines() if line.startswith("  - ")]
+    assert len(problems) == 1 and "litelm_api" in problems[0], problems
 
 
 @pytest.mark.campaign
@@ -167,6 +178,26 @@ def test_the_directory_of_another_cluster_is_refused_and_kept(nodes, tmp_path):
     ended = nodes.files[3].refused()
     assert ended.returncode == 73 and "but the seeds to cluster" in ended.stderr, ended.stderr
     assert (foreign.data / "identity").read_bytes() == identity
+
+    nodes.kill(0, 1, 2)
+    nodes.start(3)
+    nodes.ready(3)
+    nodes.start(0, 1, 2)
+    nodes.logs(3, "but the seeds to cluster")
+    assert nodes.running[3].popen.wait(WAIT_S) == 73
+
+
+@pytest.mark.campaign
+def test_a_node_whose_certificate_expired_while_it_was_off_keeps_its_id(nodes):
+    for file in nodes.files:
+        file.cluster["certificate_ms"] = 10_000
+    ids = nodes.form()
+    eventually(lambda: nodes.teams() == ["first"], WAIT_S)
+    nodes.kill(0)
+    time.sleep(11)
+    nodes.start(0)
+    nodes.logs(0, "asking to join a cluster")
+    assert nodes.settled() == ids
 
 
 @pytest.mark.campaign

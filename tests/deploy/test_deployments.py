@@ -156,6 +156,9 @@ def test_each_loss_is_repaired_without_an_operator_and_no_budget_is_overspent(re
         release.kubectl("delete", "pods", "-l", "app.kubernetes.io/component=node")
         assert release.healthy(3) == ids
 
+    # The cluster returns with fewer pods than it has voters.
+    release.kubectl("scale", "statefulset", NAME, "--replicas=4")
+    release.healthy(4)
     release.box.run("helm", "uninstall", "prod", "--namespace", release.namespace, "--wait")
     release.wait_for_pods(0)
     release.helm("install", "--wait", "--timeout", "10m", objects=OBJECTS)
@@ -167,6 +170,11 @@ def test_each_loss_is_repaired_without_an_operator_and_no_budget_is_overspent(re
     release.helm("upgrade", objects=OBJECTS | {"teams": [{"name": "search"}]})
     eventually(lambda: release.quorate("team", "show", "search"), WAIT_S, "the new team")
     assert [pod["metadata"]["uid"] for pod in release.pods()] == pods
+
+    release.helm("upgrade", objects={"teams": [{"nmae": "search"}]})
+    release.box.run("helm", "test", "prod", "--namespace", release.namespace, check=False)
+    assert release.get("pod", f"{NAME}-test-objects")["status"]["phase"] == "Failed"
+    assert "nmae" in release.kubectl("logs", f"{NAME}-test-objects")
 
     release.helm("upgrade", objects=OBJECTS, settings={"node": {"litelm_api": True}})
     eventually(lambda: "litelm_api" in release.kubectl("describe", "pod", f"{NAME}-2"), WAIT_S, "the key's name")
@@ -181,11 +189,16 @@ def test_a_rendered_chart_with_tls_is_applied_twice_and_saves_backups(release, s
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"}, "spec": spec}
     release.kubectl("create", "-f", "-", stdin=json.dumps(claim))
+    earlier = f"data-{NAME}-1"
+    release.kubectl("create", "-f", "-", stdin=json.dumps(claim | {"metadata": {"name": earlier}}))
     tls = {"client": {"enabled": True}, "admin": {"enabled": True}}
-    for _ in range(2):
+    for is_first in (True, False):
         backup = {"enabled": True, "claimName": "backups", "keep": 1}
         manifests = release.helm("template", "--skip-tests", replicas=1, tls=tls, backup=backup)
         release.box.run("kubectl", "apply", "-f", "-", stdin=manifests)
+        if is_first:
+            eventually(lambda: f"{earlier} may have" in release.kubectl("logs", f"{NAME}-0"), WAIT_S, "a waiting pod")
+            release.kubectl("delete", "pvc", earlier)
         release.wait_for_pods(1)
 
     pod = release.pods()[0]["status"]["podIP"]

@@ -39,7 +39,7 @@ fn run(arguments: Arguments) -> Result<(), CliError> {
         Command::Init(options) => options.init(),
         Command::DocsCommand(files) => files.run(Arguments::command()),
         Command::Config(config) => config.run(&output),
-        Command::Recover(recover) => on_one_thread(recover.run(&output)),
+        Command::Recover(recover) => on_one_thread(recover.run(connection.reason.as_deref(), &output)),
         Command::Kubernetes(verb) => on_one_thread(verb.run()),
         Command::Snapshot(snapshot) => on_one_thread(snapshot.run(connection, &output)),
         Command::Dev(dev) => on_one_thread(dev.run()),

@@ -55,9 +55,8 @@ pub async fn call(
         write.write_all(&[PREFIX]).await?;
         let name = ServerName::try_from("quorate.internal").expect("it is a name");
         let connected = TlsConnector::from(client).connect(name, tokio::io::join(read, write)).await;
-        connected.map_err(|error| {
-            io::Error::other(format!("it has another secret, or does not join automatically ({error})"))
-        })
+        // The cause would mislead: TLS reports another secret's certificate as expired.
+        connected.map_err(|_| io::Error::other("it has another secret, or does not join automatically"))
     };
     let mut tls = timeout(HANDSHAKE_TIMEOUT, connect).await??;
     send(&mut tls, request).await?;

@@ -32,7 +32,7 @@ pub use error::RecoveryError;
 pub use inspect_backup::inspect;
 pub use plan_and_apply::{Applied, apply, plan};
 pub use plan_format::{Charged, CopyRead, LeftBehind, LogPosition, Plan, Uncertain, Unknowable};
-pub use renew_expired_certificate::renew_certificate;
+pub use renew_expired_certificate::{has_certificate_expired, renew_certificate};
 pub use restore_backup::{RestoreOptions, Restored, restore};
 pub use verify_data_dir::{Verified, verify};
 

@@ -43,9 +43,14 @@ impl Admin {
         self.catch_up().await?;
         let Some(log) = self.replica()?.audit_log() else { return Ok(Vec::new()) };
         let log = log.read();
-        let applied = log.entries().rev().filter(|entry| entry.change.object == OBJECTS_FILE);
+        let applied = log.entries().filter(|entry| entry.change.object == OBJECTS_FILE);
         let digest = |after| Some(serde_json::from_str::<Value>(after).ok()?["sha256"].as_str()?.to_owned());
-        Ok(applied.filter_map(|entry| Some((digest(&entry.change.after)?, entry.at))).collect())
+        let mut files: Vec<_> =
+            applied.filter_map(|entry| Some((digest(&entry.change.after)?, entry.at))).collect();
+        // A renewed entry does not change the time at which its file was applied.
+        files.dedup_by(|renewed, first| renewed.0 == first.0);
+        files.reverse();
+        Ok(files)
     }
 
     /// Repeats the latest file's entry once it is in the older half of a long audit log. If the log dropped it,
@@ -71,7 +76,7 @@ impl Admin {
     ///
     /// # Errors
     /// The secret is not the text of a key, or the cluster cannot store it now.
-    pub async fn create_recovery_key(&self, secret: &Secret<String>) -> Result<(), AdminError> {
+    pub async fn create_recovery_key(&self, secret: &Secret<String>, reason: &str) -> Result<(), AdminError> {
         self.catch_up().await?;
         let replica = self.replica()?;
         let id =
@@ -80,7 +85,7 @@ impl Admin {
         if replica.catalog().read().key(id).is_some() {
             return Ok(());
         }
-        let caller = Administrator::of_node(&**replica, "quorate recover admin-key")?;
+        let caller = Administrator::of_node(&**replica, reason)?;
         let spec = KeySpec { label: Text::parse("recovered").ok(), ..KeySpec::default() };
         let change = Change::CreateKey(NewKey { id, role: Role::Admin, spec, digest });
         self.commit_catalog(&caller, vec![change]).await.map(drop)

@@ -1,4 +1,4 @@
-//! The two calls that a pod makes to Kubernetes' API server, with its service account.
+//! The calls that a pod makes to Kubernetes' API server, with its service account.
 
 use anyhow::{Context, Result, bail};
 use reqwest::{Certificate, Client, Method, RequestBuilder, StatusCode};
@@ -25,6 +25,18 @@ pub async fn desired_replicas(stateful_set: &str) -> Result<Option<u64>> {
     let scale: Value = serde_json::from_slice(&response.error_for_status()?.bytes().await?)?;
     // Kubernetes leaves a zero out.
     Ok(Some(scale["spec"]["replicas"].as_u64().unwrap_or(0)))
+}
+
+/// Returns the highest ordinal among the volume claims `data-STATEFULSET-N`. Claims outlive their pods.
+///
+/// # Errors
+/// The process runs in no pod, or the API server is unreachable or refuses.
+pub async fn last_claim_ordinal(stateful_set: &str) -> Result<Option<u64>> {
+    let response = request(Method::GET, "api/v1", "persistentvolumeclaims")?.send().await?;
+    let claims: Value = serde_json::from_slice(&response.error_for_status()?.bytes().await?)?;
+    let prefix = format!("data-{stateful_set}-");
+    let ordinal = |claim: &Value| claim["metadata"]["name"].as_str()?.strip_prefix(&prefix)?.parse().ok();
+    Ok(claims["items"].as_array().into_iter().flatten().filter_map(ordinal).max())
 }
 
 /// Creates a Secret with one value in the pod's namespace. Returns `false` if it exists, and leaves it as it is.

@@ -9,4 +9,4 @@ pub(crate) mod admit_nodes;
 mod choose_cluster;
 pub(crate) mod find_cluster;
 mod messages;
-mod set_aside_data_dir;
+pub(crate) mod set_aside_data_dir;

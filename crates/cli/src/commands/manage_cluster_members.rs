@@ -208,7 +208,7 @@ async fn remove(client: &Client, output: &Output, options: PlanOptions, node: &s
         return Ok(());
     }
     poll_drain_and_removal::until_gone(client, id, REMOVAL_TIMEOUT).await?;
-    tell(&format!("REMOVED {node} (node {id}). Its data directory can never be used again"));
+    tell(&format!("REMOVED {node} (node {id}). Its data can never be used again"));
     Ok(())
 }
 

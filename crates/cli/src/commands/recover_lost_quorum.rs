@@ -75,7 +75,7 @@ pub(crate) enum RecoverVerb {
 }
 
 impl RecoverVerb {
-    pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
+    pub(crate) async fn run(self, reason: Option<&str>, output: &Output) -> Result<(), CliError> {
         match self {
             Self::Plan { data_dir, out, yes } => {
                 let plan = Recovery::plan(&data_dir)?;
@@ -121,12 +121,13 @@ impl RecoverVerb {
                 Ok(())
             }
             Self::AdminKey { data_dir } => {
-                let key =
-                    quorate_node::recover_admin_key(&data_dir).await.map_err(|error| CliError::Node {
+                let key = quorate_node::recover_admin_key(&data_dir, reason).await.map_err(|error| {
+                    CliError::Node {
                         message: format!("{error:#}"),
                         next: "run this as the user of a node that is running and has a quorum",
                         exit: quorate_node::ExitCode::Configuration.number(),
-                    })?;
+                    }
+                })?;
                 output.sentence(key.expose(), &json!({ "admin_token": key.expose() }));
                 tell("next: store this key, and revoke the lost ones (quorate key list)");
                 Ok(())

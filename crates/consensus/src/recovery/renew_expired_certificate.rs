@@ -15,6 +15,13 @@ use quorate_domain::Clock;
 use std::path::Path;
 use std::sync::Arc;
 
+/// Returns whether `dir` has a readable certificate that has expired.
+#[must_use]
+pub fn has_certificate_expired(dir: &Path, clock: &Arc<dyn Clock>) -> bool {
+    let keyring = Keyring::load(&Host::machine().disk, dir, clock).ok().flatten();
+    keyring.is_some_and(|keyring| keyring.keys().until <= clock.wall())
+}
+
 /// Signs a new certificate for the existing key of the node in `dir`. Returns its expiry time, formatted in
 /// UTC.
 ///

@@ -40,7 +40,7 @@ impl Administrator {
             login: None,
             rights: Rights::new(&catalog, Role::Admin, &KeySpec::default()),
             roles: Vec::new(),
-            reason: Some(reason.to_owned()),
+            reason: Some(reason[..reason.floor_char_boundary(REASON_LENGTH_MAX)].to_owned()),
             node: Some(replica.node()),
         })
     }

@@ -42,7 +42,10 @@ pub(super) fn choose(own: StorageId, probes: &[Probe]) -> Choice {
     }
     if let Some((probe, cause)) = probes.iter().find_map(|probe| Some((probe, probe.status.as_ref().err()?)))
     {
-        return Choice::Wait(format!("a new cluster needs all seeds, and {} fails: {cause}", probe.seed));
+        return Choice::Wait(format!(
+            "no member responds, and a new cluster needs all seeds: {} fails: {cause}",
+            probe.seed
+        ));
     }
     if probes.iter().any(|probe| matches!(probe.status, Ok(Status::Empty { has_met_member: true, .. }))) {
         let reason = "the seeds had a cluster, but are all empty: restore a snapshot (docs/backup.md), or run \
@@ -76,6 +79,16 @@ pub(super) fn other_cluster(own: ClusterId, probes: &[Probe]) -> Option<ClusterI
     let members: BTreeSet<_> = probes.iter().filter_map(member).collect();
     let is_foreign = members.len() > 1 && members.iter().all(|(cluster, _)| *cluster != own);
     members.first().filter(|_| is_foreign).map(|(cluster, _)| *cluster)
+}
+
+/// Keeps the members other than the node with the directory `own`.
+pub(super) fn other_members(own: StorageId, mut probes: Vec<Probe>) -> Vec<Probe> {
+    probes.retain(|probe| member(probe).is_some_and(|(_, storage)| storage != own));
+    probes
+}
+
+pub(super) fn has_member_of(cluster: ClusterId, probes: &[Probe]) -> bool {
+    probes.iter().filter_map(member).any(|(found, _)| found == cluster)
 }
 
 const fn member(probe: &Probe) -> Option<(ClusterId, StorageId)> {

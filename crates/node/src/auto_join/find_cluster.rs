@@ -3,16 +3,16 @@
 use super::choose_cluster::{self, Choice, Probe};
 use super::messages::{ADMIT_TIMEOUT, Admission, Request, Status};
 use super::set_aside_data_dir::set_aside;
-use crate::Settings;
 use crate::bootstrap_errors::SeedsOfOtherCluster;
 use crate::bootstrap_secret_and_encryption::bootstrap_secret;
 use crate::data_dir_guards::{ballast_file, rejection_marker};
+use crate::{Pod, Settings};
 use anyhow::{Context, Result};
 use futures_util::future::join_all;
 use quorate_consensus::discovery::{self, Responder};
 use quorate_consensus::host::BoxedFuture;
-use quorate_consensus::{Identity, Start, StartError};
-use quorate_domain::{Clock, Secret};
+use quorate_consensus::{Identity, Start, StartError, recovery};
+use quorate_domain::{Clock, ClusterId, Secret};
 use quorate_membership::{Applicant, JoinToken, StorageId};
 use serde::de::DeserializeOwned;
 use std::io;
@@ -25,6 +25,7 @@ use tokio::time::timeout;
 /// The time limit for resolving a seed, and again for its status. A member's start waits for both.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+const CONFIRM_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A starting node's search for its cluster.
 pub(crate) struct ClusterSearch {
@@ -38,6 +39,9 @@ impl ClusterSearch {
     /// Returns `None` unless the node joins automatically. Generates the secret if its file is missing.
     pub(crate) fn new(settings: &Settings, clock: &Arc<dyn Clock>) -> Result<Option<Self>> {
         let Some(secret_file) = settings.cluster.auto_join_secret_file.clone() else { return Ok(None) };
+        if !secret_file.exists() {
+            tracing::warn!(file = %secret_file.display(), "generating a new secret: all nodes need this file");
+        }
         bootstrap_secret::read_or_create(&secret_file)?;
         let (settings, clock) = (settings.clone(), Arc::clone(clock));
         Ok(Some(Self { settings, secret_file, clock, has_met_member: AtomicBool::new(false) }))
@@ -60,12 +64,41 @@ impl ClusterSearch {
             let others = [&security.bootstrap_secret_file, &self.settings.cluster.admin_key_file];
             let keep: Vec<_> =
                 others.into_iter().flatten().chain([&self.secret_file]).map(|it| &**it).collect();
-            let kept = set_aside(dir, storage, &keep, self.clock.wall())
-                .context("cannot set the removed node's data aside")?;
+            let kept = set_aside(dir, storage, &keep).context("cannot set the removed node's data aside")?;
             ballast_file::maintain(dir, self.settings.reserve_bytes)?;
             tracing::warn!(old_data = %kept.display(), "this node was removed, and joins as a new node");
         }
         Ok(())
+    }
+
+    /// Completes the check of a member's directory, whose seeds may have been starting too. Returns once another
+    /// seed is in the same cluster.
+    pub(crate) async fn confirm_cluster(&self, own: ClusterId) -> Result<()> {
+        let storage = self.storage()?;
+        loop {
+            tokio::time::sleep(CONFIRM_INTERVAL).await;
+            let others = choose_cluster::other_members(storage, self.probe_seeds(storage).await);
+            if let Some(other) = choose_cluster::other_cluster(own, &others) {
+                return Err(SeedsOfOtherCluster { own, other }.into());
+            }
+            if choose_cluster::has_member_of(own, &others) {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Asks for a join token if the node's certificate expired while it was off. With the token, the node gets a
+    /// new certificate and keeps its id.
+    pub(crate) async fn token_for_expired_certificate(&self) -> Result<Option<JoinToken>> {
+        if !recovery::has_certificate_expired(&self.settings.data_dir, &self.clock) {
+            return Ok(None);
+        }
+        let storage = self.storage()?;
+        let Choice::Join(members) = choose_cluster::choose(storage, &self.probe_seeds(storage).await) else {
+            return Ok(None);
+        };
+        let token = self.request_token(storage, &members).await;
+        Ok(token.inspect_err(|reason| tracing::warn!(reason, "cannot replace the expired certificate")).ok())
     }
 
     /// Waits until the node may join a cluster or found one. Meanwhile it holds the peer address.
@@ -106,14 +139,24 @@ impl ClusterSearch {
         }
     }
 
-    /// Fails if the node's StatefulSet has more pods than have responded. A pod that was added by scaling is no
-    /// seed, and is not in the Service while it is pending, but its volume may have the cluster.
+    /// Fails if the node's StatefulSet has more pods or volumes than nodes have responded. A pod that was added by
+    /// scaling is no seed, and may be pending or scaled away, but its volume may have the cluster.
     async fn check_all_pods_responded(&self, responded: usize) -> Result<(), String> {
-        let Some(pod) = &self.settings.cluster.pod else { return Ok(()) };
-        match quorate_kubernetes::desired_replicas(&pod.stateful_set).await {
-            Ok(Some(pods)) if pods <= responded as u64 => Ok(()),
-            Ok(_) => Err(format!("a new cluster needs all pods, and only {responded} respond")),
-            Err(error) => Err(format!("cannot read the StatefulSet: {error:#}")),
+        let Some(Pod { stateful_set: set, .. }) = &self.settings.cluster.pod else { return Ok(()) };
+        let unreadable = |error| format!("cannot ask Kubernetes for the pods and volumes: {error:#}");
+        let last_claim = quorate_kubernetes::last_claim_ordinal(set).await.map_err(unreadable)?;
+        let replicas = quorate_kubernetes::desired_replicas(set).await.map_err(unreadable)?;
+        match (replicas, last_claim) {
+            (None, _) => Err(format!("the StatefulSet {set} is gone, or this pod's Role may not read it")),
+            (Some(pods), _) if pods > responded as u64 => {
+                Err(format!("a new cluster needs all {pods} pods, and only {responded} respond"))
+            }
+            (Some(pods), Some(last)) if last >= pods => Err(format!(
+                "the volume claim data-{set}-{last} may have an earlier cluster: run `kubectl scale statefulset \
+                 {set} --replicas {}`, or delete the claim",
+                last + 1
+            )),
+            (Some(_), _) => Ok(()),
         }
     }
 

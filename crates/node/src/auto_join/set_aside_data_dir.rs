@@ -1,25 +1,27 @@
 //! Empties the data directory of a removed node, so that it can join as a new node.
 
-use quorate_domain::{LogTime, Span};
+use quorate_domain::{Clock, LogTime, Span};
 use quorate_membership::StorageId;
 use std::fs::{self, DirEntry, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 
 const PREFIX: &str = "removed-";
 /// The file by which the next start recognises a removed node.
 const IDENTITY: &str = "identity";
 /// The only part of a removed node's data that the cluster may lack.
 const RECORDS: &str = "records";
-/// The default retention of records.
-const RECORDS_KEPT: Span = Span::from_millis(30 * 24 * 60 * 60 * 1_000);
+/// The default retention of recorded bodies, which are part of the records.
+const RETENTION: Span = Span::from_millis(7 * 24 * 60 * 60 * 1_000);
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Moves the content of `dir` into a subdirectory, and returns that. `dir` itself may be a mount point. The
 /// files in `keep` stay.
 ///
 /// The identity moves last, so the next start completes an interrupted move.
-pub(super) fn set_aside(dir: &Path, storage: StorageId, keep: &[&Path], now: LogTime) -> io::Result<PathBuf> {
+pub(super) fn set_aside(dir: &Path, storage: StorageId, keep: &[&Path]) -> io::Result<PathBuf> {
     let target = dir.join(format!("{PREFIX}{storage}"));
     fs::create_dir_all(&target)?;
     let keep: Vec<_> = keep.iter().filter_map(|file| file.canonicalize().ok()).collect();
@@ -30,7 +32,7 @@ pub(super) fn set_aside(dir: &Path, storage: StorageId, keep: &[&Path], now: Log
             continue;
         }
         if name.to_string_lossy().starts_with(PREFIX) && path.join(IDENTITY).exists() {
-            shrink_earlier(&path, now)?;
+            shrink_earlier(&path)?;
         } else {
             fs::rename(path, target.join(name))?;
         }
@@ -42,13 +44,9 @@ pub(super) fn set_aside(dir: &Path, storage: StorageId, keep: &[&Path], now: Log
     Ok(target)
 }
 
-/// Keeps an autoscaled pod from filling its volume: an earlier removal keeps only its records, and those only
-/// for [`RECORDS_KEPT`].
-fn shrink_earlier(dir: &Path, now: LogTime) -> io::Result<()> {
-    let changed = dir.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-    if now.since(LogTime::default().plus(Span::of(changed))) > RECORDS_KEPT {
-        return fs::remove_dir_all(dir);
-    }
+/// Keeps an autoscaled pod from filling its volume: an earlier removal keeps only its records.
+fn shrink_earlier(dir: &Path) -> io::Result<()> {
+    let removed_at = dir.metadata()?.modified()?;
     for entry in
         entries(dir)?.iter().filter(|entry| ![IDENTITY, RECORDS].iter().any(|it| entry.file_name() == *it))
     {
@@ -56,6 +54,29 @@ fn shrink_earlier(dir: &Path, now: LogTime) -> io::Result<()> {
             fs::remove_dir_all(entry.path())?;
         } else {
             fs::remove_file(entry.path())?;
+        }
+    }
+    File::open(dir)?.set_modified(removed_at)
+}
+
+/// Deletes what was set aside in `dir` once it is older than [`RETENTION`]. Runs until it is dropped.
+pub(crate) async fn expire_periodically(dir: PathBuf, clock: Arc<dyn Clock>) {
+    loop {
+        let (dir, now) = (dir.clone(), clock.wall());
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || expire(&dir, now)).await {
+            tracing::warn!(%error, "cannot delete the old data of a removed node");
+        }
+        tokio::time::sleep(EXPIRY_INTERVAL).await;
+    }
+}
+
+fn expire(dir: &Path, now: LogTime) -> io::Result<()> {
+    for entry in entries(dir)?.iter().filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX))
+    {
+        let metadata = entry.metadata()?;
+        let removed_at = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+        if metadata.is_dir() && now.since(LogTime::default().plus(Span::of(removed_at))) > RETENTION {
+            fs::remove_dir_all(entry.path())?;
         }
     }
     Ok(())
@@ -70,23 +91,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_latest_removal_keeps_everything_and_earlier_ones_their_records_for_a_while() {
+    fn the_latest_removal_keeps_everything_and_earlier_ones_their_records_until_they_expire() {
         let dir = tempfile::tempdir().unwrap();
         let secret = dir.path().join("secret");
         fs::write(&secret, "s").unwrap();
-        let remove = |storage, now| {
+        let remove = |storage| {
             for name in ["raft", RECORDS] {
                 fs::create_dir(dir.path().join(name)).unwrap();
             }
             fs::write(dir.path().join(IDENTITY), "i").unwrap();
-            set_aside(dir.path(), StorageId::new(storage), &[&secret], LogTime::from_millis(now)).unwrap()
+            set_aside(dir.path(), StorageId::new(storage), &[&secret]).unwrap()
         };
         let count = |dir: &Path| entries(dir).unwrap().len();
-        let (first, second) = (remove(1, 0), remove(2, 0));
+        let first = remove(1);
+        File::open(&first).unwrap().set_modified(UNIX_EPOCH).unwrap();
+        let second = remove(2);
+        expire(dir.path(), LogTime::default().plus(RETENTION)).unwrap();
         assert_eq!([dir.path(), &first, &second].map(count), [3, 2, 3]);
         assert!(first.join(RECORDS).is_dir());
-        let third = remove(3, u64::MAX / 2);
-        assert_eq!([dir.path(), &third].map(count), [2, 3]);
+        expire(dir.path(), LogTime::from_millis(RETENTION.millis() + 1)).unwrap();
+        assert_eq!([dir.path(), &second].map(count), [2, 3]);
+        expire(dir.path(), LogTime::from_millis(u64::MAX / 2)).unwrap();
+        assert_eq!(count(dir.path()), 1);
         assert!(secret.exists());
     }
 }

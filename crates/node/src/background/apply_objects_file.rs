@@ -63,12 +63,18 @@ async fn apply_if_changed(
         return admin.renew_objects_file_entry().await.map_err(|error| error.to_string());
     }
     let applied = admin.applied_objects_files().await.map_err(|error| error.to_string())?;
-    if is_new(&version, &applied) {
+    let was_replaced = handled.as_ref().is_some_and(|(digest, _)| *digest != version.0);
+    if is_new(&version, &applied, was_replaced) {
         let objects = ConfigFile::read(&settings.file).and_then(|file| file.objects());
         let Value::Object(objects) = objects.map_err(|error| error.to_string())? else { return Ok(()) };
         let done = Box::pin(admin.apply_objects_file(objects, &version.0, settings.prune)).await;
         let warnings = done.map_err(|error| error.to_string())?;
         tracing::info!(sha256 = version.0, %warnings, "applied the objects file");
+    } else if applied[0].0 != version.0 {
+        tracing::warn!(
+            sha256 = version.0,
+            "the objects file is an earlier version: touch it to apply it again"
+        );
     }
     *handled = Some(version);
     Ok(())
@@ -84,12 +90,13 @@ fn version(settings: &ApplySettings) -> std::io::Result<(String, LogTime)> {
 /// Returns whether a file must be applied. `applied` lists the applied files, the newest first.
 ///
 /// Content that was applied before the latest may be an outdated copy on a new leader. It counts as a rollback
-/// only if it was written after the latest was applied.
-fn is_new((digest, modified): &(String, LogTime), applied: &[(String, LogTime)]) -> bool {
+/// only if it was written after the latest was applied, or if this leader saw it replace other content. A
+/// restored copy may have kept its old time.
+fn is_new((digest, modified): &(String, LogTime), applied: &[(String, LogTime)], was_replaced: bool) -> bool {
     match applied.iter().position(|(known, _)| known == digest) {
         None => true,
         Some(0) => false,
-        Some(_) => *modified > applied[0].1,
+        Some(_) => was_replaced || *modified > applied[0].1,
     }
 }
 
@@ -102,6 +109,7 @@ mod tests {
         let file = |digest: &str, millis| (digest.to_owned(), LogTime::from_millis(millis));
         let applied = [file("b", 20), file("a", 10)];
         let files = [file("c", 5), file("b", 30), file("a", 9), file("a", 21)];
-        assert_eq!(files.map(|file| is_new(&file, &applied)), [true, false, false, true]);
+        assert_eq!(files.each_ref().map(|file| is_new(file, &applied, false)), [true, false, false, true]);
+        assert_eq!(files.each_ref().map(|file| is_new(file, &applied, true)), [true, false, true, true]);
     }
 }

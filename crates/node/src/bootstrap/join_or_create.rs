@@ -56,13 +56,15 @@ impl Bootstrap<'_> {
     ///
     /// Returns `None` if the admin API ends while the node waits.
     pub(crate) async fn become_member(&self, setup_calls: SetupCalls) -> Result<Option<Member>> {
+        let mut token = None;
         if let Some(search) = &self.search {
             search.check_data_dir().await?;
+            token = search.token_for_expired_certificate().await?;
         }
         let first = match &self.settings.cluster.first_start {
             FirstStart::Found => Start::Found,
             FirstStart::Join(file) => read_token(file)?.map_or(Start::Resume, Start::Join),
-            FirstStart::Wait => Start::Resume,
+            FirstStart::Wait => token.map_or(Start::Resume, Start::Join),
         };
         let founds = first == Start::Found;
         let cluster = Identity::load(&self.settings.data_dir)?.and_then(|identity| identity.place);

@@ -149,10 +149,16 @@ pub(super) fn dialled_address(text: &str) -> Result<(), String> {
     Ok(())
 }
 
+impl Pod {
+    /// Reads a pod's name, which is its StatefulSet's name and its ordinal.
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        let (set, ordinal) = name.rsplit_once('-')?;
+        Some(Self { stateful_set: set.to_owned(), ordinal: ordinal.parse().ok()? })
+    }
+}
+
 fn pod(name: Option<&Name>) -> Result<Pod, &'static str> {
-    let parts = name.and_then(|name| name.as_str().rsplit_once('-'));
-    parts
-        .and_then(|(set, ordinal)| Some(Pod { stateful_set: set.to_owned(), ordinal: ordinal.parse().ok()? }))
+    name.and_then(|name| Pod::named(name.as_str()))
         .ok_or("needs the pod's name, such as quorate-0, as node.name")
 }
 

@@ -137,6 +137,10 @@ impl ConfigFile {
         // References to an object that was set aside, or to its dependants, would be reported as further
         // errors.
         more.retain(|problem| !self.lacks_objects || !problem.contains("does not exist"));
+        // So would the name in a `[node]` table that was set aside.
+        let lacks_node =
+            !self.tables.contains_key("node") && self.problems.iter().any(|it| it.path.starts_with("node"));
+        more.retain(|problem| !lacks_node || !problem.contains("node.name"));
         Err(self.error(&more))
     }
 

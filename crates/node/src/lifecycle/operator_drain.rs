@@ -1,7 +1,7 @@
 //! Carries out a drain that an operator requested, and reports its progress.
 //!
 //! The node learns of the drain from its replica's node table. The drain can be cancelled at any point, and
-//! the process keeps running. The shutdown after SIGTERM is in [`super::run_node`].
+//! the process keeps running. The shutdown after SIGTERM is in [`super::shut_down`].
 
 use quorate_domain::{Clock, LogTime};
 use quorate_gateway::replica::{NotHandedOver, Replica};

@@ -360,6 +360,12 @@ fn next(verdict: Verdict, nodes: &[Value], strength: VoterCount, voters: &[(Pres
         (None, None) => None,
     };
     let missing = || named(voters, Presence::Missing).first().map(|node| (*node).to_owned());
+    let has_successor = |old: &str| {
+        let old = nodes.iter().find(|node| name(node) == old);
+        old.is_some_and(|old| {
+            nodes.iter().any(|node| node["replaces"] == old["id"] && node["state"] != "down")
+        })
+    };
     match verdict {
         Verdict::NoQuorum if strength.has_quorum() => {
             "enough nodes are running to elect a leader within seconds. If none appears, run quorate doctor \
@@ -372,6 +378,9 @@ fn next(verdict: Verdict, nodes: &[Value], strength: VoterCount, voters: &[(Pres
                 .to_owned()
         }
         Verdict::Unsafe | Verdict::Degraded => match missing().or_else(|| in_state("down")) {
+            Some(node) if has_successor(&node) => {
+                format!("wait until the replacement of {node} has caught up")
+            }
             Some(node) => format!("start {node}; if it is gone for good: quorate node replace {node}"),
             None => leaving().unwrap_or_else(|| {
                 "wait until learners are caught up, or add nodes: quorate token create".to_owned()
@@ -469,6 +478,8 @@ mod tests {
         assert_eq!(noted(&nodes), ["gw-3 is waiting for its replacement to join"]);
         nodes[3]["replaces"] = json!(3);
         assert_eq!(noted(&nodes), ["gw-4 will replace gw-3 once it has caught up"]);
+        nodes[2]["is_reachable"] = json!(false);
+        assert_eq!(cluster_view(nodes, &json!(1)).next, "wait until the replacement of gw-3 has caught up");
     }
 
     #[test]
