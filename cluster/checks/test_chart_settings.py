@@ -47,7 +47,7 @@ def test_a_pod_has_time_for_a_drain_and_for_the_shutdown_after_a_failed_one():
 def test_no_role_can_read_a_secret_and_own_secrets_need_no_job():
     rules = [rule for item in chart.objects({}) if item["kind"] == "Role" for rule in item["rules"]]
     rights = sorted((*rule["resources"], *rule["verbs"]) for rule in rules)
-    assert rights == [("secrets", "create"), ("statefulsets/scale", "get")]
+    assert rights == [("persistentvolumeclaims", "list"), ("secrets", "create"), ("statefulsets/scale", "get")]
     assert "-found" not in chart.rendered({"bootstrapSecretName": "a", "adminSecretName": "b"})
 
 

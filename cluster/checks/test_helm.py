@@ -32,7 +32,7 @@ def only(values, kind):
 def pods(values):
     """The pod templates of the chart."""
     owners = [only(values, "StatefulSet"), only(values, "Job"), *(job["spec"]["jobTemplate"] for job in kinds(values, "CronJob"))]
-    return [only(values, "Pod")["spec"], *(owner["spec"]["template"]["spec"] for owner in owners)]
+    return [*(item["spec"] for item in kinds(values, "Pod")), *(owner["spec"]["template"]["spec"] for owner in owners)]
 
 
 def containers(pod):
@@ -71,6 +71,12 @@ def test_kubernetes_knows_every_object_and_every_field(which, release):
         ({"settings": {"node": {"data_dir": "/data"}}}, "node.data_dir is set by the chart"),
         ({"objects": {"rutes": []}}, "rutes"),
         ({"objects": {"teams": []}, "objectsConfigMap": "own"}, "not both"),
+        ({"storage": {"size": "20GB"}}, "/storage/size"),
+        ({"settings": {"node": 5}}, "/settings/node"),
+        ({"resources": {"limit": {}}}, "limit"),
+        ({"envFrom": [{"secretref": {"name": "a"}}]}, "secretref"),
+        ({"tls": {"issuerRef": {"nmae": "ca"}}}, "nmae"),
+        ({"serviceMonitor": {"interval": "soon"}}, "/serviceMonitor/interval"),
         ({"backup": {"enabled": True}}, "backup.claimName"),
         ({"ingress": {"enabled": True}}, "ingress.hosts"),
     ],

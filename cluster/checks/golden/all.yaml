@@ -174,7 +174,7 @@ rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
 ---
 # Source: quorate/templates/serviceaccount.yaml
-# A stopping pod reads the number of replicas, to tell a restart from a scale-down.
+# The number of replicas tells a restart from a scale-down. The claims show whether a volume may have an earlier cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -188,6 +188,7 @@ metadata:
     helm.sh/chart: quorate-0.2.0
 rules:
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [prod-quorate], verbs: [get]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
 ---
 # Source: quorate/templates/found.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -1032,4 +1033,96 @@ spec:
           - secret:
               name: "prod-quorate-tls"
               items: [{key: ca.crt, path: ca.crt}]
+---
+# Source: quorate/templates/test.yaml
+# Invalid objects do not stop the nodes, so they fail this test. Its log names the key.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: prod-quorate-test-objects
+  namespace: "gateway"
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.2.0
+    app.kubernetes.io/component: test
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  restartPolicy: Never
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  imagePullSecrets:
+    - name: registry
+  nodeSelector:
+    disk: ssd
+  tolerations:
+    - key: gateway
+      operator: Exists
+  priorityClassName:
+    critical
+  securityContext:
+    fsGroupChangePolicy: OnRootMismatch
+    runAsNonRoot: true
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+    - name: test
+      image: registry.example/quorate:1.2.3
+      imagePullPolicy: Always
+      terminationMessagePolicy: FallbackToLogsOnError
+      resources:
+        limits:
+          cpu: "1"
+          memory: 2Gi
+        requests:
+          cpu: 50m
+          memory: 64Mi
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true
+      args: [apply, --dry-run, --prune, /etc/quorate-objects/objects.yaml]
+      env:
+        - {name: QUORATE_SERVER, value: "https://prod-quorate-admin.gateway.svc:8081"}
+        - {name: QUORATE_CA_FILE, value: /run/quorate/admin/ca.crt}
+        - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
+        - name: LOG_TAG
+          value: prod
+      envFrom:
+        - secretRef:
+            name: providers
+      volumeMounts:
+        - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+        - {name: objects, mountPath: /etc/quorate-objects, readOnly: true}
+        - {name: secret-0, mountPath: /run/quorate/secrets/llm.example.com-tls, readOnly: true}
+        - {name: tls-client, mountPath: /run/quorate/tls/client, readOnly: true}
+        - {name: tls-admin, mountPath: /run/quorate/tls/admin, readOnly: true}
+        - mountPath: /extra
+          name: extra
+  volumes:
+    - name: admin
+      projected:
+        defaultMode: 288  # 0440
+        sources:
+          - secret: {name: "prod-quorate-admin", optional: true}
+          - secret:
+              name: "prod-quorate-tls"
+              items: [{key: ca.crt, path: ca.crt}]
+    - name: objects
+      configMap: {name: "prod-quorate-objects"}
+    - name: secret-0
+      secret: {secretName: "llm.example.com-tls", defaultMode: 288}
+    - name: tls-client
+      secret: {secretName: "public-tls", defaultMode: 288}
+    - name: tls-admin
+      secret: {secretName: "prod-quorate-tls", defaultMode: 288}
+    - configMap:
+        name: extra
+      name: extra
 

@@ -128,7 +128,7 @@ rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
 ---
 # Source: quorate/templates/serviceaccount.yaml
-# A stopping pod reads the number of replicas, to tell a restart from a scale-down.
+# The number of replicas tells a restart from a scale-down. The claims show whether a volume may have an earlier cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -142,6 +142,7 @@ metadata:
     helm.sh/chart: quorate-0.2.0
 rules:
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [prod-quorate], verbs: [get]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
 ---
 # Source: quorate/templates/found.yaml
 apiVersion: rbac.authorization.k8s.io/v1

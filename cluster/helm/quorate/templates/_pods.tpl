@@ -42,3 +42,38 @@ securityContext: {{- toYaml $root.Values.securityContext | nindent 2 }}
           items: [{key: ca.crt, path: ca.crt}]
       {{- end }}
 {{- end }}
+
+{{/* The volumes that the values ask for, and the mounts of all but the objects. */}}
+{{- define "quorate.volumes" -}}
+{{- if or .Values.objects .Values.objectsConfigMap }}
+- name: objects
+  configMap: {name: {{ default (printf "%s-objects" (include "quorate.name" .)) .Values.objectsConfigMap | quote }}}
+{{- end }}
+{{- range $number, $name := .Values.mountedSecrets }}
+- name: secret-{{ $number }}
+  secret: {secretName: {{ quote $name }}, defaultMode: 288}
+{{- end }}
+{{- range $port := list "client" "admin" }}
+{{- if (get $.Values.tls $port).enabled }}
+- name: tls-{{ $port }}
+  secret: {secretName: {{ include "quorate.tlsSecret" (list $ $port) | quote }}, defaultMode: 288}
+{{- end }}
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end }}
+
+{{- define "quorate.mounts" -}}
+{{- range $number, $name := .Values.mountedSecrets }}
+- {name: secret-{{ $number }}, mountPath: /run/quorate/secrets/{{ $name }}, readOnly: true}
+{{- end }}
+{{- range $port := list "client" "admin" }}
+{{- if (get $.Values.tls $port).enabled }}
+- {name: tls-{{ $port }}, mountPath: /run/quorate/tls/{{ $port }}, readOnly: true}
+{{- end }}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}

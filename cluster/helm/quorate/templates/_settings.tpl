@@ -26,7 +26,7 @@
 {{- end }}
 {{- range $table, $keys := $fixed }}
 {{- range $key, $_ := $keys }}
-{{- if hasKey (default dict (get $given $table)) $key }}{{ fail (printf "%s.%s is set by the chart: see values.yaml" $table $key) }}{{ end }}
+{{- if hasKey (default dict (get $given $table)) $key }}{{ fail (printf "%s.%s is set by the chart: see drainSeconds, unreadySeconds and objects in values.yaml" $table $key) }}{{ end }}
 {{- end }}
 {{- end }}
 

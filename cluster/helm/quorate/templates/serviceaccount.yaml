@@ -10,12 +10,13 @@ metadata:
   {{- end }}
 ---
 {{- end }}
-# A stopping pod reads the number of replicas, to tell a restart from a scale-down.
+# The number of replicas tells a restart from a scale-down. The claims show whether a volume may have an earlier cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ include "quorate.name" . }}], verbs: [get]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -1,17 +1,3 @@
-{{- define "quorate.mounts" -}}
-{{- range $number, $name := .Values.mountedSecrets }}
-- {name: secret-{{ $number }}, mountPath: /run/quorate/secrets/{{ $name }}, readOnly: true}
-{{- end }}
-{{- range $port := list "client" "admin" }}
-{{- if (get $.Values.tls $port).enabled }}
-- {name: tls-{{ $port }}, mountPath: /run/quorate/tls/{{ $port }}, readOnly: true}
-{{- end }}
-{{- end }}
-{{- with .Values.extraVolumeMounts }}
-{{ toYaml . }}
-{{- end }}
-{{- end }}
-
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.admin.enabled }}
 {{- $hasObjects := or .Values.objects .Values.objectsConfigMap -}}
 apiVersion: apps/v1
@@ -139,23 +125,7 @@ spec:
         {{- include "quorate.cliVolume" . | nindent 8 }}
         - name: bootstrap
           secret: {secretName: {{ include "quorate.bootstrapSecret" . | quote }}, defaultMode: 288}
-        {{- if $hasObjects }}
-        - name: objects
-          configMap: {name: {{ default (printf "%s-objects" (include "quorate.name" .)) .Values.objectsConfigMap | quote }}}
-        {{- end }}
-        {{- range $number, $name := .Values.mountedSecrets }}
-        - name: secret-{{ $number }}
-          secret: {secretName: {{ quote $name }}, defaultMode: 288}
-        {{- end }}
-        {{- range $port := list "client" "admin" }}
-        {{- if (get $.Values.tls $port).enabled }}
-        - name: tls-{{ $port }}
-          secret: {secretName: {{ include "quorate.tlsSecret" (list $ $port) | quote }}, defaultMode: 288}
-        {{- end }}
-        {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- with include "quorate.volumes" . | trim }}{{ nindent 8 . }}{{ end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
