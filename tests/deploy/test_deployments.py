@@ -157,8 +157,8 @@ def test_each_loss_is_repaired_without_an_operator_and_no_budget_is_overspent(re
         assert release.healthy(3) == ids
 
     # The cluster returns with fewer pods than it has voters.
-    release.kubectl("scale", "statefulset", NAME, "--replicas=4")
-    release.healthy(4)
+    release.kubectl("scale", "statefulset", NAME, "--replicas=5")
+    release.healthy(5)
     release.box.run("helm", "uninstall", "prod", "--namespace", release.namespace, "--wait")
     release.wait_for_pods(0)
     release.helm("install", "--wait", "--timeout", "10m", objects=OBJECTS)
