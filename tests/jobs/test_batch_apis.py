@@ -6,6 +6,7 @@ import pytest
 from job_clients import BATCHES, KINDS, SDK_ERRORS, Anthropic, Gemini, OpenAi, team
 
 from support.command import done
+from support.wait import eventually
 
 CARD = "4111 1111 1111 1111"
 
@@ -19,6 +20,9 @@ def guard(cluster, own, **fields):
 def test_a_client_that_sees_the_results_has_been_refunded(cluster, jobs, kind):
     own = team(kind, cluster)
     id = own.create()
+    # A real job outlasts the replication of its start. Until then, another node cannot settle it.
+    eventually(lambda: own.open_jobs()[0]["provider_id"], what="the provider's id in the ledger")
+    cluster.nodes[2].admin.catch_up()
     jobs.finish()
     own.url = cluster.nodes[2].client_url
     results = own.results(id)
