@@ -9,6 +9,7 @@ from access_contract import Contract
 from access_site import bearer, chat, refusal, unique
 
 from support.command import done, quorate, shown
+from support.mail import MailServer
 from support.wait import eventually
 
 # Those with a scope belong to the tenants named `in`. The tenants named `out` are another organisation's.
@@ -41,7 +42,13 @@ BUDGET = {"unit": "usd", "window": "day", "limit": "5"}
 
 
 @pytest.fixture(scope="module")
-def world(cluster):
+def mail():
+    with MailServer() as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def world(cluster, mail):
     admin, node = cluster.admin, cluster.nodes[0]
     cluster.serve("chat")
     world = SimpleNamespace(admin=admin, contract=Contract(node.admin_url), keys={}, url=node.client_url)
@@ -55,6 +62,7 @@ def world(cluster):
         eventually(lambda side=side: chat(world.url, world.keys[side]["secret"], **{"x-request-id": side}).is_success)
         eventually(lambda side=side: admin.get(f"/requests/{side}")["status"] == 200)
     admin.call("POST", "/guardrails", {"name": "pii", "kind": "pii", "action": "mask"})
+    admin.call("PUT", "/receivers/mail", {"kind": "email", "to": ["ops@example.com"], "smtp": mail.smtp})
 
     def client(**key):
         headers = bearer(admin.key(**key)["secret"]) | {"x-quorate-reason": "test"}
@@ -87,6 +95,13 @@ def scoped_steps(admin, side):
     yield LEADS, "DELETE", budget, None
     yield LEADS, "PUT", "/soft-budgets", {"subject": subject, **BUDGET}
     yield LEADS, "DELETE", f"/soft-budgets/{soft}", None
+    receiver = {"kind": "email", "team": side, "to": ["lead@example.com"]}
+    admin.call("PUT", f"/receivers/{side}", receiver)
+    yield READERS - {"member"}, "GET", f"/receivers/{side}", None
+    yield LEADS, "POST", f"/receivers/{side}/test", None
+    yield LEADS, "PUT", f"/receivers/{side}", receiver | {"team": "in"}
+    yield LEADS, "DELETE", f"/receivers/{side}", None
+    yield LEADS, "POST", "/receivers", receiver | {"name": side}
     yield OWNERS, "POST", "/keys", owner
     yield OWNERS, "PUT", key, owner | {"label": "renamed"}
     for verb in ("rotate", "disable", "enable", "revoke"):
@@ -111,6 +126,7 @@ def cluster_steps(admin):
         ("models", CLUSTER, MODEL),
         ("routes", READERS, {"targets": [{"model": "chat-0"}], "cache": {"ttl_ms": 1_000}}),
         ("guardrails", CLUSTER, {"kind": "secrets", "action": "block"}),
+        ("receivers", CLUSTER, {"kind": "email", "to": ["ops@example.com"]}),
         ("organisations", CLUSTER, {}),
         ("prompts", CLUSTER, PROMPT),
     ):
@@ -136,6 +152,8 @@ def cluster_steps(admin):
     yield READERS, "POST", "/playground", {"key": "none", "request": {}}
     yield OPERATORS, "POST", "/cache/purge", {"all": True}
     yield OPERATORS, "POST", "/alerts/test", None
+    yield READERS, "GET", "/receivers", None
+    yield ADMIN, "POST", "/receivers/mail/test", None
     yield OPERATORS, "POST", "/cluster/transfer-leader?dry_run=true", {}
     yield OPERATORS, "POST", "/nodes/2/drain?dry_run=true", {}
     yield OPERATORS, "PUT", "/autopilot", {}

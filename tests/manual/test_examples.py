@@ -19,6 +19,7 @@ from manual_reader import (  # noqa: F401
     reader_fixture,
 )
 
+from support.mail import MailServer
 from support.certificates import issue
 from support.cost_apis import ADMIN_KEY, Vendors
 from support.processes import is_alive
@@ -181,18 +182,21 @@ def test_responses_are_cached_screened_and_prompted(reader):
 
 @with_nodes
 @runs("docs/alerts.md", 3)
-def test_both_receivers_get_a_test_alert_and_a_team_gets_a_soft_budget(reader):
+def test_all_receivers_get_a_test_alert_and_a_team_gets_a_soft_budget(reader):
+    reader.start_node("").call("POST", "/teams", {"name": "search"})
     receiver = ScriptedProvider(lambda _: (200, {}))
     try:
-        reader.sh(f"export SLACK_WEBHOOK_URL={receiver.url}/slack WEBHOOK_SECRET=secret")
-        admin = reader.start_node(reader.take("[[alerts.receivers]]", {"https://ops.example.com": receiver.url}))
-        assert "this is a test" in reader.run("quorate alerts test")
-        eventually(lambda: {it.path for it in receiver.received} == {"/slack", "/quorate"}, WAIT_S, "both deliveries")
+        with MailServer() as mail:
+            reader.sh(f"export SLACK_WEBHOOK_URL={receiver.url}/slack")
+            server = {"smtp.example.com": f"127.0.0.1 --smtp-port {mail.port} --smtp-security none"}
+            assert "this is a test" in reader.run("quorate alerts test", server)
+            reader.run("quorate receiver test")
+            assert [len(mail.to(f"{name}@example.com")) for name in ("ops", "ann")] == [1, 1]
+        assert [it.path for it in receiver.received] == ["/slack"]
     finally:
         receiver.stop()
 
-    admin.call("POST", "/teams", {"name": "search"})
-    assert re.search(r"team:search +usd +month +400 ", reader.run("quorate soft-budget set"))
+    assert re.search(r"team:search +usd +month +Europe/Berlin +400 ", reader.run("quorate soft-budget set"))
 
 
 @with_nodes

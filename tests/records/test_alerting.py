@@ -6,6 +6,7 @@ import time
 from datetime import datetime, timedelta
 from decimal import Decimal
 from types import SimpleNamespace
+from zoneinfo import ZoneInfo
 
 import pytest
 from export_receivers import Receiver, WebhookReceiver
@@ -42,15 +43,20 @@ class Inbox(Receiver):
         self.deliveries.append(SimpleNamespace(path=path, headers=dict(headers), body=body))
         return 200
 
-    def alerts(self, **fields):
+    def alerts(self, of_type="alert", **fields):
         """Verifies each delivery as a signed webhook, and returns the matching alerts."""
         alerts = []
         for delivery in list(self.deliveries):
             event = Webhook(WebhookReceiver.SECRET).verify(delivery.body, delivery.headers)
-            assert pick(event, "type", "timestamp") == ("alert", event["data"]["at"])
+            assert event["timestamp"] == event["data"]["at"]
             assert delivery.headers["webhook-id"] == event["data"]["id"]
-            alerts.append(event["data"])
+            if event["type"] == of_type:
+                alerts.append(event["data"])
         return matching(alerts, fields)
+
+    def resolved(self, **fields):
+        """Returns the ids of the alerts that the matching resolutions end."""
+        return [it["details"]["alert_id"] for it in self.alerts("alert_resolved", kind="resolved", **fields)]
 
     def as_webhook(self):
         fields = f'name = "pager"\nkind = "webhook"\nurl = "{self.url}"\nsecret = "{WebhookReceiver.SECRET}"'
@@ -96,10 +102,10 @@ def wait_for_spend_check(admin, url):
 
 
 def wait_for_delivery(admin, inbox):
-    """Waits until all earlier alerts have arrived. They are delivered in order."""
-    alert = admin.call("POST", "/alerts/test", {})
-    eventually(lambda: inbox.alerts(id=alert["id"]), what="the test alert")
-    return alert
+    """Waits until all earlier alerts have arrived, and returns the later one that shows it."""
+    subject = f"key:{admin.key()['id']}"
+    admin.call("POST", "/budgets?spent=1", {"subject": subject, "unit": "requests", "limit": 1})
+    return eventually(lambda: inbox.alerts(subject=subject), what="a later alert")[0]
 
 
 def thresholds(admin, subject):
@@ -170,7 +176,10 @@ def test_each_threshold_fires_once_also_after_a_restart_from_a_snapshot_and_agai
     done(node, "budget", "set", budget, "4 requests")
     wait_for_thresholds(node.admin, subject, (80, 5), (100, 5), (80, 6), (100, 4))
     wait_for_delivery(node.admin, pager)
-    assert pager.alerts(subject=subject) == fired(node.admin, subject=subject)
+    alerts = fired(node.admin, subject=subject)
+    assert pager.alerts(subject=subject) == [it | {"state": "firing", "resolved_at": None} for it in alerts]
+    assert [it["state"] for it in alerts] == ["firing", "resolved", "firing", "firing"]
+    assert pager.resolved(subject=subject) == [alerts[1]["id"]]
 
 
 def test_a_forecast_fires_for_a_budget_that_will_run_out_and_slack_gets_only_its_kinds(node, slack):
@@ -218,22 +227,28 @@ def test_a_provider_that_only_fails_is_reported_once_and_one_that_rejects_reques
     wait_for_check(node.admin, node.url)
     assert [alert["kind"] for alert in fired(node.admin, subject=f"provider:{name}")] == ["provider_outage"]
     assert fired(node.admin, subject=f"provider:{rejecting}") == []
+    if name == "never-retried":
+        provider.behave(error_rate=0)
+        eventually(lambda: chat(node.url, key, name).is_success, 60, "a success")
+        wait_for_alert(node.admin, subject=f"provider:{name}", state="resolved")
 
 
 def test_a_failed_delivery_is_retried_with_the_same_id_and_logged_without_secrets(node, pager, slack):
     wait_for_delivery(node.admin, pager)
     pager.failures.append(500)
-    slack.failures.append(500)
 
-    alert = shown(node, "alerts", "test")
+    alert = wait_for_delivery(node.admin, pager)
 
     eventually(lambda: pager.alerts(id=alert["id"]) == [alert, alert], what="a retry")
     assert shown(node, "alerts", "list", "-n", 1) == [alert] and alert["message"] in done(node, "alerts", "list")
-
-    def warnings():
-        return [line for line in node.log().splitlines() if "cannot deliver an alert" in line]
-
-    eventually(lambda: all(name in str(warnings()) for name in ("pager", "finance")), what="two warnings")
+    eventually(lambda: "cannot deliver an alert" in node.log(), what="a warning")
+    slack.failures.append(500)
+    test = node.admin.call("POST", "/alerts/test")
+    results = [pick(it, "receiver", "delivered", "detail") for it in test.pop("deliveries")]
+    assert results == [("pager", True, "the server accepted it"), ("finance", False, "status 500")]
+    assert pager.alerts(kind="test") == fired(node.admin, kind="test", state="event") == [test]
+    names = [{"name": "pager", "kind": "webhook"}, {"name": "finance", "kind": "slack"}]
+    assert node.admin.get("/receivers") == {"items": [], "file_receivers": names}
     visible = node.log() + HTTP.get(f"{node.admin_url}/metrics").text + json.dumps(query(node.admin, "/audit"))
     assert "canary" not in visible and WebhookReceiver.SECRET.removeprefix("whsec_") not in visible
 
@@ -261,6 +276,7 @@ def test_a_soft_budget_counts_earlier_spend_alerts_never_refuses_and_is_audited(
     assert shown(node, "soft-budget", "set", "team:search", "10 requests/month")["id"] == soft["id"]
     wait_for_thresholds(node.admin, "team:search", (80, 5), (100, 5), (80, 10))
     done(node, "soft-budget", "delete", soft["id"])
+    eventually(lambda: not fired(node.admin, subject="team:search", state="firing"), what="their resolutions")
     assert quorate(node, "soft-budget", "delete", soft["id"]).returncode == 3
     entries = query(node.admin, "/audit", object="soft-budget team:search requests")["items"][::-1]
     assert [pick(entry, "action", "reason", "before", "after") for entry in entries] == [
@@ -268,6 +284,25 @@ def test_a_soft_budget_counts_earlier_spend_alerts_never_refuses_and_is_audited(
         ("update", None, {"limit": "5 requests"}, {"limit": "10 requests"}),
         ("delete", None, {"limit": "10 requests"}, None),
     ]
+
+
+def test_a_soft_budget_follows_its_time_zone_and_keeps_it(node):
+    key = node.admin.key(label="help-desk")
+    subject = f"key:{key['id']}"
+    record_of(node.admin, send(node.url, key, 1)[0])
+    for zone, start in [("Asia/Kolkata", "00:30"), ("Asia/Kathmandu", "00:45"), (zone_at_noon(), "00:00")]:
+        soft = shown(node, "soft-budget", "set", subject, "9M requests/day", "--time-zone", zone.lower())
+        assert f"{datetime.fromisoformat(soft['window_start']).astimezone(ZoneInfo(zone)):%H:%M}" == start
+        assert ("warning" in soft) == (start != "00:00")
+    force_snapshot(node.admin)
+    node.restart()
+
+    done(node, "soft-budget", "set", subject, "1 requests/day")
+
+    (soft,) = query(node.admin, "/soft-budgets", subject=subject)["items"]
+    assert pick(soft, "time_zone", "subject_label", "used") == (zone, "key:help-desk", 1)
+    message = f"key:help-desk has reached 100 % of its soft budget of 1 requests (day in {zone}): 1 requests spent"
+    assert wait_for_alert(node.admin, subject=subject)["message"] == message
 
 
 def test_bad_requests_are_refused_and_name_their_field(node):
@@ -278,7 +313,7 @@ def test_bad_requests_are_refused_and_name_their_field(node):
         "unit": ["permits"],
         "window": ["minute"],
         "limit": ["0", "-1", "much"],
-        "time_zone": ["Europe/Berlin"],
+        "time_zone": ["Europe/Atlantis"],
     }.items():
         for value in values:
             response = node.admin.http.put("/soft-budgets", json={**valid, field: value})
@@ -422,6 +457,14 @@ def test_an_alert_fires_once_whichever_node_leads_and_a_new_leader_delivers_it(w
     assert [thresholds(trio.admin_of(file), subject) for file in trio.files] == [[(80, 5), (100, 5)]] * 3
     assert inbox.alerts(subject=subject) == fired(leader()[0], subject=subject)
 
+    admin = leader()[0]
+    admin.call("PUT", f"/budgets/{admin.budget_of(key)['id']}", {"limit": 100})
+    wait_for_delivery(admin, inbox)
+    wait_for_delivery(admin, inbox)
+    transfer_leadership(trio)
+    wait_for_delivery(leader()[0], inbox)
+    assert inbox.resolved(subject=subject) == [it["id"] for it in fired(admin, subject=subject)]
+
 
 @pytest.mark.campaign
 def test_a_dead_node_and_a_lost_quorum_are_reported_but_a_drained_node_is_not(watched):
@@ -455,3 +498,6 @@ def test_a_dead_node_and_a_lost_quorum_are_reported_but_a_drained_node_is_not(wa
     wait_for_delivery(trio.admin_of(trio.leader()), inbox)
     assert len(inbox.alerts(kind="no_quorum", subject=f"node:{ids[leader]}")) == 1
     assert fired(admin, kind="no_quorum") == []
+    for kind, file in [("no_quorum", leader), ("node_unreachable", dead)]:
+        alert = inbox.alerts(kind=kind, subject=f"node:{ids[file]}")[0]
+        eventually(lambda alert=alert: inbox.resolved().count(alert["id"]) == 1, what=f"the end of {kind}")

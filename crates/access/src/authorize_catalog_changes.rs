@@ -3,7 +3,8 @@
 use crate::permission::Permission;
 use crate::rights::{Denied, Rights};
 use quorate_catalog::{
-    AccessChange, AllowedModels, ApiKey, Catalog, Change, KeySpec, Owner, Role, TeamSpec, UserSpec,
+    AccessChange, AllowedModels, ApiKey, Catalog, Change, KeySpec, Owner, ReceiverSpec, Role, TeamSpec,
+    UserSpec,
 };
 use quorate_domain::{AddressRange, KeyId, Name, Subject};
 use std::collections::BTreeSet;
@@ -47,6 +48,15 @@ impl Rights {
                     "may not delete a user of single sign-on",
                 )
             }
+            Change::PutReceiver { spec, .. } => {
+                self.check_receiver(catalog, spec)?;
+                let old = catalog.receivers().get(&spec.name);
+                let is_free = old.is_none_or(|old| self.check_receiver(catalog, &old.spec).is_ok());
+                self.ensure(is_free, "may not use this name, which a receiver outside that scope has")
+            }
+            Change::DeleteReceiver { name, .. } => {
+                catalog.receivers().get(name).map_or(Ok(()), |old| self.check_receiver(catalog, &old.spec))
+            }
             Change::PurgeCache { .. } => self.require(Permission::Operate),
             Change::Access(change) => self.check_access_change(catalog, change),
             Change::PutProvider { .. }
@@ -62,6 +72,18 @@ impl Rights {
             | Change::EditPrompt { .. }
             | Change::DeletePrompt { .. } => self.require(Permission::Configure),
         }
+    }
+
+    /// Checks that the caller may change and test an alert receiver.
+    ///
+    /// # Errors
+    /// The receiver is that of a team outside the scope, or is the cluster's and the caller is no admin.
+    pub fn check_receiver(&self, catalog: &Catalog, receiver: &ReceiverSpec) -> Result<(), Denied> {
+        let Some(team) = &receiver.team else {
+            return self.ensure(self.has(Permission::Configure), "may manage only receivers that name a team");
+        };
+        self.require(Permission::WriteTenants)?;
+        self.check_scope(catalog, &Subject::Team(team.clone()))
     }
 
     fn check_access_change(&self, catalog: &Catalog, change: &AccessChange) -> Result<(), Denied> {

@@ -51,7 +51,15 @@ impl Rights {
     /// # Errors
     /// It is outside. The message does not name it, because the caller may know only a budget's id.
     pub fn check_scope(&self, catalog: &Catalog, subject: &Subject) -> Result<(), Denied> {
-        self.ensure(self.scope.contains(catalog, subject), "may not access what is outside that scope")
+        self.check_inside(self.scope.contains(catalog, subject))
+    }
+
+    /// Turns the result of a test of the scope into a denial.
+    ///
+    /// # Errors
+    /// The object is outside the scope.
+    pub fn check_inside(&self, is_inside: bool) -> Result<(), Denied> {
+        self.ensure(is_inside, "may not access what is outside that scope")
     }
 
     /// Checks that the caller may change a subject and its limits.

@@ -2,40 +2,14 @@
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
-use quorate_domain::{Amount, LogTime, Period, Subject, Unit};
+use crate::alert::{Alert, Finding};
+use crate::conditions::{Conditions, Observer};
+use quorate_domain::{Amount, LogTime, Name, Period, Subject, Unit, ZoneName};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 const ALERTS_KEPT: usize = 10_000;
-
-/// A condition that deserves an alert.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Finding {
-    /// Equal for all findings that must fire only once.
-    pub key: String,
-    /// When a finding with this key may fire again.
-    pub quiet_until: LogTime,
-    /// One of [`KINDS`](crate::KINDS).
-    pub kind: String,
-    /// What it is about, such as `team:search` or `node:2`.
-    pub subject: String,
-    /// One sentence for people.
-    pub message: String,
-    /// The same facts for programs.
-    pub details: BTreeMap<String, String>,
-}
-
-/// A finding that has fired.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Alert {
-    /// Counts from 1.
-    pub number: u64,
-    /// When it fired.
-    pub at: LogTime,
-    /// What was found.
-    pub finding: Finding,
-}
 
 /// A limit that alerts, and never refuses a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +18,7 @@ pub struct SoftBudget {
     pub subject: Subject,
     /// What it counts.
     pub unit: Unit,
-    /// Its window, in UTC.
+    /// Its window, in UTC unless [`Alerts::soft_budget_zones`] has a zone for it.
     pub period: Period,
     /// The amount that counts as 100 %.
     pub limit: Amount,
@@ -66,17 +40,40 @@ pub enum Command {
     PutSoftBudget(SoftBudget),
     /// Deletes the soft budget with this id.
     RemoveSoftBudget(u64),
+    /// Reports a check's result. Unlike with [`Self::Fire`], the alerts can end.
+    Observe {
+        /// The check.
+        observer: Observer,
+        /// What it finds. New findings fire.
+        found: Vec<Finding>,
+        /// The conditions that it no longer finds.
+        ended: Vec<String>,
+    },
+    /// Writes a soft budget and its time zone. [`Self::PutSoftBudget`] keeps the zone.
+    PutSoftBudgetIn(SoftBudget, ZoneName),
+}
+
+impl Command {
+    /// Returns whether the command needs cluster level 4.
+    #[must_use]
+    pub const fn needs_level_4(&self) -> bool {
+        matches!(self, Self::Observe { .. } | Self::PutSoftBudgetIn(..))
+    }
 }
 
 /// The alerts of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alerts {
-    /// The latest, oldest first.
+    /// The latest alerts and resolutions, oldest first.
     fired: VecDeque<Arc<Alert>>,
     quiet_until: BTreeMap<String, LogTime>,
     delivered: BTreeMap<String, u64>,
     soft_budgets: BTreeMap<u64, SoftBudget>,
     last_soft_budget: u64,
+    #[serde(skip)]
+    conditions: Conditions,
+    #[serde(skip)]
+    soft_budget_zones: BTreeMap<u64, ZoneName>,
 }
 
 impl Alerts {
@@ -85,31 +82,104 @@ impl Alerts {
         match command {
             Command::Fire(findings) => {
                 self.quiet_until.retain(|_, until| *until > at);
-                findings.into_iter().for_each(|finding| self.fire(at, finding));
+                findings.into_iter().for_each(|finding| drop(self.fire(at, finding)));
             }
             Command::Delivered { receiver, number } => {
                 let delivered = self.delivered.entry(receiver).or_default();
                 *delivered = number.max(*delivered);
             }
-            Command::PutSoftBudget(budget) => {
-                let id = self.soft_budget_like(&budget).map_or(self.last_soft_budget + 1, |(id, _)| id);
-                self.last_soft_budget = self.last_soft_budget.max(id);
-                self.soft_budgets.insert(id, budget);
+            Command::PutSoftBudget(budget) => self.put_soft_budget(budget, None),
+            Command::PutSoftBudgetIn(budget, zone) => self.put_soft_budget(budget, Some(zone)),
+            Command::RemoveSoftBudget(id) => {
+                self.soft_budgets.remove(&id);
+                self.soft_budget_zones.remove(&id);
             }
-            Command::RemoveSoftBudget(id) => drop(self.soft_budgets.remove(&id)),
+            Command::Observe { observer, found, ended } => {
+                self.quiet_until.retain(|_, until| *until > at);
+                for finding in found {
+                    if let (Some(condition), fired) = (finding.condition(), self.fire(at, finding)) {
+                        self.conditions.observe(&condition, observer, fired);
+                    }
+                }
+                ended.iter().for_each(|condition| self.end(at, condition, observer));
+            }
         }
     }
 
-    fn fire(&mut self, at: LogTime, finding: Finding) {
+    fn put_soft_budget(&mut self, budget: SoftBudget, zone: Option<ZoneName>) {
+        let id = self.soft_budget_like(&budget).map_or(self.last_soft_budget + 1, |(id, _)| id);
+        self.last_soft_budget = self.last_soft_budget.max(id);
+        self.soft_budgets.insert(id, budget);
+        self.soft_budget_zones.extend(zone.map(|zone| (id, zone)));
+    }
+
+    fn fire(&mut self, at: LogTime, finding: Finding) -> Option<Arc<Alert>> {
         if !self.is_new(&finding, at) {
-            return;
+            return None;
         }
         self.quiet_until.insert(finding.key.clone(), finding.quiet_until);
-        let number = self.fired.back().map_or(1, |last| last.number + 1);
-        self.fired.push_back(Arc::new(Alert { number, at, finding }));
-        if self.fired.len() > ALERTS_KEPT {
-            self.fired.pop_front();
+        Some(self.append(at, finding))
+    }
+
+    fn end(&mut self, at: LogTime, condition: &str, observer: Observer) {
+        let number = self.last_number() + 1;
+        let Some(ended) = self.conditions.end(condition, observer, number, at) else { return };
+        // Receivers now believe that all is well, so a relapse must fire at once.
+        for key in ended.keys.values() {
+            self.quiet_until.remove(key);
         }
+        self.append(at, ended.latest.finding.resolution(ended.latest.id()));
+    }
+
+    fn append(&mut self, at: LogTime, finding: Finding) -> Arc<Alert> {
+        let alert = Arc::new(Alert { number: self.last_number() + 1, at, finding });
+        self.fired.push_back(Arc::clone(&alert));
+        if self.fired.len() > ALERTS_KEPT
+            && let Some(oldest) = self.fired.pop_front()
+        {
+            self.conditions.forget(oldest.number);
+        }
+        alert
+    }
+
+    /// Returns the number of the latest alert or resolution, or 0.
+    #[must_use]
+    pub fn last_number(&self) -> u64 {
+        self.fired.back().map_or(0, |last| last.number)
+    }
+
+    /// Returns the name of a catalogue receiver's position. A receiver in a node's file uses its bare name.
+    #[must_use]
+    pub fn position_name(receiver: &Name) -> String {
+        format!("receiver {receiver}")
+    }
+
+    /// Drops the position of a receiver that was deleted from the catalogue.
+    pub fn forget_receiver(&mut self, receiver: &Name) {
+        self.delivered.remove(&Self::position_name(receiver));
+    }
+
+    /// Moves a catalogue receiver's position past all alerts so far.
+    pub fn skip_backlog(&mut self, receiver: &Name) {
+        self.delivered.insert(Self::position_name(receiver), self.last_number());
+    }
+
+    /// Returns the lasting conditions.
+    #[must_use]
+    pub const fn conditions(&self) -> &Conditions {
+        &self.conditions
+    }
+
+    /// Returns the time zones of the soft budgets that have one, by id.
+    #[must_use]
+    pub const fn soft_budget_zones(&self) -> &BTreeMap<u64, ZoneName> {
+        &self.soft_budget_zones
+    }
+
+    /// Completes alerts that were read from a snapshot, whose own serialised form is that of level 3.
+    #[must_use]
+    pub fn with_level_4(self, conditions: Conditions, soft_budget_zones: BTreeMap<u64, ZoneName>) -> Self {
+        Self { conditions, soft_budget_zones, ..self }
     }
 
     /// Adds details to the alerts that have fired.
@@ -134,12 +204,17 @@ impl Alerts {
 
     /// Returns the alerts that are kept, oldest first.
     pub fn fired(&self) -> impl DoubleEndedIterator<Item = &Arc<Alert>> {
-        self.fired.iter()
+        self.fired.iter().filter(|it| self.conditions.resolved_by(it.number).is_none())
     }
 
-    /// Returns the alerts that a receiver has not accepted, oldest first.
+    /// Returns the alerts and resolutions that a receiver has not accepted, oldest first.
     pub fn undelivered(&self, receiver: &str) -> impl Iterator<Item = &Arc<Alert>> {
-        let delivered = self.delivered.get(receiver).copied().unwrap_or(0);
+        self.undelivered_after(receiver, 0)
+    }
+
+    /// Returns those of [`Self::undelivered`] that come after a number.
+    pub fn undelivered_after(&self, receiver: &str, number: u64) -> impl Iterator<Item = &Arc<Alert>> {
+        let delivered = self.delivered.get(receiver).copied().unwrap_or(0).max(number);
         self.fired.range(self.fired.partition_point(|alert| alert.number <= delivered)..)
     }
 
@@ -183,6 +258,35 @@ mod tests {
         let fired: Vec<_> =
             alerts.fired().map(|it| (it.number, it.at.millis(), it.finding.key.as_str())).collect();
         assert_eq!(fired, [(1, 1, "a"), (2, 3, "b"), (3, 10, "a")]);
+    }
+
+    #[test]
+    fn a_condition_is_resolved_once_by_its_last_observer_and_can_then_fire_again() {
+        use crate::AlertState::{Firing, Resolved};
+        let mut alerts = Alerts::default();
+        // The second report repeats the alert, because an hour has passed.
+        let reports = [
+            (0, 1, true),
+            (61, 1, true),
+            (62, 2, true),
+            (63, 1, false),
+            (64, 2, false),
+            (65, 2, false),
+            (66, 1, true),
+        ];
+        let at = |minute: u64| LogTime::from_millis(minute * 60_000);
+        for (minute, node, is_down) in reports {
+            let (subject, message) = Default::default();
+            let incident = crate::Incident { kind: "provider_outage", subject, message };
+            let finding = crate::Rules::default().incident(incident, at(minute));
+            let (found, ended) = if is_down { (vec![finding], vec![]) } else { (vec![], vec![finding.key]) };
+            let observer = Observer::Node(quorate_domain::NodeId::new(node));
+            alerts.apply(at(minute), Command::Observe { observer, found, ended });
+        }
+        let states: Vec<_> = alerts.fired().map(|it| alerts.conditions().state(it.number)).collect();
+        assert_eq!(states, [Resolved(at(64)), Resolved(at(64)), Firing]);
+        let sent: Vec<_> = alerts.undelivered("any").map(|it| it.finding.kind.as_str()).collect();
+        assert_eq!(sent, ["provider_outage", "provider_outage", "resolved", "provider_outage"]);
     }
 
     #[test]

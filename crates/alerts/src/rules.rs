@@ -1,23 +1,10 @@
 //! Decides which observations deserve an alert, and words them.
 
-use crate::replicated_alert_state::Finding;
-use quorate_domain::{Amount, LogTime, NanoUsd, Period, Span, Unit, Window};
+use crate::alert::Finding;
+use quorate_domain::{ALERT_KINDS, Amount, LogTime, NanoUsd, Period, Span, Unit, Window};
 
 /// Every kind of alert.
-pub const KINDS: [&str; 12] = [
-    "budget_threshold",
-    "budget_forecast",
-    "spend_anomaly",
-    "bill_difference",
-    "bill_check_failed",
-    "provider_outage",
-    "node_unreachable",
-    "disk_filling",
-    "replicas_differ",
-    "invariant_broken",
-    "no_quorum",
-    "test",
-];
+pub const KINDS: [&str; ALERT_KINDS.len()] = ALERT_KINDS;
 /// The days before today with which today's spend is compared.
 pub const SPEND_HISTORY_DAYS: usize = 7;
 
@@ -244,10 +231,15 @@ const fn unit_name(unit: Unit) -> &'static str {
     }
 }
 
-/// Rounds down to cents from one dollar on.
-fn dollars(amount: NanoUsd) -> String {
-    let cents = amount.get() / 10_000_000;
-    if cents < 100 { format!("${amount}") } else { format!("${}.{:02}", cents / 100, cents % 100) }
+/// Rounds down to cents, or to two significant digits below ten cents.
+#[must_use]
+pub fn dollars(amount: NanoUsd) -> String {
+    let (nanos, cents) = (amount.get(), amount.get() / 10_000_000);
+    if cents >= 10 {
+        return format!("${}.{:02}", cents / 100, cents % 100);
+    }
+    let step = 10_u64.pow(nanos.max(10).ilog10() - 1);
+    format!("${}", NanoUsd::new(nanos / step * step))
 }
 
 fn roughly(millis: u64) -> String {
@@ -320,6 +312,12 @@ mod tests {
             forecast(250, 11).unwrap(),
             "at its rate so far, team:search exhausts its budget of $500.00 (month) in 10 days, before the window ends in 21 days: $250.00 spent"
         );
+    }
+
+    #[test]
+    fn dollars_are_rounded_but_never_to_zero() {
+        let shown = [6_439_000_001, 500_000_000, 2_602_500, 7].map(NanoUsd::new).map(dollars);
+        assert_eq!(shown, ["$6.43", "$0.50", "$0.0026", "$0.000000007"]);
     }
 
     #[test]

@@ -192,6 +192,8 @@ impl Transaction<'_> {
             Change::RevokeKey { id, expected } => self.revoke_key(id, expected),
             Change::PutGuardrail { expected, spec } => self.put(expected, spec),
             Change::DeleteGuardrail { expected, name } => self.delete::<crate::GuardrailSpec>(expected, name),
+            Change::PutReceiver { expected, spec } => self.put(expected, spec),
+            Change::DeleteReceiver { expected, name } => self.delete::<crate::ReceiverSpec>(expected, name),
             Change::EditPrompt { expected, name, edit } => self.edit_prompt(expected, name, edit),
             Change::DeletePrompt { expected, name } => self.delete::<PromptSpec>(expected, name),
             Change::PurgeCache { target } => self.purge(target),
@@ -215,7 +217,8 @@ impl Transaction<'_> {
                 self.placements.record(self.catalog, tenant.0);
             }
         }
-        let created_at = before.as_ref().map_or(created_at, |object| object.created_at);
+        let continued = before.as_ref().filter(|object| spec.continues(&object.spec));
+        let created_at = continued.map_or(created_at, |object| object.created_at);
         let object =
             Object { spec, revision: self.revision, created_at, updated_at: self.at.max(created_at) };
         S::table_mut(self.catalog).insert(name.clone(), Arc::new(object));

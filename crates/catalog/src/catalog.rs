@@ -5,6 +5,7 @@ pub(crate) mod authenticate;
 pub(crate) mod backfill_tenant_identity_tables;
 pub(crate) mod check_cache_purged;
 pub(crate) mod check_invariants;
+mod check_receivers;
 mod check_references;
 mod find_user_by_login_or_scim_id;
 pub(crate) mod generic_table_and_undo;
@@ -17,7 +18,8 @@ use crate::tables::keys_by_id_and_user::KeyTable;
 use crate::versioned_object::Table;
 use crate::{
     AccessTables, ApiKey, ContentTables, Digest, Guardrail, Model, ModelSpec, Organisation, OrganisationSpec,
-    Pepper, Prompt, Provider, ProviderSpec, Route, RouteSpec, Team, TeamSpec, TenancyTables, User, UserSpec,
+    Pepper, Prompt, Provider, ProviderSpec, Receiver, ReceiverSpec, Route, RouteSpec, Team, TeamSpec,
+    TenancyTables, User, UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Secret};
 use serde::{Deserialize, Serialize};
@@ -42,6 +44,8 @@ pub struct Catalog {
     pub(crate) access: AccessTables,
     #[serde(skip)]
     pub(crate) tenancy: Option<TenancyTables>,
+    #[serde(skip)]
+    pub(crate) receivers: Table<ReceiverSpec>,
 }
 
 /// The identity and the secret that a cluster was created with.
@@ -187,6 +191,18 @@ impl Catalog {
     #[must_use]
     pub const fn prompts(&self) -> &BTreeMap<Name, Arc<Prompt>> {
         &self.content.prompts
+    }
+
+    /// Returns all alert receivers, by name. They need cluster level 4.
+    #[must_use]
+    pub const fn receivers(&self) -> &BTreeMap<Name, Arc<Receiver>> {
+        &self.receivers
+    }
+
+    /// Completes a catalogue that was read from a snapshot.
+    #[must_use]
+    pub fn with_receivers(self, receivers: BTreeMap<Name, Arc<Receiver>>) -> Self {
+        Self { receivers, ..self }
     }
 
     /// Returns the tables that the catalogue's own serialised form leaves out.

@@ -4,10 +4,10 @@
 pub(crate) mod account_and_login_change;
 pub(crate) mod expected_revision;
 
-use crate::cluster_level_constants::LEVEL_JSON;
+use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_TENANCY};
 use crate::{
     AccessChange, ApiKeyText, Digest, Expected, GuardrailSpec, KeySpec, ModelSpec, NewKey, ObjectId,
-    OrganisationSpec, Pepper, PromptEdit, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
+    OrganisationSpec, Pepper, PromptEdit, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, Name, NodeId, Secret, Span};
 use serde::{Deserialize, Serialize};
@@ -222,6 +222,21 @@ pub enum Change {
     },
     /// Changes accounts, groups, logins or encryption, or disables a key.
     Access(#[serde(with = "crate::stored::json")] AccessChange),
+    /// Writes an alert receiver. A secret of `***` keeps the one that is stored.
+    PutReceiver {
+        /// The revision that the change requires.
+        expected: Expected,
+        /// The new settings.
+        #[serde(with = "crate::stored::json")]
+        spec: ReceiverSpec,
+    },
+    /// Deletes an alert receiver whose mail server no other needs.
+    DeleteReceiver {
+        /// The revision that the change requires.
+        expected: Expected,
+        /// The object's name.
+        name: Name,
+    },
 }
 
 impl Command {
@@ -261,6 +276,7 @@ impl Change {
             Self::PutTeam { spec, .. } => spec.level(),
             Self::PutUser { spec, .. } => spec.level(),
             Self::Access(change) => change.level(),
+            Self::PutReceiver { .. } | Self::DeleteReceiver { .. } => LEVEL_TENANCY,
             Self::PutGuardrail { .. }
             | Self::DeleteGuardrail { .. }
             | Self::EditPrompt { .. }
@@ -300,6 +316,8 @@ impl fmt::Display for Change {
             Self::RevokeKey { id, .. } => write!(f, "revoke key {id}"),
             Self::PutGuardrail { spec, .. } => write!(f, "put guardrail {}", spec.name),
             Self::DeleteGuardrail { name, .. } => write!(f, "delete guardrail {name}"),
+            Self::PutReceiver { spec, .. } => write!(f, "put receiver {}", spec.name),
+            Self::DeleteReceiver { name, .. } => write!(f, "delete receiver {name}"),
             Self::EditPrompt { name, .. } => write!(f, "edit prompt {name}"),
             Self::DeletePrompt { name, .. } => write!(f, "delete prompt {name}"),
             Self::PurgeCache { target: Some(target) } => write!(f, "purge the cache of {target}"),

@@ -126,12 +126,22 @@ impl Keyring {
     /// # Errors
     /// As for [`Keyring::encrypt`].
     pub fn encrypt_changes(&self, catalog: &Catalog, changes: &mut [Change]) -> Result<(), KeyringError> {
-        for change in changes {
-            if let (Change::PutProvider { spec, .. }, Some(key)) = (change, &catalog.access.encryption_key) {
-                self.encrypt(spec, key)?;
-            }
+        let Some(key) = &catalog.access.encryption_key else { return Ok(()) };
+        changes.iter_mut().try_for_each(|change| self.encrypt_change(change, key))
+    }
+
+    /// Encrypts the credentials of the provider or receiver that a change writes.
+    ///
+    /// # Errors
+    /// As for [`Keyring::encrypt`].
+    pub fn encrypt_change(&self, change: &mut Change, with: &Name) -> Result<(), KeyringError> {
+        if let Change::PutProvider { spec, .. } = change {
+            self.encrypt(spec, with)
+        } else if let Change::PutReceiver { spec, .. } = change {
+            self.encrypt_all(spec.credentials_mut().map(|(_, it)| it), with)
+        } else {
+            Ok(())
         }
-        Ok(())
     }
 
     /// Encrypts a provider's stored values with one key, including those that another key has encrypted.
@@ -145,7 +155,15 @@ impl Keyring {
             .iter_mut()
             .flat_map(|pool| pool.iter_mut())
             .filter(|it| it.mask_position().is_none());
-        for credential in pool.chain(provider.headers.values_mut().filter(|it| !it.is_mask())) {
+        self.encrypt_all(pool.chain(provider.headers.values_mut()), with)
+    }
+
+    fn encrypt_all<'a>(
+        &self,
+        credentials: impl Iterator<Item = &'a mut Credential>,
+        with: &Name,
+    ) -> Result<(), KeyringError> {
+        for credential in credentials.filter(|it| !it.is_mask()) {
             *credential = match &*credential {
                 Credential::Stored(value) => self.key(with)?.encrypt(value),
                 Credential::Reference(Reference::Encrypted { key, data }) => {

@@ -22,6 +22,7 @@ mod organisation_team_and_user_specs;
 mod price;
 mod prompt;
 mod provider;
+mod receiver;
 mod route;
 pub mod stored;
 mod tables;
@@ -79,6 +80,7 @@ pub use provider::passthrough_paths::PassthroughPath;
 pub use provider::{
     Dialect, Provider, ProviderSpec, ProviderTls, RetryRule, RetryRules, Timeouts, WhenClientLeaves,
 };
+pub use receiver::{Receiver, ReceiverKind, ReceiverSpec, Smtp, SmtpSecurity};
 pub use route::body_field_path::{FieldPath, FieldPathError};
 pub use route::cache_policy::{CachePolicy, CacheScope, SemanticPolicy};
 pub use route::target_conditions::{Conditions, ConditionsError, RequestAttributes};

@@ -49,6 +49,8 @@ pub enum ObjectId {
     Group(Name),
     /// A login.
     Login(KeyId),
+    /// An alert receiver.
+    Receiver(Name),
 }
 
 impl fmt::Display for ObjectId {
@@ -63,6 +65,7 @@ impl fmt::Display for ObjectId {
             Self::Key(id) => write!(f, "key {id}"),
             Self::Guardrail(name) => write!(f, "guardrail {name}"),
             Self::Prompt(name) => write!(f, "prompt {name}"),
+            Self::Receiver(name) => write!(f, "receiver {name}"),
             Self::Group(id) => write!(f, "group {id}"),
             Self::Login(id) => write!(f, "login {id}"),
         }

@@ -3,6 +3,7 @@
 //! The doc comments of all clap types are the text of `--help` and of `docs/cli.md`, so write them for users.
 
 use crate::admin_client::Connection;
+use crate::commands::alert_receiver::ReceiverVerb;
 use crate::commands::alerts_and_soft_budgets::{AlertsVerb, SoftBudgetVerb};
 use crate::commands::api_key::KeyVerb;
 use crate::commands::apply_and_export_config::ApplyDocument;
@@ -251,6 +252,11 @@ pub(crate) enum RemoteCommand {
     /// See `docs/alerts.md`.
     #[command(subcommand, alias = "alert")]
     Alerts(AlertsVerb),
+    /// Manage the receivers of alerts: webhooks, Slack and email.
+    ///
+    /// See `docs/alerts.md`.
+    #[command(subcommand, alias = "receivers")]
+    Receiver(ReceiverVerb),
     /// Show how much of each budget is used.
     ///
     /// To count all requests, with or without budgets, use `quorate spend`.

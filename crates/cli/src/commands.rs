@@ -1,5 +1,6 @@
 //! The subcommands of `quorate`, in files that follow the command tree.
 
+pub(crate) mod alert_receiver;
 pub(crate) mod alerts_and_soft_budgets;
 pub(crate) mod api_key;
 pub(crate) mod apply_and_export_config;

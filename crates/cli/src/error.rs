@@ -48,6 +48,9 @@ pub(crate) enum CliError {
     /// The audit log or an export of it failed its check.
     #[error("{0}")]
     Unverified(String),
+    /// These receivers did not get a test alert.
+    #[error("the test alert was not delivered to {0}")]
+    Undelivered(String),
     /// A rolling restart stopped at a node.
     #[error("stopped at {node}: {cause}")]
     Stopped { node: String, cause: Box<CliError> },
@@ -127,6 +130,7 @@ impl CliError {
             Self::Unverified(_) => {
                 "keep this export and a snapshot as evidence, and compare them with earlier ones"
             }
+            Self::Undelivered(_) => "correct the receiver with quorate receiver set, and test it again",
             Self::Unsafe(_) => "check quorate cluster status",
             Self::Stopped { .. } => "once the cluster is healthy, resume with --from and that node's name",
             Self::Document(_) => "nothing was changed: correct that, and run the command again",
@@ -143,7 +147,7 @@ impl CliError {
             Self::Usage(_) => 2,
             Self::NoNode { .. } => 5,
             Self::TimedOut { .. } | Self::StillDraining { .. } | Self::StillPending { .. } => 6,
-            Self::Unsafe(_) | Self::Unverified(_) | Self::Document(_) => 7,
+            Self::Unsafe(_) | Self::Unverified(_) | Self::Undelivered(_) | Self::Document(_) => 7,
             Self::DrainCancelled { .. } => 8,
             Self::Unhealthy { exit, .. } => *exit,
             Self::Stopped { cause, .. } => cause.exit_code(),

@@ -82,6 +82,7 @@ async fn run_remote(command: RemoteCommand, client: &Client, output: &Output) ->
         RemoteCommand::SoftBudget(verb) => verb.run(client, output).await,
         RemoteCommand::Job(verb) => verb.run(client, output).await,
         RemoteCommand::Alerts(verb) => verb.run(client, output).await,
+        RemoteCommand::Receiver(verb) => verb.run(client, output).await,
         RemoteCommand::Audit(verb) => verb.run(client, output).await,
         RemoteCommand::Export => commands::apply_and_export_config::export(client, output).await,
         RemoteCommand::Import(verb) => verb.run(client, output).await,

@@ -82,6 +82,7 @@ impl Command {
             Self::Ledger(command) | Self::AuditedLedger(command, _) if command.needs_level_4() => {
                 LEVEL_TENANCY
             }
+            Self::Alerts(command, _) if command.needs_level_4() => LEVEL_TENANCY,
             Self::Ledger(quorate_ledger::Command::Increase(_) | quorate_ledger::Command::PutBudgets(_))
             | Self::AuditedLedger(..)
             | Self::Alerts(..) => LEVEL_JSON,

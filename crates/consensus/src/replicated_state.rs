@@ -7,6 +7,7 @@
 mod apply_tenancy_to_budgets_and_alerts;
 mod leader_history;
 mod log_digest;
+mod receiver_positions;
 mod retry_dedup;
 mod snapshot_sections;
 mod state;

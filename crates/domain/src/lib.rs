@@ -4,6 +4,7 @@
 //! numbers. Start with [`Amount`] and [`Unit`], then [`Window`].
 
 mod address_range;
+mod alert_kinds;
 mod amount;
 mod bucket_refill_period;
 mod budget_window;
@@ -21,6 +22,7 @@ mod time;
 mod time_zone_table;
 
 pub use address_range::{AddressRange, AddressRangeError};
+pub use alert_kinds::ALERT_KINDS;
 pub use amount::{Amount, Unit};
 pub use bucket_refill_period::Refill;
 pub use budget_window::{Period, Window, WindowId};

@@ -3,6 +3,7 @@
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 use reqwest::{Client, Method, StatusCode, Url};
 use std::error::Error;
+use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -13,7 +14,11 @@ const ERROR_BYTES_MAX: usize = 4 << 10;
 
 /// Connects on first use. Clones share their connections.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct HttpClient(Arc<OnceLock<Client>>);
+pub(crate) struct HttpClient {
+    client: Arc<OnceLock<Client>>,
+    /// The addresses of the target, if its name must not be resolved again.
+    pinned: Option<Vec<SocketAddr>>,
+}
 
 /// Why a target did not accept a request.
 #[derive(Debug)]
@@ -28,6 +33,11 @@ pub(crate) enum HttpError {
 }
 
 impl HttpClient {
+    /// Creates a client that connects only to these addresses, or to the proxy.
+    pub(crate) fn pinned_to(addresses: Vec<SocketAddr>) -> Self {
+        Self { pinned: Some(addresses), ..Self::default() }
+    }
+
     /// Sends a request, and reads a successful response until it has at least `bytes_max` bytes.
     pub(crate) async fn send(
         &self,
@@ -65,19 +75,22 @@ impl HttpClient {
     }
 
     fn client(&self, url: &Url) -> reqwest::Result<&Client> {
-        if let Some(client) = self.0.get() {
+        if let Some(client) = self.client.get() {
             return Ok(client);
         }
         // Only the first call counts, and all of them install the same provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let builder = quorate_upstream::Egress::client_builder()
+        let mut builder = quorate_upstream::Egress::client_builder()
             .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(TIMEOUT)
             .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")));
+        if let Some((host, addresses)) = url.domain().zip(self.pinned.as_ref()) {
+            builder = builder.resolve_to_addrs(host, addresses);
+        }
         // A machine that uses no TLS need not have any certificates.
         let client = if url.scheme() == "http" { builder.tls_certs_only([]) } else { builder }.build()?;
-        Ok(self.0.get_or_init(|| client))
+        Ok(self.client.get_or_init(|| client))
     }
 }
 

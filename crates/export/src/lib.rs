@@ -1,4 +1,5 @@
-//! Delivers request records to ClickHouse, S3, webhooks and OpenTelemetry collectors, and alerts to webhooks and Slack.
+//! Delivers request records to ClickHouse, S3, webhooks and OpenTelemetry collectors, and alerts to
+//! webhooks, Slack and mail servers.
 //!
 //! An [`Exporter`] reads its node's store after a durable cursor, and moves the cursor once its target has accepted
 //! a batch. So delivery is at least once, and an unreachable target costs the memory of one batch. Records that the
@@ -8,15 +9,18 @@ mod alert_receiver;
 mod batch_size;
 mod clickhouse;
 mod delivery;
+mod email;
 mod exporter;
 mod http_client;
 mod otlp;
+mod public_address;
 mod s3;
 mod sink;
 mod webhook;
 
 pub use alert_receiver::AlertReceiver;
 pub use clickhouse::ClickHouse;
+pub use email::{Email, MailServer, MailTls};
 pub use exporter::{Exporter, Target};
 pub use otlp::Otlp;
 pub use reqwest::Url;

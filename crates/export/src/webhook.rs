@@ -18,7 +18,7 @@ const SECRET_PREFIX: &str = "whsec_";
 /// A receiver of signed webhooks.
 #[derive(Clone, Debug)]
 pub struct Webhook {
-    url: Secret<Url>,
+    pub(crate) url: Secret<Url>,
     key: Secret<Vec<u8>>,
 }
 
@@ -28,15 +28,19 @@ impl Webhook {
     /// # Errors
     /// The secret is empty, or starts with `whsec_` and is not base64 after that.
     pub fn new(url: Url, secret: &str) -> Result<Self, &'static str> {
+        Ok(Self { url: Secret::new(url), key: Self::signing_key(secret)? })
+    }
+
+    /// Decodes a secret.
+    ///
+    /// # Errors
+    /// As for [`Self::new`].
+    pub fn signing_key(secret: &str) -> Result<Secret<Vec<u8>>, &'static str> {
         let key = match secret.strip_prefix(SECRET_PREFIX) {
             Some(encoded) => BASE64_STANDARD.decode(encoded).map_err(|_| "is not base64 after whsec_")?,
             None => secret.as_bytes().to_vec(),
         };
-        if key.is_empty() {
-            Err("is empty")
-        } else {
-            Ok(Self { url: Secret::new(url), key: Secret::new(key) })
-        }
+        if key.is_empty() { Err("is empty") } else { Ok(Secret::new(key)) }
     }
 
     /// Posts a signed JSON message. Its id must be the same in every retry.

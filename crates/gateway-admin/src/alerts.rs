@@ -2,6 +2,10 @@
 
 mod checks;
 pub(crate) mod list_and_test;
+pub(crate) mod receivers;
+pub(crate) mod render;
+mod report_findings;
+mod soft_budget_window;
 pub(crate) mod soft_budgets;
 mod spend_totals;
 

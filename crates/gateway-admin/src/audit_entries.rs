@@ -3,7 +3,7 @@
 use quorate_audit::Change as Described;
 use quorate_catalog::{
     AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, NewKey, Object, PromptEdit, PromptSpec,
-    ProviderSpec,
+    ProviderSpec, ReceiverSpec,
 };
 use quorate_domain::{Name, Revision};
 use serde::Serialize;
@@ -138,6 +138,8 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Descr
             .then(|| action("revoke", format!("key {id}"), &Value::Null)),
         Change::PutGuardrail { spec, .. } => of("guardrail", catalog.guardrails(), &spec.name, Some(spec)),
         Change::DeleteGuardrail { name, .. } => of("guardrail", catalog.guardrails(), name, None),
+        Change::PutReceiver { spec, .. } => receiver(catalog, &spec.name, Some(spec)),
+        Change::DeleteReceiver { name, .. } => receiver(catalog, name, None),
         Change::EditPrompt { name, edit, .. } => prompt(catalog, name, Some(edit)),
         Change::DeletePrompt { name, .. } => prompt(catalog, name, None),
         Change::Access(change) => access(catalog, change),
@@ -214,15 +216,28 @@ fn key_fields(spec: &KeySpec) -> Fields {
     Some(all)
 }
 
-/// Shows masked fields, but compares their real values. A mask in the new spec keeps the stored value.
 fn provider(catalog: &Catalog, name: &Name, new: Option<&ProviderSpec>) -> Option<Described> {
     let old = catalog.providers().get(name).map(|old| &old.spec);
     let new = new.map(|new| new.clone().unmasked(old).unwrap_or_else(|_| new.clone()));
-    let (real_old, real_new) =
-        (old.and_then(fields).unwrap_or_default(), new.as_ref().and_then(fields).unwrap_or_default());
+    masked_difference(format!("provider {name}"), [old, new.as_ref()], ProviderSpec::masked)
+}
+
+fn receiver(catalog: &Catalog, name: &Name, new: Option<&ReceiverSpec>) -> Option<Described> {
+    let old = catalog.receivers().get(name).map(|old| &old.spec);
+    let new = new.map(|new| new.clone().unmasked(old).unwrap_or_else(|_| new.clone()));
+    masked_difference(format!("receiver {name}"), [old, new.as_ref()], ReceiverSpec::masked)
+}
+
+/// Shows the masked fields of an old and a new version, but compares their real values.
+fn masked_difference<S: Serialize>(
+    object: String,
+    versions: [Option<&S>; 2],
+    mask: fn(&S) -> S,
+) -> Option<Described> {
+    let [real_old, real_new] = versions.map(|spec| spec.and_then(fields).unwrap_or_default());
     let is_changed = |name: &str, _: &Map<_, _>, _: &Map<_, _>| real_new.get(name) != real_old.get(name);
-    let masked = |spec: Option<&ProviderSpec>| fields(&spec?.masked());
-    difference_by(format!("provider {name}"), masked(old), masked(new.as_ref()), is_changed)
+    let [old, new] = versions.map(|spec| fields(&mask(spec?)));
+    difference_by(object, old, new, is_changed)
 }
 
 /// Makes an unconditional write apply only to the version that this node has. Returns `false` if the write names
@@ -252,6 +267,8 @@ pub(crate) fn pin_to_current(catalog: &Catalog, change: &mut Change) -> bool {
         Change::DeleteUser { expected, name } => (expected, revision(catalog.users(), name)),
         Change::PutGuardrail { expected, spec } => (expected, revision(catalog.guardrails(), &spec.name)),
         Change::DeleteGuardrail { expected, name } => (expected, revision(catalog.guardrails(), name)),
+        Change::PutReceiver { expected, spec } => (expected, revision(catalog.receivers(), &spec.name)),
+        Change::DeleteReceiver { expected, name } => (expected, revision(catalog.receivers(), name)),
         Change::EditPrompt { expected, name, .. } | Change::DeletePrompt { expected, name } => {
             (expected, revision(catalog.prompts(), name))
         }

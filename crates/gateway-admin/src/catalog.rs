@@ -12,3 +12,4 @@ pub(crate) mod prompts;
 pub(crate) mod purge_cache;
 pub(crate) mod resolve_provider_definition;
 pub(crate) mod revocation_barrier;
+pub(crate) mod validate_receiver;

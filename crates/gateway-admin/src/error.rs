@@ -143,6 +143,9 @@ pub enum AccessError {
     /// The client's address is rate-limited.
     #[error("too many attempts to log in have failed from this address")]
     TooManyLogins,
+    /// The tests of receivers are rate-limited.
+    #[error("too many test alerts were sent in the last minute")]
+    TooManyTestAlerts,
     /// Single sign-on failed.
     #[error(transparent)]
     Sso(SsoError),
@@ -291,6 +294,9 @@ const fn access_info(error: &AccessError) -> ErrorInfo {
             "csrf_failed",
             "reload the console; a script sends `Authorization` and no cookie",
         ),
+        AccessError::TooManyTestAlerts => {
+            (StatusCode::TOO_MANY_REQUESTS, "too_many_test_alerts", "try again in a minute")
+        }
         AccessError::TooManyLogins => {
             (StatusCode::TOO_MANY_REQUESTS, "too_many_logins", "try again in a minute")
         }

@@ -41,7 +41,7 @@ pub mod time_zones;
 #[cfg(test)]
 mod tests;
 
-pub use alerts::list_and_test::alert_json;
+pub use alerts::render::{alert_json, alert_json_in};
 pub use apply_and_export_endpoints::document::Document;
 pub use apply_and_export_endpoints::key_entry::{KeyEntry, ResolvedKey};
 pub use audit_entries::audit_note;
@@ -51,6 +51,7 @@ pub use catalog::resolve_provider_definition::{ProviderInput, deserialize_provid
 pub use deprecated_rust_aliases::{Wanted, providers};
 pub use error::{AccessError, AdminError};
 pub use health::probes::Probes;
+pub use node_traits::alert_sender::{AlertSender, FileReceiver, TestDelivery};
 pub use node_traits::bill_source::{BillSource, ConfiguredBill};
 pub use node_traits::cluster_setup::{Initialised, Setup, SetupError};
 pub use node_traits::encryption::{NodeKeys, PeerKeys};

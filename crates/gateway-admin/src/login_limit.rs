@@ -1,4 +1,4 @@
-//! Limits the failed attempts to log in, by the client's address. Other admin routes are not limited.
+//! Limits the failed attempts to log in, by the client's address. Tests of receivers have the same limit.
 
 use parking_lot::Mutex;
 use quorate_domain::MonoTime;
@@ -31,6 +31,11 @@ impl LoginLimit {
         let is_allowed = *count < ATTEMPTS_MAX;
         *count += u32::from(is_allowed);
         is_allowed
+    }
+
+    /// Counts an attempt under a name, whichever address it comes from.
+    pub(crate) fn begin_named(&self, name: &str, now: MonoTime) -> bool {
+        self.begin((name, Some(Ipv6Addr::UNSPECIFIED.into())), now)
     }
 
     /// Takes back the count of an attempt that has succeeded.

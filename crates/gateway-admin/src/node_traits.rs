@@ -1,5 +1,6 @@
 //! The traits through which the admin API and the probes reach the rest of the node.
 
+pub(crate) mod alert_sender;
 pub(crate) mod bill_source;
 pub(crate) mod cluster_setup;
 pub(crate) mod encryption;

@@ -164,7 +164,7 @@ impl Admin {
         command: quorate_alerts::Command,
     ) -> Result<(), AdminError> {
         let replica = self.replica()?;
-        self.require_level(LEVEL_JSON)?;
+        self.require_level(if command.needs_level_4() { LEVEL_TENANCY } else { LEVEL_JSON })?;
         disk_check::ensure_space(&replica.status())?;
         replica.propose_alerts(command, caller.note(change), CONSENSUS_TIMEOUT).await?;
         caller.log_change(&description);

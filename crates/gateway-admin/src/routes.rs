@@ -4,7 +4,7 @@
 //!
 //! A route's doc comment is written for users. It goes into that document, and from there into the manual.
 
-use crate::alerts::{list_and_test as alerts, soft_budgets};
+use crate::alerts::{list_and_test as alerts, receivers, soft_budgets};
 use crate::apply_and_export_endpoints::document::ApplyRequest;
 use crate::apply_and_export_endpoints::{apply, export};
 use crate::bills::list_and_check as bills;
@@ -33,7 +33,8 @@ use axum::routing::{self, MethodRouter};
 use http::header::CONTENT_TYPE;
 use quorate_access::Permission;
 use quorate_catalog::{
-    GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
+    GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec,
+    UserSpec,
 };
 use schemars::SchemaGenerator;
 use serde_json::Value;
@@ -201,7 +202,7 @@ pub(crate) static ROUTES: &[Row] = routes! {
     ReadUsage     get    "/usage", "List the use of budgets":
         budgets::usage, [Paged, BySubject] () => 200 List<Usage>;
     ReadUsage     get    "/soft-budgets", "List soft budgets":
-        soft_budgets::list, [Paged] () => 200 SoftBudgetList;
+        soft_budgets::list, [Paged, BySubject] () => 200 SoftBudgetList;
     WriteTenants  put    "/soft-budgets", "Write a soft budget":
         soft_budgets::set, [] soft_budgets::SoftBudgetInput => 200 SoftBudget;
     WriteTenants  delete "/soft-budgets/{id}", "Delete a soft budget":
@@ -229,10 +230,29 @@ pub(crate) static ROUTES: &[Row] = routes! {
     ReadCluster   post   "/bills/check", "Compare bills with the spend":
         bills::check.layer(bills::BODY_LIMIT), [] bills::BillCheckRequest => 200 bills::BillCheck;
     /// Lists the newest first, 100 by default.
+    /// An alert's `state` is `firing`, `resolved`, or `event` if it cannot end.
     ReadUsage     get    "/alerts", "List alerts":
-        alerts::list, [Paged] () => 200 List<Alert>;
+        alerts::list, [Paged, ByTeam] () => 200 List<Alert>;
+    /// The node that you call sends it once to each receiver without a team, and returns the `deliveries`.
     Operate       post   "/alerts/test", "Fire a test alert":
-        alerts::test, [] () => 200 Alert;
+        alerts::test, [] () => 200 TestAlert;
+    /// `file_receivers` are the `[[alerts.receivers]]` of the node that you call.
+    ReadUsage     get    "/receivers", "List alert receivers":
+        receivers::list, [Paged, ByTeam] () => 200 ReceiverList;
+    /// A receiver without a `team` needs the permission `configure`.
+    WriteTenants  post   "/receivers", "Create a receiver":
+        crud::create::<ReceiverSpec>, [] ReceiverSpec => 201 Receiver;
+    ReadUsage     get    "/receivers/{name}", "Show a receiver":
+        crud::show::<ReceiverSpec>, [Read] () => 200 Receiver;
+    /// `***` keeps a secret, unless a team's receiver gets another URL or mail server. A change of `team` or
+    /// `only` drops the alerts that wait for delivery.
+    WriteTenants  put    "/receivers/{name}", "Write a receiver":
+        crud::set::<ReceiverSpec>, [Conditional] ReceiverSpec => 200 Receiver;
+    WriteTenants  delete "/receivers/{name}", "Delete a receiver":
+        crud::remove::<ReceiverSpec>, [Conditional] () => 204 ();
+    /// The node waits up to 10 seconds. It allows each scope 20 tests a minute.
+    WriteTenants  post   "/receivers/{name}/test", "Send a test alert to a receiver":
+        receivers::test, [] () => 200 Deliveries;
     /// Lists the newest first, 100 by default.
     ReadCluster   get    "/audit", "List the audit log":
         audit_log::list, [Paged, ByChange] () => 200 List<AuditEntry>;

@@ -2,6 +2,7 @@
 
 use crate::error::AdminError;
 use crate::login_limit::LoginLimit;
+use crate::node_traits::alert_sender::AlertSender;
 use crate::node_traits::bill_source::ConfiguredBill;
 use crate::node_traits::cluster_setup::Setup;
 use crate::node_traits::encryption::PeerKeys;
@@ -29,6 +30,8 @@ pub struct Admin {
     pub(crate) funds: OnceLock<Funds>,
     pub(crate) request_path: OnceLock<Arc<dyn RequestPath>>,
     records: OnceLock<Arc<ClusterRecords>>,
+    alert_sender: OnceLock<Arc<dyn AlertSender>>,
+    pub(crate) receiver_tests: LoginLimit,
     bills: OnceLock<Vec<ConfiguredBill>>,
     pub(crate) catalog_writer: tokio::sync::Mutex<()>,
     pub(crate) security: Security,
@@ -75,6 +78,8 @@ impl Admin {
             funds: OnceLock::new(),
             request_path: OnceLock::new(),
             records: OnceLock::new(),
+            alert_sender: OnceLock::new(),
+            receiver_tests: LoginLimit::default(),
             bills: OnceLock::new(),
             catalog_writer: tokio::sync::Mutex::default(),
             security: Security::default(),
@@ -117,6 +122,15 @@ impl Admin {
     /// Attaches the bills of the node's configuration file. Later calls have no effect.
     pub fn attach_bills(&self, bills: Vec<ConfiguredBill>) {
         self.bills.get_or_init(|| bills);
+    }
+
+    /// Lets it check and test alert receivers. Later calls have no effect.
+    pub fn attach_alert_sender(&self, sender: Arc<impl AlertSender>) {
+        self.alert_sender.get_or_init(|| sender);
+    }
+
+    pub(crate) fn alert_sender(&self) -> Result<&Arc<dyn AlertSender>, AdminError> {
+        self.alert_sender.get().ok_or(AdminError::NotInitialised)
     }
 
     /// Returns the attached bills.

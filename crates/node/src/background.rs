@@ -1,10 +1,12 @@
 //! The background tasks of a serving node: log time, alerts, bills, records, overheads, the objects file and
 //! absent pods.
 
+pub(crate) mod alert_sender;
 pub(crate) mod apply_objects_file;
 pub(crate) mod auto_resolve_in_doubt_spend;
 pub(crate) mod check_and_deliver_alerts;
 pub(crate) mod check_bills_daily;
+mod deliver_alerts;
 pub(crate) mod log_time_ticker;
 pub(crate) mod remove_absent_pods;
 pub(crate) mod save_prompt_overheads;

@@ -81,6 +81,12 @@ impl Service<dns::Name> for AddressFilter {
 }
 
 impl PrivateAddresses {
+    /// Returns whether the policy allows an address.
+    #[must_use]
+    pub fn allows(self, address: IpAddr) -> bool {
+        self.check(address).is_ok()
+    }
+
     /// Returns the allowed addresses among `found`. Fails if there are none.
     fn allowed(self, found: impl Iterator<Item = SocketAddr>) -> Result<Vec<SocketAddr>, BoxError> {
         let mut refused = None;

@@ -91,10 +91,15 @@ impl Transaction<'_> {
             if let AccessChange::RequireEncryption(key) = change { Some(key) } else { None }
         });
         let Some(key) = new.or(self.catalog.access.encryption_key.as_ref()) else { return Ok(()) };
-        let mut providers = self.catalog.providers.values().map(|provider| &provider.spec);
-        providers.find(|spec| !spec.is_encrypted_with(key)).map_or(Ok(()), |spec| {
+        let is_plain = |it: &crate::Credential| it.is_in_catalog() && it.encryption_key() != Some(key);
+        let providers = self.catalog.providers.iter().filter(|(_, it)| !it.spec.is_encrypted_with(key));
+        let receivers = (self.catalog.receivers.iter())
+            .filter(|(_, it)| it.spec.credentials().any(|(_, value)| is_plain(value)));
+        let mut objects = (providers.map(|(name, _)| ObjectId::Provider(name.clone())))
+            .chain(receivers.map(|(name, _)| ObjectId::Receiver(name.clone())));
+        objects.next().map_or(Ok(()), |object| {
             let problem = format!("its credentials must be encrypted with key {key}; try again");
-            Err(Rejection::Invalid { object: ObjectId::Provider(spec.name.clone()), problem })
+            Err(Rejection::Invalid { object, problem })
         })
     }
 

@@ -62,6 +62,7 @@ impl Catalog {
             .chain(self.keys.iter().map(|(id, key)| (ObjectId::Key(*id), key.revision)))
             .chain(revisions_in(self.guardrails()))
             .chain(revisions_in(self.prompts()))
+            .chain(revisions_in(&self.receivers))
     }
 
     /// Returns the table key of an object that is not stored under its own name or id.
@@ -73,6 +74,7 @@ impl Catalog {
             .chain(self.teams.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.users.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.guardrails().iter().map(|(name, o)| (name, &o.spec.name)))
+            .chain(self.receivers.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.prompts().iter().map(|(name, o)| (name, &o.spec.name)));
         let named = names.find(|(entry, own)| entry != own).map(|(entry, _)| entry.to_string());
         let mut keys = self.keys.iter().map(|(id, key)| (*id, key.id));

@@ -4,8 +4,8 @@
 use super::generic_table_and_undo::{Spec, UndoRecord};
 use crate::versioned_object::Table;
 use crate::{
-    ApiKey, Catalog, GuardrailSpec, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Owner, Rejection,
-    RouteSpec, TeamSpec, UserSpec,
+    ApiKey, Catalog, GuardrailSpec, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Owner, ReceiverSpec,
+    Rejection, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{KeyId, Name};
 
@@ -34,8 +34,12 @@ impl Catalog {
             UndoRecord::Team(name, Some(team)) => {
                 let moved =
                     self.teams.get(name).is_some_and(|now| now.spec.organisation != team.spec.organisation);
+                if moved {
+                    self.check_no_receiver_follows(&team.spec)?;
+                }
                 self.check_members(moved, &id)
             }
+            UndoRecord::Receiver(name, _) => self.check_receiver(name),
             UndoRecord::User(name, Some(user)) => {
                 let moved = self.users.get(name).is_some_and(|now| now.spec.parents() != user.spec.parents());
                 self.check_members(moved, &id)?;
@@ -100,6 +104,7 @@ impl Catalog {
             ObjectId::User(name) => self.users.contains_key(name),
             ObjectId::Key(id) => self.keys.contains_key(id),
             ObjectId::Guardrail(name) => self.guardrails().contains_key(name),
+            ObjectId::Receiver(name) => self.receivers.contains_key(name),
             ObjectId::Prompt(name) => self.prompts().contains_key(name),
             ObjectId::Group(id) => self.access.groups.contains_key(id),
             ObjectId::Login(id) => self.access.logins.contains_key(id),
@@ -115,6 +120,7 @@ impl Catalog {
                 references_in(&self.organisations, name, OrganisationSpec::references)
             }
             ObjectId::Guardrail(name) => references_in(self.guardrails(), name, GuardrailSpec::references),
+            ObjectId::Receiver(name) => references_in(&self.receivers, name, ReceiverSpec::references),
             ObjectId::Model(name) => references_in(&self.models, name, ModelSpec::references),
             ObjectId::Route(name) => references_in(&self.routes, name, RouteSpec::references),
             ObjectId::Team(name) => references_in(&self.teams, name, TeamSpec::references),
@@ -165,6 +171,7 @@ impl Catalog {
             .chain(keys.map(|(id, _)| ObjectId::Key(*id)))
             .chain(referrers_in(&self.organisations, id, OrganisationSpec::references))
             .chain(referrers_in(self.guardrails(), id, GuardrailSpec::references))
+            .chain(referrers_in(&self.receivers, id, ReceiverSpec::references))
     }
 
     /// Checks that all owners of a user or key lead to the same organisation (invariant C2).
@@ -177,6 +184,7 @@ impl Catalog {
             | ObjectId::Route(_)
             | ObjectId::Organisation(_)
             | ObjectId::Guardrail(_)
+            | ObjectId::Receiver(_)
             | ObjectId::Prompt(_)
             | ObjectId::Group(_)
             | ObjectId::Login(_)

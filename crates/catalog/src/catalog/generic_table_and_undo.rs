@@ -4,7 +4,7 @@
 use crate::versioned_object::Table;
 use crate::{
     ApiKey, Catalog, GuardrailSpec, ModelSpec, Object, ObjectId, OrganisationSpec, Owner, PromptSpec,
-    ProviderSpec, Rejection, RouteSpec, TeamSpec, UserSpec,
+    ProviderSpec, ReceiverSpec, Rejection, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{KeyId, Name, Subject};
 use std::collections::BTreeMap;
@@ -28,6 +28,11 @@ pub(crate) trait Spec: Clone + PartialEq {
         Ok(self)
     }
 
+    /// Returns whether the object keeps the creation time of its previous version.
+    fn continues(&self, _before: &Self) -> bool {
+        true
+    }
+
     /// For a tenant, returns its subject and the parent tenants that it names.
     fn as_tenant(&self) -> Option<(Subject, Owner)> {
         None
@@ -45,6 +50,7 @@ pub(crate) enum UndoRecord {
     Key(KeyId, Option<Arc<ApiKey>>),
     Guardrail(Name, Option<Arc<Object<GuardrailSpec>>>),
     Prompt(Name, Option<Arc<Object<PromptSpec>>>),
+    Receiver(Name, Option<Arc<Object<ReceiverSpec>>>),
 }
 
 impl UndoRecord {
@@ -59,6 +65,7 @@ impl UndoRecord {
             Self::User(name, _) => ObjectId::User(name.clone()),
             Self::Key(id, _) => ObjectId::Key(*id),
             Self::Guardrail(name, _) => ObjectId::Guardrail(name.clone()),
+            Self::Receiver(name, _) => ObjectId::Receiver(name.clone()),
             Self::Prompt(name, _) => ObjectId::Prompt(name.clone()),
         }
     }
@@ -74,6 +81,7 @@ impl UndoRecord {
             Self::User(name, object) => restore_entry(&mut catalog.users, name, object),
             Self::Key(id, key) => drop(catalog.keys.put(id, key)),
             Self::Guardrail(name, object) => restore_entry(&mut catalog.content.guardrails, name, object),
+            Self::Receiver(name, object) => restore_entry(&mut catalog.receivers, name, object),
             Self::Prompt(name, object) => restore_entry(&mut catalog.content.prompts, name, object),
         }
     }
@@ -175,3 +183,17 @@ spec!(
     }
 );
 spec!(PromptSpec, Prompt, content.prompts);
+spec!(
+    ReceiverSpec,
+    Receiver,
+    receivers,
+    fn merge_previous(self, before: Option<&Self>) -> Result<Self, Rejection> {
+        let object = Self::id(self.name.clone());
+        let merged = self.check().and_then(|()| self.unmasked(before));
+        merged.map_err(|problem| Rejection::Invalid { object, problem })
+    },
+    fn continues(&self, before: &Self) -> bool {
+        // A receiver hears of no alert from before its creation, which may be an earlier team's.
+        self.team == before.team
+    }
+);

@@ -1,20 +1,23 @@
 //! `quorate alerts` and `quorate soft-budget`.
 
 use crate::admin_client::Client;
+use crate::commands::alert_receiver::send_test;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::convert_and_describe_budget_limit;
 use clap::Subcommand;
-use quorate_domain::Subject;
+use quorate_domain::{Name, Subject};
 use quorate_input::Limit;
 use serde_json::json;
 
-const ALERTS: &[Column] = &[("NUMBER", "/number"), ("AT", "/at"), ("KIND", "/kind"), ("MESSAGE", "/message")];
+const ALERTS: &[Column] =
+    &[("NUMBER", "/number"), ("AT", "/at"), ("STATE", "/state"), ("KIND", "/kind"), ("MESSAGE", "/message")];
 const SOFT_BUDGETS: &[Column] = &[
     ("ID", "/id"),
-    ("SUBJECT", "/subject"),
+    ("SUBJECT", "/subject_label"),
     ("UNIT", "/unit"),
     ("WINDOW", "/window"),
+    ("ZONE", "/time_zone"),
     ("LIMIT", "/limit"),
     ("USED", "/used"),
     ("WINDOW ENDS", "/window_end"),
@@ -27,8 +30,13 @@ pub(crate) enum AlertsVerb {
         /// The most alerts to list, up to 1000.
         #[arg(long, short = 'n', default_value_t = 20)]
         limit: usize,
+        /// List only the alerts of this team.
+        #[arg(long)]
+        team: Option<Name>,
     },
-    /// Fire a test alert, which every receiver gets.
+    /// Send a test alert to the cluster's receivers, and show what was delivered.
+    ///
+    /// The command fails if a delivery fails. `receiver test` tests a team's receiver.
     Test,
 }
 
@@ -50,6 +58,11 @@ pub(crate) enum SoftBudgetVerb {
         /// Write 5M (tokens), '$400' or '100 requests', followed by /hour, /day, /week or /month.
         #[arg(value_parser = Limit::parse)]
         limit: Limit,
+        /// The time zone of the window, such as Europe/Berlin.
+        ///
+        /// Without it, a new soft budget uses UTC and an existing one keeps its zone.
+        #[arg(long)]
+        time_zone: Option<String>,
     },
     /// List soft budgets and their usage.
     List,
@@ -63,17 +76,13 @@ pub(crate) enum SoftBudgetVerb {
 impl AlertsVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
-            Self::List { limit } => {
-                output.list(&client.get(&format!("/alerts?limit={limit}")).await?, ALERTS);
+            Self::List { limit, team } => {
+                let team = team
+                    .map(|name| format!("&team={}", name.as_str().replace('+', "%2B")))
+                    .unwrap_or_default();
+                output.list(&client.get(&format!("/alerts?limit={limit}{team}")).await?, ALERTS);
             }
-            Self::Test => {
-                let alert = client.post("/alerts/test", &json!({})).await?;
-                let sentence = format!(
-                    "alert {} has fired; the leader logs a warning if a receiver does not accept it",
-                    alert["number"]
-                );
-                output.sentence(&sentence, &alert);
-            }
+            Self::Test => send_test("/alerts/test", client, output).await?,
         }
         Ok(())
     }
@@ -82,12 +91,15 @@ impl AlertsVerb {
 impl SoftBudgetVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
-            Self::Set { subject, limit } => {
+            Self::Set { subject, limit, time_zone } => {
                 let mut body = convert_and_describe_budget_limit::new_budget(&limit, None)?;
                 if !body["bucket"].is_null() {
                     return Err(CliError::Usage(
                         "a soft budget cannot be a rate: write a window, as in '$400/month'".to_owned(),
                     ));
+                }
+                if let Some(zone) = time_zone {
+                    body["time_zone"] = json!(zone);
                 }
                 convert_and_describe_budget_limit::echo(&body, &limit);
                 body["subject"] = json!(subject.to_string());

@@ -44,8 +44,17 @@ pub(crate) struct Dev {
 }
 
 /// The tables of a configuration file that the admin API applies.
-const OBJECTS: [&str; 8] =
-    ["providers", "models", "routes", "guardrails", "prompts", "organisations", "teams", "users"];
+const OBJECTS: [&str; 9] = [
+    "providers",
+    "models",
+    "routes",
+    "guardrails",
+    "prompts",
+    "organisations",
+    "teams",
+    "users",
+    "receivers",
+];
 /// The delay before a learner is promoted. The usual ten seconds would slow the start of a development
 /// cluster.
 const STABLE_MS: u64 = 1_000;

@@ -9,12 +9,13 @@ use clap::Args;
 use serde_json::json;
 
 /// Each list of a plan, with its heading.
-const STEPS: [(&str, &str); 7] = [
+const STEPS: [(&str, &str); 8] = [
     ("revoked_keys", "keys to revoke, permanently"),
     ("deactivated_users", "accounts to deactivate"),
     ("moved_users", "users who leave the team and stay in its organisation"),
     ("deleted_budgets", "budgets to delete"),
     ("deleted_soft_budgets", "soft budgets to delete"),
+    ("deleted_receivers", "alert receivers to delete"),
     ("deleted", "tenants to delete"),
     ("running_keys", "keys that they created for others, which keep working"),
 ];

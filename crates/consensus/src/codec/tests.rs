@@ -12,6 +12,7 @@ mod idempotency_samples;
 mod job_samples;
 mod ledger_samples;
 mod membership_samples;
+mod receiver_samples;
 mod second_decoder_with_variant_coverage;
 mod snapshot_state_samples;
 mod specs_stored_as_json;
@@ -84,6 +85,7 @@ fn commands(samples: &mut Samples) {
         idempotency_samples::commands(),
         audit_samples::commands(),
         alert_samples::commands(),
+        receiver_samples::commands(),
         guardrail_and_prompt_samples::commands(),
         access_samples::commands(),
         bulk_import_samples::commands(),
@@ -127,6 +129,7 @@ fn frozen_samples_round_trip_and_cover_every_variant() {
     specs_stored_as_json::check(&mut samples);
     audit_samples::check(&mut samples);
     alert_samples::check(&mut samples);
+    receiver_samples::check(&mut samples);
     guardrail_and_prompt_samples::check(&mut samples);
     access_samples::check(&mut samples);
     tenancy_samples::check(&mut samples);

@@ -44,7 +44,8 @@ pub(super) fn with_owners(
     catalog: &Catalog,
     mut command: quorate_alerts::Command,
 ) -> quorate_alerts::Command {
-    if let (quorate_alerts::Command::Fire(findings), Some(_)) = (&mut command, catalog.tenancy()) {
+    use quorate_alerts::Command::{Fire, Observe};
+    if let (Fire(findings) | Observe { found: findings, .. }, Some(_)) = (&mut command, catalog.tenancy()) {
         for finding in findings {
             finding.details.extend(finding.subject.parse().iter().flat_map(|it| owner_details(catalog, it)));
         }

@@ -2,6 +2,7 @@
 
 use super::leader_history::LeaderHistory;
 use super::log_digest::{DigestHasher, LogDigest};
+use super::receiver_positions::PositionChanges;
 use super::retry_dedup::Dedup;
 use super::snapshot_sections::Sections;
 use super::{Fingerprint, apply_tenancy_to_budgets_and_alerts};
@@ -10,16 +11,18 @@ use crate::command::{Batch, Command, Outcome, Proposal};
 use crate::raft_types;
 use openraft::EntryPayload;
 use parking_lot::{Mutex, RwLock};
-use quorate_alerts::Alerts;
+use quorate_alerts::{Alerts, Conditions};
 use quorate_audit::{AuditLog, Note};
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
-use quorate_catalog::{AccessTables, Catalog, TenancyTables};
-use quorate_domain::LogTime;
+use quorate_catalog::{AccessTables, Catalog, Receiver, TenancyTables};
+use quorate_domain::{LogTime, Name};
 use quorate_idempotency::Records;
 use quorate_ledger::{Ledger, Violation};
 use quorate_membership::Membership;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The state that the cluster agrees on. Hold a read lock only briefly, and never hold two during slow work.
@@ -83,6 +86,10 @@ pub(crate) struct SnapshotState {
 /// The tables of level 4 as JSON, so that they can gain fields.
 #[derive(Serialize, Deserialize)]
 struct StoredTenancy(#[serde(with = "quorate_catalog::stored::json")] TenancyTables);
+
+/// The alert receivers, also as JSON.
+#[derive(Serialize, Deserialize)]
+struct StoredReceivers(#[serde(with = "quorate_catalog::stored::json")] BTreeMap<Name, Arc<Receiver>>);
 
 impl State {
     /// Applies a batch, and returns the outcomes in the order of the proposals. It cannot fail and is
@@ -293,8 +300,10 @@ impl State {
     }
 
     fn execute_catalog(&self, at: LogTime, command: quorate_catalog::Command, note: Note) -> Outcome {
+        let positions = PositionChanges::of(&self.catalog.read(), &command);
         let (outcome, transfers) = self.catalog.write().apply_with_transfers(at, command);
         if !matches!(outcome, quorate_catalog::Outcome::Rejected(_)) {
+            positions.apply(&mut self.alerts.write());
             self.audit.write().append(at, note);
         }
         if !transfers.is_empty() {
@@ -379,6 +388,15 @@ impl SnapshotState {
         if !alerts.is_empty() {
             sections.put("alerts", alerts);
         }
+        if *alerts.conditions() != Conditions::default() {
+            sections.put("alert_conditions", alerts.conditions());
+        }
+        if !alerts.soft_budget_zones().is_empty() {
+            sections.put("soft_budget_zones", alerts.soft_budget_zones());
+        }
+        if !catalog.receivers().is_empty() {
+            sections.put("receivers", &StoredReceivers(catalog.receivers().clone()));
+        }
         if !ledger.increases().is_empty() {
             sections.put("increases", ledger.increases());
         }
@@ -419,6 +437,7 @@ impl SnapshotState {
             dedup: sections.require("dedup")?,
             catalog: sections
                 .require::<Catalog>("catalog")?
+                .with_receivers(sections.take("receivers")?.map(|StoredReceivers(it)| it).unwrap_or_default())
                 .with_content_tables(sections.take("content")?.unwrap_or_default())
                 .with_access_tables(sections.take("access")?.unwrap_or_default())
                 .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),
@@ -431,7 +450,10 @@ impl SnapshotState {
                 .require::<Records>("idempotency")?
                 .with_tenants(sections.take("idempotency_tenants")?.unwrap_or_default()),
             audit: sections.take("audit")?.unwrap_or_default(),
-            alerts: sections.take("alerts")?.unwrap_or_default(),
+            alerts: sections.take::<Alerts>("alerts")?.unwrap_or_default().with_level_4(
+                sections.take("alert_conditions")?.unwrap_or_default(),
+                sections.take("soft_budget_zones")?.unwrap_or_default(),
+            ),
         };
         sections.finish()?;
         Ok(frozen)

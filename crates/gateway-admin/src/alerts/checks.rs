@@ -1,20 +1,19 @@
 //! Observes budgets, spend, providers and members, and fires the alerts that the rules find.
 
+use super::render::subject_label;
+use super::soft_budget_window::WindowedBudget;
 use super::soft_budgets;
 use super::spend_totals::{daily_spend, soft_budget_spend};
 use crate::budgets::{enum_names, window_settings};
 use crate::error::AdminError;
-use crate::state::{Admin, CONSENSUS_TIMEOUT};
-use quorate_alerts::{BudgetUsage, Command, Finding, Incident, Rules};
-use quorate_audit::Note;
-use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Unit, Window};
+use crate::state::Admin;
+use quorate_alerts::{BudgetUsage, Finding, Incident, Observer, Rules};
+use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Subject, Unit, Window};
 use quorate_gateway_replica::{ClusterStatus, MemberStatus, Replica, for_each_budget};
 use quorate_ledger::BudgetSpec;
 use quorate_membership::{DiskPressure, Event, EventKind, Membership, NodeState};
 use std::time::Duration;
 
-/// So many findings fit in one log entry. The rest are found again by the next check.
-const FINDINGS_PER_ENTRY: usize = 200;
 /// A budget with shorter windows is a rate limit in all but name.
 const WINDOW_MIN_MS: u64 = 30 * 60_000;
 
@@ -26,18 +25,48 @@ impl Admin {
     /// The cluster is below level 3, or has no quorum.
     pub async fn check_alerts(&self, rules: &Rules, uptime: Duration) -> Result<(), AdminError> {
         let replica = self.replica()?;
+        // Read before the checks, so that no condition is newer than what they see.
+        let own = Observer::Node(replica.node());
+        let [mut of_node, mut of_leader] =
+            self.read_alerts(|alerts| [own, Observer::Leader].map(|it| alerts.conditions().of(it)))?;
         let (status, now) = (replica.status(), replica.ledger().read().time());
-        let (mut incidents, mut budgets) = (self.provider_outages(rules, &status), Vec::new());
+        let findings_of = |incidents: Vec<Incident>| -> Vec<_> {
+            incidents.into_iter().map(|incident| rules.incident(incident, now)).collect()
+        };
+        let mut incidents = self.provider_outages(rules, &status);
         incidents.extend(ledger_incident(&status));
-        if status.leader == Some(status.node) {
-            let wall = self.clock.wall();
-            incidents.extend(cluster_incidents(rules, &status, &replica.membership().read(), uptime, wall));
-            budgets = budgets_to_check(rules, &**replica);
+        // A restarted node needs time to find a lasting fault again.
+        if uptime < Duration::from(rules.outage).saturating_mul(2) {
+            of_node.clear();
         }
+        self.report_findings(own, findings_of(incidents), of_node, now).await?;
+        if status.leader != Some(status.node) {
+            return Ok(());
+        }
+        let wall = self.clock.wall();
         // Incidents come first, so that they never wait behind many budgets.
-        let incidents = incidents.into_iter().map(|incident| rules.incident(incident, now));
-        let of_budgets = budgets.into_iter().flat_map(|budget| rules.check_budget(&hard_usage(budget), now));
-        self.fire(incidents.chain(of_budgets), now).await
+        let mut findings =
+            findings_of(cluster_incidents(rules, &status, &replica.membership().read(), uptime, wall));
+        for budget in budgets_to_check(rules, &**replica) {
+            let subject = budget.1.subject.clone();
+            findings.extend(budget_findings(rules, &**replica, &subject, hard_usage(budget), now));
+        }
+        for unknown in findings_of(undecided_incidents(rules, &status)) {
+            unknown.remove_confirmed(&mut of_leader);
+        }
+        self.report_findings(Observer::Leader, findings, of_leader, now).await?;
+        self.end_conditions_of_removed_nodes(now).await
+    }
+
+    async fn end_conditions_of_removed_nodes(&self, now: LogTime) -> Result<(), AdminError> {
+        let members = self.replica()?.membership();
+        for observer in self.read_alerts(|alerts| alerts.conditions().observers())? {
+            if matches!(observer, Observer::Node(node) if members.read().get(node).is_none()) {
+                let conditions = self.read_alerts(|alerts| alerts.conditions().of(observer))?;
+                self.report_findings(observer, Vec::new(), conditions, now).await?;
+            }
+        }
+        Ok(())
     }
 
     /// On the leader, checks soft budgets and spend anomalies once. This reads the totals of all nodes, or their last
@@ -46,30 +75,29 @@ impl Admin {
     /// # Errors
     /// The cluster is below level 3, or has no quorum.
     pub async fn check_spend_alerts(&self, rules: &Rules) -> Result<(), AdminError> {
-        let (replica, soft) = (self.replica()?, self.read_alerts(soft_budgets::all)?);
-        if replica.status().leader != Some(replica.node()) {
-            return Ok(());
+        let (replica, mut may_end) =
+            (self.replica()?, self.read_alerts(|it| it.conditions().of(Observer::Spend))?);
+        let is_leader = replica.status().leader == Some(replica.node());
+        let Some(records) = self.records().ok().filter(|_| is_leader) else { return Ok(()) };
+        let (now, mut findings) = (replica.ledger().read().time(), Vec::new());
+        let soft = soft_budgets::with_windows(self, &self.read_alerts(soft_budgets::all)?, now)?;
+        let (spent, is_partial) = soft_budget_spend(records, &**replica, &soft).await;
+        for (soft, spent) in soft.iter().zip(spent) {
+            let check = |spent| {
+                budget_findings(rules, &**replica, &soft.budget.subject, soft_usage(soft, spent), now)
+            };
+            findings.extend(check(spent));
+            // A missing node may have spent any amount.
+            if is_partial {
+                check(Amount::new(u64::MAX)).for_each(|possible| possible.remove_confirmed(&mut may_end));
+            }
         }
-        let now = replica.ledger().read().time();
-        self.fire(self.spend_findings(rules, &soft, now).await.into_iter(), now).await
-    }
-
-    pub(crate) async fn fire(
-        &self,
-        findings: impl Iterator<Item = Finding>,
-        now: LogTime,
-    ) -> Result<(), AdminError> {
-        // Fails below level 3, also without findings.
-        self.read_alerts(|_| ())?;
-        let is_new = |finding: &Finding| self.read_alerts(|alerts| alerts.is_new(finding, now)) == Ok(true);
-        let new: Vec<_> = findings.filter(is_new).take(FINDINGS_PER_ENTRY).collect();
-        if !new.is_empty() {
-            self.replica()?
-                .propose_alerts(Command::Fire(new.clone()), Note::default(), CONSENSUS_TIMEOUT)
-                .await?;
-            new.iter().for_each(|it| tracing::info!(kind = it.kind, alert = it.message, "alert fired"));
+        if rules.anomaly_factor > 0 {
+            for (subject, [earlier @ .., today]) in daily_spend(records, &**replica, now).await {
+                findings.extend(rules.anomaly(&subject, today, &earlier, now));
+            }
         }
-        Ok(())
+        self.report_findings(Observer::Spend, findings, may_end, now).await
     }
 
     fn provider_outages(&self, rules: &Rules, status: &ClusterStatus) -> Vec<Incident> {
@@ -84,38 +112,52 @@ impl Admin {
         };
         outages.into_iter().flatten().map(incident).collect()
     }
+}
 
-    async fn spend_findings(
-        &self,
-        rules: &Rules,
-        soft: &[(u64, quorate_alerts::SoftBudget)],
-        now: LogTime,
-    ) -> Vec<Finding> {
-        let (Ok(records), Ok(replica), mut findings) = (self.records(), self.replica(), Vec::new()) else {
-            return Vec::new();
-        };
-        for ((id, budget), spent) in
-            soft.iter().zip(soft_budget_spend(records, &**replica, soft, now).await.0)
-        {
-            let usage = BudgetUsage {
-                id: *id,
-                is_soft: true,
-                subject: budget.subject.for_logs(),
-                unit: budget.unit,
-                limit: budget.limit,
-                spent,
-                window: Window::containing(budget.period, now),
-                window_name: enum_names::period_name(budget.period).to_owned(),
-            };
-            findings.extend(rules.check_budget(&usage, now));
-        }
-        if rules.anomaly_factor > 0 {
-            for (subject, [earlier @ .., today]) in daily_spend(records, &**replica, now).await {
-                findings.extend(rules.anomaly(&subject, today, &earlier, now));
-            }
-        }
-        findings
+/// Returns the findings about a budget. Their messages name a key by its label.
+fn budget_findings(
+    rules: &Rules,
+    replica: &dyn Replica,
+    subject: &Subject,
+    mut usage: BudgetUsage,
+    now: LogTime,
+) -> impl Iterator<Item = Finding> + use<> {
+    let exact = std::mem::replace(&mut usage.subject, subject_label(&replica.catalog().read(), subject));
+    rules.check_budget(&usage, now).map(move |finding| Finding { subject: exact.clone(), ..finding })
+}
+
+fn soft_usage(
+    WindowedBudget { id, budget, zone, window, .. }: &WindowedBudget,
+    spent: Amount,
+) -> BudgetUsage {
+    let period = enum_names::period_name(budget.period);
+    BudgetUsage {
+        id: *id,
+        is_soft: true,
+        subject: budget.subject.for_logs(),
+        unit: budget.unit,
+        limit: budget.limit,
+        spent,
+        window: *window,
+        window_name: if zone.is_utc() { period.to_owned() } else { format!("{period} in {zone}") },
     }
+}
+
+/// Returns the incidents that the leader cannot rule out. A new leader must not end them for lack of data.
+fn undecided_incidents(rules: &Rules, status: &ClusterStatus) -> Vec<Incident> {
+    let mut incidents = Vec::new();
+    for member in status.members.iter().filter(|it| it.node != status.node) {
+        let is_silent = member.silent_ms.is_none_or(|silence| silence >= rules.outage.millis());
+        for (kind, is_unknown) in [
+            ("node_unreachable", is_silent),
+            ("disk_filling", member.disk.is_none()),
+            ("replicas_differ", member.equal_at.is_none()),
+        ] {
+            let subject = format!("node:{}", member.node);
+            incidents.extend(is_unknown.then_some(Incident { kind, subject, message: String::new() }));
+        }
+    }
+    incidents
 }
 
 fn ledger_incident(status: &ClusterStatus) -> Option<Incident> {

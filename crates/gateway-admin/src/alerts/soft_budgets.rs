@@ -1,5 +1,7 @@
 //! `GET` and `PUT /soft-budgets`, and `DELETE /soft-budgets/ID`.
 
+use super::render::subject_label;
+use super::soft_budget_window::WindowedBudget;
 use super::spend_totals::{selector, soft_budget_spend};
 use crate::audit_entries::{difference, fields};
 use crate::auth::caller::Administrator;
@@ -11,12 +13,14 @@ use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::PathId;
+use crate::request::query::SubjectQuery;
 use crate::state::Admin;
+use crate::time_zones;
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
 use quorate_alerts::{Alerts, Command, SoftBudget};
-use quorate_domain::{Period, Unit, Window};
+use quorate_domain::{LogTime, Period, Subject, Unit, ZoneName};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -33,13 +37,20 @@ pub(crate) struct SoftBudgetInput {
     #[schemars(with = "enum_names::WindowName", skip_serializing_if = "Option::is_none")]
     window: Option<Period>,
     limit: AmountInput,
+    /// The IANA time zone of the window, such as `Europe/Berlin`. Without it, a new soft budget uses UTC and
+    /// an existing one keeps its zone. In a zone such as `Asia/Kolkata`, windows begin at the next full UTC hour.
+    #[serde(default)]
+    time_zone: Option<String>,
 }
 
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    Listing { caller, page, .. }: Listing,
+    Listing { caller, page, filter }: Listing<SubjectQuery>,
 ) -> Result<Json<Value>, AdminError> {
     let mut budgets = admin.read_alerts(all)?;
+    let subject = filter.subject.map(|text| text.parse::<Subject>()).transpose();
+    let subject = subject.map_err(|error| AdminError::Request(format!("subject: {error}")))?;
+    budgets.retain(|(_, budget)| subject.as_ref().is_none_or(|it| *it == budget.subject));
     budgets.retain(|(_, budget)| caller.check_scope(&admin, &budget.subject).is_ok());
     let (items, is_partial) = render(&admin, &budgets).await?;
     let mut response = page.of_json::<u64>(Order::Ascending, "id", items)?;
@@ -53,7 +64,10 @@ pub(crate) async fn set(
     caller: Administrator,
     body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
-    let budget = body.read::<SoftBudgetInput>()?.validate().map_err(AdminError::Body)?;
+    let input = body.read::<SoftBudgetInput>()?;
+    let zone = input.time_zone.as_deref().map(str::trim).map(time_zones::named).transpose();
+    let zone = zone.map_err(|error| AdminError::Body(format!("time_zone: {error}")))?;
+    let budget = input.validate().map_err(AdminError::Body)?;
     admin.records()?;
     admin.catch_up().await?;
     caller.check_below(&admin, &budget.subject)?;
@@ -62,8 +76,16 @@ pub(crate) async fn set(
     }
     let stored =
         || admin.read_alerts(|alerts| alerts.soft_budget_like(&budget).map(|(id, it)| (id, it.clone())));
-    let entry = describe(&budget, stored()?.map(|(_, old)| old).as_ref(), Some(&budget));
-    admin.commit_alerts(&caller, entry, Command::PutSoftBudget(budget.clone())).await?;
+    let old = stored()?;
+    let old_zone = old.as_ref().map_or_else(|| Ok(ZoneName::utc()), |(id, _)| zone_of(&admin, *id))?;
+    let zone = zone.unwrap_or_else(|| old_zone.clone());
+    let entry = describe(&budget, old.as_ref().map(|(_, old)| (old, &old_zone)), Some((&budget, &zone)));
+    let command = if zone == old_zone {
+        Command::PutSoftBudget(budget.clone())
+    } else {
+        Command::PutSoftBudgetIn(budget.clone(), zone)
+    };
+    admin.commit_alerts(&caller, entry, command).await?;
     let (mut items, _) = render(&admin, stored()?.as_slice()).await?;
     items.pop().map(Json).ok_or_else(|| AdminError::Missing(format!("the soft budget of {}", budget.subject)))
 }
@@ -86,11 +108,28 @@ pub(crate) async fn delete(
     id: u64,
     old: &SoftBudget,
 ) -> Result<(), AdminError> {
-    admin.commit_alerts(caller, describe(old, Some(old), None), Command::RemoveSoftBudget(id)).await
+    let entry = describe(old, Some((old, &zone_of(admin, id)?)), None);
+    admin.commit_alerts(caller, entry, Command::RemoveSoftBudget(id)).await
 }
 
 pub(crate) fn all(alerts: &Alerts) -> Vec<(u64, SoftBudget)> {
     alerts.soft_budgets().map(|(id, budget)| (id, budget.clone())).collect()
+}
+
+/// Adds each soft budget's time zone and current window.
+pub(super) fn with_windows(
+    admin: &Admin,
+    budgets: &[(u64, SoftBudget)],
+    now: LogTime,
+) -> Result<Vec<WindowedBudget>, AdminError> {
+    budgets
+        .iter()
+        .map(|(id, it)| Ok(WindowedBudget::new(*id, it.clone(), zone_of(admin, *id)?, now)))
+        .collect()
+}
+
+fn zone_of(admin: &Admin, id: u64) -> Result<ZoneName, AdminError> {
+    admin.read_alerts(|alerts| alerts.soft_budget_zones().get(&id).cloned().unwrap_or_else(ZoneName::utc))
 }
 
 impl SoftBudgetInput {
@@ -113,32 +152,42 @@ impl SoftBudgetInput {
 /// Returns a change's line in the log, and its audit entry.
 fn describe(
     budget: &SoftBudget,
-    before: Option<&SoftBudget>,
-    after: Option<&SoftBudget>,
+    before: Option<(&SoftBudget, &ZoneName)>,
+    after: Option<(&SoftBudget, &ZoneName)>,
 ) -> (String, Option<quorate_audit::Change>) {
     let (unit, window) = (enum_names::unit_name(budget.unit), enum_names::period_name(budget.period));
     let name = format!("soft-budget {} {unit} ({window})", budget.subject);
     let limit = |it: &SoftBudget| enum_names::describe_amount(it.unit, it.limit);
-    let line = after.map_or_else(|| format!("delete {name}"), |new| format!("put {name}: {}", limit(new)));
-    let settings = |it: Option<&SoftBudget>| fields(&json!({ "limit": limit(it?) }));
+    let line =
+        after.map_or_else(|| format!("delete {name}"), |(new, _)| format!("put {name}: {}", limit(new)));
+    let settings = |version: Option<(&SoftBudget, &ZoneName)>| {
+        let (budget, zone) = version?;
+        fields(&json!({ "limit": limit(budget), "time_zone": (!zone.is_utc()).then_some(zone) }))
+    };
     (line, difference(name, settings(before), settings(after)))
 }
 
 async fn render(admin: &Admin, budgets: &[(u64, SoftBudget)]) -> Result<(Vec<Value>, bool), AdminError> {
-    let now = admin.clock.wall();
-    let (spent, is_partial) = soft_budget_spend(admin.records()?, &**admin.replica()?, budgets, now).await;
-    let items = budgets.iter().zip(spent).map(|((id, budget), spent)| {
-        let window = Window::containing(budget.period, now);
-        json!({
-            "id": id,
-            "subject": budget.subject.to_string(),
-            "unit": enum_names::unit_name(budget.unit),
-            "window": enum_names::period_name(budget.period),
-            "limit": json_response::amount(budget.unit, budget.limit),
-            "used": json_response::amount(budget.unit, spent),
-            "window_start": json_response::time(window.id.start()),
-            "window_end": window.end.map(json_response::time),
-        })
-    });
+    let (replica, budgets) = (admin.replica()?, with_windows(admin, budgets, admin.clock.wall())?);
+    let (spent, is_partial) = soft_budget_spend(admin.records()?, &**replica, &budgets).await;
+    let items =
+        budgets.iter().zip(spent).map(|(WindowedBudget { id, budget, zone, window, warning }, spent)| {
+            let mut item = json!({
+                "id": id,
+                "subject": budget.subject.to_string(),
+                "subject_label": subject_label(&replica.catalog().read(), &budget.subject),
+                "time_zone": zone,
+                "unit": enum_names::unit_name(budget.unit),
+                "window": enum_names::period_name(budget.period),
+                "limit": json_response::amount(budget.unit, budget.limit),
+                "used": json_response::amount(budget.unit, spent),
+                "window_start": json_response::time(window.id.start()),
+                "window_end": window.end.map(json_response::time),
+            });
+            if let Some(warning) = warning {
+                item["warning"] = json!(warning);
+            }
+            item
+        });
     Ok((items.collect(), is_partial))
 }

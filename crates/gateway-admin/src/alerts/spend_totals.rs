@@ -1,5 +1,6 @@
 //! Reads from the spend totals what soft budgets and the anomaly rule compare.
 
+use super::soft_budget_window::WindowedBudget;
 use crate::records::restrict_queries_to_tenant::keep_to_owner;
 use quorate_alerts::{SPEND_HISTORY_DAYS, SoftBudget};
 use quorate_catalog::Owner;
@@ -38,13 +39,12 @@ pub(super) fn selector(subject: &Subject) -> Option<(Vec<Field>, Values)> {
 pub(super) async fn soft_budget_spend(
     records: &ClusterRecords,
     replica: &dyn Replica,
-    budgets: &[(u64, SoftBudget)],
-    now: LogTime,
+    budgets: &[WindowedBudget],
 ) -> (Vec<Amount>, bool) {
     // One report serves all budgets with the same window and kind of subject.
     let mut reports: Vec<(SpendQuery, BTreeMap<Values, Amounts>)> = Vec::new();
     let (mut spent, mut is_partial) = (Vec::new(), false);
-    for (_, SoftBudget { subject, unit, period, .. }) in budgets {
+    for WindowedBudget { budget: SoftBudget { subject, unit, .. }, window, .. } in budgets {
         let (mut group_by, mut values) = selector(subject).unwrap_or_default();
         // What was spent under the same name in another organisation does not count.
         if let Some(organisation) =
@@ -53,7 +53,7 @@ pub(super) async fn soft_budget_spend(
             group_by.push(Field::Organisation);
             values.push(organisation);
         }
-        let range = range(*period, now);
+        let range = range(*window);
         let filter = without_earlier_organisation(replica, subject, range.from);
         let query = SpendQuery { filter, range, group_by, interval: None };
         if reports.iter().all(|(known, _)| *known != query) {
@@ -80,7 +80,7 @@ pub(super) async fn daily_spend(
     replica: &dyn Replica,
     now: LogTime,
 ) -> BTreeMap<String, [NanoUsd; SPEND_HISTORY_DAYS + 1]> {
-    let today = range(Period::Day, now);
+    let today = range(Window::containing(Period::Day, now));
     let from = LogTime::from_millis(today.from.millis().saturating_sub(SPEND_HISTORY_DAYS as u64 * DAY_MS));
     let (range, interval) = (TimeRange { from, ..today }, Some(Interval::Day));
     let query = SpendQuery {
@@ -127,7 +127,6 @@ fn without_earlier_organisation(replica: &dyn Replica, subject: &Subject, from: 
     filter
 }
 
-fn range(period: Period, now: LogTime) -> TimeRange {
-    let window = Window::containing(period, now);
-    TimeRange { from: window.id.start(), to: window.end.unwrap_or(now) }
+fn range(window: Window) -> TimeRange {
+    TimeRange { from: window.id.start(), to: window.end.unwrap_or(window.id.start()) }
 }

@@ -11,6 +11,7 @@ use crate::budgets::crud;
 use crate::budgets::parse_definition::{BudgetDefinition, LIMIT_MAX};
 use crate::catalog::price_updates::complete;
 use crate::catalog::revocation_barrier::await_all_nodes;
+use crate::catalog::validate_receiver::validate_receiver;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::request::query;
@@ -66,8 +67,11 @@ pub(crate) async fn apply_document(
     let ApplyRequest { objects, limits, mut tables } = blocking(|| ApplyRequest::read(body)).await?;
     tables.retain(|table| revoke_keys || table != "keys");
     let providers: Vec<_> = objects.providers.iter().map(|it| it.name.clone()).collect();
-    let objects = complete(admin, objects.changes()).await?;
     admin.catch_up().await?;
+    for (at, receiver) in objects.receivers.iter().enumerate() {
+        validate_receiver(admin, receiver, &format!("receivers[{at}].")).await?;
+    }
+    let objects = complete(admin, objects.changes()).await?;
     let document = Arc::new((objects, limits, prune.then_some(tables)));
     let (mut catalog, mut budgets) = plan_document(admin, &document, keep_existing).await?;
     catalog.warnings.extend((!catalog.transfers.is_empty()).then(|| TRANSFERS.to_owned()));

@@ -5,8 +5,8 @@ use crate::budgets::parse_definition::{AmountInput, BudgetInput};
 use crate::error::AdminError;
 use crate::request::body::{JsonBody, deserialize};
 use quorate_catalog::{
-    Change, Expected, GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec,
-    TeamSpec, UserSpec,
+    Change, Expected, GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec,
+    RouteSpec, TeamSpec, UserSpec,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -39,6 +39,9 @@ pub struct Document {
     /// Prompts. Each becomes a new version if it differs from the latest.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub prompts: Vec<PromptDraft>,
+    /// Alert receivers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub receivers: Vec<ReceiverSpec>,
 }
 
 impl Document {
@@ -63,6 +66,7 @@ impl Document {
             .chain(teams)
             .chain(users)
             .chain(content)
+            .chain(self.receivers.into_iter().map(|spec| Change::PutReceiver { expected, spec }))
             .collect()
     }
 }

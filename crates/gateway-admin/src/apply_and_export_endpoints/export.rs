@@ -47,6 +47,7 @@ fn document(replica: &dyn Replica) -> Value {
     }
     let read_provider = |value| from_value(value).ok().map(|ResolvedProvider(spec)| spec);
     let models = catalog.models().values().map(|it| quorate_prices::write_model(&it.spec));
+    let receivers: Vec<_> = catalog.receivers().values().map(|it| it.spec.masked()).collect();
     json!({
         "providers": catalog.providers().values().map(|it| shortest(json!(it.spec.masked()), &read_provider)).collect::<Value>(),
         "models": models.map(|it| shortest(it, &|value| quorate_prices::read_model(value).ok())).collect::<Value>(),
@@ -56,6 +57,8 @@ fn document(replica: &dyn Replica) -> Value {
         "organisations": table::<OrganisationSpec>(&catalog),
         "teams": table::<TeamSpec>(&catalog),
         "users": table::<UserSpec>(&catalog),
+        // The last release, which may read this document, does not know the table.
+        "receivers": Some(receivers).filter(|it| !it.is_empty()),
         "keys": keys.into_values().map(|(it, budgets)| key(it, budgets)).collect::<Value>(),
         "budgets": budgets,
     })

@@ -4,7 +4,7 @@ use super::compare_with_spend::fetch_and_compare;
 use crate::error::AdminError;
 use crate::node_traits::bill_source::BillSource;
 use crate::state::Admin;
-use quorate_alerts::Finding;
+use quorate_alerts::{Finding, dollars};
 use quorate_bills::{Bill, BillCause, BillReport, BillRow, BillStatus, Day, Days, Decimal};
 use std::collections::BTreeMap;
 
@@ -80,6 +80,9 @@ fn difference(bill: &Bill, day: Day, cause: BillCause, mut rows: Vec<&BillRow>) 
         ("billed", billed.to_string()),
         ("charged", charged.to_string()),
     ];
+    // A credit is negative, and stays exact.
+    let [billed, charged] =
+        [billed, charged].map(|it| it.to_string().parse().map_or_else(|_| format!("${it}"), dollars));
     Finding {
         key: format!("bill_difference/{name}/{day}/{cause}"),
         // By then no check covers the day.
@@ -87,7 +90,7 @@ fn difference(bill: &Bill, day: Day, cause: BillCause, mut rows: Vec<&BillRow>) 
         kind: "bill_difference".to_owned(),
         subject: format!("bill:{name}"),
         message: format!(
-            "the bill {name} has ${billed} for {model}{others} on {day}, but the gateway charged ${charged}: \
+            "the bill {name} has {billed} for {model}{others} on {day}, but the gateway charged {charged}: \
              {sentence}"
         ),
         details: details.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),

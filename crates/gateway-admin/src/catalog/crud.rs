@@ -1,5 +1,5 @@
 //! The list, create, show, update and delete handlers shared by providers, models, routes, organisations,
-//! teams, users and guardrails.
+//! teams, users, guardrails and receivers.
 
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
@@ -9,15 +9,17 @@ use crate::catalog::revocation_barrier::await_tenants;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
-use crate::request::page::{Order, values_text};
+use crate::request::page::{Order, Page, values_text};
 use crate::request::path_params::PathName;
 use crate::state::Admin;
+use axum::Json;
 use axum::extract::State;
 use axum::response::IntoResponse;
 use http::{HeaderValue, StatusCode};
+use quorate_access::Scope;
 use quorate_catalog::{
-    Catalog, Change, Expected, GuardrailSpec, ModelSpec, Object, OrganisationSpec, ProviderSpec, RouteSpec,
-    TeamSpec, UserSpec,
+    Catalog, Change, Expected, GuardrailSpec, ModelSpec, Object, OrganisationSpec, ProviderSpec,
+    ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{LogTime, Name, Subject};
 use serde::Serialize;
@@ -41,6 +43,11 @@ pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 
 
     /// Parses an object from a request body.
     fn read(body: JsonBody) -> Result<Self, AdminError>;
+
+    /// Returns whether callers with this scope see the object.
+    fn is_in(&self, scope: &Scope, catalog: &Catalog) -> bool {
+        Self::SUBJECT.is_none_or(|of| scope.contains(catalog, &of(self.name().clone())))
+    }
 
     /// Renders the object without its secrets.
     fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
@@ -133,16 +140,39 @@ resource!(
     const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::User);
 );
 resource!(GuardrailSpec, "guardrail", guardrails, PutGuardrail, DeleteGuardrail, JsonBody::read);
+resource!(
+    ReceiverSpec,
+    "receiver",
+    receivers,
+    PutReceiver,
+    DeleteReceiver,
+    JsonBody::read,
+    fn is_in(&self, scope: &Scope, catalog: &Catalog) -> bool {
+        self.team.clone().map_or(scope.is_cluster(), |team| scope.contains(catalog, &Subject::Team(team)))
+    },
+    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
+        json_response::to_json(&self.masked())
+    }
+);
 
 pub(crate) async fn list<R: Resource>(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, .. }: Listing,
 ) -> Result<impl IntoResponse, AdminError> {
+    page_of(&admin, &caller, &page, |_: &R| true)
+}
+
+/// Returns a page of the wanted objects that the caller may see.
+pub(crate) fn page_of<R: Resource>(
+    admin: &Admin,
+    caller: &Administrator,
+    page: &Page,
+    is_wanted: impl Fn(&R) -> bool,
+) -> Result<Json<Value>, AdminError> {
     let (lock, now) = (admin.replica()?.catalog(), admin.clock.wall());
     let catalog = lock.read();
-    let is_visible =
-        |name: &Name| R::SUBJECT.is_none_or(|of| caller.rights.scope.contains(&catalog, &of(name.clone())));
-    let visible = R::table(&catalog).iter().filter(|(name, _)| is_visible(name));
+    let is_visible = |spec: &R| is_wanted(spec) && spec.is_in(&caller.rights.scope, &catalog);
+    let visible = R::table(&catalog).iter().filter(|(_, object)| is_visible(&object.spec));
     let visible: Vec<_> = visible.map(|(name, object)| (name.clone(), Arc::clone(object))).collect();
     drop(catalog);
     // A search looks at the rendered object, which has no secrets.
@@ -156,8 +186,14 @@ pub(crate) async fn show<R: Resource>(
     ConsistentReader(caller): ConsistentReader,
     PathName(name): PathName,
 ) -> Result<impl IntoResponse, AdminError> {
-    let response = respond::<R>(&admin, StatusCode::OK, &name)?;
-    R::SUBJECT.map_or(Ok(()), |of| caller.check_scope(&admin, &of(name))).map(|()| response)
+    let catalog = admin.replica()?.catalog().read();
+    let object = find::<R>(&catalog, &name)?;
+    caller.rights.check_inside(object.spec.is_in(&caller.rights.scope, &catalog))?;
+    Ok(json_response::with_etag(
+        StatusCode::OK,
+        object.revision,
+        object_json(object, &catalog, admin.clock.wall()),
+    ))
 }
 
 pub(crate) async fn create<R: Resource>(
@@ -231,9 +267,12 @@ fn respond<R: Resource>(
     name: &Name,
 ) -> Result<impl IntoResponse + use<R>, AdminError> {
     let catalog = admin.replica()?.catalog().read();
-    let object = R::table(&catalog).get(name);
-    let object = object.ok_or_else(|| AdminError::Missing(format!("{} {name}", R::KIND)))?;
+    let object = find::<R>(&catalog, name)?;
     Ok(json_response::with_etag(status, object.revision, object_json(object, &catalog, admin.clock.wall())))
+}
+
+fn find<'a, R: Resource>(catalog: &'a Catalog, name: &Name) -> Result<&'a Arc<Object<R>>, AdminError> {
+    R::table(catalog).get(name).ok_or_else(|| AdminError::Missing(format!("{} {name}", R::KIND)))
 }
 
 fn object_json<R: Resource>(object: &Object<R>, catalog: &Catalog, now: LogTime) -> Value {

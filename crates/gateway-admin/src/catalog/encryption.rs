@@ -2,6 +2,7 @@
 
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::LocalAdmin;
+use crate::catalog::crud::Resource;
 use crate::error::{AccessError, AdminError};
 use crate::node_traits::encryption::NodeKeys;
 use crate::request::body::JsonBody;
@@ -10,7 +11,7 @@ use axum::Json;
 use axum::extract::State;
 use futures_util::future::join_all;
 use quorate_catalog::stored::LEVEL_JSON;
-use quorate_catalog::{AccessChange, Catalog, Change, Expected};
+use quorate_catalog::{AccessChange, Catalog, Change, Expected, ProviderSpec, ReceiverSpec};
 use quorate_domain::NodeId;
 use quorate_gateway_replica::Replica;
 use schemars::JsonSchema;
@@ -53,22 +54,30 @@ pub(crate) async fn encrypt(
             Ok(_) | Err(_) => {}
         }
     }
-    let providers: Vec<_> = replica.catalog().read().providers().values().cloned().collect();
     let mut changes = vec![AccessChange::RequireEncryption(key.clone()).into()];
-    for provider in providers {
-        let mut spec = provider.spec.clone();
-        admin.security.keyring.encrypt(&mut spec, &key)?;
-        if spec != provider.spec {
-            changes.push(Change::PutProvider { expected: Expected::Revision(provider.revision), spec });
-        }
+    let stored = rewrites(&replica.catalog().read());
+    for unchanged in stored {
+        let mut change = unchanged.clone();
+        admin.security.keyring.encrypt_change(&mut change, &key)?;
+        changes.extend((change != unchanged).then_some(change));
     }
     admin.commit_catalog(&caller, changes).await?;
     status(&admin).await
 }
 
+/// Returns the changes that write each object with credentials as it is.
+fn rewrites(catalog: &Catalog) -> Vec<Change> {
+    fn all<R: Resource>(catalog: &Catalog) -> impl Iterator<Item = Change> {
+        R::table(catalog).values().map(|it| R::put(Expected::Revision(it.revision), it.spec.clone()))
+    }
+    all::<ProviderSpec>(catalog).chain(all::<ReceiverSpec>(catalog)).collect()
+}
+
 /// Returns the id of the key in use, and the number of credentials that the catalogue holds.
 pub(crate) fn summary(catalog: &Catalog) -> Value {
     let credentials = catalog.providers().values().flat_map(|provider| provider.spec.credentials());
+    let of_receivers = catalog.receivers().values().flat_map(|receiver| receiver.spec.credentials());
+    let credentials = credentials.chain(of_receivers.map(|(_, credential)| credential));
     json!({ "key": catalog.access().encryption_key, "stored_credentials": credentials.filter(|it| it.is_in_catalog()).count() })
 }
 

@@ -1,6 +1,7 @@
 //! Model prices: fills in written models from the model catalogue, and serves `POST /prices/update`.
 
 use crate::auth::caller::Administrator;
+use crate::catalog::validate_receiver::validate_receiver;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
@@ -32,13 +33,29 @@ pub(super) async fn complete_and_commit(
     caller: &Administrator,
     changes: Vec<Change>,
 ) -> Result<Revision, AdminError> {
+    for change in &changes {
+        let Change::PutReceiver { spec, .. } = change else { continue };
+        admin.catch_up().await?;
+        // The rights come first, because the other errors describe the stored receiver.
+        caller.rights.check_change(&admin.replica()?.catalog().read(), change)?;
+        validate_receiver(admin, spec, "").await?;
+        if spec.kind == quorate_catalog::ReceiverKind::Email {
+            admin
+                .replica()?
+                .catalog()
+                .read()
+                .mail_server(spec)
+                .map_err(|it| AdminError::Body(it.to_owned()))?;
+        }
+    }
     admin.commit_catalog(caller, complete(admin, changes).await?).await
 }
 
 /// Compiles the guardrails among the changes, encrypts credentials, completes the models, and adds those that routes imply.
 pub(crate) async fn complete(admin: &Admin, changes: Vec<Change>) -> Result<Vec<Change>, AdminError> {
     let mut changes = validate_guardrails(changes).await?;
-    if changes.iter().any(|change| matches!(change, Change::PutProvider { .. })) {
+    if changes.iter().any(|change| matches!(change, Change::PutProvider { .. } | Change::PutReceiver { .. }))
+    {
         admin.catch_up().await?;
         admin.security.keyring.encrypt_changes(&admin.replica()?.catalog().read(), &mut changes)?;
     }

@@ -25,6 +25,7 @@ pub(super) struct Plan {
     pub(super) deactivated_users: BTreeSet<Name>,
     /// The users of a team, who stay in its organisation.
     pub(super) moved_users: Vec<Name>,
+    pub(super) deleted_receivers: Vec<Name>,
     pub(super) deleted: BTreeSet<Subject>,
     /// The tenant's own keys, also those that were revoked before.
     own_keys: BTreeSet<KeyId>,
@@ -108,6 +109,10 @@ impl Plan {
             self.delete.push(Change::DeleteUser { expected, name });
         }
         for name in catalog.teams().keys().filter(|name| is_inside(&Subject::Team((*name).clone()))) {
+            for receiver in catalog.receivers_of(name) {
+                self.deleted_receivers.push(receiver.name.clone());
+                self.delete.push(Change::DeleteReceiver { expected, name: receiver.name.clone() });
+            }
             self.deleted.insert(Subject::Team(name.clone()));
             self.delete.push(Change::DeleteTeam { expected, name: name.clone() });
         }

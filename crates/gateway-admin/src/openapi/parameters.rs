@@ -14,6 +14,7 @@ pub(crate) enum Parameters {
     Planned,
     BySubject,
     Spent,
+    ByTeam,
     ByChange,
     Records,
     ByRecord,
@@ -46,6 +47,7 @@ impl Parameters {
             Self::Planned => vec![flag("dry_run"), revision, text("expected_voters")],
             Self::BySubject => vec![text("subject")],
             Self::Spent => vec![text("spent")],
+            Self::ByTeam => vec![text("team")],
             Self::ByChange => vec![text("object"), text("actor")],
             Self::Records => {
                 vec![number("timeout_ms", 100, 10_000), choice("source", &["nodes", "clickhouse"])]

@@ -4,9 +4,10 @@ use crate::budgets::enum_names::AutoResolveRule;
 use crate::budgets::parse_definition::AmountInput as Amount;
 use crate::catalog::key_request_bodies::KeyInput;
 use crate::catalog::resolve_provider_definition::ProviderInput;
+use crate::node_traits::alert_sender::{FileReceiver, TestDelivery};
 use quorate_catalog::{
-    Dialect, GuardrailSpec, ModelSpec, OrganisationSpec, Owner, PromptMessage, Role, RouteSpec, TeamSpec,
-    UserSpec, Weights,
+    Dialect, GuardrailSpec, ModelSpec, OrganisationSpec, Owner, PromptMessage, ReceiverSpec, Role, RouteSpec,
+    TeamSpec, UserSpec, Weights,
 };
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
@@ -73,7 +74,7 @@ objects! {
     Offboarding {
         subject: String, revision: u64, revoked_keys running_keys: Vec<KeySummary>,
         deleted_budgets deleted_soft_budgets: Vec<BudgetSummary>,
-        deactivated_users moved_users deleted: Vec<String>; withdrawn: Withdrawn
+        deactivated_users moved_users deleted deleted_receivers: Vec<String>; withdrawn: Withdrawn
     }
     Withdrawn { by: String, waited_ms: u64, silent_nodes: Vec<u64> }
     Account: Versioned {
@@ -119,7 +120,7 @@ objects! {
         key: Number, routes: Vec<String>, requests: u64, holds: Vec<JobHold>
     }
     JobHold { budget: u64, subject unit: String, amount: Amount }
-    SoftBudget { id: u64, subject unit window window_start window_end: String, limit used: Amount }
+    SoftBudget { id: u64, subject subject_label unit window time_zone window_start window_end: String, limit used: Amount; warning: String }
     SoftBudgetList { items: Vec<SoftBudget>, partial: bool; next_cursor: Text }
 
     Completeness { partial: bool, missing_nodes: Vec<MissingNode> }
@@ -148,7 +149,11 @@ objects! {
         missing_records: Number }
     Bill { name source tolerance_percent tolerance_usd: String, providers projects ignore: Vec<String>, models: Texts, delay_ms: u64, daily: bool }
     AuditEntry { number at_ms: u64, at actor action object previous_hash hash: String, reason: Text, before after: Value }
-    Alert { id at kind subject message: String, number: u64, details: Map<String, Value> }
+    Alert { id at kind subject subject_label message state: String, resolved_at: Text, number: u64, details: Map<String, Value> }
+    Deliveries { deliveries: Vec<TestDelivery> }
+    TestAlert: Alert + Deliveries {}
+    Receiver: ReceiverSpec + Versioned {}
+    ReceiverList { items: Vec<Receiver>, file_receivers: Vec<FileReceiver>; next_cursor: Text }
 
     NodeView {
         cluster: String, node: u64, leader applied snapshot: Number, differs_from: Vec<u64>, broken_invariant unfit: Text, disk: Option<Disk>,

@@ -28,6 +28,13 @@ pub(crate) struct SubjectQuery {
     pub(crate) subject: Option<String>,
 }
 
+/// The filter of a list of alerts or receivers.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TeamQuery {
+    pub(crate) team: Option<quorate_domain::Name>,
+}
+
 /// The query of a conditional change.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

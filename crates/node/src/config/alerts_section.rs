@@ -3,6 +3,7 @@
 use crate::config::collect_all_problems::Problems;
 use crate::config::records_and_exporters_sections::{InvalidField, http_url, required};
 use quorate_alerts::{KINDS, Rules};
+use quorate_catalog::ReceiverKind;
 use quorate_domain::{Name, NanoUsd, Secret, Span};
 use quorate_export::{AlertReceiver, Webhook};
 use schemars::JsonSchema;
@@ -34,7 +35,7 @@ pub struct AlertsTable {
     outage_ms: u64,
     /// The time after which a lasting fault fires its alert again. The minimum is 1000.
     repeat_ms: u64,
-    /// The destinations of alerts.
+    /// Receivers that only this file defines. Prefer `[[receivers]]`, which the cluster stores.
     receivers: Vec<ReceiverTable>,
 }
 
@@ -88,6 +89,7 @@ pub struct AlertSettings {
 #[derive(Clone, Debug)]
 pub(crate) struct Receiver {
     pub(crate) name: Name,
+    pub(crate) kind: ReceiverKind,
     pub(crate) target: AlertReceiver,
     only: Option<Vec<String>>,
 }
@@ -152,6 +154,10 @@ impl ReceiverTable {
                 AlertReceiver::webhook(webhook.map_err(|problem| ("secret", problem.to_owned()))?)
             }
         };
-        Ok(Receiver { name: self.name.clone(), target, only: self.only.clone() })
+        let kind = match self.kind {
+            Kind::Webhook => ReceiverKind::Webhook,
+            Kind::Slack => ReceiverKind::Slack,
+        };
+        Ok(Receiver { name: self.name.clone(), kind, target, only: self.only.clone() })
     }
 }

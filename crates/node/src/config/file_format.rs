@@ -11,7 +11,8 @@ use crate::config::egress_proxy_section::EgressTable;
 use crate::config::records_and_exporters_sections::{ExporterTable, RecordsTable};
 use crate::config::tls_secrets_sso_sections::{SecretsTable, SsoTable, TlsTable};
 use quorate_catalog::{
-    GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
+    GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec,
+    UserSpec,
 };
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
 use quorate_domain::{AddressRange, Name};
@@ -81,6 +82,8 @@ pub struct Config {
     /// The prompt templates that the cluster begins with. See `docs/prompts.md`. A node's file creates a
     /// template only if it is missing, whereas `quorate apply` adds a version.
     pub prompts: Vec<PromptDraft>,
+    /// The alert receivers that the cluster begins with. See `docs/alerts.md`.
+    pub receivers: Vec<ReceiverSpec>,
     /// The virtual keys for clients that the cluster begins with. See `docs/budgets.md`, and `docs/bounds.md`
     /// for the settings under `bounds`.
     pub keys: Vec<KeyEntry>,

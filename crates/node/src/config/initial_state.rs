@@ -5,7 +5,7 @@
 
 use crate::config::collect_all_problems::Problems;
 use crate::config::file_format::Config;
-use crate::config::secret_reference;
+use crate::config::{receiver_addresses, secret_reference};
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_catalog::{
     Actor, ApiKeyText, Apply, Catalog, Change, Command, Expected, Founding, KeySpec, NewKey, ObjectId,
@@ -173,6 +173,11 @@ fn changes(config: Config) -> impl Iterator<Item = LocatedChange> {
     routes.sort_by_key(|(_, change)| {
         matches!(change, Change::PutRoute { spec, .. } if spec.cache.as_ref().is_some_and(|it| it.semantic.is_some()))
     });
+    let mut receivers: Vec<_> =
+        with_paths("receivers", config.receivers, |spec| Change::PutReceiver { expected: Any, spec })
+            .collect();
+    // A mail server must exist before the receivers that share it.
+    receivers.sort_by_key(|(_, it)| matches!(it, Change::PutReceiver { spec, .. } if spec.smtp.is_none()));
     with_paths("providers", config.providers, |spec| Change::PutProvider { expected: Any, spec })
         .chain(with_paths("guardrails", config.guardrails, |spec| PutGuardrail { expected: Any, spec }))
         .chain(with_paths("models", config.models, |spec| Change::PutModel { expected: Any, spec }))
@@ -184,6 +189,7 @@ fn changes(config: Config) -> impl Iterator<Item = LocatedChange> {
         .chain(with_paths("teams", config.teams, |spec| Change::PutTeam { expected: Any, spec }))
         .chain(with_paths("users", config.users, |spec| Change::PutUser { expected: Any, spec }))
         .chain(with_paths("prompts", config.prompts, Change::from))
+        .chain(receivers)
 }
 
 fn with_paths<S>(
@@ -221,6 +227,8 @@ fn apply_to_trial(trial: &mut Catalog, change: Change) -> Result<(), String> {
     }
     let compiled = if let Change::PutGuardrail { spec, .. } = &change {
         quorate_guardrails::validate(spec)
+    } else if let Change::PutReceiver { spec, .. } = &change {
+        receiver_addresses::check_syntax(spec)
     } else {
         Ok(())
     };
@@ -255,6 +263,9 @@ fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
         Change::PutGuardrail { spec, .. } => {
             (ObjectId::Guardrail(spec.name.clone()), catalog.guardrails().contains_key(&spec.name))
         }
+        Change::PutReceiver { spec, .. } => {
+            (ObjectId::Receiver(spec.name.clone()), catalog.receivers().contains_key(&spec.name))
+        }
         Change::EditPrompt { name, .. } => {
             (ObjectId::Prompt(name.clone()), catalog.prompts().contains_key(name))
         }
@@ -267,6 +278,7 @@ fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
         | Change::DeleteUser { .. }
         | Change::DeleteGuardrail { .. }
         | Change::DeletePrompt { .. }
+        | Change::DeleteReceiver { .. }
         | Change::Access(_)
         | Change::PurgeCache { .. }
         | Change::UpdateKey { .. }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The tables that hold objects of the cluster. All other tables hold settings of one node.
-pub const OBJECT_TABLES: [&str; 10] = [
+pub const OBJECT_TABLES: [&str; 11] = [
     "providers",
     "models",
     "routes",
@@ -17,6 +17,7 @@ pub const OBJECT_TABLES: [&str; 10] = [
     "organisations",
     "teams",
     "users",
+    "receivers",
     "keys",
     "budgets",
 ];

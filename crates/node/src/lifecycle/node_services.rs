@@ -3,6 +3,7 @@
 use super::open_listeners::spawn_server;
 use crate::auto_join::find_cluster::ClusterSearch;
 use crate::auto_join::set_aside_data_dir;
+use crate::background::alert_sender::Sender;
 use crate::background::remove_absent_pods;
 use crate::background::start_request_records::RunningRecords;
 use crate::background::{
@@ -175,6 +176,15 @@ impl Node {
         watchdog.context("cannot start the disk watchdog")
     }
 
+    pub(super) fn alert_sender(&self, replica: &Arc<dyn GatewayReplica>) -> Arc<Sender> {
+        Arc::new(Sender {
+            settings: self.settings.alerts.clone(),
+            replica: Arc::clone(replica),
+            clock: Arc::clone(&self.clock),
+            keyring: self.settings.security.keyring.clone(),
+        })
+    }
+
     /// Creates this node's funds. Also starts the tasks that refresh time zones, check alerts and advance log
     /// time.
     pub(super) fn start_funds(
@@ -199,7 +209,7 @@ impl Node {
             time_zones::refresh(Arc::clone(replica), Arc::clone(&self.clock)),
         );
         if let Some(settings) = &self.settings.alerts {
-            check_and_deliver_alerts::start(settings, &self.admin, replica, &self.clock, background);
+            check_and_deliver_alerts::start(settings, self.alert_sender(replica), &self.admin, background);
             check_bills_daily::start(settings, &self.admin, replica, &self.clock, background);
         }
         let ticker =

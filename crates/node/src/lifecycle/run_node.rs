@@ -139,6 +139,7 @@ impl Node {
         let (cluster, peers) = (member.replica.cluster(), member.replica.clone());
         logging::set_node_id(member.replica.node());
         let replica: Arc<dyn GatewayReplica> = Arc::new(ReplicaAdapter(member.replica));
+        self.admin.attach_alert_sender(self.alert_sender(&replica));
         self.admin.attach(Arc::clone(&replica));
         self.operations.attach_replica(Arc::clone(&replica));
         admit_nodes::start(&self.settings, &peers, &replica)?;

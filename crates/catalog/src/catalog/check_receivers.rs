@@ -1,0 +1,43 @@
+//! Checks the rules that tie an alert receiver to its team and to the cluster's mail server.
+
+use crate::{Catalog, ObjectId, ReceiverKind, ReceiverSpec, Rejection, TeamSpec};
+use quorate_domain::Name;
+
+const PER_TEAM_MAX: usize = 10;
+
+impl Catalog {
+    /// Returns a team's receivers.
+    pub fn receivers_of<'a>(&'a self, team: &'a Name) -> impl Iterator<Item = &'a ReceiverSpec> {
+        self.receivers.values().map(|it| &it.spec).filter(move |it| it.team.as_ref() == Some(team))
+    }
+
+    /// Checks the table after a receiver was written or deleted.
+    pub(super) fn check_receiver(&self, name: &Name) -> Result<(), Rejection> {
+        let object = ObjectId::Receiver(name.clone());
+        let team = self.receivers.get(name).and_then(|it| it.spec.team.as_ref());
+        if team.is_some_and(|team| self.receivers_of(team).count() > PER_TEAM_MAX) {
+            let problem = format!("a team may have at most {PER_TEAM_MAX} receivers");
+            return Err(Rejection::Invalid { object, problem });
+        }
+        let mut all = self.receivers.values().map(|it| &it.spec);
+        let Some(borrower) = all.find(|it| it.kind == ReceiverKind::Email && it.smtp.is_none()) else {
+            return Ok(());
+        };
+        let by = ObjectId::Receiver(borrower.name.clone());
+        match self.mail_server(borrower) {
+            Ok(_) => Ok(()),
+            Err(_) if !self.exists(&object) => Err(Rejection::StillUsed { object, by }),
+            Err(problem) => Err(Rejection::Invalid { object: by, problem: problem.to_owned() }),
+        }
+    }
+
+    /// Checks that a team which has left an organisation has no receiver. That organisation's admins chose
+    /// its destination, and must not get the next organisation's alerts.
+    pub(super) fn check_no_receiver_follows(&self, before: &TeamSpec) -> Result<(), Rejection> {
+        let receiver = self.receivers_of(&before.name).next().filter(|_| before.organisation.is_some());
+        receiver.map_or(Ok(()), |ReceiverSpec { name, .. }| {
+            let problem = format!("delete its alert receiver {name} before it leaves its organisation");
+            Err(Rejection::Invalid { object: ObjectId::Team(before.name.clone()), problem })
+        })
+    }
+}
