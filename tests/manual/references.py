@@ -139,7 +139,7 @@ def option_rows(section):
         text = re.sub(r"\[default: ([^\]]+)\]", r"\n\nDefault: `\1`\n\n", text)
         text = re.sub(r"\[possible\s+values:\s+([^\]]+)\]", r"\n\nValues: \1\n\n", text)
         text = re.sub(r"^ +- ([\w-]+)(:?)", r"\n\n`\1`\2", text.replace("Possible values:", ""), flags=re.MULTILINE)
-        if "--help" not in option:
+        if option not in ("-h, --help", "-V, --version"):
             yield f"`{option}`", "<br>".join(prose(part) for part in re.split(r"\n\s*\n", text) if part.strip())
 
 

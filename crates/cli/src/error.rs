@@ -1,7 +1,11 @@
 //! The errors of commands, each with a message, advice and an exit code for scripts.
 
+use crate::output::{Column, table};
+use serde_json::Value;
 use std::io;
 use std::time::Duration;
+
+const CANDIDATES_MAX: usize = 20;
 
 /// The reason that a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -9,6 +13,12 @@ pub(crate) enum CliError {
     /// The arguments are valid one by one, but cannot be used as given.
     #[error("{0}")]
     Usage(String),
+    /// No key or budget has the name that was given.
+    #[error("{message}")]
+    NotFound { message: String, next: String },
+    /// Several keys or budgets have the name that was given.
+    #[error("{message}")]
+    Ambiguous { message: String, next: &'static str },
     /// No node responded.
     #[error("no node responded at {servers}: {cause}")]
     NoNode { servers: String, cause: String },
@@ -88,6 +98,21 @@ impl From<quorate_node::ConfigError> for CliError {
 }
 
 impl CliError {
+    /// Returns the error for an ambiguous name, with a table of the first candidates.
+    pub(crate) fn ambiguous(
+        what: &str,
+        columns: &[Column],
+        candidates: &[Value],
+        next: &'static str,
+    ) -> Self {
+        let (listed, rest) = candidates.split_at(candidates.len().min(CANDIDATES_MAX));
+        let more = if rest.is_empty() { String::new() } else { format!("\nand {} more", rest.len()) };
+        Self::Ambiguous {
+            message: format!("{what}:\n{}{more}", table(columns, listed)).replace('\n', "\n  "),
+            next,
+        }
+    }
+
     /// Returns whether the error concerns only one node, so that another node may succeed.
     pub(crate) const fn is_node_local(&self) -> bool {
         matches!(
@@ -110,8 +135,8 @@ impl CliError {
 
     fn next(&self) -> &str {
         match self {
-            Self::Refused { next, .. } => next,
-            Self::Node { next, .. } => next,
+            Self::Refused { next, .. } | Self::NotFound { next, .. } => next,
+            Self::Node { next, .. } | Self::Ambiguous { next, .. } => next,
             Self::NoNode { .. } => "check that a node is running there, or choose another with --server",
             Self::Unconfirmed { .. } => {
                 "stop or reconnect those nodes; `quorate key revoke ID` can be repeated until it reports `acknowledged`. For a removed node, make sure that it is off and run: quorate node confirm-off NODE"
@@ -144,7 +169,8 @@ impl CliError {
     /// Returns the exit code, as the help lists it.
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
-            Self::Usage(_) => 2,
+            Self::Usage(_) | Self::Ambiguous { .. } => 2,
+            Self::NotFound { .. } => 3,
             Self::NoNode { .. } => 5,
             Self::TimedOut { .. } | Self::StillDraining { .. } | Self::StillPending { .. } => 6,
             Self::Unsafe(_) | Self::Unverified(_) | Self::Undelivered(_) | Self::Document(_) => 7,

@@ -6,13 +6,15 @@ mod admin_client;
 mod arguments;
 mod commands;
 mod error;
+mod flag_advice;
+mod grouped_help;
 mod output;
 mod read_input_file;
 mod support;
 
 use admin_client::Client;
 use arguments::{Arguments, Command, RemoteCommand};
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 use error::CliError;
 use output::Output;
 use std::process::ExitCode;
@@ -21,10 +23,12 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let matches = grouped_help::with_groups(Arguments::command()).get_matches();
+    let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match run(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
+            let error = flag_advice::with_flags(error, Arguments::command(), &matches);
             output::tell(&error.to_text());
             ExitCode::from(error.exit_code())
         }

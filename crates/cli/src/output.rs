@@ -5,6 +5,12 @@ use comfy_table::{Table, presets};
 use serde_json::Value;
 use std::io::Write;
 
+/// The fields that an object begins and ends with. The others are sorted by name.
+const FIRST_FIELDS: [&str; 7] = ["name", "label", "subject", "id", "state", "role", "owner"];
+const LAST_FIELDS: [&str; 4] = ["created_by", "created_at", "updated_at", "revision"];
+/// The lists that allow nothing when they are empty, and everything when they are not set.
+const ALLOW_LISTS: [&str; 2] = ["allowed_models", "takes"];
+
 /// The format of a command's result.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
@@ -38,7 +44,30 @@ impl Output {
         }
     }
 
-    /// Prints one object.
+    /// Prints the `items` of a response. For people, `reword` changes each of them first.
+    pub(crate) fn list_with(&self, response: &Value, columns: &[Column], reword: impl Fn(&mut Value)) {
+        let reword_all = |it: &mut Value| it["items"].as_array_mut().into_iter().flatten().for_each(reword);
+        self.list(&self.for_people(response, reword_all), columns);
+    }
+
+    /// Returns a copy of `object`, which `reword` has changed unless the output is for scripts.
+    pub(crate) fn for_people(&self, object: &Value, reword: impl FnOnce(&mut Value)) -> Value {
+        let mut object = object.clone();
+        if self.is_table() {
+            reword(&mut object);
+        }
+        object
+    }
+
+    /// Prints an object with a new secret in `field`. People get the secret alone on the last line.
+    pub(crate) fn show_with_secret(&self, object: &Value, field: &str) {
+        self.show(&self.for_people(object, |object| object[field] = Value::Null));
+        if self.is_table() {
+            print(&format!("\n{field}:\n{}", cell(&object[field])));
+        }
+    }
+
+    /// Prints one object. People do not see its empty fields.
     pub(crate) fn show(&self, object: &Value) {
         match self.format {
             Format::Json => print(&pretty(object)),
@@ -91,23 +120,53 @@ pub(crate) fn pretty(value: &Value) -> String {
     serde_json::to_string_pretty(value).unwrap_or_default()
 }
 
-fn table(columns: &[(&str, &str)], rows: &[Value]) -> String {
+/// Lays out a table. After the first column, it leaves out those that are empty in every row.
+pub(crate) fn table(columns: &[(&str, &str)], rows: &[Value]) -> String {
+    let text =
+        |row: &Value, pointer: &str| field_text(pointer.trim_start_matches('/'), row.pointer(pointer)?);
+    let is_used = |column: &&(&str, &str)| rows.iter().any(|row| text(row, column.1).is_some());
+    let columns: Vec<_> = columns.iter().take(1).chain(columns.iter().skip(1).filter(is_used)).collect();
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(columns.iter().map(|(heading, _)| *heading));
     for row in rows {
-        table.add_row(columns.iter().map(|(_, pointer)| cell(row.pointer(pointer).unwrap_or(&Value::Null))));
+        let blank = |pointer| if row.pointer(pointer).is_some_and(|it| it == "") { "" } else { "-" };
+        table.add_row(columns.iter().map(|(_, at)| text(row, at).unwrap_or_else(|| blank(at).to_owned())));
     }
     flush_left(table)
 }
 
 fn fields(object: &Value) -> String {
+    let mut fields: Vec<_> = object.as_object().into_iter().flatten().collect();
+    fields.sort_by_key(|(name, _)| {
+        let place = |names: &[&str]| names.iter().position(|it| it == name);
+        (place(&FIRST_FIELDS).unwrap_or(usize::MAX), place(&LAST_FIELDS))
+    });
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
-    for (name, value) in object.as_object().into_iter().flatten() {
-        table.add_row([name.as_str(), &cell(value)]);
-    }
+    table.add_rows(
+        fields.iter().filter_map(|(name, value)| Some([printable(name), field_text(name, value)?])),
+    );
     flush_left(table)
+}
+
+/// Returns the text of a field, unless it is empty.
+fn field_text(name: &str, value: &Value) -> Option<String> {
+    if is_empty(value) {
+        return (value.is_array() && ALLOW_LISTS.contains(&name)).then(|| "none".to_owned());
+    }
+    Some(cell(value))
+}
+
+/// Returns whether a value has nothing to show.
+pub(crate) fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.values().all(Value::is_null),
+        Value::Bool(_) | Value::Number(_) => false,
+    }
 }
 
 fn flush_left(mut table: Table) -> String {

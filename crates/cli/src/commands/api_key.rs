@@ -4,11 +4,14 @@ mod cost_bound_flags;
 
 use crate::admin_client::{Client, escaped};
 use crate::error::CliError;
-use crate::output::{Column, Output, tell};
+use crate::output::{Column, Output, cell, tell};
 use crate::support::budget_calendar_flags::CalendarFields;
 use crate::support::convert_and_describe_budget_limit;
 use crate::support::crud_subcommands::{FieldMap, listed, overlay};
-use crate::support::revocation_output::{check_revocation, show_with_created_keys};
+use crate::support::find_key::KeyName;
+use crate::support::key_labels::with_labels;
+use crate::support::readable_values::{drop_switches_that_are_off, owner};
+use crate::support::revocation_output::{check_revocation, reword_withdrawal, show_with_created_keys};
 use clap::{Args, Subcommand, ValueEnum};
 use cost_bound_flags::{BoundFlags, restore_defaults};
 use quorate_input::Limit;
@@ -22,6 +25,8 @@ pub(crate) enum KeyVerb {
     ///
     /// Its secret is shown only once.
     Create {
+        #[command(flatten)]
+        fields: KeyFields,
         /// The key's role.
         ///
         /// The scope of a role is the key's --organisation, --team or --user. See `docs/access.md#roles`.
@@ -35,8 +40,6 @@ pub(crate) enum KeyVerb {
         budget: Vec<Limit>,
         #[command(flatten)]
         calendar: CalendarFields,
-        #[command(flatten)]
-        fields: KeyFields,
     },
     /// List keys.
     List {
@@ -46,15 +49,15 @@ pub(crate) enum KeyVerb {
     },
     /// Show one key.
     Show {
-        /// The key's id.
-        id: u64,
+        /// The key's label or id.
+        key: KeyName,
     },
     /// Change a key's settings.
     ///
     /// Only the options that you give are changed, and the value `-` clears one.
     Set {
-        /// The key's id.
-        id: u64,
+        /// The key's label or id.
+        key: KeyName,
         #[command(flatten)]
         fields: KeyFields,
     },
@@ -62,8 +65,8 @@ pub(crate) enum KeyVerb {
     ///
     /// Without an overlap, the old secret is revoked as by `key revoke`.
     Rotate {
-        /// The key's id.
-        id: u64,
+        /// The key's label or id.
+        key: KeyName,
         /// How long the old secret stays valid, such as 48h.
         ///
         /// The maximum is 90d.
@@ -76,20 +79,20 @@ pub(crate) enum KeyVerb {
     /// can be served without a quorum (grant-only, open). The command then names those nodes and exits with
     /// 9.
     Revoke {
-        /// The key's id.
-        id: u64,
+        /// The key's label or id.
+        key: KeyName,
     },
     /// Stop a key on all nodes until it is enabled.
     ///
     /// The command waits as `key revoke` does.
     Disable {
-        /// The key's id.
-        id: u64,
+        /// The key's label or id.
+        key: KeyName,
     },
     /// Let a disabled key work again.
     Enable {
-        /// The key's id.
-        id: u64,
+        /// The key's label or id.
+        key: KeyName,
     },
     /// Generate a secret for a configuration file, offline.
     Mint,
@@ -98,7 +101,7 @@ pub(crate) enum KeyVerb {
 /// The settings of a key that `key create` and `key set` share.
 #[derive(Args)]
 pub(crate) struct KeyFields {
-    /// A display name for the key.
+    /// The key's name in commands and reports.
     #[arg(long)]
     label: Option<String>,
     /// The organisation whose budgets the key spends.
@@ -122,62 +125,62 @@ pub(crate) struct KeyFields {
     /// Restrict the key to this client address or range, such as 192.0.2.0/24.
     ///
     /// This option can be repeated. `-` clears the list.
-    #[arg(long)]
+    #[arg(long, help_heading = "Restrictions")]
     address: Vec<String>,
-    /// How a node without a quorum treats the key's requests.
-    ///
-    /// This applies once the node has had no quorum for longer than `limits.revocation_bound_ms`.
-    #[arg(long, value_enum, ignore_case = true)]
-    without_quorum: Option<WithoutQuorum>,
-    /// How a revocation affects the key's open streams.
-    #[arg(long, value_enum, ignore_case = true)]
-    on_revocation: Option<OnRevocation>,
     /// A tag for all of the key's requests.
     ///
     /// This option can be repeated. `-` clears the list.
-    #[arg(long)]
+    #[arg(long, help_heading = "Tags and records")]
     tag: Vec<String>,
     /// A tag that clients may add with the x-quorate-tags header.
     ///
     /// This option can be repeated. `-` clears the list.
-    #[arg(long)]
+    #[arg(long, help_heading = "Tags and records")]
     request_tag: Vec<String>,
     /// Whether requests must name an end user.
-    #[arg(long, value_enum, ignore_case = true)]
+    #[arg(long, value_enum, ignore_case = true, help_heading = "Tags and records")]
     end_user: Option<EndUserPolicy>,
     /// A provider to which the key may send any request, with the cluster's credentials.
     ///
     /// This option can be repeated. `-` clears the list.
-    #[arg(long)]
+    #[arg(long, help_heading = "Restrictions")]
     passthrough: Vec<String>,
     /// Use only models in this region.
     ///
     /// `-` allows any region.
-    #[arg(long)]
+    #[arg(long, help_heading = "Restrictions")]
     region: Option<String>,
     /// Use only models with zero data retention.
-    #[arg(long)]
+    #[arg(long, help_heading = "Restrictions")]
     zero_retention: Option<bool>,
     /// Record the bodies of requests and responses.
     ///
     /// This has no effect with --zero-retention. See `docs/records.md#bodies`.
-    #[arg(long)]
+    #[arg(long, help_heading = "Tags and records")]
     record_bodies: Option<bool>,
     /// Let the key's role read recorded bodies.
     ///
     /// An admin always may.
-    #[arg(long)]
+    #[arg(long, help_heading = "Tags and records")]
     read_bodies: Option<bool>,
     /// A guardrail for all of the key's requests.
     ///
     /// This option can be repeated. The given guardrails replace the list, and `-` clears it.
-    #[arg(long)]
+    #[arg(long, help_heading = "Restrictions")]
     guardrail: Vec<String>,
     /// When the key expires.
     ///
     /// Write a duration such as 90d, a date, or an RFC 3339 time such as 2030-01-31T12:00:00Z.
     #[arg(long)]
     expires: Option<String>,
+    /// How a node without a quorum treats the key's requests.
+    ///
+    /// This applies once the node has had no quorum for longer than `limits.revocation_bound_ms`.
+    #[arg(long, value_enum, ignore_case = true, help_heading = "Outages and revocation")]
+    without_quorum: Option<WithoutQuorum>,
+    /// How a revocation affects the key's open streams.
+    #[arg(long, value_enum, ignore_case = true, help_heading = "Outages and revocation")]
+    on_revocation: Option<OnRevocation>,
     #[command(flatten)]
     bounds: BoundFlags,
 }
@@ -237,14 +240,13 @@ pub(crate) enum Role {
 }
 
 const COLUMNS: &[Column] = &[
-    ("ID", "/id"),
     ("LABEL", "/label"),
     ("ROLE", "/role"),
     ("STATE", "/state"),
     ("OWNER", "/owner"),
     ("MODELS", "/allowed_models"),
     ("EXPIRES", "/expires_at"),
-    ("REVISION", "/revision"),
+    ("ID", "/id"),
 ];
 /// The fields of a key that `key set` writes back.
 const WRITABLE_FIELDS: [&str; 17] = [
@@ -324,7 +326,7 @@ impl KeyVerb {
                 parts.insert("budgets".to_owned(), json!(budgets));
                 let mut created = client.post("/keys", &Value::Object(parts)).await?;
                 let warning = created.as_object_mut().and_then(|fields| fields.remove("warning"));
-                output.show(&created);
+                output.show_with_secret(&readable(&created, client, output).await, "secret");
                 budgets
                     .iter()
                     .zip(&budget)
@@ -340,21 +342,28 @@ impl KeyVerb {
                 if output.is_table() && !query.is_empty() && keys["items"] == json!([]) {
                     tell("no key matches");
                 } else {
-                    output.list(&keys, COLUMNS);
+                    output.list_with(&keys, COLUMNS, reword);
                 }
             }
-            Self::Show { id } => output.show(&client.get(&format!("/keys/{id}")).await?),
-            Self::Set { id, fields } => output.show(&set(client, id, fields.given().into_map()).await?),
-            Self::Rotate { id, overlap } => {
+            Self::Show { key } => {
+                let key = client.get(&format!("/keys/{}", key.resolve(client).await?)).await?;
+                output.show(&readable(&key, client, output).await);
+            }
+            Self::Set { key, fields } => {
+                let key = set(client, &key, fields.given().into_map()).await?;
+                output.show(&readable(&key, client, output).await);
+            }
+            Self::Rotate { key, overlap } => {
+                let id = key.resolve(client).await?;
                 let rotated =
                     client.post(&format!("/keys/{id}/rotate"), &json!({ "overlap_ms": overlap })).await?;
-                output.show(&rotated);
+                output.show_with_secret(&readable(&rotated, client, output).await, "secret");
                 tell(SHOWN_ONCE);
-                check_revocation(&rotated, format!("the old secret of key {id} is revoked"))?;
+                check_revocation(&rotated, format!("the old secret of key {key} is revoked"))?;
             }
-            Self::Revoke { id } => change_state(client, output, id, "revoke").await?,
-            Self::Disable { id } => change_state(client, output, id, "disable").await?,
-            Self::Enable { id } => change_state(client, output, id, "enable").await?,
+            Self::Revoke { key } => change_state(client, output, &key, "revoke").await?,
+            Self::Disable { key } => change_state(client, output, &key, "disable").await?,
+            Self::Enable { key } => change_state(client, output, &key, "enable").await?,
             Self::Mint => mint(output)?,
         }
         Ok(())
@@ -389,18 +398,44 @@ impl OnRevocation {
     }
 }
 
-async fn change_state(client: &Client, output: &Output, id: u64, verb: &str) -> Result<(), CliError> {
+async fn readable(key: &Value, client: &Client, output: &Output) -> Value {
+    with_labels(output.for_people(key, reword), client, output).await
+}
+
+/// Writes a key's owner as subjects, and leaves out the rarely used settings that have their defaults.
+fn reword(key: &mut Value) {
+    key["owner"] = owner(key);
+    reword_withdrawal(key);
+    drop_switches_that_are_off(key);
+    let defaults = [
+        ("/without_quorum", "closed"),
+        ("/on_revocation", "finish_streams"),
+        ("/end_user", "optional"),
+        ("/bounds/unknown_fields", "pass"),
+        ("/bounds/allowance", "-"),
+        ("/bounds/hosted_tool_calls", "8"),
+        ("/bounds/parallel_requests", "10"),
+    ];
+    for (pointer, default) in defaults {
+        if let Some(value) = key.pointer_mut(pointer).filter(|value| cell(value) == default) {
+            *value = Value::Null;
+        }
+    }
+}
+
+async fn change_state(client: &Client, output: &Output, key: &KeyName, verb: &str) -> Result<(), CliError> {
+    let id = key.resolve(client).await?;
     let changed = client.post(&format!("/keys/{id}/{verb}"), &json!({})).await?;
-    show_with_created_keys(&changed, output);
-    check_revocation(&changed, format!("key {id} is {verb}d"))
+    show_with_created_keys(&readable(&changed, client, output).await, output);
+    check_revocation(&changed, format!("key {key} is {verb}d"))
 }
 
 /// Reads the key, applies the given fields, and writes it back unless it was changed concurrently.
-async fn set(client: &Client, id: u64, given: Map<String, Value>) -> Result<Value, CliError> {
+async fn set(client: &Client, key: &KeyName, given: Map<String, Value>) -> Result<Value, CliError> {
     if given.is_empty() {
         return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
     }
-    let path = format!("/keys/{id}");
+    let path = format!("/keys/{}", key.resolve(client).await?);
     let mut key = client.get(&path).await?;
     let revision = key["revision"].clone();
     if let Value::Object(fields) = &mut key {

@@ -1,16 +1,21 @@
 //! `quorate budget` and `quorate usage`.
 
+mod print_budget;
 mod print_reconciliation;
 mod resolve_in_doubt_spend;
 mod temporary_increase;
 
 use crate::admin_client::{Client, escaped};
 use crate::error::CliError;
-use crate::output::{Column, Output, tell};
+use crate::output::{Output, cell, tell};
 use crate::support::budget_calendar_flags::CalendarFields;
-use crate::support::convert_and_describe_budget_limit::{self, RESERVES, WINDOWS};
+use crate::support::convert_and_describe_budget_limit::{
+    RESERVES, WINDOWS, amount_for, describe, echo, new_budget, warn_of_lost_dollar_sign,
+};
+use crate::support::find_budget::{BudgetChoice, BudgetName};
+use crate::support::find_key::NamedSubject;
+use crate::support::key_labels::with_labels;
 use clap::{Args, Subcommand};
-use quorate_domain::Subject;
 use quorate_input::Limit;
 use resolve_in_doubt_spend::Resolution;
 use serde_json::{Value, json};
@@ -21,10 +26,10 @@ pub(crate) enum BudgetVerb {
     Create {
         /// The subject that the limit applies to.
         ///
-        /// Write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID,
+        /// Write key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID,
         /// end-user:ORG/* (each end user separately), provider:NAME, model:NAME or
-        /// credential:PROVIDER/NUMBER.
-        subject: Subject,
+        /// credential:PROVIDER/NUMBER. A key's id works in place of its label.
+        subject: NamedSubject,
         /// The amount, with its unit and period.
         ///
         /// For a budget, write 5M (tokens), '$12.50' or '100 requests', with an optional window of /minute,
@@ -61,20 +66,17 @@ pub(crate) enum BudgetVerb {
     List {
         /// List only this subject's budgets.
         #[arg(long)]
-        subject: Option<Subject>,
+        subject: Option<NamedSubject>,
     },
-    /// Show one budget.
-    Show {
-        /// The budget's id.
-        id: u64,
-    },
+    /// Show what is spent of a budget, what remains, and the forecast.
+    Show(BudgetChoice),
     /// Change a budget's limit, auto-resolve rule or reservation mode.
     Set {
-        /// The budget's id.
-        id: u64,
+        #[command(flatten)]
+        choice: BudgetChoice,
         /// The new limit, in the same unit.
         ///
-        /// Write only the amount, such as 600 or '$2', without a period.
+        /// Its unit and period, as in '$800' or '60 rpm', choose among the subject's budgets.
         #[arg(value_parser = Limit::parse, required_unless_present_any = ["auto_resolve", "reserve", "end_users_max"])]
         limit: Option<Limit>,
         /// How the grants of dead nodes are settled; see `budget create`.
@@ -88,23 +90,14 @@ pub(crate) enum BudgetVerb {
         end_users_max: Option<u32>,
     },
     /// Delete a budget, which lifts its limit.
-    Delete {
-        /// The budget's id.
-        id: u64,
-    },
-    /// Show how much of a budget is spent, granted, in doubt and free.
-    Explain {
-        /// The id of a budget, or a subject such as key:17.
-        which: String,
-    },
+    Delete(BudgetChoice),
+    /// Show a budget's balance, and what is granted to each node or in doubt.
+    Explain(BudgetChoice),
     /// Show how a budget's records and adjustments add up to the ledger's total.
     ///
     /// Given a subject, the command skips its rate limits and concurrency limits. See
     /// `docs/records.md#reconcile-a-budget`.
-    Reconcile {
-        /// The id of a budget, or a subject such as key:17.
-        which: String,
-    },
+    Reconcile(BudgetChoice),
     /// Raise a limit temporarily.
     ///
     /// The increase lasts for the time that you give, or until the budget's window ends.
@@ -120,68 +113,16 @@ pub(crate) enum BudgetVerb {
 pub(crate) struct Usage {
     /// Show only this subject's usage.
     #[arg(long)]
-    subject: Option<Subject>,
+    subject: Option<NamedSubject>,
 }
-
-const COLUMNS: &[Column] = &[
-    ("ID", "/id"),
-    ("SUBJECT", "/subject"),
-    ("UNIT", "/unit"),
-    ("WINDOW", "/window"),
-    ("BUCKET", "/bucket"),
-    ("ZONE", "/time_zone"),
-    ("LIMIT", "/limit"),
-    ("USED", "/used"),
-    ("GRANTED", "/granted"),
-    ("FREE", "/free"),
-    ("WINDOW ENDS", "/window_end_local"),
-    ("INCREASED UNTIL", "/increase/until"),
-];
-const HOLDINGS: &[Column] = &[
-    ("NODE", "/node"),
-    ("SESSION", "/session"),
-    ("STATE", "/state"),
-    ("SINCE", "/since"),
-    ("GRANTED", "/granted"),
-    ("USED", "/used"),
-    ("RETURNED", "/returned"),
-    ("OUTSTANDING", "/outstanding"),
-    ("RESERVED", "/reserved"),
-    ("SPENT AT MOST", "/spent_at_most"),
-    ("DOUBT ENDS", "/doubt_ends"),
-];
-const EARLIER: &[Column] = &[
-    ("EARLIER WINDOW", "/window_start"),
-    ("UNTIL", "/window_end"),
-    ("USED", "/used"),
-    ("LEFT IN DOUBT", "/in_doubt"),
-    ("SPENT AT MOST", "/spent_at_most"),
-];
-const RESOLUTIONS: &[Column] = &[
-    ("RESOLVED", "/at"),
-    ("NODE", "/node"),
-    ("SESSION", "/session"),
-    ("SPENT", "/spent"),
-    ("RELEASED", "/released"),
-    ("BY", "/actor"),
-    ("REASON", "/reason"),
-];
-const USAGE: &[Column] = &[
-    ("SUBJECT", "/subject"),
-    ("UNIT", "/unit"),
-    ("WINDOW", "/window"),
-    ("BUCKET", "/bucket"),
-    ("ZONE", "/time_zone"),
-    ("SINCE", "/window_start"),
-    ("USED", "/used"),
-    ("LIMIT", "/limit"),
-];
 
 impl BudgetVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        let labelled = async |response| with_labels(response, client, output).await;
+        let show = async |budget| print_budget::show(&labelled(budget).await, output);
         match self {
             Self::Create { subject, limit, window, calendar, auto_resolve, reserve, end_users_max } => {
-                let mut body = convert_and_describe_budget_limit::new_budget(&limit, window.as_deref())?;
+                let mut body = new_budget(&limit, window.as_deref())?;
                 if let Some(rule) = auto_resolve {
                     body["auto_resolve"] = rule;
                 }
@@ -191,39 +132,50 @@ impl BudgetVerb {
                 if let Some(most) = end_users_max {
                     body["end_users_max"] = json!(most);
                 }
-                body["subject"] = json!(subject.to_string());
+                body["subject"] = json!(subject.resolve(client).await?);
                 calendar.put_into(std::slice::from_mut(&mut body))?;
-                output.show(&client.post("/budgets", &body).await?);
-                convert_and_describe_budget_limit::echo(&body, &limit);
+                show(client.post("/budgets", &body).await?).await;
+                if output.is_table() {
+                    warn_of_lost_dollar_sign(&body, &limit);
+                } else {
+                    echo(&body, &limit);
+                }
             }
-            Self::List { subject } => {
-                output.list(&client.get(&with_subject("/budgets", subject.as_ref())).await?, COLUMNS);
-            }
-            Self::Show { id } => output.show(&client.get(&format!("/budgets/{id}")).await?),
-            Self::Set { id, limit, auto_resolve, reserve, end_users_max } => {
+            Self::List { subject } => list(client, output, "/budgets", subject).await?,
+            Self::Show(choice) => show(choice.one(client, None).await?).await,
+            Self::Set { choice, limit, auto_resolve, reserve, end_users_max } => {
                 let changes = Changes { limit, auto_resolve, reserve, end_users_max };
-                output.show(&set(client, id, &changes).await?);
+                show(set(client, &choice, &changes).await?).await;
             }
-            Self::Delete { id } => {
-                client.delete(&format!("/budgets/{id}")).await?;
-                tell(&format!("budget {id} is deleted"));
+            Self::Delete(choice) => {
+                let budget = labelled(choice.one(client, None).await?).await;
+                client.delete(&format!("/budgets/{}", budget["id"])).await?;
+                tell(&format!(
+                    "the budget of {} is deleted: {}",
+                    cell(&budget["subject"]),
+                    describe(&budget)
+                ));
             }
-            Self::Explain { which } => {
-                for id in ids(client, &which, |_| true).await? {
-                    explain(&client.get(&format!("/budgets/{id}/explain")).await?, output);
+            Self::Explain(choice) => {
+                for (index, id) in ids(client, &choice, |_| true).await?.iter().enumerate() {
+                    let budget = client.get(&format!("/budgets/{id}/explain")).await?;
+                    if index > 0 && output.is_table() {
+                        output.sentence("", &budget);
+                    }
+                    print_budget::explain(&labelled(budget).await, output);
                 }
             }
-            Self::Reconcile { which } => {
+            Self::Reconcile(choice) => {
                 let has_total = |budget: &Value| budget["bucket"].is_null() && budget["unit"] != "permits";
-                for id in ids(client, &which, has_total).await? {
-                    print_reconciliation::print(
-                        &client.get(&format!("/budgets/{id}/reconcile")).await?,
-                        output,
-                    );
+                for id in ids(client, &choice, has_total).await? {
+                    let budget = client.get(&format!("/budgets/{id}/reconcile")).await?;
+                    print_reconciliation::print(&labelled(budget).await, output);
                 }
             }
-            Self::Increase(increase) => output.show(&increase.run(client).await?),
-            Self::Resolve(resolution) => explain(&resolution.run(client).await?, output),
+            Self::Increase(increase) => show(increase.run(client).await?).await,
+            Self::Resolve(resolution) => {
+                print_budget::explain(&labelled(resolution.run(client).await?).await, output);
+            }
         }
         Ok(())
     }
@@ -231,7 +183,7 @@ impl BudgetVerb {
 
 impl Usage {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
-        output.list(&client.get(&with_subject("/usage", self.subject.as_ref())).await?, USAGE);
+        list(client, output, "/usage", self.subject).await?;
         if output.is_table() {
             tell("only budgets are counted here; `quorate spend` reports all requests");
         }
@@ -239,11 +191,22 @@ impl Usage {
     }
 }
 
-fn with_subject(path: &str, subject: Option<&Subject>) -> String {
-    match subject {
-        Some(subject) => format!("{path}?subject={}", escaped(&subject.to_string())),
+async fn list(
+    client: &Client,
+    output: &Output,
+    path: &str,
+    subject: Option<NamedSubject>,
+) -> Result<(), CliError> {
+    let path = match subject {
+        Some(subject) => with_subject(path, &subject.resolve(client).await?),
         None => path.to_owned(),
-    }
+    };
+    print_budget::list(&with_labels(client.get(&path).await?, client, output).await, output);
+    Ok(())
+}
+
+fn with_subject(path: &str, subject: &str) -> String {
+    format!("{path}?subject={}", escaped(subject))
 }
 
 /// The fields that `budget set` changes.
@@ -254,12 +217,12 @@ struct Changes {
     end_users_max: Option<u32>,
 }
 
-async fn set(client: &Client, id: u64, changes: &Changes) -> Result<Value, CliError> {
-    let path = format!("/budgets/{id}");
-    let budget = client.get(&path).await?;
+async fn set(client: &Client, choice: &BudgetChoice, changes: &Changes) -> Result<Value, CliError> {
+    let budget = choice.one(client, changes.limit.as_ref()).await?;
+    let path = format!("/budgets/{}", budget["id"]);
     let mut body = json!({});
     if let Some(limit) = &changes.limit {
-        body["limit"] = convert_and_describe_budget_limit::amount_for(&budget, limit)?;
+        body["limit"] = amount_for(&budget, limit)?;
     }
     if let Some(rule) = &changes.auto_resolve {
         body["auto_resolve"] = rule.clone();
@@ -273,35 +236,22 @@ async fn set(client: &Client, id: u64, changes: &Changes) -> Result<Value, CliEr
     client.put(&format!("{path}?expected_revision={}", budget["revision"]), &body).await
 }
 
+/// Returns the ids of all chosen budgets. Of a subject's, it keeps only those that `is_selected` accepts.
 async fn ids(
     client: &Client,
-    which: &str,
+    choice: &BudgetChoice,
     is_selected: impl Fn(&Value) -> bool,
 ) -> Result<Vec<u64>, CliError> {
-    if let Ok(id) = which.parse() {
+    if let BudgetName::Id(id) = choice.budget {
         return Ok(vec![id]);
     }
-    let subject: Subject = which.parse().map_err(|error| CliError::Usage(format!("{error}")))?;
-    let response = client.get(&with_subject("/budgets", Some(&subject))).await?;
-    let budgets = response["items"].as_array().into_iter().flatten().filter(|it| is_selected(it));
-    let ids: Vec<u64> = budgets.filter_map(|budget| budget["id"].as_u64()).collect();
+    let all = choice.budget.fetch(client).await?;
+    let chosen = all.iter().filter(|budget| choice.fits(budget) && is_selected(budget));
+    let ids: Vec<u64> = chosen.filter_map(|budget| budget["id"].as_u64()).collect();
     if ids.is_empty() {
-        tell(&format!("{subject} has no budget of its own"));
+        tell(&choice.budget.not_found(&all).to_string());
     }
     Ok(ids)
-}
-
-fn explain(budget: &Value, output: &Output) {
-    let sentence = format!(
-        "budget {} of {}: {}",
-        budget["id"],
-        budget["subject"].as_str().unwrap_or_default(),
-        budget["explanation"].as_str().unwrap_or_default()
-    );
-    output.sentence(&sentence, budget);
-    output.rows(&budget["holdings"], HOLDINGS);
-    output.rows(&budget["earlier_windows"], EARLIER);
-    output.rows(&budget["resolutions"], RESOLUTIONS);
 }
 
 #[cfg(test)]
@@ -310,10 +260,7 @@ mod tests {
 
     #[test]
     fn a_subject_is_escaped_in_a_query_string() {
-        let subject = "end-user:acme/a+b&c=%#?".parse().unwrap();
-        assert_eq!(
-            with_subject("/budgets", Some(&subject)),
-            "/budgets?subject=end-user:acme/a%2Bb%26c%3D%25%23%3F"
-        );
+        let subject = "end-user:acme/a+b&c=%#?";
+        assert_eq!(with_subject("/budgets", subject), "/budgets?subject=end-user:acme/a%2Bb%26c%3D%25%23%3F");
     }
 }

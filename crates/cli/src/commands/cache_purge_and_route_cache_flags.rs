@@ -4,6 +4,8 @@ use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
 use crate::support::crud_subcommands::FieldMap;
+use crate::support::find_key::KeyName;
+use crate::support::key_labels::with_labels;
 use clap::{Args, Subcommand};
 use quorate_domain::Name;
 use quorate_input::duration;
@@ -23,9 +25,9 @@ pub(crate) struct PurgeTarget {
     /// Purge the responses of this route.
     #[arg(long)]
     route: Option<Name>,
-    /// Purge the responses that were stored for the key with this id.
-    #[arg(long, value_name = "ID")]
-    key: Option<u64>,
+    /// Purge the responses that were stored for the key with this label or id.
+    #[arg(long)]
+    key: Option<KeyName>,
     /// Purge the responses that were stored for this user's keys.
     #[arg(long)]
     user: Option<Name>,
@@ -120,8 +122,12 @@ impl CacheFlags {
 impl CacheVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         let Self::Purge(PurgeTarget { route, key, user, team, organisation, all }) = self;
+        let key = match key {
+            Some(key) => Some(key.resolve(client).await?),
+            None => None,
+        };
         let target = json!({ "route": route, "key": key, "user": user, "team": team, "organisation": organisation, "all": all });
-        let done = client.post("/cache/purge", &target).await?;
+        let done = with_labels(client.post("/cache/purge", &target).await?, client, output).await;
         let purged = if all { "all routes".to_owned() } else { cell(&done["purged"]) };
         output.sentence(&format!("purged the cached responses of {purged}"), &done);
         if done["silent_nodes"].as_array().is_some_and(|nodes| !nodes.is_empty()) {

@@ -8,6 +8,7 @@ use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::read_input_file;
 use crate::support::confirm_plan::{PlanOptions, PlanOutcome};
+use crate::support::key_labels::with_labels;
 use clap::{Args, Subcommand};
 use quorate_domain::Secret;
 use rolling_restart::RollingRestart;
@@ -91,7 +92,7 @@ impl ClusterVerb {
                 {
                     founded["cluster"] = in_hex;
                 }
-                output.show(&founded);
+                output.show_with_secret(&founded, "admin_token");
                 tell("this is the only time the admin key is shown; store it, and set QUORATE_TOKEN");
                 tell("next: quorate token create to add nodes, or quorate provider create");
             }
@@ -102,7 +103,9 @@ impl ClusterVerb {
                 output.show(&secret.added_to(client)?.join(text.trim()).await?);
             }
             Self::Status { watch } => status::show(client, output, watch).await?,
-            Self::Events => output.list(&client.get("/cluster/events").await?, EVENTS),
+            Self::Events => {
+                output.list(&with_labels(client.get("/cluster/events").await?, client, output).await, EVENTS);
+            }
             Self::TransferLeader { to, options } => transfer_leader(client, output, to, options).await?,
             Self::RollingRestart(restart) => restart.run(client, output).await?,
             Self::Expire { session } => {

@@ -2,7 +2,7 @@
 
 use crate::admin_client::Client;
 use crate::error::CliError;
-use crate::output::{Column, Output, tell};
+use crate::output::{Column, Output, is_empty, tell};
 use clap::Subcommand;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -72,7 +72,11 @@ fn show(status: &Value, output: &Output) {
         &format!("encryption is {state}; stored credentials: {}", status["stored_credentials"]),
         status,
     );
-    output.rows(&status["nodes"], COLUMNS);
+    let has_details =
+        |node: &Value| COLUMNS[1..].iter().filter_map(|it| node.pointer(it.1)).any(|it| !is_empty(it));
+    if status["nodes"].as_array().into_iter().flatten().any(has_details) {
+        output.rows(&status["nodes"], COLUMNS);
+    }
     unscrubbed(status)
         .for_each(|node| tell(&format!("warning: node {} may still store older values", node["node"])));
 }

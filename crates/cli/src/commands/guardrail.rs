@@ -91,13 +91,8 @@ fn words_in(path: &str) -> Result<Words, String> {
 impl Fields for GuardrailFields {
     const PATH: &'static str = "/guardrails";
     const KIND: &'static str = "guardrail";
-    const COLUMNS: &'static [Column] = &[
-        ("NAME", "/name"),
-        ("KIND", "/kind"),
-        ("ACTION", "/action"),
-        ("APPLIES TO", "/applies_to"),
-        ("REVISION", "/revision"),
-    ];
+    const COLUMNS: &'static [Column] =
+        &[("NAME", "/name"), ("KIND", "/kind"), ("ACTION", "/action"), ("APPLIES TO", "/applies_to")];
 
     fn given(&self) -> FieldMap {
         let words: Vec<_> = self.word.iter().chain(self.words_file.iter().flat_map(|file| &file.0)).collect();

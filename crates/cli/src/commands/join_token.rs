@@ -3,6 +3,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
+use crate::support::key_labels::with_labels;
 use clap::Subcommand;
 use quorate_input::duration;
 use serde_json::json;
@@ -50,7 +51,9 @@ impl TokenVerb {
                 tell("this is the only time the token is shown; keep it in a file that nobody else can read");
                 tell("next: quorate serve --config FILE --join-token-file FILE, on each new node");
             }
-            Self::List => output.list(&client.get("/tokens").await?, COLUMNS),
+            Self::List => {
+                output.list(&with_labels(client.get("/tokens").await?, client, output).await, COLUMNS);
+            }
             Self::Delete { id } => {
                 client.delete(&format!("/tokens/{id}")).await?;
                 tell(&format!("token {id} is deleted"));

@@ -3,6 +3,8 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
+use crate::support::key_labels::with_labels;
+use crate::support::readable_values::dollars;
 use clap::Subcommand;
 use serde_json::json;
 
@@ -14,7 +16,7 @@ const COLUMNS: &[Column] = &[
     ("KEY", "/key"),
     ("TEAM", "/team"),
     ("REQUESTS", "/requests"),
-    ("HELD USD", "/held_usd"),
+    ("HELD", "/held_usd"),
     ("OPENED", "/opened_at"),
     ("DEADLINE", "/deadline"),
     ("REQUEST ID", "/request_id"),
@@ -52,7 +54,10 @@ fn job_id(text: &str) -> Result<String, &'static str> {
 impl JobVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
-            Self::List => output.list(&client.get("/jobs").await?, COLUMNS),
+            Self::List => {
+                let jobs = with_labels(client.get("/jobs").await?, client, output).await;
+                output.list_with(&jobs, COLUMNS, |job| job["held_usd"] = json!(dollars(&job["held_usd"])));
+            }
             Self::Resolve { id, spent, provider_id } => {
                 let body = json!({ "spent": spent, "provider_id": provider_id });
                 client.post(&format!("/jobs/{id}/resolve"), &body).await?;

@@ -3,6 +3,8 @@
 use crate::admin_client::{Client, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
+use crate::support::find_key::{KeyName, NamedSubject};
+use crate::support::key_labels::with_labels;
 use clap::Subcommand;
 use quorate_audit::{Change, Entry};
 use quorate_domain::LogTime;
@@ -29,10 +31,10 @@ pub(crate) enum AuditVerb {
     List {
         /// List only the changes to this object or kind of object.
         ///
-        /// An example of an object is team:search, and one of a kind is budget.
+        /// Examples of objects are team:search and key:help-desk, and one of a kind is budget.
         #[arg(long)]
         object: Option<String>,
-        /// List only the changes by this actor, given as a key's id or as user:NAME.
+        /// List only the changes by this actor, given as a key's label or id, or as user:NAME.
         #[arg(long)]
         actor: Option<String>,
         /// The most entries to list.
@@ -56,10 +58,13 @@ impl AuditVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
             Self::List { object, actor, limit, all } => {
-                let filters = [("object", object), ("actor", actor)].into_iter();
-                let query: String = filters
-                    .filter_map(|(name, value)| Some(format!("&{name}={}", escaped(&value?))))
-                    .collect();
+                let mut query = String::new();
+                if let Some(object) = object {
+                    query += &format!("&object={}", escaped(&object_filter(client, &object).await?));
+                }
+                if let Some(actor) = actor {
+                    query += &format!("&actor={}", escaped(&actor_filter(client, &actor).await?));
+                }
                 let mut items = fetch(client, &query, if all { usize::MAX } else { limit as usize }).await?;
                 if output.is_table() {
                     items.iter_mut().for_each(shorten);
@@ -68,7 +73,7 @@ impl AuditVerb {
                         return Ok(());
                     }
                 }
-                output.list(&json!({ "items": items }), COLUMNS);
+                output.list(&with_labels(json!({ "items": items }), client, output).await, COLUMNS);
             }
             Self::Verify { file } => {
                 let log = chain("the cluster's log", &fetch(client, "", usize::MAX).await?)?;
@@ -95,6 +100,34 @@ impl AuditVerb {
             }
         }
         Ok(())
+    }
+}
+
+/// Puts the key's id into `key:LABEL`, `key LABEL` or `budget key:LABEL`.
+async fn object_filter(client: &Client, object: &str) -> Result<String, CliError> {
+    let (kind, subject) = match object.trim().split_once([' ', ':']) {
+        Some(("key", name)) => ("", format!("key:{name}")),
+        // A budget's full name ends with its window, and is passed on as it is.
+        Some(("budget", name)) if name.starts_with("key:") && !name.ends_with(')') => {
+            ("budget ", name.to_owned())
+        }
+        Some(_) | None => return Ok(object.to_owned()),
+    };
+    let subject: NamedSubject = subject.parse().map_err(CliError::Usage)?;
+    Ok(format!("{kind}{}", subject.resolve(client).await?))
+}
+
+/// Converts a key's label to its id. Any other name stays, because not every actor is a key.
+async fn actor_filter(client: &Client, actor: &str) -> Result<String, CliError> {
+    let key = actor.parse::<KeyName>().ok().filter(|_| actor.starts_with("key:") || !actor.contains(':'));
+    let Some(key) = key else { return Ok(actor.to_owned()) };
+    // A key's label must not hide the entries of another actor with that name.
+    if !fetch(client, &format!("&actor={}", escaped(actor)), 1).await?.is_empty() {
+        return Ok(actor.to_owned());
+    }
+    match key.resolve(client).await {
+        Err(CliError::NotFound { .. }) => Ok(actor.to_owned()),
+        id => Ok(id?.to_string()),
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::admin_client::{Client, saved_login};
 use crate::error::CliError;
 use crate::output::{Output, tell};
+use crate::support::key_labels::with_labels;
 use clap::Subcommand;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -77,7 +78,7 @@ async fn whoami(client: &Client, output: &Output) -> Result<(), CliError> {
     if let Some(fields) = caller.as_object_mut().filter(|_| output.is_table()) {
         fields.retain(|name, _| !["csrf_token", "has_quorum", "node", "owner"].contains(&name.as_str()));
     }
-    output.show(&caller);
+    output.show(&with_labels(caller, client, output).await);
     Ok(())
 }
 

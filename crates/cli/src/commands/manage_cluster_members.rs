@@ -5,6 +5,7 @@ use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::confirm_plan::{PlanOptions, PlanOutcome};
 use crate::support::poll_drain_and_removal::{self, Until};
+use crate::support::readable_values::show_settings;
 use clap::{Args, Subcommand};
 use quorate_input::duration;
 use quorate_membership::DRAIN_WITHIN;
@@ -136,7 +137,7 @@ impl NodeVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
             Self::List => output.list(&client.get("/nodes").await?, COLUMNS),
-            Self::Show { node } => output.show(&client.get(&format!("/nodes/{node}")).await?),
+            Self::Show { node } => show_settings(&client.get(&format!("/nodes/{node}")).await?, output),
             Self::Watch { node } => {
                 poll_drain_and_removal::follow(client, &node, Until::Settled, None).await?;
             }

@@ -2,6 +2,7 @@
 
 use crate::output::{Column, Output};
 use crate::support::crud_subcommands::{FieldMap, Fields};
+use crate::support::readable_values::show_settings;
 use clap::Args;
 use quorate_domain::Name;
 use serde_json::{Map, Value, json};
@@ -25,12 +26,12 @@ pub(crate) struct ModelFields {
     /// Dollars per million prompt tokens found in the provider's cache.
     ///
     /// The default is the input price.
-    #[arg(long)]
+    #[arg(long, help_heading = "Other prices")]
     cached_input_price: Option<String>,
     /// Dollars per million prompt tokens written into the provider's cache.
     ///
     /// The default is the input price.
-    #[arg(long)]
+    #[arg(long, help_heading = "Other prices")]
     cache_write_price: Option<String>,
     /// Dollars per million output tokens.
     #[arg(long)]
@@ -38,22 +39,22 @@ pub(crate) struct ModelFields {
     /// Dollars per million reasoning tokens.
     ///
     /// The default is the output price.
-    #[arg(long)]
+    #[arg(long, help_heading = "Other prices")]
     reasoning_price: Option<String>,
     /// Dollars per million audio tokens in the prompt.
     ///
     /// The default is the input price.
-    #[arg(long)]
+    #[arg(long, help_heading = "Other prices")]
     audio_input_price: Option<String>,
     /// Dollars per million audio tokens found in the provider's cache.
     ///
     /// The default is the audio input price.
-    #[arg(long)]
+    #[arg(long, help_heading = "Other prices")]
     cached_audio_input_price: Option<String>,
     /// Dollars per million audio output tokens.
     ///
     /// The default is the output price.
-    #[arg(long)]
+    #[arg(long, help_heading = "Other prices")]
     audio_output_price: Option<String>,
     /// The context window: the most tokens of prompt and output together.
     #[arg(long)]
@@ -62,54 +63,54 @@ pub(crate) struct ModelFields {
     #[arg(long)]
     output_tokens_max: Option<u64>,
     /// Tokens the provider bills for every request beyond its text.
-    #[arg(long)]
+    #[arg(long, help_heading = "Token counting")]
     overhead_per_request: Option<u64>,
     /// Tokens the provider bills for every message beyond its text.
-    #[arg(long)]
+    #[arg(long, help_heading = "Token counting")]
     overhead_per_message: Option<u64>,
     /// The tokenizer for counting prompts.
     ///
     /// The default is the model catalogue's, if any.
-    #[arg(long, value_parser = ["o200k_base", "cl100k_base", "-"])]
+    #[arg(long, value_parser = ["o200k_base", "cl100k_base", "-"], help_heading = "Token counting")]
     tokenizer: Option<String>,
     /// The request parameter that carries the output limit.
-    #[arg(long, value_parser = ["max_tokens", "max_completion_tokens"])]
+    #[arg(long, value_parser = ["max_tokens", "max_completion_tokens"], help_heading = "Capabilities")]
     output_limit_parameter: Option<String>,
     /// The most tokens that an image in a prompt can cost.
     ///
     /// Without it, a request with an image reserves the context window.
-    #[arg(long)]
+    #[arg(long, help_heading = "Token counting")]
     image_tokens_max: Option<u64>,
     /// The most tokens that an audio clip in a prompt can cost.
     ///
     /// Without it, a request with audio reserves the context window.
-    #[arg(long)]
+    #[arg(long, help_heading = "Token counting")]
     audio_tokens_max: Option<u64>,
     /// The most tokens that a file in a prompt can cost.
     ///
     /// Without it, a request with a file reserves the context window.
-    #[arg(long)]
+    #[arg(long, help_heading = "Token counting")]
     file_tokens_max: Option<u64>,
     /// A capability of the model besides text.
     ///
     /// This option can be repeated. By default, the model has all of them.
-    #[arg(long, value_parser = ["tools", "images", "audio", "files", "json_schema", "none", "-"])]
+    #[arg(long, value_parser = ["tools", "images", "audio", "files", "json_schema", "none", "-"], help_heading = "Capabilities")]
     takes: Vec<String>,
     /// The model's region, by a name that you choose.
     ///
     /// Keys and requests can require it.
-    #[arg(long)]
+    #[arg(long, help_heading = "Capabilities")]
     region: Option<String>,
     /// Whether the provider retains no request data.
     ///
     /// Keys and requests can require it.
-    #[arg(long)]
+    #[arg(long, help_heading = "Capabilities")]
     zero_retention: Option<bool>,
     /// Overrides of the model's request rules, as JSON such as '{"forced_tool":false}'.
     ///
     /// The keys are those of `docs/configuration.md#modelsrequest_rules`. A null removes one key, and `-`
     /// removes all.
-    #[arg(long, value_parser = request_rules)]
+    #[arg(long, value_parser = request_rules, help_heading = "Capabilities")]
     request_rules: Option<Value>,
 }
 
@@ -184,7 +185,6 @@ impl Fields for ModelFields {
         ("INPUT $/M", "/price/input"),
         ("OUTPUT $/M", "/price/output"),
         ("CONTEXT", "/context_tokens"),
-        ("REVISION", "/revision"),
         ("UNIT PRICE", "/unit_price"),
     ];
 
@@ -234,12 +234,15 @@ impl Fields for ModelFields {
             return output.show(model);
         }
         let mut fields = model.as_object().cloned().unwrap_or_default();
-        fields.remove("completed");
+        fields.retain(|name, value| {
+            name != "completed" && !NUMBERS.contains(&name.as_str()) && *value != false
+        });
         let mut rows = Vec::new();
         for name in NUMBERS {
             add_rows(&mut rows, name, &model[name], &model["completed"]);
         }
-        output.show(&fields.into());
+        show_settings(&fields.into(), output);
+        output.sentence("\nToken prices are in dollars per million.", model);
         output.rows(&rows.into(), &[("FIELD", "/field"), ("VALUE", "/value"), ("SOURCE", "/source")]);
     }
 

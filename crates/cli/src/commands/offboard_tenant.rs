@@ -4,6 +4,7 @@ use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
 use crate::support::confirm_plan::PlanOptions;
+use crate::support::key_labels::with_labels;
 use crate::support::revocation_output::{check_revocation, describe};
 use clap::Args;
 use serde_json::json;
@@ -35,7 +36,8 @@ impl Offboard {
             output.sentence(&format!("{subject} is already gone: nothing was changed"), &plan);
             return Ok(());
         }
-        let text = format!("PLAN offboard {subject}{}", describe(&plan, &STEPS));
+        let labelled = with_labels(plan.clone(), client, output).await;
+        let text = format!("PLAN offboard {subject}{}", describe(&labelled, &STEPS));
         if self.options.is_dry_run() {
             output.sentence(&text, &plan);
             return Ok(());

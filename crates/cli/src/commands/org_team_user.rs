@@ -87,7 +87,6 @@ impl Fields for OrganisationFields {
     const COLUMNS: &'static [Column] = &[
         ("NAME", "/name"),
         ("DESCRIPTION", "/description"),
-        ("REVISION", "/revision"),
         ("DISPLAY NAME", "/display_name"),
         ("MODELS", "/allowed_models"),
         ("DISABLED", "/disabled"),
@@ -105,7 +104,6 @@ impl Fields for TeamFields {
         ("NAME", "/name"),
         ("ORGANISATION", "/organisation"),
         ("DESCRIPTION", "/description"),
-        ("REVISION", "/revision"),
         ("DISPLAY NAME", "/display_name"),
         ("MODELS", "/allowed_models"),
         ("DISABLED", "/disabled"),
@@ -124,7 +122,6 @@ impl Fields for UserFields {
         ("ORGANISATION", "/organisation"),
         ("TEAM", "/team"),
         ("DESCRIPTION", "/description"),
-        ("REVISION", "/revision"),
         ("DISPLAY NAME", "/display_name"),
         ("MODELS", "/allowed_models"),
         ("DISABLED", "/disabled"),

@@ -1,5 +1,6 @@
 //! `quorate prompt`.
 
+mod carry_over;
 mod push_options;
 
 use crate::admin_client::{Client, escaped};
@@ -17,10 +18,10 @@ const COLUMNS: &[Column] =
 pub(crate) enum PromptVerb {
     /// Add a version of a template, or create the template.
     ///
+    /// The options change only their part of the latest version, whereas --file gives a whole version.
     /// Nothing is added if the latest version has the same content.
     ///
-    /// Give a system message, a user message or both, or else --file. Files may be UTF-8, or UTF-16 with a
-    /// byte order mark, and have any line endings.
+    /// Files may be UTF-8, or UTF-16 with a byte order mark, and have any line endings.
     #[command(alias = "create")]
     Push {
         /// The name that clients send as `prompt.id`.
@@ -99,7 +100,7 @@ fn path(name: &Name, rest: &[&str]) -> String {
 impl PromptVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         let prompt = match self {
-            Self::Push { name, draft } => client.put(&path(&name, &[]), &draft.to_json()?).await?,
+            Self::Push { name, draft } => push(client, &name, &draft).await?,
             Self::Label { name, label, versions } => {
                 let weights: Map<_, _> =
                     versions.iter().map(|(number, it)| (number.to_string(), json!(it))).collect();
@@ -134,6 +135,28 @@ impl PromptVerb {
         output.show(&with_readable_labels(prompt, output));
         Ok(())
     }
+}
+
+/// Adds a version. One that builds on the latest version fails if the prompt was changed concurrently.
+async fn push(client: &Client, name: &Name, draft: &Draft) -> Result<Value, CliError> {
+    let (prompt_path, mut body) = (path(name, &[]), draft.to_json()?);
+    let existing = match client.get(&prompt_path).await {
+        Err(CliError::Refused { status: 404, .. }) => None,
+        prompt => Some(prompt?),
+    };
+    let Some(prompt) = existing.filter(|_| !draft.is_whole_version()) else {
+        if body["messages"] == json!([]) {
+            return Err(CliError::Usage(
+                "a prompt needs a message: give --system, --user or --file".to_owned(),
+            ));
+        }
+        return client.put(&prompt_path, &body).await;
+    };
+    let notes = carry_over::carry_over(&mut body, &client.get(&path(name, &["versions", "latest"])).await?);
+    let pushed =
+        client.put(&format!("{prompt_path}?expected_revision={}", prompt["revision"]), &body).await?;
+    notes.iter().for_each(|note| tell(note));
+    Ok(pushed)
 }
 
 async fn list(client: &Client, output: &Output) -> Result<(), CliError> {

@@ -32,84 +32,84 @@ pub(crate) struct ProviderFields {
     /// Cloud authentication: `google`, `entra` or `aws,region=eu-west-1`.
     ///
     /// See `docs/providers.md` for more settings.
-    #[arg(long, value_parser = auth)]
+    #[arg(long, value_parser = auth, help_heading = "Authentication and TLS")]
     auth: Option<Value>,
     /// An extra request header, NAME=VALUE.
     ///
     /// The value may use `${env:NAME}` or `${file:/path}`. This option can be repeated.
-    #[arg(long, value_parser = header)]
+    #[arg(long, value_parser = header, help_heading = "Authentication and TLS")]
     header: Vec<(String, String)>,
     /// Timeout for connecting, such as 5s.
-    #[arg(long, value_parser = duration::millis)]
+    #[arg(long, value_parser = duration::millis, help_heading = "Timeouts and retries")]
     connect_timeout: Option<u64>,
     /// Timeout for the response's first byte, or a stream's first content.
-    #[arg(long, value_parser = duration::millis)]
+    #[arg(long, value_parser = duration::millis, help_heading = "Timeouts and retries")]
     first_byte_timeout: Option<u64>,
     /// Timeout between two chunks of a response.
-    #[arg(long, value_parser = duration::millis)]
+    #[arg(long, value_parser = duration::millis, help_heading = "Timeouts and retries")]
     idle_timeout: Option<u64>,
     /// Timeout for one whole attempt.
-    #[arg(long, value_parser = duration::millis)]
+    #[arg(long, value_parser = duration::millis, help_heading = "Timeouts and retries")]
     total_timeout: Option<u64>,
     /// The action when a streaming client disconnects.
     ///
     /// Write `cancel`, or a duration such as 10s for which to keep reading in order to get the usage.
-    #[arg(long, value_parser = disconnect_policy)]
+    #[arg(long, value_parser = disconnect_policy, help_heading = "Timeouts and retries")]
     when_client_leaves: Option<Value>,
     /// A status after which another target is tried.
     ///
     /// This option can be repeated.
-    #[arg(long, value_name = "STATUS")]
+    #[arg(long, value_name = "STATUS", help_heading = "Timeouts and retries")]
     retry_elsewhere: Vec<u16>,
     /// A status after which other targets are tried, and then this one again.
     ///
     /// This option can be repeated.
-    #[arg(long, value_name = "STATUS")]
+    #[arg(long, value_name = "STATUS", help_heading = "Timeouts and retries")]
     retry_again: Vec<u16>,
     /// A status that goes to the client without a retry.
     ///
     /// This option can be repeated.
-    #[arg(long, value_name = "STATUS")]
+    #[arg(long, value_name = "STATUS", help_heading = "Timeouts and retries")]
     retry_never: Vec<u16>,
     /// The path of each node's health check.
     ///
     /// It is relative to the base URL (`models`), or to its host if it starts with a slash (`/health`). `-`
     /// turns checks off.
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help_heading = "Health checks")]
     health_check: Option<String>,
     /// Time between health checks.
     ///
     /// The default is 10s.
-    #[arg(long, value_parser = duration::millis)]
+    #[arg(long, value_parser = duration::millis, help_heading = "Health checks")]
     health_check_interval: Option<u64>,
     /// Timeout of a health check.
     ///
     /// The default is 5s.
-    #[arg(long, value_parser = duration::millis)]
+    #[arg(long, value_parser = duration::millis, help_heading = "Health checks")]
     health_check_timeout: Option<u64>,
     /// Use HTTP/1.1 even if the provider offers HTTP/2: true or false.
-    #[arg(long)]
+    #[arg(long, help_heading = "Timeouts and retries")]
     http1_only: Option<bool>,
     /// A PEM file on each node with the provider's private certificate authority.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Authentication and TLS")]
     tls_ca_file: Option<String>,
     /// A PEM file on each node with a client certificate for the provider.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Authentication and TLS")]
     tls_certificate_file: Option<String>,
     /// A PEM file with the client certificate's key, unless the certificate's file has it.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Authentication and TLS")]
     tls_key_file: Option<String>,
     /// The factor for the prices of all its models, such as 0.8 for a discount of 20 %.
-    #[arg(long, value_name = "FACTOR", allow_hyphen_values = true)]
+    #[arg(long, value_name = "FACTOR", allow_hyphen_values = true, help_heading = "Charging")]
     price_factor: Option<String>,
     /// Send each caller's own key or login to the provider: true or false.
-    #[arg(long)]
+    #[arg(long, help_heading = "Authentication and TLS")]
     forward_credential: Option<bool>,
     /// A call that passthrough may make, such as 'POST ocr,price_max=0.5' or 'GET videos/*,price=0'.
     ///
     /// This option can be repeated. The given calls replace the list, and `-` clears it. See
     /// `docs/charging.md#passthrough` for more settings.
-    #[arg(long, value_name = "CALL", value_parser = passthrough_path)]
+    #[arg(long, value_name = "CALL", value_parser = passthrough_path, help_heading = "Charging")]
     passthrough: Vec<Value>,
 }
 
@@ -170,7 +170,6 @@ impl Fields for ProviderFields {
         ("DIALECT", "/dialect"),
         ("BASE URL", "/base_url"),
         ("CREDENTIAL", "/credential"),
-        ("REVISION", "/revision"),
     ];
 
     fn given(&self) -> FieldMap {

@@ -1,8 +1,9 @@
 //! `quorate route`.
 
 use crate::commands::cache_purge_and_route_cache_flags::CacheFlags;
-use crate::output::Column;
+use crate::output::{Column, cell};
 use crate::support::crud_subcommands::{FieldMap, Fields, listed};
+use crate::support::readable_values::drop_switches_that_are_off;
 use clap::{Args, ValueEnum};
 use quorate_domain::Name;
 use serde_json::{Value, json};
@@ -24,7 +25,7 @@ pub(crate) struct RouteFields {
     /// A model for prompts up to a difficulty from 0 to 100, as MODEL=DIFFICULTY.
     ///
     /// It comes before the other targets, and takes conditions as --target does. This option can be repeated.
-    #[arg(long, value_parser = easy_target)]
+    #[arg(long, value_parser = easy_target, help_heading = "Special targets")]
     easy_target: Vec<Value>,
     /// The load balancing strategy, which picks the first target.
     #[arg(long, value_enum, ignore_case = true)]
@@ -32,26 +33,26 @@ pub(crate) struct RouteFields {
     /// A fallback model for prompts that are too long for a target.
     ///
     /// This option can be repeated.
-    #[arg(long)]
+    #[arg(long, help_heading = "Special targets")]
     context_fallback: Vec<Name>,
     /// A fallback model for prompts that a provider's content policy forbids.
     ///
     /// This option can be repeated.
-    #[arg(long)]
+    #[arg(long, help_heading = "Special targets")]
     policy_fallback: Vec<Name>,
     /// A cheaper fallback model for requests whose budget does not cover a full response.
     ///
     /// This option can be repeated.
-    #[arg(long)]
+    #[arg(long, help_heading = "Special targets")]
     budget_fallback: Vec<Name>,
     /// Also serve every model name that starts with this route's name and has no route of its own.
     #[arg(long)]
     prefix: Option<bool>,
     /// Hedge: also try the next target if the first has not responded after this many milliseconds.
-    #[arg(long)]
+    #[arg(long, help_heading = "Special targets")]
     hedge_ms: Option<u64>,
     /// Shadow traffic: copy a percentage of requests to a model and discard its responses, MODEL=PERCENT.
-    #[arg(long, value_parser = weighted)]
+    #[arg(long, value_parser = weighted, help_heading = "Special targets")]
     shadow: Option<(Name, u32)>,
     /// Add prompt cache marks to requests that have none.
     ///
@@ -130,6 +131,17 @@ fn up_to_difficulty(text: &str) -> Result<(Name, u8), String> {
     Ok((Name::parse(model).map_err(|error| error.to_string())?, difficulty))
 }
 
+/// Describes a target, as in `azure/gpt-4o (weight 3; tags prod)`.
+fn describe_target(target: &Value) -> String {
+    let fields = target.as_object().into_iter().flatten().map(|(name, value)| (name.as_str(), cell(value)));
+    let details: Vec<_> = fields
+        .filter(|(name, text)| !matches!((*name, text.as_str()), ("model", _) | ("weight", "1") | (_, "-")))
+        .map(|(name, text)| format!("{name} {text}"))
+        .collect();
+    let model = cell(&target["model"]);
+    if details.is_empty() { model } else { format!("{model} ({})", details.join("; ")) }
+}
+
 fn names(given: &[Name]) -> Option<Vec<String>> {
     (!given.is_empty()).then(|| given.iter().map(ToString::to_string).collect())
 }
@@ -138,7 +150,12 @@ impl Fields for RouteFields {
     const PATH: &'static str = "/routes";
     const KIND: &'static str = "route";
     const COLUMNS: &'static [Column] =
-        &[("NAME", "/name"), ("STRATEGY", "/strategy"), ("TARGETS", "/targets"), ("REVISION", "/revision")];
+        &[("NAME", "/name"), ("STRATEGY", "/strategy"), ("TARGETS", "/targets")];
+
+    fn reword(route: &mut Value) {
+        drop_switches_that_are_off(route);
+        route["targets"] = route["targets"].as_array().into_iter().flatten().map(describe_target).collect();
+    }
 
     fn given(&self) -> FieldMap {
         let targets: Vec<Value> = self.easy_target.iter().chain(&self.target).cloned().collect();

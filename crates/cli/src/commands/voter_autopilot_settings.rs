@@ -3,6 +3,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::Output;
+use crate::support::readable_values::show_settings;
 use clap::{Args, Subcommand};
 use quorate_input::duration;
 use serde_json::{Value, json};
@@ -52,12 +53,12 @@ impl AutopilotVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         let set = async |body: Value| {
             let done = client.put("/autopilot", &body).await?;
-            output.show(&done["autopilot"]);
+            show_settings(&done["autopilot"], output);
             Ok(())
         };
         match self {
             Self::Show => {
-                output.show(&client.get("/autopilot").await?);
+                show_settings(&client.get("/autopilot").await?, output);
                 Ok(())
             }
             Self::Set(AutopilotFlags { target, stable, dead_voter, dead_learner }) => {

@@ -2,6 +2,7 @@
 
 use crate::error::CliError;
 use crate::output::{cell, tell};
+use crate::support::readable_values::{dollars, in_largest_unit};
 use quorate_input::Limit;
 use serde_json::{Value, json};
 
@@ -34,12 +35,12 @@ pub(crate) fn new_budget(limit: &Limit, window: Option<&str>) -> Result<Value, C
 ///
 /// Fails if the limit names another unit or period, or names no unit for a budget in dollars.
 pub(crate) fn amount_for(budget: &Value, limit: &Limit) -> Result<Value, CliError> {
-    let (id, unit) = (&budget["id"], cell(&budget["unit"]));
+    let unit = cell(&budget["unit"]);
     Err(CliError::Usage(match (limit.unit, limit.period) {
-        (None, _) if unit == "usd" => format!("budget {id} is in dollars: write $AMOUNT"),
-        (Some(given), _) if given != unit => format!("budget {id} is in {unit}, not in {given}"),
+        (None, _) if unit == "usd" => format!("the budget is in dollars: write '$AMOUNT', in single quotes"),
+        (Some(given), _) if given != unit => format!("the budget is in {unit}, not in {given}"),
         (_, Some((_, period))) if budget["window"] != period && budget["bucket"] != period => {
-            format!("budget {id} is {}: its period cannot change, so create another", describe(budget))
+            format!("the budget is {}: its period cannot change, so create another", describe(budget))
         }
         _ => return Ok(limit.amount.clone()),
     }))
@@ -48,6 +49,11 @@ pub(crate) fn amount_for(budget: &Value, limit: &Limit) -> Result<Value, CliErro
 /// Prints how a limit was understood, because a shell turns `"$50/month"` into `0/month`.
 pub(crate) fn echo(budget: &Value, limit: &Limit) {
     tell(&format!("limit: {}", describe(budget)));
+    warn_of_lost_dollar_sign(budget, limit);
+}
+
+/// Warns of a tiny limit of tokens that was given without a unit.
+pub(crate) fn warn_of_lost_dollar_sign(budget: &Value, limit: &Limit) {
     if limit.unit.is_none()
         && budget["unit"] == "tokens"
         && limit.amount.as_u64().is_some_and(|it| it < 1_000)
@@ -58,9 +64,14 @@ pub(crate) fn echo(budget: &Value, limit: &Limit) {
     }
 }
 
-fn describe(budget: &Value) -> String {
+/// Describes a budget's limit, as in `$500 per month`. The amount is never rounded.
+pub(crate) fn describe(budget: &Value) -> String {
     let (limit, unit) = (cell(&budget["limit"]), cell(&budget["unit"]));
-    let amount = if unit == "usd" { format!("${limit}") } else { format!("{limit} {unit}") };
+    let amount = match budget["limit"].as_u64() {
+        Some(count) => format!("{} {unit}", in_largest_unit(count, &[(1_000_000, "M"), (1_000, "k")])),
+        None if limit.split_once('.').is_some_and(|(_, cents)| cents.len() == 1) => dollars(&budget["limit"]),
+        None => format!("${limit}"),
+    };
     match (budget["window"].as_str(), budget["bucket"].as_str()) {
         _ if unit == "permits" => format!("{limit} requests at a time"),
         (_, Some(period)) => format!("{amount} per {period}, refilled continuously"),

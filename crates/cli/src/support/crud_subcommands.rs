@@ -4,6 +4,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
+use crate::support::readable_values::{drop_switches_that_are_off, show_settings};
 use clap::{Args, Subcommand};
 use quorate_domain::Name;
 use serde_json::{Map, Value, json};
@@ -58,14 +59,19 @@ pub(crate) trait Fields: Args {
     /// Adds the defaults of a new object that derive from its name.
     fn complete(_name: &Name, _parts: &mut Map<String, Value>) {}
 
+    /// Rewrites the fields of an object that people would find hard to read.
+    fn reword(object: &mut Value) {
+        drop_switches_that_are_off(object);
+    }
+
     /// Prints a list of objects.
     fn list(objects: &Value, output: &Output) {
-        output.list(objects, Self::COLUMNS);
+        output.list_with(objects, Self::COLUMNS, Self::reword);
     }
 
     /// Prints one object.
     fn show(object: &Value, output: &Output) {
-        output.show(object);
+        show_settings(&output.for_people(object, Self::reword), output);
     }
 }
 

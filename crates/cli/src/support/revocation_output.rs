@@ -2,6 +2,7 @@
 
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
+use crate::support::readable_values::owner;
 use serde_json::Value;
 
 const CREATED_KEYS: [(&str, &str); 2] = [
@@ -23,13 +24,20 @@ pub(crate) fn check_revocation(response: &Value, what: String) -> Result<(), Cli
     Err(CliError::Unconfirmed { what, nodes: silent.map(Value::to_string).collect::<Vec<_>>().join(", ") })
 }
 
+/// Reduces `withdrawn` to how it was confirmed. [`check_revocation`] names the nodes that did not.
+pub(crate) fn reword_withdrawal(object: &mut Value) {
+    if let Some(by) = object.pointer("/withdrawn/by").cloned() {
+        object["withdrawn"] = by;
+    }
+}
+
 /// Prints a key or an account that has been stopped, and then the keys that it created.
 pub(crate) fn show_with_created_keys(stopped: &Value, output: &Output) {
     let mut shown = stopped.clone();
     if let Some(fields) = shown.as_object_mut().filter(|_| output.is_table()) {
         fields.retain(|name, _| CREATED_KEYS.iter().all(|(list, _)| list != name));
     }
-    output.show(&shown);
+    output.show(&output.for_people(&shown, reword_withdrawal));
     let text = describe(stopped, &CREATED_KEYS);
     if !text.is_empty() {
         tell(text.trim_start_matches('\n'));
@@ -39,10 +47,10 @@ pub(crate) fn show_with_created_keys(stopped: &Value, output: &Output) {
 /// Returns each list that is not empty under its heading.
 pub(crate) fn describe(response: &Value, lists: &[(&str, &str)]) -> String {
     let line = |item: &Value| match item.get("id") {
-        Some(id) if item["subject"].is_string() => format!("\n    {id} of {}", cell(&item["subject"])),
+        Some(id) if item["subject"].is_string() => format!("\n    {} (id {id})", cell(&item["subject"])),
         Some(id) => {
-            let [id, role, label, owner] = [id, &item["role"], &item["label"], &item["owner"]].map(cell);
-            format!("\n    {id:<15}  {role:<10}  {label}  {owner}")
+            let [id, role, label, owner] = [id, &item["role"], &item["label"], &owner(item)].map(cell);
+            format!("\n    {label:<20}  {role:<10}  {id:<15}  {owner}")
         }
         None => format!("\n    {}", cell(item)),
     };

@@ -3,6 +3,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::support::convert_and_describe_budget_limit::amount_for;
+use crate::support::find_budget::BudgetChoice;
 use clap::Args;
 use quorate_input::Limit;
 use quorate_input::duration;
@@ -11,8 +12,8 @@ use serde_json::{Value, json};
 /// The amounts to count as spent for the dead sessions of a budget.
 #[derive(Args)]
 pub(crate) struct Resolution {
-    /// The id of the budget.
-    id: u64,
+    #[command(flatten)]
+    choice: BudgetChoice,
     /// The dead session, as `budget explain` shows it.
     ///
     /// Give its spending with --spent.
@@ -40,10 +41,11 @@ impl Resolution {
                 "give a reason with -m REASON: it is stored with the resolution".to_owned(),
             ));
         }
-        let path = format!("/budgets/{}", self.id);
+        let budget = self.choice.one(client, self.spent.as_ref()).await?;
+        let path = format!("/budgets/{}", budget["id"]);
         let body = match (self.session, self.spent) {
             (Some(session), Some(spent)) => {
-                let spent = amount_for(&client.get(&path).await?, &spent)?;
+                let spent = amount_for(&budget, &spent)?;
                 json!({ "session": session, "spent": spent })
             }
             _ if self.all_as_spent => json!({ "all": "as_spent" }),

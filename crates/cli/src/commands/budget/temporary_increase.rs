@@ -3,6 +3,7 @@
 use crate::admin_client::Client;
 use crate::error::CliError;
 use crate::support::convert_and_describe_budget_limit::amount_for;
+use crate::support::find_budget::BudgetChoice;
 use clap::Args;
 use quorate_input::Limit;
 use quorate_input::duration;
@@ -10,8 +11,8 @@ use serde_json::{Value, json};
 
 #[derive(Args)]
 pub(crate) struct Increase {
-    /// The budget's id.
-    id: u64,
+    #[command(flatten)]
+    choice: BudgetChoice,
     /// The amount to add to the limit, in the budget's unit.
     ///
     /// It replaces an earlier increase.
@@ -32,13 +33,14 @@ pub(crate) struct Increase {
 impl Increase {
     /// Applies the change, and returns the updated budget.
     pub(super) async fn run(self, client: &Client) -> Result<Value, CliError> {
-        let budget = format!("/budgets/{}", self.id);
+        let current = self.choice.one(client, self.amount.as_ref()).await?;
+        let budget = format!("/budgets/{}", current["id"]);
         let path = format!("{budget}/increase");
         let Some(amount) = self.amount else {
             client.delete(&path).await?;
             return client.get(&budget).await;
         };
-        let amount = amount_for(&client.get(&budget).await?, &amount)?;
+        let amount = amount_for(&current, &amount)?;
         client.put(&path, &json!({ "amount": amount, "duration_ms": self.duration })).await
     }
 }

@@ -31,6 +31,8 @@ const RECENT_CONTACT_MS: u64 = 1_500;
 /// The refresh interval of `--watch`.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
+const NO_TOLERANCE: &str = "no failure tolerance: it takes three nodes to survive the loss of one";
+
 /// The overall health of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -161,7 +163,7 @@ impl ClusterView {
             views.values().max_by_key(|view| view["applied"].as_u64()).into_iter().flat_map(removed_sessions),
         );
         if nodes.len() <= 2 && verdict == Verdict::Healthy {
-            notes.push("no failure tolerance: it takes three nodes to survive the loss of one".to_owned());
+            notes.push(NO_TOLERANCE.to_owned());
         }
         let next = match (verdict, problems.first()) {
             (Verdict::NoQuorum, _) if !waiting.is_empty() => MOVED_NODES_ADVICE.to_owned(),
@@ -177,9 +179,13 @@ impl ClusterView {
             "verdict": code, "sentence": self.sentence, "leader": self.leader, "nodes": self.nodes,
             "notes": self.notes, "next": self.next,
         });
-        output.sentence(&format!("{word}  {}", self.sentence), &whole);
+        let is_single =
+            self.verdict == Verdict::Healthy && matches!(&self.nodes[..], [it] if it["state"] == "serving");
+        let sentence = if is_single { "a single node is serving" } else { &self.sentence };
+        output.sentence(&format!("{word}  {sentence}"), &whole);
         output.rows(&whole["nodes"], COLUMNS);
-        self.notes.iter().for_each(|note| tell(&format!("NOTE {note}")));
+        let notes = self.notes.iter().filter(|note| !(is_single && *note == NO_TOLERANCE));
+        notes.for_each(|note| tell(&format!("NOTE {note}")));
     }
 
     /// Returns the reason that no node can safely be stopped now, if there is one.

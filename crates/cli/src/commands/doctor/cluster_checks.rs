@@ -115,6 +115,9 @@ fn quorum(first: &Value, responses: &Responses, findings: &mut Findings) {
         leads,
         "check `quorate cluster status`: nodes are down or cannot reach each other",
     );
+    if members(first).count() == 1 && strength.tolerance() == 0 {
+        return findings.ok("tolerance", "a single node; three would survive the loss of one");
+    }
     findings.add(
         "tolerance",
         (worse_if(strength.tolerance() < 1, Severity::Warn), strength.describe("respond")),

@@ -9,7 +9,8 @@ use std::path::PathBuf;
 
 #[derive(Args)]
 #[command(group(
-    ArgGroup::new("content").required(true).multiple(true).args(["file", "system", "system_file", "user", "user_file"])
+    ArgGroup::new("content").required(true).multiple(true)
+        .args(["file", "system", "system_file", "user", "user_file", "default", "model", "description"])
 ))]
 pub(crate) struct Draft {
     /// A TOML or JSON file with `messages`, and optionally `defaults`, `model`, `labels` and `description`.
@@ -24,6 +25,8 @@ pub(crate) struct Draft {
     #[arg(long)]
     system_file: Option<PathBuf>,
     /// A user message, which precedes the client's messages.
+    ///
+    /// It replaces a final user message, and never one of an example.
     #[arg(long, conflicts_with = "user_file")]
     user: Option<String>,
     /// A text file with the user message.
@@ -35,6 +38,8 @@ pub(crate) struct Draft {
     #[arg(long, value_parser = name_and_value)]
     default: Vec<(String, String)>,
     /// The model for requests that name none.
+    ///
+    /// `-` clears it.
     #[arg(long)]
     model: Option<String>,
     /// Point this label to the version.
@@ -45,9 +50,17 @@ pub(crate) struct Draft {
     /// A note for operators.
     #[arg(long)]
     description: Option<String>,
+    /// Keep no message, default or model of the latest version.
+    #[arg(long)]
+    replace: bool,
 }
 
 impl Draft {
+    /// Returns whether the draft takes nothing from the latest version.
+    pub(super) const fn is_whole_version(&self) -> bool {
+        self.replace || self.file.is_some()
+    }
+
     /// Returns the body for the admin API. Flags override the file's fields.
     pub(super) fn to_json(&self) -> Result<Value, CliError> {
         let mut draft = match &self.file {
