@@ -47,11 +47,15 @@ def test_a_key_is_named_by_its_label_and_its_secret_has_its_own_line(cluster):
         ("budget", "explain", subject),
         ("budget", "reconcile", subject),
         ("usage", "--subject", subject),
+        ("soft-budget", "set", subject, "$4/day"),
+        ("soft-budget", "list"),
         ("cache", "purge", "--key", label),
         ("audit", "list", "--object", f"key:{label}"),
     ):
         text = done(cluster, *words)
         assert label in text and str(key["id"]) not in text, text
+    done(cluster, "soft-budget", "delete", subject)
+    assert cluster.admin.items("/soft-budgets") == shown(cluster, "requests", "list", "--budget", subject) == []
     assert f'"{label}"' in refused(cluster, 3, "key", "revoke", "Help Desk")
     numbered = cluster.admin.key(label="2027")
     assert shown(cluster, "key", "show", "2027")["id"] == numbered["id"]

@@ -196,7 +196,7 @@ def test_all_receivers_get_a_test_alert_and_a_team_gets_a_soft_budget(reader):
     finally:
         receiver.stop()
 
-    assert re.search(r"team:search +usd +month +Europe/Berlin +400 ", reader.run("quorate soft-budget set"))
+    assert re.search(r"team:search +usd +month +Europe/Berlin +\$400\.00 ", reader.run("quorate soft-budget set"))
 
 
 @with_nodes

@@ -5,16 +5,20 @@ use crate::commands::alert_receiver::send_test;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::convert_and_describe_budget_limit;
+use crate::support::find_budget::BudgetChoice;
+use crate::support::find_key::NamedSubject;
+use crate::support::key_labels::with_labels;
+use crate::support::readable_values::dollars;
 use clap::Subcommand;
-use quorate_domain::{Name, Subject};
+use quorate_domain::Name;
 use quorate_input::Limit;
-use serde_json::json;
+use serde_json::{Value, json};
 
 const ALERTS: &[Column] =
     &[("NUMBER", "/number"), ("AT", "/at"), ("STATE", "/state"), ("KIND", "/kind"), ("MESSAGE", "/message")];
 const SOFT_BUDGETS: &[Column] = &[
     ("ID", "/id"),
-    ("SUBJECT", "/subject_label"),
+    ("SUBJECT", "/subject"),
     ("UNIT", "/unit"),
     ("WINDOW", "/window"),
     ("ZONE", "/time_zone"),
@@ -50,9 +54,9 @@ pub(crate) enum SoftBudgetVerb {
     Set {
         /// The subject whose spending is watched.
         ///
-        /// Write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, provider:NAME or
+        /// Write key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, provider:NAME or
         /// model:NAME.
-        subject: Subject,
+        subject: NamedSubject,
         /// The limit and its window.
         ///
         /// Write 5M (tokens), '$400' or '100 requests', followed by /hour, /day, /week or /month.
@@ -67,10 +71,7 @@ pub(crate) enum SoftBudgetVerb {
     /// List soft budgets and their usage.
     List,
     /// Delete a soft budget.
-    Delete {
-        /// The soft budget's id, as `soft-budget list` shows it.
-        id: u64,
-    },
+    Delete(BudgetChoice),
 }
 
 impl AlertsVerb {
@@ -102,21 +103,31 @@ impl SoftBudgetVerb {
                     body["time_zone"] = json!(zone);
                 }
                 convert_and_describe_budget_limit::echo(&body, &limit);
-                body["subject"] = json!(subject.to_string());
-                output.show(&client.put("/soft-budgets", &body).await?);
+                body["subject"] = json!(subject.resolve(client).await?);
+                let budget = with_labels(client.put("/soft-budgets", &body).await?, client, output).await;
+                output.show(&output.for_people(&budget, round_dollars));
             }
             Self::List => {
-                let list = client.get("/soft-budgets").await?;
-                output.list(&list, SOFT_BUDGETS);
+                let list = with_labels(client.get("/soft-budgets").await?, client, output).await;
+                output.list_with(&list, SOFT_BUDGETS, round_dollars);
                 if list["partial"] == true {
                     tell("warning: a node's latest spend is missing: `quorate spend` says which");
                 }
             }
-            Self::Delete { id } => {
+            Self::Delete(choice) => {
+                let id = choice.soft_budget_id(client).await?;
                 client.delete(&format!("/soft-budgets/{id}")).await?;
                 tell(&format!("soft budget {id} is deleted"));
             }
         }
         Ok(())
+    }
+}
+
+fn round_dollars(budget: &mut Value) {
+    for name in ["limit", "used"] {
+        if budget[name].is_string() {
+            budget[name] = json!(dollars(&budget[name]));
+        }
     }
 }

@@ -90,7 +90,10 @@ pub(crate) enum RequestsVerb {
 }
 
 impl RequestsVerb {
-    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+    pub(crate) async fn run(mut self, client: &Client, output: &Output) -> Result<(), CliError> {
+        if let Self::List { filters, .. } | Self::Tail { filters } = &mut self {
+            filters.resolve_budgets(client).await?;
+        }
         match self {
             Self::List { from, to, limit, filters } => {
                 let (items, last) =

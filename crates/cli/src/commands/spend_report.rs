@@ -54,6 +54,7 @@ pub(crate) struct Spend {
 
 impl Spend {
     pub(crate) async fn run(mut self, client: &Client, output: &Output) -> Result<(), CliError> {
+        self.filters.resolve_budgets(client).await?;
         if self.group_by.is_empty() && self.interval.is_none() && self.format.as_deref() != Some("focus") {
             self.group_by.push("model".to_owned());
         }

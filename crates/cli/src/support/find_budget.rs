@@ -42,6 +42,19 @@ impl BudgetName {
         }
     }
 
+    /// Returns this id, or the id of this subject's only budget.
+    pub(crate) async fn resolve(&self, client: &Client) -> Result<Value, CliError> {
+        if let Self::Id(id) = self {
+            return Ok(json!(id));
+        }
+        let all = self.fetch(client).await?;
+        match all.as_slice() {
+            [] => Err(self.not_found(&all)),
+            [budget] => Ok(budget["id"].clone()),
+            several => Err(ambiguous(&several.iter().collect::<Vec<_>>(), "give the budget's id")),
+        }
+    }
+
     /// Returns the error for a name that has only the budgets `others`, of which none fits.
     pub(crate) fn not_found(&self, others: &[Value]) -> CliError {
         let limits = others.iter().map(describe).collect::<Vec<_>>().join("; ");
@@ -63,7 +76,26 @@ impl BudgetChoice {
 
     /// Returns the only budget that fits the flags, and the unit and period of `amount`.
     pub(crate) async fn one(&self, client: &Client, amount: Option<&Limit>) -> Result<Value, CliError> {
-        let all = self.budget.fetch(client).await?;
+        self.one_of(&self.budget.fetch(client).await?, amount)
+    }
+
+    /// Returns the id of the only soft budget that fits.
+    pub(crate) async fn soft_budget_id(&self, client: &Client) -> Result<Value, CliError> {
+        let subject = match &self.budget {
+            BudgetName::Id(id) => return Ok(json!(id)),
+            BudgetName::Subject(subject) => subject,
+        };
+        let resolved = subject.resolve(client).await?;
+        let mut all = client.get("/soft-budgets").await?["items"].as_array().cloned().unwrap_or_default();
+        all.retain(|budget| budget["subject"] == resolved && self.fits(budget));
+        if all.is_empty() {
+            let next = "see `quorate soft-budget list`".to_owned();
+            return Err(CliError::NotFound { message: format!("{subject} has no such soft budget"), next });
+        }
+        Ok(self.one_of(&all, None)?["id"].take())
+    }
+
+    fn one_of(&self, all: &[Value], amount: Option<&Limit>) -> Result<Value, CliError> {
         let mut found: Vec<_> = all.iter().filter(|budget| self.fits(budget)).collect();
         // For a single budget, the caller explains why an amount does not fit.
         if let Some(amount) = amount.filter(|_| found.len() > 1) {
@@ -75,9 +107,9 @@ impl BudgetChoice {
             }
         }
         match found.as_slice() {
-            [] => Err(self.budget.not_found(&all)),
+            [] => Err(self.budget.not_found(all)),
             [budget] => Ok((*budget).clone()),
-            several => Err(ambiguous(several)),
+            several => Err(ambiguous(several, "add --unit or --window, or give the budget's id")),
         }
     }
 }
@@ -99,10 +131,10 @@ fn fits(budget: &Value, unit: Option<&str>, window: Option<&str>) -> bool {
         && window.is_none_or(|window| window.eq_ignore_ascii_case(period(budget)))
 }
 
-fn ambiguous(budgets: &[&Value]) -> CliError {
+fn ambiguous(budgets: &[&Value], next: &'static str) -> CliError {
     let row = |it: &&Value| json!([it["id"], it["unit"], period(it), describe(it)]);
     let rows: Vec<_> = budgets.iter().map(row).collect();
     let columns = [("ID", "/0"), ("UNIT", "/1"), ("WINDOW", "/2"), ("LIMIT", "/3")];
     let what = format!("{} budgets of this subject fit", rows.len());
-    CliError::ambiguous(&what, &columns, &rows, "add --unit or --window, or give the budget's id")
+    CliError::ambiguous(&what, &columns, &rows, next)
 }

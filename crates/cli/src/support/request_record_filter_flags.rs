@@ -1,8 +1,10 @@
 //! The flags that select records. The node checks their values.
 
-use crate::admin_client::escaped;
+use crate::admin_client::{Client, escaped};
+use crate::error::CliError;
 use crate::output::tell;
 use crate::support::crud_subcommands::name_and_value;
+use crate::support::find_budget::BudgetName;
 use clap::Args;
 use serde_json::Value;
 
@@ -34,7 +36,7 @@ pub(crate) struct Filters {
     /// The model that was called.
     #[arg(long)]
     model: Vec<String>,
-    /// The id of a budget that was charged.
+    /// The subject or id of a budget that was charged.
     #[arg(long)]
     budget: Vec<String>,
     /// The end user that the client named.
@@ -99,6 +101,15 @@ impl Source {
 }
 
 impl Filters {
+    /// Replaces the subjects of `--budget` with ids, which is all that a node takes.
+    pub(crate) async fn resolve_budgets(&mut self, client: &Client) -> Result<(), CliError> {
+        for budget in self.budget.iter_mut().filter(|budget| budget.contains(':')) {
+            let name: BudgetName = budget.parse().map_err(CliError::Usage)?;
+            *budget = name.resolve(client).await?.to_string();
+        }
+        Ok(())
+    }
+
     pub(crate) fn query(&self) -> Query {
         let named = [
             ("key", &self.key),
