@@ -81,7 +81,8 @@ def test_a_hit_is_free_but_counts_against_request_limits(cluster):
     total = eventually(lambda: (it := admin.get(f"/spend?key={key['id']}")["total"])["requests"] == 4 and it)
     assert (total["cache_hits"], Decimal(total["saved_usd"])) == (2, 2 * Decimal(paid["cost_usd"]))
     assert total["total_tokens"] == cluster.provider.billed_tokens(route)
-    assert f"the cache saved ${total['saved_usd']}" in done(cluster, "spend", "--key", key["id"])
+    rounded = done(cluster, "spend", "--key", key["id"]).split("the cache saved $")[1]
+    assert float(rounded) == pytest.approx(float(total["saved_usd"]), rel=0.05)
 
 
 @pytest.mark.parametrize(

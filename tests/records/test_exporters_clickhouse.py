@@ -71,7 +71,8 @@ def pages(node, path, /, **parameters):
     found, cursor = [], ""
     while cursor is not None:
         page = node.get(path, cursor=cursor, **parameters)
-        found.append({name: page[name] for name in page.keys() - {"source", "from", "to", "missing_records"}})
+        varying = {"source", "from", "to", "starts", "notice", "missing_records"}
+        found.append({name: page[name] for name in page.keys() - varying})
         cursor = page["next_cursor"]
     return found
 
@@ -178,6 +179,10 @@ def test_intervals_are_in_utc_and_a_password_alone_is_the_default_users(pytestco
             for interval, first in {"hour": "31T23", "day": "31T00", "week": "25T00", "month": "01T00"}.items():
                 items = node.get("/spend", interval=interval, **query)["items"]
                 assert [item["start"] for item in items] == [f"2024-03-{first}:00:00Z", "2024-04-01T00:00:00Z"]
+            # London's clocks went forward on that Sunday, and this range has 8,784 hours.
+            for interval, start in {"hour": ["00", "01"], "day": ["00"], "month": ["00"]}.items():
+                items = node.get("/spend", interval=interval, time_zone="Europe/London", **query)["items"]
+                assert [item["start"] for item in items] == [f"2024-04-01T{hour}:00:00+01:00" for hour in start]
 
 
 @pytest.mark.parametrize("is_queried_first", [False, True])

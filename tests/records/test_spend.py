@@ -206,9 +206,11 @@ def test_the_cli_prints_the_report(cluster, traffic):
     header, *lines = done(cluster, "spend", "--group-by", "model,team", "--from", "7d").splitlines()
 
     assert header.split() == ["MODEL", "TEAM", "REQUESTS", "ERRORS", "INPUT", "OUTPUT", "USD"]
-    columns = ("model", "team", "requests", "errors", "input_tokens", "output_tokens", "cost_usd")
+    columns = ("model", "team", "requests", "errors", "input_tokens", "output_tokens")
     expected = [["-" if value is None else str(value) for value in pick(item, *columns)] for item in items]
-    assert [line.split()[:7] for line in lines[: len(items)]] == expected
+    assert [line.split()[:6] for line in lines[: len(items)]] == expected
+    rounded = [float(line.split()[6].lstrip("$")) for line in lines[: len(items)]]
+    assert rounded == pytest.approx([float(cost(item)) for item in items], rel=0.05)
     search = [record for record in traffic.records if record["team"] == "search"]
     assert amounts(shown(cluster, "spend", "--interval", "day", "--team", "search")["total"]) == summed(search)
 

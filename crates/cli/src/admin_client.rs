@@ -335,7 +335,12 @@ pub(crate) struct Download {
 impl Download {
     /// Returns the number in a response header.
     pub(crate) fn number_in(&self, header: &str) -> Option<u64> {
-        self.response.headers().get(header)?.to_str().ok()?.parse().ok()
+        self.text_in(header)?.parse().ok()
+    }
+
+    /// Returns the text of a response header.
+    pub(crate) fn text_in(&self, header: &str) -> Option<&str> {
+        self.response.headers().get(header)?.to_str().ok()
     }
 
     /// Returns the size in bytes that the node announced, or 0.

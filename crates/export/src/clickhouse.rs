@@ -191,7 +191,7 @@ impl ExternalStore for ClickHouse {
 
     fn report<'a>(&'a self, query: &'a SpendQuery) -> BoxFuture<'a, Result<SpendReport, String>> {
         Box::pin(async move {
-            let whole = SpendQuery { group_by: Vec::new(), interval: None, ..query.clone() };
+            let whole = query.only_total();
             let select = |query| self.select::<GroupRow>(sql::report(&self.table, query));
             let (totals, rows) = tokio::try_join!(select(&whole), select(query))?;
             let mut report = SpendReport::default();

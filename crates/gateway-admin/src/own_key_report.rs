@@ -3,7 +3,7 @@
 use crate::budgets::report_json::holder_json;
 use crate::json_response;
 use crate::records::restrict_queries_to_tenant;
-use crate::records::spend::amount_fields;
+use crate::records::spend_table::amount_fields;
 use quorate_catalog::{ApiKey, Attribution, EndUser, Owner};
 use quorate_domain::{Clock, KeyId, MonoTime, Name, Period, Subject, Window};
 use quorate_gateway_replica::Replica;
@@ -85,7 +85,10 @@ impl KeyReports {
         let month = Window::containing(Period::Month, clock.wall());
         let range = TimeRange { from: month.id.start(), to: month.end.unwrap_or(clock.wall()) };
         let report = records
-            .report(&SpendQuery { filter, range, group_by: Vec::new(), interval: None }, SPEND_TIMEOUT)
+            .report(
+                &SpendQuery { filter, range, group_by: Vec::new(), interval: None, starts: Vec::new() },
+                SPEND_TIMEOUT,
+            )
             .await;
         let mut spend: Value = amount_fields(&report.value.total).collect();
         (spend["from"], spend["partial"]) =

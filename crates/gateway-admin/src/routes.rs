@@ -219,7 +219,12 @@ pub(crate) static ROUTES: &[Row] = routes! {
         requests::show, [Read, Records, Bodies] () => 200 RecordDetails;
     WriteKeys     post   "/feedback", "Score a request":
         requests::add_feedback, [] Feedback => 202 Feedback;
-    /// For JSON, `limit` is 1,000 by default and at most 10,000.
+    /// For JSON, `limit` is 1,000 by default and at most 10,000. `period` is `today`, `yesterday`,
+    /// `this_week`, `last_week`, `this_month`, `last_month` or a month such as `2026-11`. `time_zone` is an IANA
+    /// name or an offset such as `-08:00`. The response's `from` and `to` are the range that was counted. If the
+    /// report is not exact, `notice` says why, or for a file the header `x-quorate-notice`. `starts` lists every
+    /// `interval`, up to 10,000. `compare` adds `previous`: the `period` before, cut to as many hours as a running
+    /// one has begun, or else an equally long range. Without `interval`, each row has `previous` too.
     ReadUsage     get    "/spend", "Report spend":
         spend::report, [Paged, Records, ByRecord, Report] () => 200 SpendReport;
     /// These are the bills in the configuration file of the node that you call.

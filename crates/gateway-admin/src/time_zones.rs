@@ -59,18 +59,27 @@ pub fn named(text: &str) -> Result<ZoneName, UnknownTimeZone> {
 /// The result is the same throughout a year.
 #[must_use]
 pub fn rules(name: &ZoneName, now: LogTime) -> Option<TimeZone> {
-    let rules = DATABASE.get(name.as_str()).ok()?;
+    let rules = all_rules(name)?;
     let year =
         Timestamp::from_millisecond(i64::try_from(now.millis()).ok()?).ok()?.to_zoned(Rules::UTC).year();
     let [from, until] = [new_year(year.checked_sub(1)?)?, new_year(year.checked_add(YEARS_AHEAD)?)?];
-    let changes = rules.following(from).take_while(|change| change.timestamp() < until);
-    let changes = changes.filter_map(|change| Some((log_time(change.timestamp())?, offset(change.offset()))));
     Some(TimeZone {
         name: name.clone(),
         edition: edition().to_owned(),
         known_until: log_time(until)?,
-        offsets: Offsets::new(offset(rules.to_offset(from)), changes),
+        offsets: offsets_between(&rules, from, until),
     })
+}
+
+/// Returns a zone's rules for all time.
+pub(crate) fn all_rules(name: &ZoneName) -> Option<Rules> {
+    DATABASE.get(name.as_str()).ok()
+}
+
+pub(crate) fn offsets_between(rules: &Rules, from: Timestamp, until: Timestamp) -> Offsets {
+    let changes = rules.following(from).take_while(|change| change.timestamp() < until);
+    let changes = changes.filter_map(|change| Some((log_time(change.timestamp())?, offset(change.offset()))));
+    Offsets::new(offset(rules.to_offset(from)), changes)
 }
 
 /// Proposes the rules of a budget's time zone, unless the ledger has equal or newer ones.

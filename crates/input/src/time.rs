@@ -2,15 +2,15 @@
 
 use crate::duration;
 use jiff::Timestamp;
-use jiff::civil::{Date, DateTime};
-use jiff::tz::TimeZone;
+use jiff::civil::{Date, DateTime, Time};
+use jiff::tz::{AmbiguousOffset, TimeZone};
 use quorate_domain::LogTime;
 
 const DAY_MS: u64 = 86_400_000;
 /// Other stores count nanoseconds in 63 bits.
 const MILLIS_MAX: u64 = 9_000_000_000_000;
 
-/// Which end of a range a time is. A date stands for its whole day, in UTC.
+/// Which end of a range a time is. A date stands for its whole day.
 #[derive(Clone, Copy, PartialEq)]
 pub enum End {
     /// The first instant.
@@ -35,6 +35,35 @@ pub fn parse(text: &str, end: End, now: LogTime) -> Result<LogTime, String> {
                 .map_err(|cause| cause + "; an age such as 7d works too"),
         },
     }
+}
+
+/// Reads what [`parse`] does, and times without an offset. Those, dates and words such as `today` are local.
+///
+/// # Errors
+/// It is malformed, or a time that the zone's clocks show twice.
+pub fn parse_local(text: &str, end: End, now: LogTime, zone: &TimeZone) -> Result<LogTime, String> {
+    let today = Timestamp::from_millisecond(now.millis().cast_signed()).map(|at| zone.to_datetime(at).date());
+    let text = text.trim();
+    let date = match text.to_ascii_lowercase().as_str() {
+        "today" => today.ok(),
+        "yesterday" => today.and_then(Date::yesterday).ok(),
+        _ => text.parse().ok().filter(|_| text.len() == "2026-12-01".len()),
+    };
+    let local: DateTime = match (date, parse(text, end, now)) {
+        (Some(date), _) if end == End::To => date.tomorrow().unwrap_or(date).into(),
+        (Some(date), _) => date.into(),
+        (None, Ok(at)) => return Ok(at),
+        (None, Err(cause)) => {
+            text.parse().ok().filter(|_| text.contains(':') && !text.contains('[')).ok_or(cause)?
+        }
+    };
+    let at = zone.to_ambiguous_timestamp(local);
+    if let AmbiguousOffset::Fold { before, after } = at.offset()
+        && local.time() != Time::midnight()
+    {
+        return Err(format!("{text:?} occurs twice, as clocks are set back: add {before} or {after}"));
+    }
+    Ok(LogTime::from_millis(at.compatible().map_or(MILLIS_MAX, millis).min(MILLIS_MAX)))
 }
 
 /// Reads a date, or a time with its zone.

@@ -9,6 +9,6 @@ mod tenant_match_condition;
 pub use filter_and_group_fields::{Field, Filter, TimeRange};
 pub(crate) use key_costs::{KeyCosts, NO_KEY};
 pub use page::{Position, RecordPage, RecordQuery};
-pub(crate) use report::HOURS_KEPT_MS;
+pub(crate) use report::{HOURS_KEPT_MIN_MS, HOURS_KEPT_MS};
 pub use report::{Interval, ReportRow, SpendQuery, SpendReport};
 pub use tenant_match_condition::{Tenant, TenantKind, Undated};

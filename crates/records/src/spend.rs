@@ -6,6 +6,8 @@ use quorate_domain::LogTime;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 
+pub(crate) const MINUTE_MS: u64 = 60_000;
+pub(crate) const HALF_HOUR_MS: u64 = 30 * MINUTE_MS;
 pub(crate) const HOUR_MS: u64 = 3_600_000;
 pub(crate) const DAY_MS: u64 = 24 * HOUR_MS;
 
@@ -41,6 +43,9 @@ pub(crate) struct SpendKey {
     pub(crate) route: Option<Text>,
     pub(crate) provider: Option<Text>,
     pub(crate) model: Option<Text>,
+    /// The minute of its period at which the row counts. An hour's file has 0 or 30, for zones such as
+    /// India's. A day's file has none, and neither has a file of an earlier release.
+    pub(crate) minute: Option<u64>,
 }
 
 /// One row of a spend file.
@@ -81,6 +86,14 @@ pub(crate) enum Period {
 pub(crate) struct Totals {
     pub(crate) spend: HashMap<SpendKey, Amounts>,
     pub(crate) charges: BTreeMap<(u64, u64), ChargeRow>,
+}
+
+impl SpendKey {
+    /// Returns the time at which a row counts, given the start of its period.
+    pub(crate) fn counts_at(&self, start: LogTime) -> LogTime {
+        let offset = self.minute.unwrap_or(0).saturating_mul(MINUTE_MS);
+        LogTime::from_millis(start.millis().saturating_add(offset))
+    }
 }
 
 impl Totals {
@@ -139,6 +152,16 @@ impl Period {
             Self::Day(day) | Self::Charges(day) => day.saturating_mul(DAY_MS),
         })
     }
+
+    pub(crate) const fn end(self) -> LogTime {
+        let length = if matches!(self, Self::Hour(_)) { HOUR_MS } else { DAY_MS };
+        LogTime::from_millis(self.start().millis().saturating_add(length))
+    }
+
+    /// Returns the day that contains the period.
+    pub(crate) const fn day(self) -> Self {
+        Self::Day(self.start().millis() / DAY_MS)
+    }
 }
 
 /// Splits a record among the models that it was charged for. The last attempt counts as the request.
@@ -162,6 +185,7 @@ pub(crate) fn shares(record: &RequestRecord) -> impl Iterator<Item = (SpendKey, 
             route: attempt.map_or(&record.route, |attempt| &attempt.route).clone(),
             provider: attempt.map(|attempt| attempt.provider.clone()),
             model: attempt.and_then(|attempt| attempt.model.clone()),
+            minute: None,
         };
         (is_counted || usage.is_charged()).then(|| {
             let (requests, markup_nano_usd) = (is_counted.into(), record.markup_on(&usage));

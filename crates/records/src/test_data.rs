@@ -79,6 +79,7 @@ pub(crate) fn spend_query(group_by: &[Field]) -> SpendQuery {
         range: TimeRange::ALL,
         group_by: group_by.to_vec(),
         interval: None,
+        starts: Vec::new(),
     }
 }
 

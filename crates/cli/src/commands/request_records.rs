@@ -3,7 +3,7 @@
 use crate::admin_client::{Client, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, cell, printable, tell};
-use crate::support::request_record_filter_flags::{Filters, Query, Source, warn_of_missing};
+use crate::support::request_record_filter_flags::{Filters, Query, Range, Source, warn_of_missing};
 use clap::Subcommand;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -56,14 +56,8 @@ const FEEDBACK: &[Column] =
 pub(crate) enum RequestsVerb {
     /// List requests, newest first.
     List {
-        /// The start: a date such as 2026-12-01, an RFC 3339 time, or an age such as 7d.
-        #[arg(long, alias = "since")]
-        from: Option<String>,
-        /// The end.
-        ///
-        /// A date includes that day.
-        #[arg(long, alias = "until")]
-        to: Option<String>,
+        #[command(flatten)]
+        range: Range,
         /// The most requests to list.
         #[arg(long, short = 'n', default_value_t = 20)]
         limit: usize,
@@ -95,9 +89,8 @@ impl RequestsVerb {
             filters.resolve_budgets(client).await?;
         }
         match self {
-            Self::List { from, to, limit, filters } => {
-                let (items, last) =
-                    fetch(client, &filters.query().with("from", from).with("to", to), limit).await?;
+            Self::List { range, limit, filters } => {
+                let (items, last) = fetch(client, &filters.query().within(&range), limit).await?;
                 match items.is_empty() && output.is_table() {
                     true => tell("no request matches"),
                     false => output.list(&json!({ "items": items }), COLUMNS),

@@ -12,7 +12,7 @@ use serde_json::Value;
 #[derive(Args)]
 #[command(next_help_heading = "Filters")]
 pub(crate) struct Filters {
-    /// The id of an API key.
+    /// The label or id of an API key.
     #[arg(long)]
     key: Vec<String>,
     /// The key's user.
@@ -63,6 +63,35 @@ pub(crate) struct Filters {
     source: Source,
 }
 
+/// The options that choose the time which a query covers.
+#[derive(Args)]
+pub(crate) struct Range {
+    /// A calendar period: today, yesterday, this-week, last-week, this-month, last-month, or a month such as
+    /// 2026-11.
+    #[arg(long, conflicts_with_all = ["from", "to"])]
+    period: Option<String>,
+    /// The start: a date such as 2026-12-01, a time, or an age such as 7d.
+    ///
+    /// A time such as 2026-12-01T09:30 needs an offset or --time-zone. A spend report covers 30 days by default.
+    #[arg(long, alias = "since")]
+    from: Option<String>,
+    /// The end.
+    ///
+    /// A date includes that day.
+    #[arg(long, alias = "until")]
+    to: Option<String>,
+    /// The time zone of periods, dates and intervals, such as America/New_York.
+    ///
+    /// The default is UTC.
+    #[arg(long, alias = "timezone")]
+    time_zone: Option<String>,
+    /// The first day of the week, such as sunday.
+    ///
+    /// The default is monday.
+    #[arg(long)]
+    week_starts: Option<String>,
+}
+
 /// The options that choose the store which a query reads.
 #[derive(Args)]
 pub(crate) struct Source {
@@ -87,6 +116,11 @@ impl Query {
         let pair = |value: String| format!("{}={}", escaped(name), escaped(&value));
         self.0.extend(values.into_iter().map(|value| pair(value.to_string())));
         self
+    }
+
+    pub(crate) fn within(self, range: &Range) -> Self {
+        let query = self.with("period", &range.period).with("from", &range.from).with("to", &range.to);
+        query.with("time_zone", &range.time_zone).with("week_starts", &range.week_starts)
     }
 
     pub(crate) fn at(&self, path: &str) -> String {

@@ -99,6 +99,11 @@ pub(super) fn report(table: &str, query: &SpendQuery) -> Statement {
     let conditions = statement.conditions(&query.filter, query.range, Subject::Attempt);
     let values = join(query.group_by.iter().map(|field| statement.value(field, Subject::Attempt)));
     let start = query.interval.map_or("NULL".to_owned(), |interval| {
+        // The server's own rules for a time zone may differ from this node's.
+        if !query.starts.is_empty() {
+            let starts = join(query.starts.iter().map(ToString::to_string));
+            return format!("roundDown(toUnixTimestamp64Milli(ended_at), CAST([{starts}] AS Array(Int64)))");
+        }
         let function = match interval {
             Interval::Hour => "toStartOfHour",
             Interval::Day => "toStartOfDay",

@@ -55,7 +55,7 @@ pub(super) async fn soft_budget_spend(
         }
         let range = range(*window);
         let filter = without_earlier_organisation(replica, subject, range.from);
-        let query = SpendQuery { filter, range, group_by, interval: None };
+        let query = SpendQuery { filter, range, group_by, interval: None, starts: Vec::new() };
         if reports.iter().all(|(known, _)| *known != query) {
             let report = records.report(&query, TIMEOUT).await;
             is_partial |= !report.missing.is_empty() || report.value.is_too_large;
@@ -88,6 +88,7 @@ pub(super) async fn daily_spend(
         range,
         group_by: vec![Field::Team, Field::Organisation],
         interval,
+        starts: Vec::new(),
     };
     let (report, mut by_subject) = (records.report(&query, TIMEOUT).await, BTreeMap::new());
     for row in report.value.into_rows() {

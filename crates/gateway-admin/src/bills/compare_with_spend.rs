@@ -72,6 +72,7 @@ fn spend_query(bill: &Bill, days: Days) -> SpendQuery {
         range: TimeRange { from: days.first.start(), to: days.last.end() },
         group_by: vec![Field::Provider, Field::Model],
         interval: Some(Interval::Day),
+        starts: Vec::new(),
     }
 }
 

@@ -18,7 +18,7 @@ const WINDOWS: [Option<Period>; 6] = [
 ];
 const REFILLS: [Refill; 4] = [Refill::Second, Refill::Minute, Refill::Hour, Refill::Day];
 const RESERVES: [Reserve; 2] = [Reserve::Bound, Reserve::Estimate];
-const WEEKDAYS: [Weekday; 7] = [
+pub(crate) const WEEKDAYS: [Weekday; 7] = [
     Weekday::Monday,
     Weekday::Tuesday,
     Weekday::Wednesday,
@@ -125,7 +125,7 @@ pub(crate) const fn period_name(period: Period) -> &'static str {
     }
 }
 
-pub(super) const fn weekday_name(day: Weekday) -> &'static str {
+pub(crate) const fn weekday_name(day: Weekday) -> &'static str {
     match day {
         Weekday::Monday => "monday",
         Weekday::Tuesday => "tuesday",

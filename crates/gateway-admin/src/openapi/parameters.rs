@@ -55,7 +55,7 @@ impl Parameters {
             Self::ByRecord => Field::NAMED
                 .iter()
                 .map(|field| text(&field.to_string()))
-                .chain(["from", "to"].map(text))
+                .chain(["from", "to", "period", "time_zone", "week_starts"].map(text))
                 .collect(),
             Self::Apply => vec![flag("dry_run"), flag("prune"), flag("revoke_keys"), flag("keep_existing")],
             Self::Scan => vec![number("scan_ms", 0, 10_000)],
@@ -65,6 +65,7 @@ impl Parameters {
                 choice("interval", &["hour", "day", "week", "month"]),
                 choice("format", &["json", "csv", "focus"]),
                 flag("partial"),
+                flag("compare"),
             ],
             Self::Callback => ["state", "code", "error", "error_description"].map(text).into(),
             Self::Bootstrap => vec![text("X-Quorate-Bootstrap-Secret")],

@@ -144,9 +144,11 @@ objects! {
     RecordDetails: Record + Completeness { related feedback: Vec<Record>; bodies: Option<RecordBodies> }
     RecordBodies { request response: Text, truncated: bool }
     Feedback { request_id: String, score: f64; name comment: Text }
-    Spend: Consumption { requests errors cache_hits: u64, saved_usd charge_usd: String; start: Text }
+    Spend: Consumption { requests errors cache_hits: u64, saved_usd charge_usd: String; start key_label: Text, previous: PreviousSpend }
+    PreviousSpend { cost_usd: String, requests total_tokens: u64 }
+    PreviousPeriod { from to: String, total: Spend, missing_records: Number }
     SpendReport: Completeness { from to source: String, group_by: Vec<String>, total: Spend, items: Vec<Spend>, next_cursor: Text;
-        missing_records: Number }
+        missing_records: Number, time_zone: String, notice: Text, starts: Option<Vec<String>>, previous: PreviousPeriod }
     Bill { name source tolerance_percent tolerance_usd: String, providers projects ignore: Vec<String>, models: Texts, delay_ms: u64, daily: bool }
     AuditEntry { number at_ms: u64, at actor action object previous_hash hash: String, reason: Text, before after: Value }
     Alert { id at kind subject subject_label message state: String, resolved_at: Text, number: u64, details: Map<String, Value> }

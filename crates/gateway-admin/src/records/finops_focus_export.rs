@@ -1,8 +1,10 @@
 //! A spend report as FOCUS 1.2, the FinOps Foundation's format for billing data, with the provider columns of 1.3.
 
 use super::csv_text;
-use quorate_domain::NanoUsd;
-use quorate_records::{Field, Interval, ReportRow, SpendQuery, format_time};
+use super::local_calendar::period_of;
+use super::spend_table::{Row, Table};
+use quorate_domain::{NanoUsd, Period};
+use quorate_records::{Field, format_time};
 use serde_json::{Map, Value, json};
 
 /// The fields of each row. Tags are left out, because a request would be charged once for each.
@@ -17,22 +19,24 @@ pub(super) const GROUP_BY: [Field; 8] = [
     Field::Key,
 ];
 
-/// Writes the rows that have a charge. `query` groups by [`GROUP_BY`], and `account` is the cluster's id.
-pub(super) fn write(query: &SpendQuery, rows: &[ReportRow], account: &str) -> Vec<u8> {
-    let empty = ReportRow { start: None, values: vec![None; GROUP_BY.len()], amounts: Default::default() };
-    let header = columns(query, &empty, account).into_iter().map(|(name, _)| name.to_owned()).collect();
-    let charged = rows.iter().filter(|row| row.amounts.usage.is_charged());
+/// Writes the rows that have a charge. The table groups by [`GROUP_BY`], and `account` is the cluster's id.
+pub(super) fn write(table: &Table, account: &str) -> Vec<u8> {
+    let header =
+        columns(table, &table.empty_row(), account).into_iter().map(|(name, _)| name.to_owned()).collect();
+    let charged = table.rows.iter().filter(|row| row.sums.amounts.usage.is_charged());
     csv_text::write(
         header,
-        charged.map(|row| columns(query, row, account).into_iter().map(|(_, value)| value).collect()),
+        charged.map(|row| columns(table, row, account).into_iter().map(|(_, value)| value).collect()),
     )
 }
 
-fn columns(query: &SpendQuery, row: &ReportRow, account: &str) -> Vec<(&'static str, Value)> {
+fn columns(table: &Table, row: &Row, account: &str) -> Vec<(&'static str, Value)> {
+    let (Table { query, calendar, .. }, Row { sums: row, key_label, .. }) = (table, row);
     let [provider, model, operation, route, organisation, team, user, key] =
         std::array::from_fn(|at| row.values[at].as_deref());
     let (usage, start) = (row.amounts.usage, row.start.unwrap_or_default());
-    let end = query.interval.unwrap_or(Interval::Day).end(start).min(query.range.to);
+    let end = calendar.window(query.interval.map_or(Period::Day, period_of), start).to.min(query.range.to);
+    let month = calendar.window(Period::Month, start);
     let (cost, tokens) = (json!(decimal(usage.cost_nano_usd)), json!(format!("{}.0", usage.total_tokens)));
     let owners = [("organisation", organisation), ("team", team), ("user", user), ("key", key)];
     let tags: Map<_, _> =
@@ -43,8 +47,8 @@ fn columns(query: &SpendQuery, row: &ReportRow, account: &str) -> Vec<(&'static 
         ("BillingAccountId", json!(account)),
         ("BillingAccountName", json!("Quorate")),
         ("BillingCurrency", json!("USD")),
-        ("BillingPeriodEnd", json!(format_time(Interval::Month.end(start)))),
-        ("BillingPeriodStart", json!(format_time(Interval::Month.start(start)))),
+        ("BillingPeriodEnd", json!(format_time(month.to))),
+        ("BillingPeriodStart", json!(format_time(month.from))),
         ("ChargeCategory", json!("Usage")),
         ("ChargeClass", Value::Null),
         ("ChargeDescription", json!(format!("{operation} with {service}"))),
@@ -82,6 +86,7 @@ fn columns(query: &SpendQuery, row: &ReportRow, account: &str) -> Vec<(&'static 
         ("x_Route", json!(route)),
         ("x_Team", json!(team)),
         ("x_User", json!(user)),
+        ("x_KeyLabel", json!(key_label)),
     ]
 }
 

@@ -1,14 +1,17 @@
 //! The extractor of the record endpoints: it authenticates, and reads the query parameters that they share.
 
+use super::key_labels;
+use super::local_calendar::LocalCalendar;
 use super::restrict_queries_to_tenant::keep_to_owner;
 use crate::auth::caller::Administrator;
+use crate::budgets::enum_names::{WEEKDAYS, weekday_name};
 use crate::error::AdminError;
 use crate::request::query;
 use crate::state::Admin;
 use axum::extract::FromRequestParts;
 use http::request::Parts;
-use quorate_domain::{KeyId, LogTime, Name, Subject};
-use quorate_input::time::{self, End};
+use quorate_domain::{KeyId, LogTime, Name, Period, Subject};
+use quorate_input::time::End;
 use quorate_records::{
     ClusterRecords, ExternalStore, Field, Filter, MissingNode, RecordKind, Text, TimeRange,
 };
@@ -23,6 +26,14 @@ const TIMEOUT_MS: RangeInclusive<u64> = 100..=10_000;
 const FILTER_VALUES_MAX: usize = 1_000;
 
 type ToSubject = fn(Name) -> Subject;
+
+/// The time that a query asks about.
+pub(super) struct Times {
+    pub(super) calendar: LocalCalendar,
+    pub(super) range: TimeRange,
+    /// The kind of the `period` that gave the range.
+    pub(super) period: Option<Period>,
+}
 
 /// An admin's query, of which each handler takes the parameters that it knows.
 pub(crate) struct Parameters {
@@ -123,31 +134,55 @@ impl Parameters {
             .ok_or_else(|| invalid(name, format!("{value:?} is not a whole number from {min} to {max}")))
     }
 
-    /// Takes `from` and `to`. A missing one comes from `default`, which is given the end if that is known.
-    pub(super) fn range(
+    /// Takes the parameters about time. A missing `from` or `to` comes from `default`, which is given the end if
+    /// that is known.
+    pub(super) fn times(
         &mut self,
-        default: impl Fn(Option<LogTime>) -> TimeRange,
-    ) -> Result<TimeRange, AdminError> {
+        default: impl Fn(&LocalCalendar, Option<LogTime>) -> TimeRange,
+    ) -> Result<Times, AdminError> {
         let now = self.admin.clock.wall();
+        let week_starts = self.choice("week_starts", &WEEKDAYS.map(|day| (weekday_name(day), day)))?;
+        let calendar = LocalCalendar::new(self.one("time_zone")?.as_deref(), week_starts.unwrap_or_default())
+            .map_err(|reason| invalid("time_zone", reason))?;
         let mut time = |name, end| {
-            let parsed = self.one(name)?.map(|text| time::parse(&text, end, now));
+            let parsed = self.one(name)?.map(|text| calendar.parse_time(&text, end, now));
             parsed.transpose().map_err(|reason| invalid(name, reason))
         };
         let (from, to) = (time("from", End::From)?, time("to", End::To)?);
-        let range = TimeRange { from: from.unwrap_or(default(to).from), to: to.unwrap_or(default(to).to) };
-        if range.from > range.to {
-            Err(invalid("from", "is later than to, which is now by default"))
-        } else {
-            Ok(range)
+        if let Some(text) = self.one("period")? {
+            if from.or(to).is_some() {
+                return Err(invalid("period", "sets the whole range, so leave out from and to"));
+            }
+            let (period, range) =
+                calendar.parse_period(&text, now).map_err(|reason| invalid("period", reason))?;
+            return Ok(Times { calendar, range, period: Some(period) });
         }
+        let default = default(&calendar, to);
+        let range = TimeRange { from: from.unwrap_or(default.from), to: to.unwrap_or(default.to) };
+        if range.from > range.to {
+            return Err(invalid("from", "is later than to, which is now by default"));
+        }
+        Ok(Times { calendar, range, period: None })
     }
 
     /// Takes all remaining parameters as conditions on fields. `others` lists the endpoint's own parameters.
     pub(super) fn filter(&mut self, others: &str) -> Result<Filter, AdminError> {
         let mut filter = Filter::default();
+        let keys = self.all("key");
+        let ids =
+            key_labels::ids_of(&self.admin.replica()?.catalog().read(), &self.caller.rights.scope, &keys);
+        let ids = ids.map_err(|reason| invalid("key", reason))?;
+        self.pairs.extend(ids.into_iter().map(|id| ("key".to_owned(), id.to_string())));
         for (name, text) in std::mem::take(&mut self.pairs) {
-            let unknown =
-                || invalid(&name, format!("no such parameter; use {others}, or filter by {}", field_names()));
+            let unknown = || {
+                invalid(
+                    &name,
+                    format!(
+                        "no such parameter; use period, time_zone, week_starts, {others}, or filter by {}",
+                        field_names()
+                    ),
+                )
+            };
             let field = Field::named(&name).ok_or_else(unknown)?;
             for value in values(&field, &text).map_err(|reason| invalid(&name, reason))? {
                 filter.allow(field.clone(), Text::copy(&value));
@@ -227,8 +262,6 @@ fn values(field: &Field, text: &str) -> Result<Vec<String>, String> {
             _ if !field.is_number() => values.push(value.to_owned()),
             _ => match value.parse::<u64>() {
                 Ok(number) => values.push(number.to_string()),
-                // The value is not repeated, because it may be the key's secret.
-                Err(_) if *field == Field::Key => return Err("must be a key's numeric id".to_owned()),
                 Err(_) if *field == Field::Status => {
                     return expected("a status such as 429, or a class such as 4xx");
                 }

@@ -28,7 +28,7 @@ pub(crate) async fn list(mut parameters: Parameters) -> Result<Json<Value>, Admi
     let limit = parameters.number("limit", 1..=LIMIT_MAX)?.unwrap_or(LIMIT_DEFAULT) as usize;
     let before = parameters.one("cursor")?.map(|text| text.parse::<Position>()).transpose();
     let before = before.map_err(|()| invalid("cursor", "is not the next_cursor of a page"))?;
-    let range = parameters.range(|_| TimeRange::ALL)?;
+    let range = parameters.times(|_, _| TimeRange::ALL)?.range;
     let scan_ms = parameters.number("scan_ms", 0..=SCAN_MS_MAX)?;
     let wanted_id = parameters.one("search")?;
     let mut filter = parameters.filter("from, to, limit, cursor, search, scan_ms, source or timeout_ms")?;

@@ -1,17 +1,20 @@
 //! `GET /spend`: what was spent, by time and by any fields, as JSON, CSV or FOCUS.
 
-use super::parameters::{Parameters, field_names, incomplete, invalid, with_missing};
-use super::{csv_text, finops_focus_export};
+use super::local_calendar::{INTERVALS_MAX, LocalCalendar, period_of};
+use super::parameters::{Parameters, Times, field_names, incomplete, invalid, with_missing};
+use super::run_report::{Report, Rows, reads_totals, run};
+use super::spend_table::{Table, amount_fields};
+use super::{finops_focus_export, key_labels};
 use crate::error::AdminError;
 use crate::request::page::Search;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_TYPE;
-use quorate_domain::{LogTime, NanoUsd, Span};
-use quorate_records::{
-    Amounts, ClusterResult, Field, Interval, ReportRow, SpendQuery, SpendReport, TimeRange, format_time,
-};
-use serde_json::{Map, Value, json};
+use quorate_domain::{LogTime, Period, Span};
+use quorate_records::{Amounts, Field, Interval, SpendQuery, SpendReport, TimeRange};
+use serde_json::{Value, json};
+use std::ops::Range;
+use std::sync::Arc;
 
 const RANGE_DEFAULT: Span = Span::from_millis(30 * 86_400_000);
 const GROUP_BY_MAX: usize = 8;
@@ -27,7 +30,128 @@ enum Format {
     Focus,
 }
 
+/// The parameters of a report.
+struct Request {
+    query: SpendQuery,
+    times: Times,
+    /// The start of each interval, unless there are too many.
+    starts: Option<Vec<LogTime>>,
+    format: Format,
+    accepts_partial: bool,
+    compares: bool,
+    /// The positions of the rows of a JSON response.
+    page: Range<usize>,
+    search: Option<Search>,
+}
+
 pub(crate) async fn report(mut parameters: Parameters) -> Result<Response, AdminError> {
+    let request = read_request(&mut parameters)?;
+    // One more row shows whether there is a next page.
+    let is_paged = request.format == Format::Json && request.search.is_none();
+    let rows = if is_paged { Rows::First(request.page.end + 1) } else { Rows::All };
+    let mut report = run(&parameters, &request.times.calendar, request.query.clone(), rows).await?;
+    let previous =
+        if request.compares { run_previous(&parameters, &request, &mut report, rows).await? } else { None };
+    if !report.missing.is_empty() && !request.accepts_partial {
+        return Err(incomplete(&report.missing));
+    }
+    if report.missing.is_empty() && previous.iter().chain([&report]).all(|it| it.total == Amounts::default())
+    {
+        parameters.check_owners_exist(&request.query.filter)?;
+    }
+    // A large report takes too long to render for a thread that also serves requests.
+    let store = Arc::clone(parameters.records.store());
+    store.blocking(move |_| render(&parameters, request, report, previous)).await
+}
+
+/// Reports on the period before, and adds what that lacks to the notices and missing nodes of `report`.
+async fn run_previous(
+    parameters: &Parameters,
+    request: &Request,
+    report: &mut Report,
+    rows: Rows<'_>,
+) -> Result<Option<Report>, AdminError> {
+    let Request { query, times: Times { calendar, range, period }, .. } = request;
+    if query.interval.is_some() && request.format != Format::Json {
+        report.notices.push("A file by interval has no columns for the period before.".to_owned());
+        return Ok(None);
+    }
+    let range = match period {
+        Some(period) => calendar.period_before(*period, *range, parameters.admin.clock.wall()),
+        None => ending_at(report.range.from, report.range.to.since(report.range.from)),
+    };
+    let query =
+        SpendQuery { range, ..if query.interval.is_some() { query.only_total() } else { query.clone() } };
+    // Groups that spent only before come last, so a full page has none of them.
+    let is_full = matches!(rows, Rows::First(count) if report.rows.len() >= count);
+    let rows = if is_full { Rows::SameAs(&report.rows) } else { Rows::All };
+    let mut previous = run(parameters, calendar, query, rows).await?;
+    if let Some(count @ 1..) = previous.missing_records {
+        previous.notices.push(format!("The records of up to {count} requests have expired or are lost."));
+    }
+    report.notices.extend(previous.notices.iter().map(|notice| format!("The period before: {notice}")));
+    previous.missing.retain(|it| report.missing.iter().all(|known| known.node != it.node));
+    report.missing.append(&mut previous.missing);
+    Ok(Some(previous))
+}
+
+fn render(
+    parameters: &Parameters,
+    Request { query, times, starts, format, page, search, .. }: Request,
+    mut report: Report,
+    mut previous: Option<Report>,
+) -> Result<Response, AdminError> {
+    let (replica, scope) = (parameters.admin.replica()?, &parameters.caller.rights.scope);
+    let query = SpendQuery { range: report.range, ..query };
+    let mut table = Table::new(query, times.calendar, std::mem::take(&mut report.rows));
+    if let (Some(previous), None) = (&mut previous, table.query.interval) {
+        table.compare_with(std::mem::take(&mut previous.rows));
+    }
+    table.label_keys(|id| key_labels::label_of(&replica.catalog().read(), scope, id));
+    if let Some(search) = &search {
+        table.keep_matching(search);
+    }
+    let notice = (!report.notices.is_empty()).then(|| report.notices.join(" "));
+    if format != Format::Json {
+        let account = replica.membership().read().cluster().map(|id| id.to_string()).unwrap_or_default();
+        let bytes =
+            if format == Format::Csv { table.to_csv() } else { finops_focus_export::write(&table, &account) };
+        let gap = report.missing_records.map(|count| [("x-quorate-missing-records", count)]);
+        let notice = notice.map(|notice| [("x-quorate-notice", notice)]);
+        return Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], gap, notice, bytes).into_response());
+    }
+    let Table { query, calendar, rows, .. } = &table;
+    let mut response = summary(&report, calendar);
+    response["time_zone"] = json!(calendar.zone_name());
+    response["notice"] = json!(notice);
+    response["group_by"] = query.group_by.iter().map(Field::to_string).collect();
+    response["source"] = json!(match (parameters.external(), query.uses_totals()) {
+        (Some(_), _) => "clickhouse",
+        (None, true) => "totals",
+        (None, false) => "records",
+    });
+    response["items"] = rows.iter().take(page.end).skip(page.start).map(|row| table.row_json(row)).collect();
+    response["next_cursor"] = json!((page.end < rows.len()).then(|| page.end.to_string()));
+    if query.interval.is_some() {
+        response["starts"] =
+            starts.map_or(Value::Null, |all| all.iter().map(|at| calendar.format(*at)).collect());
+    }
+    if let Some(previous) = &previous {
+        response["previous"] = summary(previous, calendar);
+    }
+    Ok(Json(with_missing(response, &report.missing)).into_response())
+}
+
+fn summary(report: &Report, calendar: &LocalCalendar) -> Value {
+    json!({
+        "from": calendar.format(report.range.from),
+        "to": calendar.format(report.range.to),
+        "missing_records": report.missing_records,
+        "total": amount_fields(&report.total).collect::<Value>(),
+    })
+}
+
+fn read_request(parameters: &mut Parameters) -> Result<Request, AdminError> {
     let formats = [("json", Format::Json), ("csv", Format::Csv), ("focus", Format::Focus)];
     let format = parameters.choice("format", &formats)?.unwrap_or(Format::Json);
     let accepts_partial = parameters.flag("partial")? || format == Format::Json;
@@ -37,88 +161,44 @@ pub(crate) async fn report(mut parameters: Parameters) -> Result<Response, Admin
         return Err(invalid("format", "a file has all rows, and takes neither limit nor cursor"));
     }
     let (offset, limit) = (offset.unwrap_or(0) as usize, limit.unwrap_or(JSON_ROWS_DEFAULT) as usize);
-    let search_text = parameters.one("search")?;
-    let search = Search::parse(search_text.as_deref())?;
-    let query = read_query(&mut parameters, format)?;
-    // One more row shows whether there is a next page.
-    let rows_needed = (format == Format::Json && search_text.is_none()).then_some(offset + limit + 1);
-    let (ClusterResult { value: report, missing }, missing_records) =
-        run(&parameters, &query, rows_needed).await?;
-    if report.is_too_large {
-        let reason = format!(
-            "the report has over {} rows: group by less, or shorten the range",
-            SpendReport::ROWS_MAX
-        );
-        return Err(invalid("group_by", reason));
-    }
-    if !missing.is_empty() && !accepts_partial {
-        return Err(incomplete(&missing));
-    }
-    if missing.is_empty() && report.total == Amounts::default() {
-        parameters.check_owners_exist(&query.filter)?;
-    }
-    let cluster = parameters.admin.replica()?.membership().read().cluster();
-    let source = match (parameters.external(), query.uses_totals()) {
-        (Some(_), _) => "clickhouse",
-        (None, true) => "totals",
-        (None, false) => "records",
-    };
-    let render = move |_: &_| {
-        let (total, rows) = (report.total, matching_rows(report, &search));
-        let gap = missing_records.map(|count| [("x-quorate-missing-records", count)]);
-        let file = |bytes| ([(CONTENT_TYPE, "text/csv; charset=utf-8")], gap, bytes).into_response();
-        match format {
-            Format::Csv => file(to_csv(&query, &rows)),
-            Format::Focus => file(finops_focus_export::write(
-                &query,
-                &rows,
-                &cluster.map(|id| id.to_string()).unwrap_or_default(),
-            )),
-            Format::Json => {
-                let items = rows.iter().skip(offset).take(limit).map(|row| object(fields(&query, row)));
-                let response = json!({
-                    "from": format_time(query.range.from),
-                    "to": format_time(query.range.to),
-                    "group_by": query.group_by.iter().map(Field::to_string).collect::<Value>(),
-                    "source": source,
-                    "missing_records": missing_records,
-                    "total": object(amount_fields(&total)),
-                    "items": items.collect::<Value>(),
-                    "next_cursor": (offset + limit < rows.len()).then(|| (offset + limit).to_string()),
-                });
-                Json(with_missing(response, &missing)).into_response()
-            }
-        }
-    };
-    // A large report takes too long to sort and render for a thread that also serves requests.
-    Ok(parameters.records.store().blocking(render).await)
-}
 
-/// Returns the report, and the number of requests that it lacks for want of a record, if that is known.
-async fn run(
-    parameters: &Parameters,
-    query: &SpendQuery,
-    rows_needed: Option<usize>,
-) -> Result<(ClusterResult<SpendReport>, Option<u64>), AdminError> {
-    let (records, timeout) = (&parameters.records, parameters.timeout);
-    Ok(match (parameters.external(), rows_needed) {
-        (Some(store), _) => {
-            let value = parameters.within_timeout(store.report(query)).await?;
-            (ClusterResult { value, missing: Vec::new() }, None)
-        }
-        (None, _) if !query.uses_totals() => records.report_and_missing_records(query, timeout).await,
-        (None, Some(count)) => (records.first_rows(query, count, timeout).await, Some(0)),
-        (None, None) => (records.report(query, timeout).await, Some(0)),
+    let search = parameters.one("search")?.map(|text| Search::parse(Some(&text))).transpose()?;
+    let (compares, now) = (parameters.flag("compare")?, parameters.admin.clock.wall());
+    let (group_by, interval) = read_groups(parameters, format)?;
+    let times = parameters.times(|calendar, to| {
+        ending_at(to.unwrap_or(calendar.window(Period::Hour, now).to), RANGE_DEFAULT)
+    })?;
+    let filter = parameters.filter(
+        "from, to, group_by, interval, compare, format, partial, limit, cursor, search, source or timeout_ms",
+    )?;
+    let mut query = SpendQuery { filter, range: times.range, group_by, interval, starts: Vec::new() };
+    let oldest = SpendQuery::hours_begin(now);
+    if interval == Some(Interval::Hour) && query.range.from < oldest && reads_totals(parameters, &query) {
+        let oldest = times.calendar.format(oldest);
+        return Err(invalid("interval", format!("hourly totals begin at {oldest}: use day")));
+    }
+    let starts = interval.and_then(|interval| times.calendar.starts(period_of(interval), times.range));
+    if interval.is_some() && !times.calendar.is_default() {
+        let reason = format!("the range has over {INTERVALS_MAX} intervals: shorten it, or use longer ones");
+        query.starts = starts.clone().ok_or_else(|| invalid("interval", reason))?;
+    }
+    Ok(Request {
+        query,
+        times,
+        starts,
+        format,
+        accepts_partial,
+        compares,
+        page: offset..offset + limit,
+        search,
     })
 }
 
-fn matching_rows(report: SpendReport, search: &Search) -> Vec<ReportRow> {
-    let text = |row: &ReportRow| row.values.iter().flatten().flat_map(|value| [value, " "]).collect();
-    report.into_rows().into_iter().filter(|row| search.matches(|| text(row))).collect()
-}
-
-fn read_query(parameters: &mut Parameters, format: Format) -> Result<SpendQuery, AdminError> {
-    let (mut group_by, now) = (Vec::new(), parameters.admin.clock.wall());
+fn read_groups(
+    parameters: &mut Parameters,
+    format: Format,
+) -> Result<(Vec<Field>, Option<Interval>), AdminError> {
+    let mut group_by = Vec::new();
     for name in parameters.all("group_by").join(",").split(',').map(str::trim).filter(|name| !name.is_empty())
     {
         let unknown = || invalid("group_by", format!("{name:?} is not one of {}", field_names()));
@@ -143,51 +223,9 @@ fn read_query(parameters: &mut Parameters, format: Format) -> Result<SpendQuery,
         }
         (group_by, interval) = (finops_focus_export::GROUP_BY.into(), interval.or(Some(Interval::Day)));
     }
-    let range = parameters.range(|to| {
-        let to = to.unwrap_or(Interval::Hour.end(now));
-        TimeRange { from: LogTime::from_millis(to.millis().saturating_sub(RANGE_DEFAULT.millis())), to }
-    })?;
-    let filter = parameters.filter(
-        "group_by, interval, from, to, format, partial, limit, cursor, search, source or timeout_ms",
-    )?;
-    let mut query = SpendQuery { filter, range, group_by, interval };
-    if query.uses_totals() && parameters.external().is_none() {
-        let expired =
-            |oldest| invalid("interval", format!("hourly totals begin at {}: use day", format_time(oldest)));
-        query.round_range(now).map_err(expired)?;
-    }
-    Ok(query)
+    Ok((group_by, interval))
 }
 
-/// Returns a row's fields, in the order of the CSV columns.
-fn fields(query: &SpendQuery, row: &ReportRow) -> impl Iterator<Item = (String, Value)> {
-    let start = query.interval.map(|_| ("start".to_owned(), json!(row.start.map(format_time))));
-    let groups = query.group_by.iter().zip(&row.values).map(|(field, value)| {
-        let number = value.as_deref().filter(|_| field.is_number()).and_then(|text| text.parse::<u64>().ok());
-        (field.to_string(), number.map_or_else(|| json!(value), Value::from))
-    });
-    start.into_iter().chain(groups).chain(amount_fields(&row.amounts))
-}
-
-pub(crate) fn amount_fields(amounts: &Amounts) -> impl Iterator<Item = (String, Value)> + use<> {
-    let counts = [("requests", json!(amounts.requests)), ("errors", json!(amounts.errors))];
-    let saved = NanoUsd::new(amounts.saved_nano_usd).to_string();
-    let cache = [("cache_hits", json!(amounts.cache_hits)), ("saved_usd", json!(saved))];
-    counts
-        .into_iter()
-        .chain(amounts.usage.api_fields())
-        .chain(cache)
-        .chain([("charge_usd", json!(NanoUsd::new(amounts.charge_nano_usd()).to_string()))])
-        .map(|(name, value)| (name.to_owned(), value))
-}
-
-fn object(fields: impl Iterator<Item = (String, Value)>) -> Value {
-    Value::Object(fields.collect::<Map<_, _>>())
-}
-
-fn to_csv(query: &SpendQuery, rows: &[ReportRow]) -> Vec<u8> {
-    let empty =
-        ReportRow { start: None, values: vec![None; query.group_by.len()], amounts: Amounts::default() };
-    let header = fields(query, &empty).map(|(name, _)| name).collect();
-    csv_text::write(header, rows.iter().map(|row| fields(query, row).map(|(_, value)| value).collect()))
+fn ending_at(to: LogTime, length: Span) -> TimeRange {
+    TimeRange { from: LogTime::from_millis(to.millis().saturating_sub(length.millis())), to }
 }

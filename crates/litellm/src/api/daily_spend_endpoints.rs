@@ -1,4 +1,4 @@
-//! `/user/daily/activity` and `/team/daily/activity`, from spend reports. Days are in UTC, and all are on one page.
+//! `/user/daily/activity` and `/team/daily/activity`, from spend reports. All days are on one page.
 
 use super::admin_api_bridge::{ApiError, Call, Reply, escaped, number};
 use crate::parse_loose_values::{items, text};
@@ -7,10 +7,13 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 pub(super) async fn daily(call: Call, entity: &str, entity_filter: &str) -> Reply {
-    call.accept_only(&["start_date end_date model api_key page page_size", entity_filter])?;
+    // Days are local here, so `include_current_utc_day` has nothing to add.
+    let known = "start_date end_date timezone include_current_utc_day model api_key page page_size";
+    call.accept_only(&[known, entity_filter])?;
     let filters = [
         ("from", Some(call.required("start_date")?)),
         ("to", Some(call.required("end_date")?)),
+        ("time_zone", call.text("timezone").as_deref().map(time_zone).transpose()?),
         ("model", call.text("model")),
         ("key", call.text("api_key").map(|key| call.key_id(&key)).transpose()?.map(|id| id.to_string())),
         (entity, call.text(entity_filter)),
@@ -40,13 +43,23 @@ pub(super) async fn daily(call: Call, entity: &str, entity_filter: &str) -> Repl
         }
     }
     let page = call.text("page").and_then(|it| it.parse().ok()).unwrap_or(1_u64);
-    let mut metadata = json!({ "page": page, "total_pages": 1, "has_more": false });
+    let mut metadata =
+        json!({ "page": page, "total_pages": 1, "has_more": false, "notice": totals["notice"] });
     for (name, value) in metrics(&totals["total"]).as_object().into_iter().flatten() {
         metadata[format!("total_{}", name.trim_start_matches("total_"))] = value.clone();
     }
     Ok(
         json!({ "results": days.into_values().rev().filter(|_| page == 1).collect::<Value>(), "metadata": metadata }),
     )
+}
+
+/// Converts minutes behind UTC, as from JavaScript's `getTimezoneOffset`, to an offset.
+fn time_zone(text: &str) -> Reply<String> {
+    let behind = text.trim().parse::<i16>().ok().filter(|minutes| (-14 * 60..=14 * 60).contains(minutes));
+    let behind =
+        behind.ok_or("timezone must be the minutes behind UTC, from -840 to 840, such as 480 for PST")?;
+    let (sign, minutes) = (if behind > 0 { '-' } else { '+' }, behind.abs());
+    Ok(format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60))
 }
 
 /// LiteLLM's response cannot say that it is incomplete.

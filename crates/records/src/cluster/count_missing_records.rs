@@ -18,7 +18,7 @@ impl ClusterRecords {
         query: &SpendQuery,
         timeout: Duration,
     ) -> (ClusterResult<SpendReport>, Option<u64>) {
-        let mut wider = SpendQuery { group_by: Vec::new(), interval: None, ..query.clone() };
+        let mut wider = query.only_total();
         wider.filter.0.retain(|(field, _)| field.is_in_totals());
         wider.round_range(self.store.clock.wall()).expect("only a query by hour can fail");
         let count =

@@ -82,6 +82,7 @@ impl ClusterRecords {
     }
 
     async fn execute(&self, from: u64, request: Request, payload: Vec<u8>) -> Bytes {
+        let request = if let Request::InLocalTime(inner) = request { *inner } else { request };
         let arrived = self.store.clock.mono();
         let deadline = move |within_ms| arrived.plus(Span::from_millis(within_ms));
         let is_query = !matches!(request, Request::SpendFiles | Request::Receive(_));
@@ -116,7 +117,9 @@ impl ClusterRecords {
                 Request::Receive(chunk) => {
                     encode_reply(&store.receive(from, chunk, &payload).map_err(|error| error.to_string()))
                 }
-                Request::More { .. } => encode_reply::<()>(&Err("a malformed request".to_owned())),
+                Request::More { .. } | Request::InLocalTime(_) => {
+                    encode_reply::<()>(&Err("a malformed request".to_owned()))
+                }
             }
         };
         self.store.blocking(work).await

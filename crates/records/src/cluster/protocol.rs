@@ -33,6 +33,28 @@ pub(super) enum Request {
     SpendFiles,
     Receive(Chunk),
     More { ticket: u64 },
+    InLocalTime(Box<Self>),
+}
+
+impl Request {
+    /// Wraps a report that needs local intervals, half hours or old hours. A release without them then rejects
+    /// the request, where it would otherwise return wrong sums.
+    pub(super) fn guarded(self, now: LogTime) -> Self {
+        let is_local = match &self {
+            Self::ReportFromRecords { query, .. } => !query.starts.is_empty(),
+            Self::ReportFromTotals { query, .. }
+            | Self::KeyCosts { query, .. }
+            | Self::ReportOfKeys { query, .. } => !query.starts.is_empty() || !query.is_rounded(now),
+            Self::Search { .. }
+            | Self::Charges { .. }
+            | Self::Bodies { .. }
+            | Self::SpendFiles
+            | Self::Receive(_)
+            | Self::More { .. }
+            | Self::InLocalTime(_) => false,
+        };
+        if is_local { Self::InLocalTime(Box::new(self)) } else { self }
+    }
 }
 
 /// Splits a message into its request and its payload.

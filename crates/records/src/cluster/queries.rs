@@ -2,7 +2,7 @@
 
 use super::node_service::ClusterRecords;
 use super::protocol::Request;
-use crate::query::{KeyCosts, RecordPage, RecordQuery, SpendQuery, SpendReport};
+use crate::query::{KeyCosts, NO_KEY, RecordPage, RecordQuery, ReportRow, SpendQuery, SpendReport};
 use crate::record::{Bodies, RequestRecord};
 use crate::spend::{ChargeRow, Totals};
 use crate::store::Partial;
@@ -61,7 +61,7 @@ impl ClusterRecords {
         ClusterResult { value: query.join(values), missing }
     }
 
-    /// Returns a spend report. The query's range must be rounded if it uses totals.
+    /// Returns a spend report. From totals, the ends of the range are rounded up to [`SpendQuery::STEP_MS`].
     pub async fn report(&self, query: &SpendQuery, timeout: Duration) -> ClusterResult<SpendReport> {
         if query.uses_totals() {
             self.report_from_totals(query, timeout).await
@@ -89,6 +89,23 @@ impl ClusterRecords {
         missing.extend(costs.missing);
         missing.sort_by_key(|it| it.node);
         missing.dedup_by_key(|it| it.node);
+        ClusterResult { value: self.merge(value).await, missing }
+    }
+
+    /// Returns a report with its full total, and at least the groups of some rows of another range.
+    pub async fn same_groups(
+        &self,
+        query: &SpendQuery,
+        rows: &[ReportRow],
+        timeout: Duration,
+    ) -> ClusterResult<SpendReport> {
+        if !query.ranks_keys() {
+            return self.report(query, timeout).await;
+        }
+        let key = |row: &ReportRow| row.values.first()?.as_deref()?.parse().ok();
+        let keys: BTreeSet<u64> = rows.iter().map(|row| key(row).unwrap_or(NO_KEY)).collect();
+        let of = |nodes| Request::ReportOfKeys { query: query.clone(), nodes, keys: keys.clone() };
+        let ClusterResult { value, missing } = self.read_totals(of, timeout).await;
         ClusterResult { value: self.merge(value).await, missing }
     }
 
@@ -185,7 +202,7 @@ impl ClusterRecords {
     ) -> Replies<T> {
         let mut calls = Vec::new();
         for node in nodes {
-            let request = request(node);
+            let request = request(node).guarded(self.store.clock.wall());
             calls.push(async move { (node, self.call::<Partial<T>>(node, (&request, &[]), timeout).await) });
         }
         let mut replies = Replies { values: Vec::new(), missing: Vec::new(), silent: Vec::new() };

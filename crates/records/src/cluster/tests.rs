@@ -1,5 +1,7 @@
 //! Three stores that call each other in memory.
 
+mod local_time;
+
 use super::*;
 use crate::query::{Field, Filter, SpendQuery, SpendReport};
 use crate::record::{Bodies, Property, RequestRecord};

@@ -194,6 +194,7 @@ table!(
     column!(29, "team_created_at_ms", Integer, key.tenants.team_created_at_ms),
     column!(30, "user_created_at_ms", Integer, key.tenants.user_created_at_ms),
     column!(31, "markup_nano_usd", Integer, amounts.markup_nano_usd),
+    column!(32, "minute", Integer, key.minute),
 );
 
 /// Returns the columns of a record file in order, each with whether it ever holds a null.

@@ -2,14 +2,16 @@
 
 use super::filter_and_group_fields::{Field, Filter, TimeRange};
 use crate::record::RequestRecord;
-use crate::spend::{Amounts, DAY_MS, HOUR_MS, Period, SpendKey, shares};
+use crate::spend::{Amounts, DAY_MS, HALF_HOUR_MS, HOUR_MS, Period, SpendKey, shares};
 use crate::text::Text;
 use quorate_domain::LogTime;
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
-/// How long hourly totals are kept. Older reports have whole days.
-pub(crate) const HOURS_KEPT_MS: u64 = 35 * DAY_MS;
+/// How long hourly totals are kept: through this month and the last, in any time zone.
+pub(crate) const HOURS_KEPT_MS: u64 = 65 * DAY_MS;
+/// How long a node of any release, and with any settings, keeps hourly totals.
+pub(crate) const HOURS_KEPT_MIN_MS: u64 = 35 * DAY_MS;
 /// 1970 began on a Thursday, three days after the start of its week.
 const WEEK_OFFSET_MS: u64 = 3 * DAY_MS;
 
@@ -35,6 +37,10 @@ pub struct SpendQuery {
     pub group_by: Vec<Field>,
     /// `None` puts the whole range into one bucket.
     pub interval: Option<Interval>,
+    /// The ascending starts of the intervals in a local calendar, or none for those of UTC. The first interval
+    /// also takes any earlier part of the range.
+    #[serde(default)]
+    pub starts: Vec<LogTime>,
 }
 
 /// The sums of one group.
@@ -57,6 +63,9 @@ pub struct SpendReport {
     pub total: Amounts,
     /// Whether there were more than [`SpendReport::ROWS_MAX`] groups. The rows are then incomplete.
     pub is_too_large: bool,
+    /// See [`Self::undivided`].
+    #[serde(default)]
+    pub(crate) undivided: BTreeSet<Period>,
     #[serde(with = "as_pairs")]
     groups: HashMap<Group, Amounts>,
 }
@@ -91,25 +100,44 @@ const fn round_down(millis: u64, step: u64) -> u64 {
     millis - millis % step
 }
 
+/// Leaves one day to spare, so that nodes whose clocks differ all have the files.
+const fn first_day_kept(now: LogTime, kept_ms: u64) -> u64 {
+    round_down((now.millis() + 2 * DAY_MS).saturating_sub(kept_ms), DAY_MS)
+}
+
 fn day_of_month(at: LogTime) -> u64 {
     let timestamp = i64::try_from(at.millis()).ok().and_then(|it| jiff::Timestamp::from_millisecond(it).ok());
     timestamp.map_or(1, |it| jiff::tz::Offset::UTC.to_datetime(it).day().unsigned_abs().into())
 }
 
 impl SpendQuery {
+    /// The shortest stretch of time that has totals.
+    pub const STEP_MS: u64 = HALF_HOUR_MS;
+
+    /// Returns the time from which every day has hourly totals, by default.
+    #[must_use]
+    pub const fn hours_begin(now: LogTime) -> LogTime {
+        LogTime::from_millis(first_day_kept(now, HOURS_KEPT_MS))
+    }
+
+    /// Returns the query without its groups and intervals.
+    #[must_use]
+    pub fn only_total(&self) -> Self {
+        Self { group_by: Vec::new(), interval: None, starts: Vec::new(), ..self.clone() }
+    }
+
     /// Checks whether totals can answer the query. Otherwise it reads the records that are still kept.
     #[must_use]
     pub fn uses_totals(&self) -> bool {
         self.fields().all(Field::is_in_totals)
     }
 
-    /// Widens the range to what totals are kept for: whole hours, and whole days where hours have expired.
+    /// Widens the range to the totals that nodes of all releases keep: whole hours, and whole days beyond 33 days.
     ///
     /// # Errors
     /// The query asks for hours that have expired. The error is the oldest hour that is kept.
     pub fn round_range(&mut self, now: LogTime) -> Result<(), LogTime> {
-        // One day less than is kept, so that nodes whose clocks differ all have the files.
-        let hours_from = round_down((now.millis() + 2 * DAY_MS).saturating_sub(HOURS_KEPT_MS), DAY_MS);
+        let hours_from = first_day_kept(now, HOURS_KEPT_MIN_MS);
         let step = |at: LogTime| if at.millis() >= hours_from { HOUR_MS } else { DAY_MS };
         let TimeRange { from, to } = self.range;
         if self.interval == Some(Interval::Hour) && step(from) == DAY_MS {
@@ -122,18 +150,32 @@ impl SpendQuery {
         Ok(())
     }
 
-    /// Checks whether the report adds a period's totals. The periods that it adds tile a rounded range.
-    pub(crate) fn adds(&self, period: Period) -> bool {
-        let day = round_down(period.start().millis(), DAY_MS);
-        let uses_day = self.interval != Some(Interval::Hour)
-            && self.range.from.millis() <= day
-            && day + DAY_MS <= self.range.to.millis();
-        let (is_added, interval) = match period {
-            Period::Day(_) => (uses_day, Interval::Day),
-            Period::Hour(_) => (!uses_day && self.range.contains(period.start()), Interval::Hour),
-            Period::Charges(_) => return false,
-        };
-        is_added && self.filter.tenants().all(|it| it.may_have_totals_before(interval.end(period.start())))
+    /// Checks whether [`Self::round_range`] would leave the query as it is.
+    pub(crate) fn is_rounded(&self, now: LogTime) -> bool {
+        let mut rounded = self.clone();
+        rounded.round_range(now).is_ok() && rounded.range == self.range
+    }
+
+    /// Returns the start of the report's interval that contains a time.
+    pub(crate) fn interval_start(&self, at: LogTime) -> Option<LogTime> {
+        let local = self.starts.get(self.starts.partition_point(|start| *start <= at).saturating_sub(1));
+        self.interval.map(|interval| local.copied().unwrap_or_else(|| interval.start(at)))
+    }
+
+    /// Checks whether a period lies partly outside the range, or in several intervals.
+    pub(crate) fn divides(&self, period: Period) -> bool {
+        let last = LogTime::from_millis(period.end().millis() - 1);
+        !(self.range.contains(period.start()) && self.range.contains(last))
+            || self.interval_start(period.start()) != self.interval_start(last)
+    }
+
+    /// Checks whether the report reads a period's totals. It reads a day by its hours if it divides the day, and
+    /// the store still `has_hours` for it.
+    pub(crate) fn adds(&self, period: Period, has_hours: impl FnOnce() -> bool) -> bool {
+        !matches!(period, Period::Charges(_))
+            && period.start().max(self.range.from) < period.end().min(self.range.to)
+            && matches!(period, Period::Hour(_)) == (self.divides(period.day()) && has_hours())
+            && self.filter.tenants().all(|it| it.may_have_totals_before(period.end()))
     }
 
     /// Checks whether the report filters or groups by a stored field.
@@ -158,9 +200,15 @@ impl SpendReport {
     /// The most groups in a report.
     pub const ROWS_MAX: usize = 200_000;
 
+    /// Returns the days and hours that the query divides, but for which a node has no finer totals. Each counts
+    /// whole, just before its middle.
+    pub fn undivided(&self) -> impl Iterator<Item = TimeRange> {
+        self.undivided.iter().map(|period| TimeRange { from: period.start(), to: period.end() })
+    }
+
     /// Adds a row of totals for the period that starts at this time.
     pub(crate) fn add_totals(&mut self, query: &SpendQuery, at: LogTime, key: &SpendKey, amounts: &Amounts) {
-        self.add(query, at, amounts, |field| field.of_totals(at, key).unwrap_or_default());
+        self.add(query, key.counts_at(at), amounts, |field| field.of_totals(at, key).unwrap_or_default());
     }
 
     pub(crate) fn add_record(&mut self, query: &SpendQuery, record: &RequestRecord) {
@@ -185,7 +233,7 @@ impl SpendReport {
             return;
         }
         self.total.add(amounts);
-        let start = query.interval.map(|interval| interval.start(at));
+        let start = query.interval_start(at);
         let mut values: Vec<_> =
             query.group_by.iter().map(|field| values_of(field).into_iter().next()).collect();
         if let Some(index) = query.group_by.iter().position(|field| *field == Field::Tag) {
@@ -211,6 +259,7 @@ impl SpendReport {
     pub(crate) fn merge(&mut self, other: Self) {
         self.total.add(&other.total);
         self.is_too_large |= other.is_too_large;
+        self.undivided.extend(other.undivided);
         for ((start, values), amounts) in other.groups {
             self.add_row(ReportRow { start, values, amounts });
         }
@@ -299,9 +348,9 @@ mod tests {
             let mut query = SpendQuery { range, ..spend_query(&[]) };
             query.round_range(now).unwrap();
             let is_kept = |period: &Period| {
-                matches!(period, Period::Day(_)) || now.since(period.start()).millis() < HOURS_KEPT_MS
+                matches!(period, Period::Day(_)) || now.since(period.start()).millis() < HOURS_KEPT_MIN_MS
             };
-            let periods = Period::containing(at).into_iter().filter(|it| is_kept(it) && query.adds(*it));
+            let periods = Period::containing(at).into_iter().filter(|it| is_kept(it) && query.adds(*it, || true));
             prop_assert_eq!(periods.count(), usize::from(query.range.contains(at)));
             prop_assert!(query.range.from <= range.from && range.to <= query.range.to);
         }

@@ -2,7 +2,7 @@
 
 use super::file_names::{BODIES, FileId, FileName, INHERITED, REQUESTS, SPEND, Segment, SpendFile};
 use crate::format::ParquetFile;
-use crate::spend::Period;
+use crate::spend::{HOUR_MS, Period};
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use std::collections::{BTreeMap, BTreeSet};
@@ -165,6 +165,15 @@ impl Directory {
             FileId::own(FileName::Spend(SpendFile { period, node, since, version: since, checksum }))
         };
         self.files.range(bound(0, 0)..=bound(u64::MAX, u32::MAX)).rev().filter_map(|(file, _)| file.spend())
+    }
+
+    /// Checks whether a node's hourly files still cover a day. Hours expire oldest first and are copied oldest
+    /// last, so they do if one of them began no later than the day's first file.
+    pub(super) fn has_hours(&self, day: Period, node: u64) -> bool {
+        let hours = day.start().millis() / HOUR_MS..day.end().millis() / HOUR_MS;
+        let mut files = hours.flat_map(|hour| self.spend_files_of(Period::Hour(hour), node));
+        let began = self.spend_files_of(day, node).map(|file| file.since).min();
+        began.is_none_or(|since| files.any(|file| file.since <= since))
     }
 
     /// Returns the version of a spend file that this store has.

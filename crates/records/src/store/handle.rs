@@ -9,7 +9,7 @@ use super::settings::Settings;
 use super::writer::Writer;
 use crate::record::{Bodies, RequestRecord};
 use parking_lot::{Mutex, MutexGuard};
-use quorate_domain::{Clock, NodeId};
+use quorate_domain::{Clock, NodeId, Span};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
@@ -29,6 +29,7 @@ pub struct Store {
     pub(crate) node: u64,
     pub(crate) clock: Arc<dyn Clock>,
     pub(super) metrics: Metrics,
+    spend_retention: Span,
     /// The records that are not built yet. Lock it after `queue`, so that none is ever in neither.
     unbuilt: Mutex<Vec<BuildRecord>>,
     queue: Mutex<Queue>,
@@ -57,10 +58,17 @@ impl Store {
             node: node.get(),
             clock,
             metrics,
+            spend_retention: settings.spend_retention,
             unbuilt: Mutex::default(),
             queue: Mutex::default(),
             writer: Mutex::new(writer),
         })
+    }
+
+    /// Returns how long daily totals are kept.
+    #[must_use]
+    pub const fn spend_retention(&self) -> Span {
+        self.spend_retention
     }
 
     /// Queues a record. If the queue is full, only its spend totals are kept.

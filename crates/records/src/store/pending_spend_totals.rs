@@ -5,7 +5,8 @@ use super::file_names::{FileId, FileName, SpendFile};
 use super::spend_file;
 use crate::format::{ParquetFile, encode_parquet};
 use crate::record::RequestRecord;
-use crate::spend::{ChargeRow, Period, SpendRow, Totals};
+use crate::spend::{ChargeRow, HALF_HOUR_MS, Period, SpendKey, SpendRow, Totals};
+use quorate_domain::LogTime;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 
@@ -36,8 +37,8 @@ impl PendingTotals {
         self.deltas.iter().map(|(period, delta)| (*period, &delta.totals))
     }
 
-    /// Adds the totals of new records, the last of which has the sequence number `version`.
-    pub(super) fn add(&mut self, period: Period, new: &Totals, version: u64) {
+    /// Adds the totals of new records from the half hour of `at`. The last has the sequence number `version`.
+    pub(super) fn add(&mut self, period: Period, at: LogTime, new: &Totals, version: u64) {
         let is_of_charges = matches!(period, Period::Charges(_));
         if is_of_charges && new.charges.is_empty() {
             return;
@@ -47,7 +48,10 @@ impl PendingTotals {
         if is_of_charges {
             new.charges.values().for_each(|row| delta.totals.add_charges(*row));
         } else {
-            new.spend.iter().for_each(|(key, amounts)| delta.totals.add_spend(key.clone(), amounts));
+            let minute = matches!(period, Period::Hour(_)).then_some(at.millis() / HALF_HOUR_MS % 2 * 30);
+            for (key, amounts) in &new.spend {
+                delta.totals.add_spend(SpendKey { minute, ..key.clone() }, amounts);
+            }
         }
     }
 
@@ -57,7 +61,7 @@ impl PendingTotals {
         totals.add_record(record);
         for period in Period::containing(record.ended_at) {
             if directory.spend_files_of(period, record.node).all(|file| file.version < record.sequence) {
-                self.add(period, &totals, record.sequence);
+                self.add(period, record.ended_at, &totals, record.sequence);
             }
         }
     }

@@ -4,7 +4,7 @@
 
 use super::batch::encode_unnumbered;
 use crate::record::{Bodies, RequestRecord};
-use crate::spend::{Amounts, HOUR_MS, SpendKey, Totals, shares};
+use crate::spend::{Amounts, HALF_HOUR_MS, SpendKey, Totals, shares};
 use foldhash::HashMap;
 use quorate_domain::LogTime;
 use std::collections::BTreeMap;
@@ -17,9 +17,9 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 /// A successful request's duration and time to its first token, in microseconds.
 pub(super) type Timing = (u64, Option<u64>);
 
-/// The sums of the queued records of one hour.
+/// The sums of the queued records of half an hour.
 #[derive(Default)]
-pub(super) struct HourSums {
+pub(super) struct HalfHourSums {
     pub(super) by_key: HashMap<SpendKey, (Amounts, Vec<Timing>)>,
     /// Totals without spend.
     pub(super) charges: Totals,
@@ -31,8 +31,8 @@ pub(super) struct Queue {
     rows: Vec<u8>,
     /// The length of each row, and when its request ended.
     index: Vec<(usize, LogTime)>,
-    /// The totals by hour, also of the records that did not fit.
-    pub(super) hours: BTreeMap<u64, HourSums>,
+    /// The totals by half hour, also of the records that did not fit.
+    pub(super) half_hours: BTreeMap<u64, HalfHourSums>,
     pub(super) bodies: Vec<(u64, Bodies)>,
     body_bytes: usize,
 }
@@ -46,10 +46,10 @@ impl Queue {
             encode_unnumbered(record, &mut self.rows);
             self.index.push((self.rows.len() - start, record.ended_at));
         }
-        let hour = self.hours.entry(record.ended_at.millis() / HOUR_MS).or_default();
-        hour.charges.add_charges_of(record);
+        let half_hour = self.half_hours.entry(record.ended_at.millis() / HALF_HOUR_MS).or_default();
+        half_hour.charges.add_charges_of(record);
         for (key, amounts) in shares(record) {
-            let (sums, timings) = hour.by_key.entry(key).or_default();
+            let (sums, timings) = half_hour.by_key.entry(key).or_default();
             sums.add(&amounts);
             if has_room && amounts.requests > amounts.errors {
                 timings.push((record.duration_us, record.first_token_us));

@@ -2,8 +2,8 @@
 
 use super::file_names::{FileId, FileName};
 use super::settings::Settings;
-use crate::query::HOURS_KEPT_MS;
-use crate::spend::Period;
+use crate::query::{HOURS_KEPT_MIN_MS, HOURS_KEPT_MS, Interval};
+use crate::spend::{DAY_MS, Period};
 use quorate_domain::{LogTime, Span};
 
 /// More than the writer adds between two looks at the disk.
@@ -94,16 +94,23 @@ fn age_limit(name: FileName, settings: &Settings) -> (LogTime, Span) {
         FileName::Segment(segment) => (segment.newest, settings.retention),
         FileName::Bodies(file) => (file.opened, settings.body_retention),
         FileName::Spend(file) => match file.period {
-            Period::Hour(_) => (file.period.start(), Span::from_millis(HOURS_KEPT_MS)),
+            Period::Hour(_) => (file.period.day().start(), hours_retention(file.period.day(), settings)),
             Period::Day(_) | Period::Charges(_) => (file.period.start(), settings.spend_retention),
         },
     }
 }
 
+/// Returns how long a day's hours are kept. In every time zone a month begins on the first or the last day of a
+/// UTC month, so the hours of those days last as long as the days do.
+fn hours_retention(day: Period, settings: &Settings) -> Span {
+    let turns_month = [day.start(), day.end()].into_iter().any(|at| Interval::Month.start(at) == at);
+    let longest = if turns_month { u64::MAX } else { HOURS_KEPT_MS };
+    Span::from_millis(settings.spend_retention.millis().clamp(HOURS_KEPT_MIN_MS + DAY_MS, longest))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spend::DAY_MS;
 
     const GIB: u64 = 1 << 30;
 

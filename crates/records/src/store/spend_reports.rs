@@ -7,7 +7,7 @@ use super::spend_index::SpendIndex;
 use super::spend_sums::SpendSums;
 use crate::format::ParquetFile;
 use crate::query::{Field, KeyCosts, NO_KEY, SpendQuery, SpendReport};
-use crate::spend::{Amounts, SpendRow};
+use crate::spend::{Amounts, MINUTE_MS, Period, SpendRow};
 use foldhash::HashMap;
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -22,17 +22,12 @@ impl Store {
         query: &SpendQuery,
         nodes: &BTreeSet<u64>,
     ) -> Partial<SpendReport> {
-        let (keys, users) = (query.filter.keys(), query.filter.allowed(&Field::User));
-        let from_index = |index: &mut SpendIndex| match (&keys, users) {
-            (Some(keys), _) => index.rows_of(keys),
-            (None, Some(users)) => index.rows_of(&index.keys_of(users)?),
-            _ if query.group_by.contains(&Field::Key) => None,
-            _ if query.group_by.contains(&Field::User) && index.has_users() => None,
-            _ => Some(std::mem::take(&mut index.classes)),
-        };
         let mut report = SpendReport::default();
         let add = |row: SpendRow| report.add_totals(query, row.start, &row.key, &row.amounts);
-        Partial { problem: self.visit_totals(query, nodes, from_index, add), value: report }
+        let Partial { value, problem } =
+            self.visit_totals(query, nodes, |index| indexed_rows(query, index), add);
+        report.undivided = value;
+        Partial { value: report, problem }
     }
 
     /// Returns the cost of each key, for a query that ranks keys.
@@ -44,7 +39,7 @@ impl Store {
             let sum = others.entry(row.key.key.unwrap_or(NO_KEY)).or_insert(0);
             *sum = row.amounts.usage.cost_nano_usd.saturating_add(*sum);
         };
-        let problem = self.visit_totals(query, nodes, from_index, add);
+        let problem = self.visit_totals(query, nodes, from_index, add).problem;
         costs.add(Vec::from_iter(others));
         Partial { value: costs, problem }
     }
@@ -67,55 +62,65 @@ impl Store {
             Some(Vec::new())
         };
         let mut report = SpendReport::default();
-        let problem = self.visit_totals(query, nodes, from_index, |row| {
+        let Partial { value, problem } = self.visit_totals(query, nodes, from_index, |row| {
             if keys.contains(&row.key.key.unwrap_or(NO_KEY)) {
                 report.add_totals(query, row.start, &row.key, &row.amounts);
             } else {
                 report.total.add(&row.amounts);
             }
         });
-        indexed.total = indexed_total;
+        (indexed.total, indexed.undivided) = (indexed_total, value);
         report.merge(indexed);
         Partial { value: report, problem }
     }
 
-    /// Passes on the sums that match a query, and returns why any are missing. Where `from_index` returns rows, they
-    /// stand for the file's own.
+    /// Passes on the sums that match a query, and returns the periods that it could not divide. `from_index` gets
+    /// the files that count whole. Where it returns rows, they stand for the file's own.
     fn visit_totals(
         &self,
         query: &SpendQuery,
         nodes: &BTreeSet<u64>,
         mut from_index: impl FnMut(&mut SpendIndex) -> Option<Vec<SpendRow>>,
         mut visit: impl FnMut(SpendRow),
-    ) -> Option<String> {
-        let mut visit = |row: SpendRow| {
-            if query.filter.matches_totals(&row) {
+    ) -> Partial<BTreeSet<Period>> {
+        let mut undivided = BTreeSet::new();
+        let if_divided = |period| query.divides(period).then_some(period);
+        let mut visit = |divided: Option<Period>, mut row: SpendRow| {
+            if !query.filter.matches_totals(&row) {
+                return;
+            }
+            if let (Some(period), None) = (divided, row.key.minute) {
+                undivided.insert(period);
+                row.key.minute = Some(period.end().since(period.start()).millis() / MINUTE_MS / 2 - 1);
+            }
+            if divided.is_none() || query.range.contains(row.key.counts_at(row.start)) {
                 visit(row);
             }
         };
         // Under the lock, so that no checkpoint moves totals into a file between the two steps.
         let (writer, mut contents) = (self.current(), Vec::new());
-        for (period, totals) in
-            writer.totals.iter().filter(|(period, _)| nodes.contains(&self.node) && query.adds(*period))
-        {
+        let directory = writer.directory.clone();
+        let adds = |node, period: Period| {
+            nodes.contains(&node) && query.adds(period, || directory.has_hours(period.day(), node))
+        };
+        for (period, totals) in writer.totals.iter().filter(|(period, _)| adds(self.node, *period)) {
+            let divided = if_divided(period);
             for (key, amounts) in &totals.spend {
-                visit(SpendRow { start: period.start(), key: key.clone(), amounts: *amounts });
+                visit(divided, SpendRow { start: period.start(), key: key.clone(), amounts: *amounts });
             }
         }
-        let directory = writer.directory.clone();
         let mut read = |(file, opened): (SpendFile, io::Result<File>)| {
             let mut index = opened.as_ref().ok().and_then(|it| SpendIndex::open(it.try_clone().ok()?));
-            if let Some(rows) = index.as_mut().and_then(&mut from_index) {
-                return rows.into_iter().for_each(&mut visit);
+            let divided = if_divided(file.period);
+            let rows = |index| if divided.is_some() { indexed_rows(query, index) } else { from_index(index) };
+            if let Some(rows) = index.as_mut().and_then(rows) {
+                return rows.into_iter().for_each(|row| visit(divided, row));
             }
-            let smaller = index.and_then(|index| index.smaller_file(query));
-            contents.push((
-                file.period.start(),
-                smaller.map_or_else(|| directory.read_opened_totals(file, opened), Ok),
-            ));
+            let smaller = index.filter(|_| divided.is_none()).and_then(|index| index.smaller_file(query));
+            contents
+                .push((file.period, smaller.map_or_else(|| directory.read_opened_totals(file, opened), Ok)));
         };
-        let files =
-            directory.spend_files().filter(|file| nodes.contains(&file.node) && query.adds(file.period));
+        let files = directory.spend_files().filter(|file| adds(file.node, file.period));
         let mut files = files.map(|file| (file, directory.open_totals(file)));
         // An open file stays readable when a checkpoint replaces it.
         let deferred: Vec<_> = files.by_ref().take(OPEN_FILES_MAX).collect();
@@ -124,13 +129,26 @@ impl Store {
         deferred.into_iter().for_each(read);
 
         let (mut sums, mut result) = (SpendSums::default(), Partial::<()>::default());
-        for (start, bytes) in contents {
-            result.check(bytes.and_then(|bytes| sums.add_file(&ParquetFile::open(bytes)?, start, query)));
-            if sums.is_full() {
-                sums.drain().for_each(&mut visit);
+        for (period, bytes) in contents {
+            let (divided, mut own_sums) = (if_divided(period), SpendSums::default());
+            let sums = if divided.is_some() { &mut own_sums } else { &mut sums };
+            result.check(bytes.and_then(|bytes| sums.add_file(&ParquetFile::open(bytes)?, period, query)));
+            if divided.is_some() || sums.is_full() {
+                sums.drain().for_each(|row| visit(divided, row));
             }
         }
-        sums.drain().for_each(visit);
-        result.problem
+        sums.drain().for_each(|row| visit(None, row));
+        Partial { value: undivided, problem: result.problem }
+    }
+}
+
+/// Returns rows that stand for those of a file, if its index has all that the query reads.
+fn indexed_rows(query: &SpendQuery, index: &mut SpendIndex) -> Option<Vec<SpendRow>> {
+    match (query.filter.keys(), query.filter.allowed(&Field::User)) {
+        (Some(keys), _) => index.rows_of(&keys),
+        (None, Some(users)) => index.rows_of(&index.keys_of(users)?),
+        _ if query.group_by.contains(&Field::Key) => None,
+        _ if query.group_by.contains(&Field::User) && index.has_users() => None,
+        _ => Some(std::mem::take(&mut index.classes)),
     }
 }

@@ -3,7 +3,7 @@
 use super::candidate_rows::candidate_rows;
 use crate::format::{Cell, Column, ParquetFile, Row, amount_columns};
 use crate::query::{Field, SpendQuery, SpendReport};
-use crate::spend::SpendRow;
+use crate::spend::{Period, SpendRow};
 use foldhash::HashMap;
 use quorate_domain::LogTime;
 use std::io;
@@ -23,21 +23,22 @@ pub(super) struct SpendSums {
 }
 
 impl SpendSums {
-    /// Adds the file whose period begins at `start`.
+    /// Adds the file of a period. If the query divides the period, the rows keep their own times.
     pub(super) fn add_file(
         &mut self,
         file: &ParquetFile,
-
-        start: LogTime,
+        period: Period,
         query: &SpendQuery,
     ) -> io::Result<()> {
         let rows =
             candidate_rows::<SpendRow>(file, &query.filter, &[Field::Model, Field::Route, Field::Provider])?;
         let (Some(&first), Some(&last)) = (rows.first(), rows.last()) else { return Ok(()) };
+        let (start, is_divided) = (period.start(), query.divides(period));
         // Files are summed together, but not across the creation of a tenant, which decides whose older rows they are.
         let creations = query.filter.tenants().map(|it| it.created_at).filter(|at| *at <= start);
-        let start =
-            creations.fold(query.interval.map_or(query.range.from, |it| it.start(start)), LogTime::max);
+        let shared_start =
+            creations.fold(query.interval_start(start).unwrap_or(query.range.from), LogTime::max);
+        let start = if is_divided { start } else { shared_start.min(start) };
         let root = *self.roots.entry(start).or_insert_with(|| {
             self.groups.push((SpendRow { start, ..SpendRow::default() }, false));
             self.groups.len() - 1
@@ -45,7 +46,8 @@ impl SpendSums {
         let mut group_of = vec![None; last + 1 - first];
         rows.iter().for_each(|row| group_of[row - first] = Some(root));
 
-        for column in SpendRow::columns().iter().filter(|column| query.reads(column.shape.field())) {
+        let is_read = |field| query.reads(field) || (is_divided && field == "minute");
+        for column in SpendRow::columns().iter().filter(|column| is_read(column.shape.field())) {
             // Neighbouring rows mostly have the same owner, so the last step is likely to repeat.
             let (mut last_text, mut last_step) = (None::<(String, u64)>, None);
             file.visit(column, first..last + 1, |row, index, cell| {

@@ -8,13 +8,13 @@ use super::export_cursors::{self, TOTALS};
 use super::file_names::{BodiesFile, FileId, FileName, Segment};
 use super::metrics::{Dropped, Metrics, ModelMetrics};
 use super::pending_spend_totals::PendingTotals;
-use super::queue::{HourSums, Queue};
+use super::queue::{HalfHourSums, Queue};
 use super::retention::{self, Candidate, Room};
 use super::settings::Settings;
 use crate::format::{decode_rows, frames, spool_to_parquet};
 use crate::record::RequestRecord;
-use crate::spend::Period;
-use quorate_domain::{Clock, MonoTime, Span};
+use crate::spend::{HALF_HOUR_MS, Period};
+use quorate_domain::{Clock, LogTime, MonoTime, Span};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -162,7 +162,7 @@ impl Writer {
         let (first_sequence, n_records) = (self.next_sequence, queue.rows().len() as u64);
         self.next_sequence += n_records;
         // The queue overflows only when it holds records, so each batch of totals has a new version.
-        queue.hours.iter().for_each(|(hour, sums)| self.add_totals(*hour, sums));
+        queue.half_hours.iter().for_each(|(half_hour, sums)| self.add_totals(*half_hour, sums));
         let bodies = &queue.bodies;
         if self.room < Room::RecordsAndBodies {
             self.metrics.dropped(Dropped::Bodies, bodies.len() as u64);
@@ -188,15 +188,16 @@ impl Writer {
         }
     }
 
-    fn add_totals(&mut self, hour: u64, sums: &HourSums) {
+    fn add_totals(&mut self, half_hour: u64, sums: &HalfHourSums) {
         let mut totals = sums.charges.clone();
         for (key, (amounts, timings)) in &sums.by_key {
             totals.add_spend(key.clone(), amounts);
             self.by_model.count(key, amounts);
             self.by_model.time(key, timings);
         }
-        for period in Period::containing(Period::Hour(hour).start()) {
-            self.totals.add(period, &totals, self.next_sequence - 1);
+        let at = LogTime::from_millis(half_hour * HALF_HOUR_MS);
+        for period in Period::containing(at) {
+            self.totals.add(period, at, &totals, self.next_sequence - 1);
         }
     }
 

@@ -49,7 +49,7 @@ pub(super) async fn measure() -> Result<String> {
     let now = system.wall();
     let range = TimeRange { from: LogTime::from_millis(now.millis() - RANGE_MS), to: now };
     let (group_by, interval) = (vec![Field::Model, Field::Team], Some(Interval::Day));
-    let mut query = SpendQuery { filter: Filter::default(), range, group_by, interval };
+    let mut query = SpendQuery { filter: Filter::default(), range, group_by, interval, starts: Vec::new() };
     ensure!(query.round_range(now).is_ok(), "daily totals cover 30 days");
     let keys: Vec<_> = (0..KEYS).collect();
     let mut stores = SIZES.map(|size| {
