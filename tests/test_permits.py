@@ -239,7 +239,7 @@ def test_who_waits_for_a_permit_is_told_so_or_has_it_when_a_request_ends(world):
     eventually(lambda: canned.asked(f"{route}-1") == 1, 30, "a request that runs")
     refused = post(there, **{"x-quorate-max-wait-ms": "0"})
     assert (refused.status_code, refused.json()["error"]["code"]) == (429, "budget_held")
-    assert "the request needs 1 of 1 permits" in refused.json()["error"]["message"]
+    assert "the request needs 1 of 1 request at a time" in refused.json()["error"]["message"]
     second = threading.Thread(target=lambda: ends.append(post(there).status_code))
     second.start()
     eventually(lambda: world.admin.explain(budget)["waiting"] == 1, 30, "a request in line")

@@ -112,6 +112,7 @@ def test_a_killed_node_is_named_as_missing_and_returns_with_its_records(cluster)
         assert missing(page) == (True, [victim.id]) and page["missing_nodes"][0]["reason"]
         assert page["items"] == [record for record in before if record["node"] != victim.id]
         assert missing(query(admin, "/spend", group_by="session")) == (True, [victim.id])
+        eventually(lambda: missing(query(admin, "/health")) == (True, [victim.id]), what="the health of the others")
         shown = admin.http.get(f"/requests/{lost['request_id']}?timeout_ms=100")
         assert shown.status_code == 503 and f"node {victim.id}" in shown.text
         assert shown.json()["error"]["code"] == "records_incomplete"

@@ -548,11 +548,11 @@ def test_the_cli_lists_and_shows_requests(cluster, url):
     served, refused = (record_of(cluster.admin, chat(url, key, route)) for route in ("chat", "absent"))
 
     table = done(cluster, "requests", "list", "--key", key["id"], "--failed")
-    assert refused["request_id"] in table and "model_not_found" in table and served["request_id"] not in table
+    assert refused["request_id"] in table and "does not exist" in table and served["request_id"] not in table
     assert request_ids(shown(cluster, "requests", "list", "--key", key["id"], "-n", 1)) == [refused["request_id"]]
     assert shown(cluster, "requests", "show", served["request_id"]) == served
     attempt = done(cluster, "requests", "show", served["request_id"]).splitlines()[-1].split()
-    assert {"chat-0", "200", served["cost_usd"]} <= set(attempt)
+    assert {"chat-0", "200", str(served["total_tokens"])} <= set(attempt)
     assert quorate(cluster, "requests", "show", "absent").returncode == 3
 
 
@@ -594,6 +594,7 @@ def test_a_node_with_records_turned_off_serves_and_stores_nothing(cluster, tmp_p
         assert chat(node.url, node.admin.key(record_bodies=True), "chat").status_code == 200
 
         assert not (node.data / "records").exists()
+        assert [pick(item, "state", "requests") for item in node.admin.items("/health")] == [("healthy", 1)]
         assert node.admin.http.get("/spend").json()["error"]["code"] == "records_off"
         for words in (["requests", "list"], ["spend"]):
             ended = run(*words, QUORATE_SERVER=node.admin_url, QUORATE_TOKEN=node.token)

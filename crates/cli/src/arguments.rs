@@ -34,6 +34,7 @@ use crate::commands::offboard_tenant::Offboard;
 use crate::commands::org_team_user::{OrganisationFields, TeamFields, UserFields};
 use crate::commands::prompt_template::PromptVerb;
 use crate::commands::provider::ProviderFields;
+use crate::commands::provider_health::Health;
 use crate::commands::recover_lost_quorum::RecoverVerb;
 use crate::commands::request_records::RequestsVerb;
 use crate::commands::rotate_certificate_authority::AuthorityVerb;
@@ -277,6 +278,11 @@ pub(crate) enum RemoteCommand {
     /// `docs/records.md`.
     #[command(subcommand)]
     Requests(RequestsVerb),
+    /// Show the state, errors and latency of models or providers.
+    ///
+    /// The figures cover the calls of all nodes in the last five minutes. To check the cluster itself, use
+    /// `quorate doctor`.
+    Health(Health),
     /// List or verify the audit log of admin changes.
     ///
     /// See `docs/audit.md`.

@@ -31,6 +31,7 @@ pub(crate) mod offboard_tenant;
 pub(crate) mod org_team_user;
 pub(crate) mod prompt_template;
 pub(crate) mod provider;
+pub(crate) mod provider_health;
 pub(crate) mod recover_lost_quorum;
 pub(crate) mod request_records;
 pub(crate) mod rotate_certificate_authority;

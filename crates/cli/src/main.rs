@@ -81,6 +81,7 @@ async fn run_remote(command: RemoteCommand, client: &Client, output: &Output) ->
         RemoteCommand::Budget(verb) => verb.run(client, output).await,
         RemoteCommand::Usage(usage) => usage.run(client, output).await,
         RemoteCommand::Requests(verb) => verb.run(client, output).await,
+        RemoteCommand::Health(health) => health.run(client, output).await,
         RemoteCommand::Spend(spend) => spend.run(client, output).await,
         RemoteCommand::Bill(verb) => verb.run(client, output).await,
         RemoteCommand::SoftBudget(verb) => verb.run(client, output).await,

@@ -2,6 +2,7 @@
 
 pub(crate) mod alert_sender;
 pub(crate) mod bill_source;
+pub(crate) mod call_results;
 pub(crate) mod cluster_setup;
 pub(crate) mod encryption;
 pub(crate) mod log_level;

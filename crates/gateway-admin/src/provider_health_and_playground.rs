@@ -1,12 +1,9 @@
-//! `GET /health` and `POST /playground`: the admin API's view of this node's request path.
+//! `POST /playground`: the admin API's access to this node's request path.
 
 use crate::auth::caller::Administrator;
-use crate::auth::extractors::LocalListing;
 use crate::error::AdminError;
-use crate::json_response;
 use crate::request::body::VerbatimBody;
 use crate::request::headers::ClientAddress;
-use crate::request::page::Order;
 use crate::state::Admin;
 use axum::Json;
 use axum::body::{Body, to_bytes};
@@ -28,14 +25,6 @@ pub(crate) struct PlaygroundRequest {
     key: Secret<String>,
     /// The body of a chat completion.
     request: Map<String, Value>,
-}
-
-pub(crate) async fn health(
-    State(admin): State<Arc<Admin>>,
-    LocalListing(page): LocalListing,
-) -> Result<Json<Value>, AdminError> {
-    let models = admin.request_path.get().map(|path| path.model_health()).unwrap_or_default();
-    page.of_json::<String>(Order::Ascending, "model", models.iter().map(json_response::to_json).collect())
 }
 
 /// Serves a chat completion as the client port would, which a browser may be unable to reach.

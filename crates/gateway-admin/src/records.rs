@@ -4,7 +4,7 @@ mod csv_text;
 mod finops_focus_export;
 mod key_labels;
 mod local_calendar;
-mod parameters;
+pub(crate) mod parameters;
 pub(crate) mod reconcile;
 pub(crate) mod requests;
 pub(crate) mod restrict_queries_to_tenant;

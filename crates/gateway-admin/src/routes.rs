@@ -20,10 +20,10 @@ use crate::cluster::{
 };
 use crate::log_filter::{self, LogFilter};
 use crate::logins::{accounts, sessions, single_sign_on as sso};
-use crate::node_traits::proxy_state::ModelHealth;
 use crate::openapi::document::{self, Operation};
 use crate::openapi::parameters::Parameters;
 use crate::openapi::response_schemas::*;
+use crate::provider_health;
 use crate::records::{reconcile, requests, spend};
 use crate::state::Admin;
 use crate::{audit_log, jobs, offboard, provider_health_and_playground};
@@ -214,7 +214,8 @@ pub(crate) static ROUTES: &[Row] = routes! {
     ReadUsage     get    "/requests", "List requests":
         requests::list, [Paged, Records, ByRecord, Scan] () => 200 RecordList;
     /// Returns the newest request with this `x-request-id`, its `feedback`, and the `related` records with
-    /// the same id. `?bodies=true` does not work with `consistency=local`.
+    /// the same id. `?bodies=true` also fills in `failure.provider_message`, which has at most 1,000 characters and
+    /// expires as bodies do. It does not work with `consistency=local`.
     ReadUsage     get    "/requests/{request_id}", "Show a request; its bodies need read_bodies":
         requests::show, [Read, Records, Bodies] () => 200 RecordDetails;
     WriteKeys     post   "/feedback", "Score a request":
@@ -320,9 +321,13 @@ pub(crate) static ROUTES: &[Row] = routes! {
     /// and the new `revision`, which is `null` if nothing was written.
     Configure     post   "/prices/update", "Update prices":
         price_updates::update.layer(price_updates::BODY_LIMIT), [] price_updates::PriceUpdateRequest => 200 PriceUpdate;
-    /// This is the view of the node that you call.
-    ReadCluster   get    "/health", "List the health of models":
-        provider_health_and_playground::health, [Paged] () => 200 List<ModelHealth>;
+    /// Counts the routed calls of all nodes in the last `window_ms`. A client's own mistake is not an error, and
+    /// a stream's latency ends at its first content. `state` is `down` or `cooling_down` if all nodes avoid the
+    /// target, `failing` if its last calls all failed, `degraded` if the last call or a tenth of them failed or
+    /// the provider has another problem, and otherwise `healthy` or `unused`. A node that restarts forgets its
+    /// calls, and one that does not respond within 250 ms makes the list `partial`.
+    ReadCluster   get    "/health", "List the health of models or providers":
+        provider_health::list::list, [Paged, HealthBy] () => 200 HealthList;
     /// Takes one field of the body. It waits like a revocation, and lists the `silent_nodes`.
     Operate       post   "/cache/purge", "Purge the cache":
         purge_cache::purge, [] purge_cache::PurgeRequest => 200 Purged;

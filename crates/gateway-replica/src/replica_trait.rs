@@ -152,6 +152,16 @@ pub trait Replica: Send + Sync + 'static {
     /// replica without peers.
     fn tell(&self, _message: Vec<u8>) {}
 
+    /// Passes a message to another member, and returns its reply or the reason why there is none.
+    fn call_peer(
+        &self,
+        _node: NodeId,
+        _message: Vec<u8>,
+        _timeout: Duration,
+    ) -> BoxFuture<'_, Result<Vec<u8>, String>> {
+        Box::pin(std::future::ready(Err("this replica has no peers".to_owned())))
+    }
+
     /// Subscribes to the gossip that other nodes send with [`Replica::tell`] from now on.
     fn news(&self) -> broadcast::Receiver<Vec<u8>> {
         broadcast::channel(1).1

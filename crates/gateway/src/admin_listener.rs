@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use quorate_domain::Clock;
 use quorate_domain::Name;
-use quorate_gateway_admin::{Admin, ModelHealth, Probes, RequestPath};
+use quorate_gateway_admin::{Admin, CallResults, ModelHealth, Probes, RequestPath};
 use quorate_gateway_replica::{BoxFuture, Replica};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -75,6 +75,10 @@ impl RequestPath for Proxy {
 
     fn provider_problem(&self, provider: &Name) -> Option<String> {
         self.check_provider(provider)
+    }
+
+    fn call_results(&self, model: &Name) -> Option<CallResults> {
+        self.results_of_calls(model)
     }
 
     fn model_health(&self) -> Vec<ModelHealth> {

@@ -9,6 +9,7 @@ mod content;
 mod from_provider_failure;
 mod http_response;
 mod idempotency;
+mod record_summary;
 mod request_error;
 mod source_and_retry_headers;
 

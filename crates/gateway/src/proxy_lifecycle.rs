@@ -10,7 +10,7 @@ use crate::{endpoints, receive_provider_hints};
 use axum::Router;
 use quorate_domain::Clock;
 use quorate_domain::Name;
-use quorate_gateway_admin::ModelHealth;
+use quorate_gateway_admin::{CallResults, ModelHealth};
 use quorate_gateway_funds::Funds;
 use quorate_gateway_replica::Replica;
 use quorate_identity::ClientTokens;
@@ -216,6 +216,11 @@ impl Proxy {
             ModelHealth { model: model.spec.name.clone(), provider, state }
         });
         health.collect()
+    }
+
+    pub(crate) fn results_of_calls(&self, model: &Name) -> Option<CallResults> {
+        let Services { node, targets, .. } = &*self.services;
+        targets.loads.call_results(&*targets.models.stored(model)?, &*node.clock)
     }
 
     fn health_checker(&self) -> HealthChecker<'_> {

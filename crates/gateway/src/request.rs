@@ -21,6 +21,7 @@ mod key_owners;
 mod lifecycle_state;
 mod outcome;
 mod payer;
+mod provider_fault;
 mod realtime_turn;
 mod requested_output;
 mod response_channel;
@@ -30,7 +31,9 @@ pub(crate) mod stored_id_mapping;
 pub(crate) mod trace_context;
 
 pub(crate) use admitted::Admitted;
-pub(crate) use attempt_summary::{AttemptSummary, CLIENT_CLOSED, PROVIDER_ERROR};
+pub(crate) use attempt_summary::{
+    AttemptSummary, CLIENT_CLOSED, INCOMPLETE_AUDIO, PROVIDER_ERROR, error_code,
+};
 pub(crate) use build_upstream_body::target_model;
 pub(crate) use called_endpoint::{BodyFormat, Endpoint};
 pub use charged_amount::Charged;
@@ -49,6 +52,7 @@ pub(crate) use key_owners::KeyOwners;
 pub(crate) use lifecycle_state::{Exchange, Kind};
 pub(crate) use outcome::{Ending, Outcome};
 pub use payer::Payer;
+pub(crate) use provider_fault::ProviderFault;
 pub(crate) use realtime_turn::Turn;
 pub(crate) use requested_output::{OutputExtent, longest_output};
 pub(crate) use response_channel::{Client, StreamSender, is_event_stream, response_from, streamed_body};

@@ -8,6 +8,7 @@ mod load_tracker;
 mod outages;
 mod provider_connections;
 mod reasoning_affinity;
+mod recent_calls;
 
 pub(crate) use attempt_target::{CredentialChoice, SentTo, Target};
 pub(crate) use circuit_breakers::TargetHealth;
@@ -57,7 +58,9 @@ impl Targets {
             return None;
         }
         let model = self.models.complete_at(&model, &config, request.wildcard_name())?;
+        let in_flight = self.loads.enter(name, |name| self.models.stored(name).is_some());
         let provider = self.providers.prepare(&config).inspect_err(|unusable| {
+            self.health.record_unusable(&in_flight.load(), &model);
             tracing::error!(
                 request = label.request(),
                 key = label.key(),
@@ -79,7 +82,7 @@ impl Targets {
             config,
             credential: CredentialChoice::default(),
             label: label.clone(),
-            in_flight: self.loads.enter(name, |name| self.models.stored(name).is_some()),
+            in_flight,
         })
     }
 

@@ -1,14 +1,16 @@
-//! Dispatches calls from other nodes to the cache, the record store or the report of encryption keys.
+//! Dispatches calls from other nodes to the part of this node that serves them.
 
 use crate::bootstrap_secret_and_encryption::encryption_key_check_and_scrub::{Encryption, KEYS_REQUEST};
 use quorate_cache::{Cache, is_cache_message};
 use quorate_consensus::Replica;
+use quorate_gateway::admin::Admin;
 use quorate_records::ClusterRecords;
 use std::sync::Arc;
 
 /// A call from another node, by the part of this node that serves it.
 enum PeerCall {
     EncryptionKeys,
+    ProviderHealth,
     Cache(Vec<u8>),
     Records(Vec<u8>),
 }
@@ -19,6 +21,7 @@ impl PeerCall {
     fn decode(message: Vec<u8>) -> Self {
         match message.as_slice() {
             KEYS_REQUEST => Self::EncryptionKeys,
+            Admin::PROVIDER_HEALTH_REQUEST => Self::ProviderHealth,
             bytes if is_cache_message(bytes) => Self::Cache(message),
             _ => Self::Records(message),
         }
@@ -31,14 +34,18 @@ pub(crate) fn serve(
     cache: &Cache,
     records: Option<&Arc<ClusterRecords>>,
     encryption: &Arc<Encryption>,
+    admin: &Arc<Admin>,
 ) {
     // The replica must not keep itself alive through its handler.
     let (cache, records) = (Arc::downgrade(cache.cluster()), records.map(Arc::downgrade));
-    let encryption = Arc::downgrade(encryption);
+    let (encryption, admin) = (Arc::downgrade(encryption), Arc::downgrade(admin));
     replica.serve_calls(move |peer, message| match PeerCall::decode(message) {
         PeerCall::EncryptionKeys => {
             let report = serde_json::to_vec(&encryption.upgrade()?.report()).ok()?;
             Some(Box::pin(std::future::ready(report)))
+        }
+        PeerCall::ProviderHealth => {
+            Some(Box::pin(std::future::ready(admin.upgrade()?.provider_health_reply())))
         }
         PeerCall::Cache(message) => {
             let cache = cache.upgrade()?;

@@ -245,6 +245,15 @@ impl replica::Replica for ReplicaAdapter {
         self.0.gossip(news);
     }
 
+    fn call_peer(
+        &self,
+        node: NodeId,
+        message: Vec<u8>,
+        timeout: Duration,
+    ) -> Eventually<'_, Result<Vec<u8>, String>> {
+        Box::pin(self.0.call(node, message, timeout))
+    }
+
     fn news(&self) -> broadcast::Receiver<Vec<u8>> {
         self.0.subscribe_gossip()
     }

@@ -29,8 +29,8 @@ pub use query::{
     TenantKind, TimeRange, Undated,
 };
 pub use record::{
-    Attempt, Bodies, BudgetCharge, GuardrailResult, InvalidFeedback, Property, RecordKind, RequestRecord,
-    TenantTimes, TokenCounts, Usage, format_time,
+    Attempt, Bodies, BudgetCharge, Failure, GuardrailResult, InvalidFeedback, Property, RecordKind,
+    RequestRecord, TenantTimes, TokenCounts, Usage, format_time,
 };
 pub use spend::{Amounts, ChargeRow};
 pub use store::{Metrics, SetAside, Settings, Store};

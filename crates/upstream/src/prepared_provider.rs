@@ -151,6 +151,12 @@ impl Provider {
         self.vendor.and_then(|vendor| vendor.credential).unwrap_or_else(|| self.dialect.credential())
     }
 
+    /// Returns the values of the headers that are configured for the provider. Those with secrets are marked as
+    /// sensitive.
+    pub fn header_values(&self) -> impl Iterator<Item = &http::HeaderValue> {
+        self.prepared_credentials.iter().flat_map(|credential| credential.headers.values())
+    }
+
     pub(crate) fn credential_at(&self, index: usize) -> &PreparedCredential {
         self.prepared_credentials.get(index).unwrap_or(&self.prepared_credentials[0])
     }

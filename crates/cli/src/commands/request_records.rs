@@ -2,6 +2,7 @@
 
 use crate::admin_client::{Client, escaped};
 use crate::error::CliError;
+use crate::output::cell as dollars;
 use crate::output::{Column, Output, cell, printable, tell};
 use crate::support::request_record_filter_flags::{Filters, Query, Range, Source, warn_of_missing};
 use clap::Subcommand;
@@ -21,14 +22,14 @@ const COLUMNS: &[Column] = &[
     ("ENDED", "/ended_at"),
     ("REQUEST ID", "/request_id"),
     ("STATUS", "/status"),
+    ("REASON", "/failure/summary"),
     ("KEY", "/key"),
     ("TEAM", "/team"),
     ("ROUTE", "/route"),
     ("MODEL", "/model"),
     ("TOKENS", "/total_tokens"),
-    ("USD", "/cost_usd"),
+    ("COST", "/cost_usd"),
     ("MS", "/duration_ms"),
-    ("ERROR", "/error"),
 ];
 const ATTEMPTS: &[Column] = &[
     ("ATTEMPT AT MS", "/start_ms"),
@@ -37,8 +38,9 @@ const ATTEMPTS: &[Column] = &[
     ("STATUS", "/status"),
     ("MS", "/duration_ms"),
     ("TOKENS", "/total_tokens"),
-    ("USD", "/cost_usd"),
+    ("COST", "/cost_usd"),
     ("ERROR", "/error"),
+    ("PROVIDER'S CODE", "/provider_code"),
 ];
 const GUARDRAILS: &[Column] =
     &[("GUARDRAIL", "/name"), ("STAGE", "/stage"), ("RESULT", "/result"), ("FOUND", "/found")];
@@ -47,7 +49,7 @@ const RELATED: &[Column] = &[
     ("ENDED", "/ended_at"),
     ("STATUS", "/status"),
     ("MODEL", "/model"),
-    ("USD", "/cost_usd"),
+    ("COST", "/cost_usd"),
 ];
 const FEEDBACK: &[Column] =
     &[("FEEDBACK", "/ended_at"), ("SCORE", "/score"), ("NAME", "/name"), ("COMMENT", "/comment")];
@@ -64,11 +66,11 @@ pub(crate) enum RequestsVerb {
         #[command(flatten)]
         filters: Filters,
     },
-    /// Show one request, with its attempts and feedback.
+    /// Show one request: why it failed, its attempts and its feedback.
     Show {
         /// The x-request-id of its response.
         request_id: String,
-        /// Also show its body and its response's, if they were recorded.
+        /// Also show the provider's error message and the bodies, if they were recorded.
         #[arg(long)]
         bodies: bool,
         #[command(flatten)]
@@ -93,6 +95,9 @@ impl RequestsVerb {
                 let (items, last) = fetch(client, &filters.query().within(&range), limit).await?;
                 match items.is_empty() && output.is_table() {
                     true => tell("no request matches"),
+                    false if output.is_table() => {
+                        output.rows(&items.iter().map(for_people).collect(), COLUMNS)
+                    }
                     false => output.list(&json!({ "items": items }), COLUMNS),
                 }
                 if output.is_table() && !last["next_cursor"].is_null() {
@@ -104,7 +109,7 @@ impl RequestsVerb {
                 let path = format!("/requests/{}", escaped(request_id.trim()).replace('/', "%2F"));
                 let request =
                     client.get(&source.query().with("bodies", bodies.then_some(true)).at(&path)).await?;
-                show(request.clone(), output);
+                show(&request, output);
                 warn_of_missing(&request);
             }
             Self::Tail { filters } => {
@@ -135,12 +140,54 @@ async fn fetch(client: &Client, query: &Query, limit: usize) -> Result<(Vec<Valu
     }
 }
 
-fn show(mut request: Value, output: &Output) {
+/// Returns a record or an attempt with its key's label and with rounded numbers.
+fn for_people(record: &Value) -> Value {
+    let mut shown = record.clone();
+    let Some(fields) = shown.as_object_mut() else { return shown };
+    let label = fields.remove("key_label").filter(Value::is_string);
+    for (name, value) in fields {
+        *value = match name.as_str() {
+            "key" => label.clone().unwrap_or_else(|| value.take()),
+            "attempts" | "related" => value.as_array().into_iter().flatten().map(for_people).collect(),
+            _ if name.ends_with("_usd") => json!(dollars(value)),
+            _ if name.ends_with("_ms") => json!(value.as_f64().map(|ms| ms.round() as u64)),
+            _ => continue,
+        };
+    }
+    // A node of an earlier release sends only the code.
+    if record["failure"].is_null() {
+        shown["failure"] = json!({ "summary": record["error"] });
+    }
+    shown
+}
+
+/// Prints why a request failed, if it did.
+fn print_failure(request: &Value, output: &Output) {
+    let failure = &request["failure"];
+    let Some(summary) = failure["summary"].as_str() else { return };
+    let mut lines = vec![printable(summary)];
+    lines.extend(failure["limit"]["resets_at"].as_str().map(|at| format!("The limit resets at {at}.")));
+    if failure["has_provider_message"] == true {
+        lines.push(match (failure["provider_message"].as_str(), request.get("bodies")) {
+            (Some(message), _) => format!("The provider said: {}", printable(message)),
+            (None, Some(_)) => "The provider's message is no longer available.".to_owned(),
+            (None, None) => "Add --bodies to read the provider's message.".to_owned(),
+        });
+    }
+    output.sentence(&(lines.join("\n") + "\n"), failure);
+}
+
+fn show(record: &Value, output: &Output) {
+    let mut request = for_people(record);
     let (true, Some(fields)) = (output.is_table(), request.as_object_mut()) else {
-        return output.show(&request);
+        return output.show(record);
     };
+    print_failure(record, output);
+    if let Some(label) = record["key_label"].as_str() {
+        fields.insert("key".to_owned(), json!(format!("{label} ({})", record["key"])));
+    }
     let [attempts, guardrails, related, feedback, bodies, ..] =
-        ["attempts", "guardrails", "related", "feedback", "bodies", "partial", "missing_nodes"]
+        ["attempts", "guardrails", "related", "feedback", "bodies", "failure", "partial", "missing_nodes"]
             .map(|name| fields.remove(name));
     fields.retain(|name, value| !(value.is_null() || (name.ends_with("_tokens") && *value == 0)));
     output.show(&request);
@@ -151,6 +198,7 @@ fn show(mut request: Value, output: &Output) {
     }
     match bodies {
         None => {}
+        Some(Value::Null) if record["failure"]["provider_message"].is_string() => {}
         Some(Value::Null) => {
             tell(
                 "no bodies are kept: they need record_bodies on the key or route, a call to a model, and must not have expired",
@@ -178,8 +226,8 @@ async fn tail(client: &Client, query: &Query, output: &Output) -> Result<(), Cli
             tell("warning: some requests are skipped, as there are too many: add a filter");
         }
         for item in items.iter().rev().filter(|item| !printed.contains(&id(item))) {
-            let cells =
-                COLUMNS.iter().map(|(_, pointer)| cell(item.pointer(pointer).unwrap_or(&Value::Null)));
+            let row = for_people(item);
+            let cells = COLUMNS.iter().map(|(_, pointer)| cell(row.pointer(pointer).unwrap_or(&Value::Null)));
             let line =
                 if output.is_table() { cells.collect::<Vec<_>>().join("  ") } else { item.to_string() };
             if writeln!(std::io::stdout(), "{line}").is_err() {

@@ -1,5 +1,6 @@
 //! The interface to the state of the node's request path.
 
+use super::call_results::CallResults;
 use axum::extract::Request;
 use axum::response::Response;
 use quorate_domain::Name;
@@ -32,6 +33,11 @@ pub trait RequestPath: Send + Sync + 'static {
     /// Returns how this node routes to each model.
     fn model_health(&self) -> Vec<ModelHealth> {
         Vec::new()
+    }
+
+    /// Returns the results of this node's calls to a model, if it has made any.
+    fn call_results(&self, _model: &Name) -> Option<CallResults> {
+        None
     }
 
     /// Serves a request as the client port does, or returns `None` if it cannot.

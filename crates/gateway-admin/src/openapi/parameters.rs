@@ -16,6 +16,7 @@ pub(crate) enum Parameters {
     Spent,
     ByTeam,
     ByChange,
+    HealthBy,
     Records,
     ByRecord,
     Scan,
@@ -49,6 +50,7 @@ impl Parameters {
             Self::Spent => vec![text("spent")],
             Self::ByTeam => vec![text("team")],
             Self::ByChange => vec![text("object"), text("actor")],
+            Self::HealthBy => vec![choice("by", &["model", "provider"])],
             Self::Records => {
                 vec![number("timeout_ms", 100, 10_000), choice("source", &["nodes", "clickhouse"])]
             }

@@ -136,10 +136,18 @@ objects! {
         cache_check saved_usd charge_usd prompt name comment response_id response_model finish_reasons job: Text,
         duration_ms first_token_ms score: Option<f64>, stream: bool,
         status prompt_version credential: Number, tags: Vec<String>, properties: Texts, guardrails: Vec<GuardrailResult>,
-        budgets: Vec<u64>, attempts: Vec<Attempt>
+        budgets: Vec<u64>, attempts: Vec<Attempt>, key_label: Text, failure: Option<Failure>
     }
+    Failure { summary: String, provider_code provider_message model: Text, has_provider_message: bool, limit: Option<RefusingLimit> }
+    RefusingLimit { budget: u64, subject text: String, resets_at: Text }
+    HealthList: Completeness { items: Vec<ModelHealth>, window_ms: u64; next_cursor: Text }
+    ModelHealth {
+        provider state: String, requests errors: u64, error_rate: f64, latency_p50_ms latency_p95_ms latency_p99_ms: Number,
+        last_error: Option<LastError>, credentials_rejected: bool; model: String
+    }
+    LastError { at code: String, status: Number }
     GuardrailResult { name stage result: String; found: Vec<String> }
-    Attempt: Consumption { route provider model upstream_model error: Text, status price_revision: Number, start_ms duration_ms: f64 }
+    Attempt: Consumption { route provider model upstream_model error provider_code: Text, status price_revision: Number, start_ms duration_ms: f64 }
     RecordList: Completeness { items: Vec<Record>, next_cursor: Text; searched_to: Text }
     RecordDetails: Record + Completeness { related feedback: Vec<Record>; bodies: Option<RecordBodies> }
     RecordBodies { request response: Text, truncated: bool }

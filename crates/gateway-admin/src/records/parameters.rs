@@ -281,7 +281,7 @@ pub(super) fn invalid(parameter: &str, reason: impl std::fmt::Display) -> AdminE
 }
 
 /// Adds the fields that say whether a response is complete.
-pub(super) fn with_missing(mut response: Value, missing: &[MissingNode]) -> Value {
+pub(crate) fn with_missing(mut response: Value, missing: &[MissingNode]) -> Value {
     response["partial"] = json!(!missing.is_empty());
     response["missing_nodes"] =
         missing.iter().map(|it| json!({ "node": it.node, "reason": it.reason })).collect();

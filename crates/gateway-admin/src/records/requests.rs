@@ -11,6 +11,7 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use http::StatusCode;
 use quorate_access::Permission;
+use quorate_domain::KeyId;
 use quorate_records::{
     ClusterResult, Field, Filter, InvalidFeedback, MissingNode, Position, RecordKind, RecordQuery,
     RequestRecord, Text, TimeRange, format_time,
@@ -52,7 +53,7 @@ pub(crate) async fn list(mut parameters: Parameters) -> Result<Json<Value>, Admi
     page.truncate(limit);
     let next_cursor =
         page.last().filter(|_| has_more).map(Position::of).or(paused_at).map(|at| at.to_string());
-    let mut response = json!({ "items": to_json(&page), "next_cursor": next_cursor });
+    let mut response = json!({ "items": to_json(&parameters, &page), "next_cursor": next_cursor });
     if let Some(position) = paused_at {
         response["searched_to"] = json!(format_time(position.ended_at));
     }
@@ -80,19 +81,24 @@ pub(crate) async fn show(
     let ((request, related, mut missing), mut feedback) =
         tokio::try_join!(find(&parameters, &id), search(&parameters, &feedback_query))?;
     feedback.value.retain(|feedback| feedback.key == request.key);
-    let mut shown = request.to_json();
-    shown["related"] = to_json(&related);
-    shown["feedback"] = to_json(&feedback.value);
+    let mut shown = labelled(&parameters, &request);
+    shown["related"] = to_json(&parameters, &related);
+    shown["feedback"] = to_json(&parameters, &feedback.value);
     missing.extend(feedback.missing);
     if wants_bodies {
-        let bodies = parameters.records.bodies(&request, parameters.timeout).await;
-        if bodies.value.is_some() {
+        let (records, timeout) = (&parameters.records, parameters.timeout);
+        let (bodies, message) =
+            tokio::join!(records.bodies(&request, timeout), records.provider_message(&request, timeout));
+        if bodies.value.is_some() || message.value.is_some() {
             // Nobody reads a prompt without an entry in the audit log.
             let note = parameters.caller.note([action("read bodies", format!("request {id}"), &Value::Null)]);
             parameters.admin.commit_note(note, CONSENSUS_TIMEOUT).await?;
         }
         shown["bodies"] = json!(bodies.value);
-        missing.extend(bodies.missing);
+        if let Some(text) = message.value {
+            shown["failure"]["provider_message"] = json!(text);
+        }
+        missing.extend(bodies.missing.into_iter().chain(message.missing));
     }
     missing.sort_by_key(|it| it.node);
     missing.dedup_by_key(|it| it.node);
@@ -148,6 +154,21 @@ async fn search(
     })
 }
 
-fn to_json(records: &[RequestRecord]) -> Value {
-    records.iter().map(RequestRecord::to_json).collect()
+fn to_json(parameters: &Parameters, records: &[RequestRecord]) -> Value {
+    records.iter().map(|record| labelled(parameters, record)).collect()
+}
+
+/// Renders a record with its key's current label, unless the key has left the caller's scope.
+fn labelled(parameters: &Parameters, record: &RequestRecord) -> Value {
+    let label = record.key.and_then(|id| {
+        let catalog = parameters.admin.replica().ok()?.catalog().read();
+        let key = catalog.key(KeyId::new(id))?;
+        key.spec
+            .label
+            .clone()
+            .filter(|_| parameters.caller.rights.scope.contains_owner(&catalog, &key.spec.owner))
+    });
+    let mut shown = record.to_json();
+    shown["key_label"] = json!(label);
+    shown
 }

@@ -10,7 +10,7 @@ use crate::request::Payer;
 use quorate_catalog::WithoutQuorum;
 use quorate_domain::{BudgetId, MonoTime, Span};
 use quorate_gateway_funds::{Funds, Refusal};
-use quorate_ledger::Ledger;
+use quorate_ledger::{Kind, Ledger};
 use quorate_wallet::{Charge, Need, Reservation};
 use std::pin::pin;
 use std::sync::Arc;
@@ -149,6 +149,13 @@ impl BudgetQueue {
         // If the budget was deleted meanwhile, a retry will succeed.
         let Some(found) = ledger.budget(*budget) else { return RequestError::QuotaUnavailable };
         RequestError::Denied(Denial {
+            budget: *budget,
+            window: match &found.spec().kind {
+                Kind::Fixed(period) => Some(*period),
+                Kind::Local(calendar) => Some(calendar.period()),
+                Kind::Lifetime | Kind::Bucket(_) => None,
+            },
+            refill: found.spec().kind.refill(),
             subject: found.spec().subject.clone(),
             unit: found.spec().unit,
             cause: *cause,

@@ -136,7 +136,9 @@ async fn run(
         return Outcome::client_gone();
     };
     let request = (*request, exchange.receipt.clone());
-    exchange.add_charge(Box::pin(relay_events::run(services, request, provider, socket)).await);
+    let (charged, error) = Box::pin(relay_events::run(services, request, provider, socket)).await;
+    exchange.add_charge(charged);
+    error.into_iter().for_each(|error| exchange.fail_stream(error));
     Outcome::streamed(status)
 }
 

@@ -4,12 +4,18 @@ use super::code::ErrorCode;
 use super::source_and_retry_headers::{Classification, Retry, Source};
 use http::StatusCode;
 use quorate_dialect::wire::ErrorKind;
-use quorate_domain::{Span, Subject, Unit};
+use quorate_domain::{BudgetId, NanoUsd, Period, Refill, Span, Subject, Unit};
 use quorate_gateway_funds::Cause;
 
 /// A budget that does not cover a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Denial {
+    /// The budget.
+    pub budget: BudgetId,
+    /// The length of its windows, if it has any.
+    pub window: Option<Period>,
+    /// The period of a rate limit.
+    pub refill: Option<Refill>,
     /// The subject that the budget limits.
     pub subject: Subject,
     /// The unit of the amounts.
@@ -31,6 +37,69 @@ pub struct Denial {
 }
 
 impl Denial {
+    /// Returns the limit in words, such as `$25 a month`.
+    pub(crate) fn limit_text(&self) -> String {
+        let noun = match self.unit {
+            Unit::NanoUsd => "",
+            Unit::Tokens => " token",
+            Unit::Requests | Unit::Permits => " request",
+        };
+        let plural = if self.limit == 1 || noun.is_empty() { "" } else { "s" };
+        let period = match (self.window, self.refill) {
+            (_, Some(Refill::Second)) => "a second",
+            (Some(Period::Minute), _) | (_, Some(Refill::Minute)) => "a minute",
+            (Some(Period::Hour), _) | (_, Some(Refill::Hour)) => "an hour",
+            (Some(Period::Day), _) | (_, Some(Refill::Day)) => "a day",
+            (Some(Period::Week), None) => "a week",
+            (Some(Period::Month), None) => "a month",
+            (None, None) if self.unit == Unit::Permits => "at a time",
+            (None, None) => "in total",
+        };
+        format!("{}{noun}{plural} {period}", self.amount_text(self.limit))
+    }
+
+    /// Describes the denial for the request's record, which names the key already.
+    pub(super) fn summary(&self) -> String {
+        let subject = if let Subject::KeyModel(_, route) = &self.subject {
+            format!("the key for {route}")
+        } else if let Subject::Key(_) = self.subject {
+            "the key".to_owned()
+        } else {
+            self.subject.to_string()
+        };
+        let state = match self.cause {
+            Cause::TooBig => {
+                format!("was smaller than this request, which needed {}", self.amount_text(self.need))
+            }
+            Cause::InDoubt => "was spent, except for an amount in doubt after a node failure".to_owned(),
+            Cause::Spent | Cause::Held if self.is_bucket || self.unit == Unit::Permits => {
+                "was reached".to_owned()
+            }
+            Cause::Spent => "had too little left".to_owned(),
+            Cause::Held => "was held by requests in flight".to_owned(),
+        };
+        format!("the {} of {subject} ({}) {state}", self.kind_text(), self.limit_text())
+    }
+
+    const fn kind_text(&self) -> &'static str {
+        match (self.is_bucket, self.unit) {
+            (true, _) => "rate limit",
+            (false, Unit::Permits) => "concurrency limit",
+            (false, Unit::Tokens | Unit::NanoUsd | Unit::Requests) => "budget",
+        }
+    }
+
+    /// Dollars are exact, because a rounded need could look as if it fitted the limit.
+    fn amount_text(&self, amount: u64) -> String {
+        if self.unit != Unit::NanoUsd {
+            return amount.to_string();
+        }
+        let dollars = NanoUsd::new(amount).to_string();
+        dollars
+            .split_once('.')
+            .map_or_else(|| format!("${dollars}"), |(whole, cents)| format!("${whole}.{cents:0<2}"))
+    }
+
     pub(super) fn classify(&self) -> Classification {
         use ErrorKind::{InsufficientQuota, RateLimitExceeded};
         let spent = match self.subject {
@@ -68,13 +137,15 @@ impl Denial {
 }
 
 pub(super) fn denial_text(denial: &Denial) -> String {
-    let Denial { subject, unit, need, limit, in_doubt, .. } = denial;
+    let Denial { subject, unit, in_doubt, .. } = denial;
+    let (kind, need, limit) = (denial.kind_text(), denial.amount_text(denial.need), denial.limit_text());
     let doubt = match in_doubt {
         0 => String::new(),
-        doubtful => format!("; {doubtful} are held by dead or unresponsive nodes"),
+        doubtful => format!("; {} are held by dead or unresponsive nodes", denial.amount_text(*doubtful)),
     };
     let jobs = match denial.held_by_jobs {
         held @ 1.. if denial.cause != Cause::TooBig => {
+            let held = denial.amount_text(held);
             format!(
                 "; running batches and background responses hold {held}, and release what they do not use"
             )
@@ -95,10 +166,7 @@ pub(super) fn denial_text(denial: &Denial) -> String {
     let is_bound = denial.cause == Cause::TooBig && matches!(unit, Unit::Tokens | Unit::NanoUsd);
     let hint = if is_bound { LARGE_BOUND_HINT } else { "" };
     let short = if denial.cause == Cause::TooBig { "" } else { ", which is more than is left" };
-    let kind = if denial.is_bucket { "rate limit" } else { "budget" };
-    format!(
-        "the {kind} of {subject} {state}: the request {verb} {need} of {limit} {unit}{short}{doubt}{jobs}{hint}"
-    )
+    format!("the {kind} of {subject} {state}: the request {verb} {need} of {limit}{short}{doubt}{jobs}{hint}")
 }
 
 const LARGE_BOUND_HINT: &str = "; media and hosted tools reserve the model's whole context window, unless an \

@@ -230,10 +230,8 @@ const X_ERROR_SOURCE: HeaderName = HeaderName::from_static("x-quorate-error-sour
 
 impl IntoResponse for RequestError {
     fn into_response(self) -> Response {
-        let (status, _, code, source, retry) = self.classify();
+        let (status, _, _, source, retry) = self.classify();
         let mut response = Response::new(self.body().to_bytes().into());
-        // For the request's record.
-        response.extensions_mut().insert(code);
         *response.status_mut() = status;
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -248,6 +246,8 @@ impl IntoResponse for RequestError {
         if status == StatusCode::UNAUTHORIZED {
             headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
+        // For the request's record.
+        response.extensions_mut().insert(self);
         response
     }
 }
@@ -281,10 +281,13 @@ mod tests {
     use super::*;
     use crate::error::Denial;
     use expect_test::{Expect, expect};
-    use quorate_domain::{Subject, Unit};
+    use quorate_domain::{BudgetId, Subject, Unit};
 
     fn denial(cause: Cause, resets_in: Option<u64>) -> RequestError {
         RequestError::Denied(Denial {
+            budget: BudgetId::new(1),
+            window: None,
+            refill: None,
             subject: Subject::Team("search".parse().unwrap()),
             unit: Unit::Tokens,
             cause,

@@ -29,6 +29,7 @@ pub(crate) async fn authorize(
         preferences.get_or_insert_default().providers.pin_to(provider);
     }
     reasoning_origins.prefer_origin(exchange.api, &body, &route, &mut preferences);
+    exchange.prefers_zero_retention = preferences.as_ref().is_some_and(|it| it.providers.zero_retention());
     exchange.label.route = Some(route.spec.name.clone());
     let attribution = attribution::read(&head.headers, inference.end_user(), route.spec.name.clone())?;
     exchange.attribution = Some(attribution.clone());

@@ -1,6 +1,7 @@
 //! The last stage of every request: reports it in metrics, the log and its record, exactly once.
 
 mod build_record;
+mod explain_failure;
 mod pending_record;
 
 pub(crate) use build_record::job_record;
@@ -75,8 +76,11 @@ impl ExchangeGuard {
             self.node.metrics.request_overloaded();
         }
         log(&self.exchange, status, outcome.ending, error);
+        let failure = error
+            .filter(|_| self.node.recording.get().is_some())
+            .map(|code| explain_failure::explain(&self.node, &self.exchange, outcome, code));
         if self.exchange.content.is_some() {
-            let record = OpenRecord::new(&self.node, &mut self.exchange, status, error);
+            let record = OpenRecord::new(&self.node, &mut self.exchange, status, error, failure);
             // A record that nobody takes is dropped, which writes it.
             if let Some(sender) = self.record_to.take() {
                 drop(sender.send(record));
@@ -87,7 +91,7 @@ impl ExchangeGuard {
         if let Some(recording) = self.node.recording.get()
             && (self.exchange.kind != Kind::Local || error.is_some())
         {
-            let finished = FinishedRequest::take(&self.node, &mut self.exchange, status, error);
+            let finished = FinishedRequest::take(&self.node, &mut self.exchange, status, error, failure);
             recording.store.record_with(|| finished.into_record());
         }
     }

@@ -1,6 +1,7 @@
 //! What is known about one attempt that was sent to a provider.
 
 use super::charged_amount::Charged;
+use super::provider_fault::ProviderFault;
 use quorate_catalog::{Model, Provider};
 use quorate_domain::Name;
 use quorate_routing::Cause;
@@ -12,6 +13,8 @@ use std::time::Duration;
 pub(crate) const CLIENT_CLOSED: &str = "client_closed";
 /// The error code of a provider's own error response.
 pub(crate) const PROVIDER_ERROR: &str = "provider_error";
+/// The error code of binary audio that was not relayed to its end.
+pub(crate) const INCOMPLETE_AUDIO: &str = "incomplete_audio";
 
 /// One attempt that was sent to a provider.
 #[derive(Clone, Debug)]
@@ -28,6 +31,8 @@ pub(crate) struct AttemptSummary {
     pub(crate) status: Option<u16>,
     /// The code of its failure. An attempt that never ends keeps the initial one.
     pub(crate) error: Option<&'static str>,
+    /// The error that the provider reported, also within a stream.
+    pub(crate) fault: Option<Arc<ProviderFault>>,
     pub(crate) charged: Charged,
     /// Whether the next call continues this attempt, as the parts of an embeddings request do.
     pub(crate) is_continued: bool,

@@ -1,9 +1,11 @@
 //! The ways in which an attempt can end without a response for the client.
 
 use super::charged_amount::Charged;
+use super::provider_fault::ProviderFault;
 use crate::error::RequestError;
 use axum::response::{IntoResponse, Response};
 use quorate_routing::{AttemptFailure, Cause, CoolDown};
+use std::sync::Arc;
 
 /// An attempt that produced no successful response.
 pub(crate) enum FailedAttempt {
@@ -28,6 +30,20 @@ impl FailedAttempt {
     /// Returns the failure of a target that was not called, and so cost nothing.
     pub(crate) fn skipped(cause: Cause, error: RequestError) -> Self {
         Self::target(cause, error, Charged::NOTHING)
+    }
+
+    /// Attaches the provider's error to the response, with which it reaches the request's record.
+    pub(crate) fn with_fault(mut self, fault: Arc<ProviderFault>) -> Self {
+        if let Self::Target { response, .. } = &mut self {
+            response.extensions_mut().insert(fault);
+        }
+        self
+    }
+
+    /// Returns the error that the provider reported.
+    pub(super) fn fault(&self) -> Option<Arc<ProviderFault>> {
+        let Self::Target { response, .. } = self else { return None };
+        response.extensions().get().cloned()
     }
 
     /// Returns why the target failed, if the target is the reason.

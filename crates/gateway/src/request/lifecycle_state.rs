@@ -7,6 +7,7 @@ use super::failed_attempt::FailedAttempt;
 use super::guardrail_prompt_cache_outcomes::ContentNotes;
 use super::id_and_log_label::{Label, RequestId};
 use super::key_owners::KeyOwners;
+use super::provider_fault::ProviderFault;
 use super::trace_context::{self, TRACEPARENT, Trace};
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
@@ -50,6 +51,10 @@ pub(crate) struct Exchange {
     pub(crate) is_stream: bool,
     /// The code of the error that ended a stream after its status was sent.
     pub(crate) stream_error: Option<&'static str>,
+    /// That error, if it is the gateway's own.
+    pub(crate) stream_failure: Option<Box<RequestError>>,
+    /// Whether the request's preferences ask for zero retention. Its key may do so too.
+    pub(crate) prefers_zero_retention: bool,
     pub(crate) labels: Option<Box<ClientLabels>>,
     pub(crate) content: Option<Box<ContentNotes>>,
     pub(crate) trace: Option<Trace>,
@@ -96,6 +101,8 @@ impl Exchange {
             is_shadow: false,
             is_stream: false,
             stream_error: None,
+            stream_failure: None,
+            prefers_zero_retention: false,
             labels: None,
             content: None,
             trace: recording
@@ -220,6 +227,7 @@ impl Exchange {
             latency: Duration::ZERO,
             status: None,
             error: Some(CLIENT_CLOSED),
+            fault: None,
             charged: Charged::NOTHING,
             is_continued: false,
         });
@@ -236,6 +244,22 @@ impl Exchange {
     /// Ends the current attempt, which has failed if there is a `failure`.
     pub(crate) fn end_routed_attempt(&mut self, status: Option<u16>, failure: Option<&FailedAttempt>) {
         self.end_attempt(status, failure.map(|failed| failed.cause().map_or("cancelled", error_code)));
+        self.note_fault(failure.and_then(FailedAttempt::fault));
+    }
+
+    /// Notes the error that the provider of the current attempt reported, if it did.
+    pub(crate) fn note_fault(&mut self, fault: Option<Arc<ProviderFault>>) {
+        if let Some(fault) = fault
+            && let Some(last) = self.attempts.last_mut()
+        {
+            last.fault = Some(fault);
+        }
+    }
+
+    /// Notes that the gateway ends a stream with this error.
+    pub(crate) fn fail_stream(&mut self, error: RequestError) {
+        self.stream_error = Some(error.classify().2.as_str());
+        self.stream_failure = Some(Box::new(error));
     }
 
     /// Adds a charge of the latest attempt.

@@ -38,8 +38,13 @@ impl Outcome {
             Ending::Rejected(code) => Some(code.as_str()),
             Ending::ClientGone => Some(CLIENT_CLOSED),
             Ending::Completed => (self.response.status().as_u16() >= 400)
-                .then(|| self.response.extensions().get().copied().map_or(PROVIDER_ERROR, ErrorCode::as_str)),
+                .then(|| self.error().map_or(PROVIDER_ERROR, |error| error.classify().2.as_str())),
         }
+    }
+
+    /// Returns the gateway's own error, if the response is one.
+    pub(crate) fn error(&self) -> Option<&RequestError> {
+        self.response.extensions().get()
     }
 
     pub(crate) fn client_gone() -> Self {

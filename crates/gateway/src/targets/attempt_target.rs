@@ -2,11 +2,12 @@
 
 use super::load_tracker::{InFlight, Load};
 use crate::node_context::NodeContext;
-use crate::request::{Admitted, Charged, FailedAttempt, Inference, Label, target_model};
+use crate::request::{Admitted, Charged, FailedAttempt, Inference, Label, ProviderFault, target_model};
 use axum::response::Response;
 use bytes::Bytes;
-use http::HeaderMap;
+use http::{HeaderMap, StatusCode};
 use quorate_catalog::{Model, Provider as ProviderConfig};
+use quorate_dialect::chat::ProviderError;
 use quorate_dialect::operations::TranscriptModel;
 use quorate_dialect::{PreparedRequest, ReasoningKey, TargetModel, Untranslatable, Vendor};
 use quorate_domain::{CredentialId, MonoTime, Name, Tokens};
@@ -107,6 +108,16 @@ impl Target {
             Some(token) => String::from_utf8_lossy(&error).replace(token, "***").into(),
             None => error,
         }
+    }
+
+    /// Describes an error response of this target, for the request's record.
+    pub(crate) fn fault(&self, status: StatusCode, body: &[u8]) -> Arc<ProviderFault> {
+        ProviderFault::of_body(&self.provider, self.caller_credential.as_deref(), status, body)
+    }
+
+    /// Describes an error inside a response with a success status.
+    pub(crate) fn embedded_fault(&self, error: &ProviderError) -> Arc<ProviderFault> {
+        ProviderFault::new(&self.provider, self.caller_credential.as_deref(), None, error)
     }
 
     /// Builds what the provider receives, after [`Self::apply_to`].

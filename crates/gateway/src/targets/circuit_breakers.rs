@@ -1,12 +1,16 @@
 //! The circuit breakers of providers, models and credentials: the shell around [`quorate_routing::Health`].
 
 use super::attempt_target::{CredentialChoice, SentTo, Target};
+use super::load_tracker::Load;
 use super::outages::Outages;
+use super::recent_calls::is_providers_fault;
+use crate::error::ErrorCode;
 use crate::node_context::NodeContext;
-use crate::request::{Admitted, Exchange};
+use crate::request::{Admitted, AttemptSummary, Exchange, error_code};
 use parking_lot::Mutex;
 use quorate_catalog::Model;
-use quorate_domain::CredentialId;
+use quorate_domain::{CredentialId, MonoTime};
+use quorate_gateway_admin::CallError;
 use quorate_routing::{
     Affinity, AttemptFailure, Cause, CoolDown, CredentialCriteria, FailureEffects, Health, StreamPart,
     TargetKey, TargetStatus,
@@ -114,6 +118,7 @@ impl TargetHealth {
         let now = self.node.now();
         self.outages.record_success(subject_of(sent).provider);
         sent.load.observe(sent.is_stream, now.since(sent.at), now);
+        count_response(sent, !is_event_stream, now);
         if is_event_stream {
             self.record_stream(sent, StreamPart::Beginning);
         } else {
@@ -121,30 +126,52 @@ impl TargetHealth {
         }
     }
 
-    pub(crate) fn record_success(&self, sent: &SentTo) {
+    /// Records a realtime session that the provider has accepted.
+    pub(crate) fn record_session(&self, sent: &SentTo) {
+        count_response(sent, true, self.node.now());
+        self.record_success(sent);
+    }
+
+    /// Records that a call was not made, because this node lacks a variable or a file of the provider.
+    pub(super) fn record_unusable(&self, load: &Load, model: &Model) {
+        let (now, mut calls) = (self.node.now(), load.calls.lock());
+        let (counts, latest) = calls.at(model, now);
+        (counts.requests, counts.errors) = (counts.requests + 1, counts.errors + 1);
+        let code = ErrorCode::NoUsableProvider.as_str().to_owned();
+        latest.note_error(CallError { at_us: now.micros(), status: None, code });
+    }
+
+    fn record_success(&self, sent: &SentTo) {
         self.if_failing(|health| {
             health.succeeded(subject_of(sent), credential_of(sent), sent.at, self.node.now());
         });
     }
 
     pub(crate) fn record_stream(&self, sent: &SentTo, part: StreamPart) {
+        if matches!(part, StreamPart::End) {
+            let now = self.node.now();
+            sent.load.calls.lock().at(&sent.model, now).1.succeeded_at_us = now.micros();
+        }
         let target = || (subject_of(sent), credential_of(sent));
         self.if_failing(|health| health.streamed(target(), part, sent.at, self.node.now()));
     }
 
-    /// Records a failure, and notes in it whether a credential that is not among `tried` is worth trying.
+    /// Records the failure of an exchange's last attempt, and notes in it whether another credential is worth trying.
     ///
     /// A pause that the provider asked for is gossiped to the other nodes.
-    pub(crate) fn record_failure(&self, sent: &SentTo, failure: &mut AttemptFailure, tried: &[CredentialId]) {
+    pub(crate) fn record_failure(&self, sent: &SentTo, failure: &mut AttemptFailure, exchange: &Exchange) {
         if sent.has_caller_credential && !affects_all_accounts(failure.cause) {
             return;
         }
         let (subject, now) = (subject_of(sent), self.node.now());
+        if let Some(attempt) = exchange.attempts.last() {
+            count_failure(sent, failure.cause, attempt, now);
+        }
         if Outages::counts(failure.cause) {
             self.outages.record_failure(subject.provider, now);
         }
         let FailureEffects { opens, notice } = self.update(|health| {
-            failure.has_spare = health.has_spare(subject, failure.cause, tried, now);
+            failure.has_spare = health.has_spare(subject, failure.cause, &exchange.credentials, now);
             health.failed((subject, credential_of(sent)), *failure, sent.at, now)
         });
         if opens {
@@ -161,6 +188,41 @@ impl TargetHealth {
             self.node.gossip(&notice);
         }
     }
+}
+
+fn count_response(sent: &SentTo, is_complete: bool, now: MonoTime) {
+    let mut calls = sent.load.calls.lock();
+    let (counts, latest) = calls.at(&sent.model, now);
+    counts.count_response(now.micros().saturating_sub(sent.at.micros()));
+    latest.credential(position_of(sent)).accepted_at_us = now.micros();
+    if is_complete {
+        latest.succeeded_at_us = now.micros();
+    }
+}
+
+fn count_failure(sent: &SentTo, cause: Cause, attempt: &AttemptSummary, now: MonoTime) {
+    let mut calls = sent.load.calls.lock();
+    let ((counts, latest), at_us) = (calls.at(&sent.model, now), now.micros());
+    // A stream that breaks was counted at its first content.
+    counts.requests += u64::from(attempt.error.is_some());
+    let fault = attempt.fault.as_deref();
+    let status = attempt.status.or_else(|| fault?.status);
+    if !is_providers_fault(cause, status) {
+        return;
+    }
+    counts.errors += 1;
+    let code = fault.and_then(|fault| fault.code.as_deref()).unwrap_or(error_code(cause)).to_owned();
+    latest.note_error(CallError { at_us, status, code });
+    if cause == Cause::CredentialsRefused {
+        latest.credential(position_of(sent)).rejected_at_us = at_us;
+    } else if cause == Cause::NotPermitted {
+        latest.credential(position_of(sent)).forbidden_at_us = at_us;
+    }
+}
+
+/// Returns the credential's position among the configured ones, which is the same on all nodes.
+fn position_of(sent: &SentTo) -> usize {
+    sent.provider.credential_number(sent.credential.index).map_or(0, |number| number - 1)
 }
 
 /// Returns whether a failure says something about the provider, and not only about one caller's account.

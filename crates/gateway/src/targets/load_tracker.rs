@@ -1,7 +1,10 @@
 //! Tracks this node's requests in flight and the latency of each model, for load-based routing.
 
+use super::recent_calls::RecentCalls;
 use parking_lot::{Mutex, RwLock};
-use quorate_domain::{MonoTime, Name};
+use quorate_catalog::Model;
+use quorate_domain::{Clock, MonoTime, Name};
+use quorate_gateway_admin::CallResults;
 use quorate_routing::Latency;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,6 +23,7 @@ pub(super) struct Load {
     stream_latency: Mutex<Latency>,
     /// The time to the end of a buffered response, which is much longer.
     buffered_latency: Mutex<Latency>,
+    pub(super) calls: Mutex<RecentCalls>,
 }
 
 /// Counts a request as in flight at a model until it is dropped.
@@ -46,6 +50,11 @@ impl Loads {
     /// Returns the model's average latency, if it has been measured.
     pub(crate) fn average_latency(&self, model: &Name, is_stream: bool) -> Option<Duration> {
         self.get(model)?.latency(is_stream).lock().average()
+    }
+
+    /// Returns the results of the calls to a model, if there were any.
+    pub(crate) fn call_results(&self, model: &Model, clock: &dyn Clock) -> Option<CallResults> {
+        self.get(&model.spec.name)?.calls.lock().report(model, clock.mono(), clock.wall())
     }
 
     fn get(&self, model: &Name) -> Option<Arc<Load>> {

@@ -92,7 +92,7 @@ pub async fn serve(settings: Settings) -> Result<()> {
     let encryption = Encryption::new(&member.replica, &settings.security.keyring, &data_dir);
     admin.attach_peer_keys(encryption.clone());
     let cluster_records = records.as_ref().map(|records| &records.cluster);
-    dispatch_peer_calls::serve(&member.replica, &cache, cluster_records, &encryption);
+    dispatch_peer_calls::serve(&member.replica, &cache, cluster_records, &encryption, &admin);
     let node = Node {
         settings,
         clock,

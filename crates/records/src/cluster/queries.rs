@@ -177,7 +177,27 @@ impl ClusterRecords {
 
     /// Returns the bodies of a record, if they were captured and are still kept.
     pub async fn bodies(&self, record: &RequestRecord, timeout: Duration) -> ClusterResult<Option<Bodies>> {
-        let Some(id) = record.bodies_id else { return ClusterResult { value: None, missing: Vec::new() } };
+        self.bodies_by_id(record, record.bodies_id, timeout).await
+    }
+
+    /// Returns the provider's message about a failed request, if it is still kept.
+    pub async fn provider_message(
+        &self,
+        record: &RequestRecord,
+        timeout: Duration,
+    ) -> ClusterResult<Option<String>> {
+        let ClusterResult { value, missing } =
+            self.bodies_by_id(record, record.failure.provider_message_id, timeout).await;
+        ClusterResult { value: value.and_then(|bodies| bodies.response), missing }
+    }
+
+    async fn bodies_by_id(
+        &self,
+        record: &RequestRecord,
+        id: Option<u64>,
+        timeout: Duration,
+    ) -> ClusterResult<Option<Bodies>> {
+        let Some(id) = id else { return ClusterResult { value: None, missing: Vec::new() } };
         let request = Request::Bodies { node: record.node, ended_at: record.ended_at, id };
         let is_removed = self.peers.removed().contains(&record.node);
         let members = self.peers.members().into_iter().map(|member| member.node);

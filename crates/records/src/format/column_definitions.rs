@@ -151,6 +151,15 @@ table!(
     column!(86, "markup_ppm", Integer, markup_ppm),
     column!(87, "response_model", Label, response_model),
     column!(88, "finish_reasons", Label, finish_reasons),
+    column!(89, "failure_summary", Label, failure.summary),
+    column!(90, "provider_code", Label, failure.provider_code),
+    column!(91, "provider_message_id", Integer, failure.provider_message_id),
+    column!(92, "refused_model", Label, failure.refused_model),
+    column!(93, "limit_budget", Integer, failure.limit_budget),
+    column!(94, "limit_subject", Label, failure.limit_subject),
+    column!(95, "limit_text", Label, failure.limit_text),
+    column!(96, "limit_resets_at_ms", Integer, failure.limit_resets_at_ms),
+    nested!(97, List("attempt_provider_codes"), "element", Label, attempt_provider_codes[]),
 );
 
 table!(

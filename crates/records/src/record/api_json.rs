@@ -2,6 +2,7 @@
 
 use super::request_record::{Attempt, RecordKind, RequestRecord};
 use super::usage::Usage;
+use crate::text::Text;
 use quorate_domain::{LogTime, NanoUsd};
 use serde_json::{Map, Value, json};
 
@@ -30,7 +31,9 @@ impl RequestRecord {
         }
         let properties: Map<_, _> =
             self.properties.iter().map(|it| (it.name.to_string(), json!(it.value))).collect();
-        self.usage.added_to(json!({
+        let attempts = self.attempts.iter().enumerate();
+        let attempts = attempts.map(|(index, it)| it.to_json(self.attempt_provider_codes.get(index)));
+        let mut shown = self.usage.added_to(json!({
             "id": self.id(),
             "kind": self.kind,
             "request_id": self.request_id,
@@ -69,8 +72,32 @@ impl RequestRecord {
             "prompt_version": self.prompt_version,
             "guardrails": self.guardrails,
             "budgets": self.budgets().collect::<Vec<_>>(),
-            "attempts": self.attempts.iter().map(Attempt::to_json).collect::<Vec<_>>(),
-        }))
+            "attempts": attempts.collect::<Vec<_>>(),
+        }));
+        shown["failure"] = self.error.as_ref().map(|code| self.failure_json(code)).into();
+        shown
+    }
+
+    /// A record of an earlier release has only the error's code.
+    fn failure_json(&self, code: &str) -> Value {
+        let failure = &self.failure;
+        let from_code = || Text::copy(&format!("The request failed: {}.", code.replace('_', " ")));
+        let limit = |budget| {
+            json!({
+                "budget": budget,
+                "subject": failure.limit_subject,
+                "text": failure.limit_text,
+                "resets_at": failure.limit_resets_at_ms.map(LogTime::from_millis).map(format_time),
+            })
+        };
+        json!({
+            "summary": failure.summary.clone().unwrap_or_else(from_code),
+            "provider_code": failure.provider_code,
+            "has_provider_message": failure.provider_message_id.is_some(),
+            "provider_message": null,
+            "model": failure.refused_model,
+            "limit": failure.limit_budget.map(limit),
+        })
     }
 
     fn feedback_json(&self) -> Value {
@@ -89,7 +116,7 @@ impl RequestRecord {
 }
 
 impl Attempt {
-    fn to_json(&self) -> Value {
+    fn to_json(&self, provider_code: Option<&Text>) -> Value {
         self.usage.added_to(json!({
             "route": self.route,
             "provider": self.provider,
@@ -98,6 +125,7 @@ impl Attempt {
             "price_revision": self.price_revision,
             "status": self.status,
             "error": self.error,
+            "provider_code": provider_code.filter(|code| !code.is_empty()),
             "start_ms": millis(self.start_us),
             "duration_ms": millis(self.duration_us),
         }))

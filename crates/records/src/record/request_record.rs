@@ -1,5 +1,6 @@
 //! The fields of a record. Their serialised names equal those of their Parquet columns.
 
+use super::failure::Failure;
 use super::tenant_creation_times::TenantTimes;
 use super::usage::Usage;
 use crate::text::Text;
@@ -121,6 +122,12 @@ pub struct RequestRecord {
     pub response_model: Option<Text>,
     /// In a sampled trace, the finish reason of each choice, separated by commas.
     pub finish_reasons: Option<Text>,
+    /// Why the request failed, if it has an `error`.
+    #[serde(flatten)]
+    pub failure: Failure,
+    /// The provider's error code of each attempt, or an empty text. The list ends with the last code. It is not a
+    /// part of [`Attempt`], because an existing ClickHouse table gains only whole columns.
+    pub attempt_provider_codes: Vec<Text>,
 }
 
 /// What a guardrail did with a request or its response.

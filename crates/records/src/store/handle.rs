@@ -106,6 +106,11 @@ impl Store {
         }
     }
 
+    /// Queues the message of the record with this `provider_message_id`. It is kept as bodies are.
+    pub fn record_provider_message(&self, id: u64, message: String) {
+        self.record_bodies(id, Bodies { response: Some(message), ..Bodies::default() });
+    }
+
     /// Writes what is queued, until the future is dropped.
     pub async fn run(self: Arc<Self>) {
         for round in 1_u64.. {

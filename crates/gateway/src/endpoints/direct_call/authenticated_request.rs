@@ -4,13 +4,16 @@ use crate::admission::{Coverage, SendGuard};
 use crate::error::{RequestError, excerpt};
 use crate::pipeline::{ExchangeGuard, Services, refuse_opaque};
 use crate::request::stored_id_mapping::OwnerIdSealer;
-use crate::request::{Attributes, PROVIDER_ERROR};
+use crate::request::{Attributes, PROVIDER_ERROR, ProviderFault};
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode, Uri};
 use parking_lot::Mutex;
 use quorate_catalog::{ApiKey, Provider, Route, RouteSpec, StoredObjectKind, StoredObjectRef};
 use quorate_domain::{Name, Secret};
 use std::sync::Arc;
+
+/// A provider's status, and the error that it reported.
+pub(crate) type CallStatus = (StatusCode, Option<Arc<ProviderFault>>);
 
 /// An authenticated request that goes to a provider without a route.
 pub(crate) struct DirectRequest {
@@ -76,7 +79,9 @@ impl DirectRequest {
     }
 
     /// Notes the end of the latest call, with the provider's status if it responded.
-    pub(crate) fn end_call(&self, status: Option<StatusCode>) {
+    pub(crate) fn end_call(&self, ended: Option<CallStatus>) {
+        let (status, fault) = ended.unzip();
+        self.exchange.lock().note_fault(fault.flatten());
         let error =
             status.map_or(Some("no_response"), |status| (!status.is_success()).then_some(PROVIDER_ERROR));
         self.exchange.lock().end_attempt(status.map(|status| status.as_u16()), error);

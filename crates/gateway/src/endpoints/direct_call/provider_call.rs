@@ -1,6 +1,6 @@
 //! Sends one call to a provider, with that provider's first credential.
 
-use super::authenticated_request::DirectRequest;
+use super::authenticated_request::{CallStatus, DirectRequest};
 use super::relay_response::DirectResponse;
 use crate::admission::SendGuard;
 use crate::error::{RequestError, attempt_error};
@@ -8,8 +8,8 @@ use crate::pipeline::Services;
 use crate::request::caller_credential;
 use axum::response::Response;
 use bytes::Bytes;
+use http::Method;
 use http::header::CONTENT_TYPE;
-use http::{Method, StatusCode};
 use quorate_dialect::operations::IdSealer;
 use quorate_dialect::{Operation, UpstreamBody};
 use quorate_domain::{MonoTime, Name};
@@ -41,18 +41,19 @@ pub(crate) struct PreparedCall {
 
 impl PreparedCall {
     /// Sends the call. Also returns the provider's status, if it responded.
-    pub(crate) async fn send(self) -> (Option<StatusCode>, Result<DirectResponse, RequestError>) {
+    pub(crate) async fn send(self) -> (Option<CallStatus>, Result<DirectResponse, RequestError>) {
         let Self { services, provider, attempt, guard, has_caller_credential } = self;
+        let forwarded = has_caller_credential.then(|| attempt.headers.clone());
         let response = match provider.send(attempt).await {
             Ok(response) => response,
             Err(error) => return (None, Err(guard.rejection().unwrap_or_else(|| attempt_error(&error)))),
         };
         let status = response.status;
-        let result = DirectResponse::classify(response, provider.name(), has_caller_credential).await;
+        let (result, fault) = DirectResponse::classify(response, &provider, forwarded.as_ref()).await;
         if matches!(result, Err(RequestError::CredentialsExhausted)) {
             services.targets.providers.reload_credentials(provider.name());
         }
-        (Some(status), result)
+        (Some((status, fault)), result)
     }
 }
 

@@ -3,15 +3,15 @@
 use crate::error::{RequestError, attempt_error, mark_as_providers};
 use crate::pipeline::dispatch::settle_failure::ERROR_BYTES_MAX;
 use crate::pipeline::respond::client_format;
-use crate::request::{response_from, streamed_body};
+use crate::request::{ProviderFault, response_from, streamed_body};
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::try_unfold;
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 use quorate_dialect::ClientApi;
-use quorate_domain::Name;
-use quorate_upstream::{ErrorResponse, ResponseKind, UpstreamResponse};
+use quorate_upstream::{ErrorResponse, Provider, ResponseKind, UpstreamResponse};
+use std::sync::Arc;
 
 /// The largest response that is buffered. A list of thousands of files fits.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
@@ -25,24 +25,29 @@ pub(crate) enum DirectResponse {
 }
 
 impl DirectResponse {
+    /// Also returns the error that the provider reported. `forwarded` holds the caller's own credential.
     pub(super) async fn classify(
         response: UpstreamResponse,
-        provider: &Name,
-        has_caller_credential: bool,
-    ) -> Result<Self, RequestError> {
+        provider: &Provider,
+        forwarded: Option<&HeaderMap>,
+    ) -> (Result<Self, RequestError>, Option<Arc<ProviderFault>>) {
+        let name = provider.name();
         match response.kind() {
-            ResponseKind::Answer => return Ok(Self::Success(Box::new(response))),
-            ResponseKind::Unexpected => return Err(RequestError::ProviderBadAnswer(provider.to_string())),
+            ResponseKind::Answer => return (Ok(Self::Success(Box::new(response))), None),
+            ResponseKind::Unexpected => {
+                return (Err(RequestError::ProviderBadAnswer(name.to_string())), None);
+            }
             ResponseKind::CredentialsRefused | ResponseKind::Refused => {}
         }
         let ErrorResponse { reply, status, mut headers, retry_after, body } =
             response.read_error(ERROR_BYTES_MAX).await;
-        if reply == ResponseKind::CredentialsRefused && !has_caller_credential {
-            tracing::error!(%provider, status = status.as_u16(), "the provider refuses our credentials");
-            return Err(RequestError::CredentialsExhausted);
+        let fault = Some(ProviderFault::of_body(provider, forwarded, status, &body));
+        if reply == ResponseKind::CredentialsRefused && forwarded.is_none() {
+            tracing::error!(provider = %name, status = status.as_u16(), "the provider refuses our credentials");
+            return (Err(RequestError::CredentialsExhausted), fault);
         }
         mark_as_providers(&mut headers, retry_after);
-        Ok(Self::Error(response_from(status, headers, body.into())))
+        (Ok(Self::Error(response_from(status, headers, body.into()))), fault)
     }
 
     /// Converts to a response for the client. An event stream keeps the provider's format.

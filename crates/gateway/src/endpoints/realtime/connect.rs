@@ -103,14 +103,14 @@ async fn attempt(
     let sent_to = target.sent_at(node.now(), true);
     state.exchange.start_attempt(&target.config, Some(&target.model), sent_to.at);
     let mut result = open_session(services, state.request, target, reserved, state.exchange).await;
+    state.exchange.end_routed_attempt(None, result.as_ref().err());
     match &mut result {
-        Ok(_) => targets.health.record_success(&sent_to),
+        Ok(_) => targets.health.record_session(&sent_to),
         Err(FailedAttempt::Target { failure, .. }) => {
-            targets.health.record_failure(&sent_to, failure, &state.exchange.credentials);
+            targets.health.record_failure(&sent_to, failure, state.exchange);
         }
         Err(_) => {}
     }
-    state.exchange.end_routed_attempt(None, result.as_ref().err());
     result
 }
 

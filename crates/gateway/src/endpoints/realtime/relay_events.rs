@@ -31,13 +31,14 @@ struct ClientToProvider {
     request: Option<Admitted>,
 }
 
-/// Relays events until the client, the provider or this node ends the session. Returns the total charge.
+/// Relays events until the client, the provider or this node ends the session. Returns the total charge, and
+/// the error that ended the session.
 pub(super) async fn run(
     services: &Arc<Services>,
     (request, receipt): (Admitted, Option<Receipt>),
     provider: ProviderSession,
     socket: WebSocket,
-) -> Charged {
+) -> (Charged, Option<RequestError>) {
     let _open = services.node.metrics.stream_open();
     let ProviderSession { target, conversation, created, sender, mut receiver } = provider;
     let (sink, mut client) = socket.split();
@@ -62,8 +63,9 @@ pub(super) async fn run(
         reason = relay_provider(&session, &created, &mut receiver) => reason,
         reason = relay_client(&session, &mut client, &mut outbound) => reason,
     };
+    let error = if let CloseReason::Failed(error) = &reason { Some(error.clone()) } else { None };
     close::close(&session, reason, client, outbound.sender, receiver).await;
-    session.charged.into_inner()
+    (session.charged.into_inner(), error)
 }
 
 async fn relay_client(

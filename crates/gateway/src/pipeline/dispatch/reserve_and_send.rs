@@ -166,7 +166,7 @@ fn record_result(
             targets.health.record_response(sent_to, matches!(response, ProviderResponse::Events(_)));
         }
         Err(FailedAttempt::Target { failure, .. }) => {
-            targets.health.record_failure(sent_to, failure, &state.exchange.credentials);
+            targets.health.record_failure(sent_to, failure, state.exchange);
         }
         Err(_) => {}
     }

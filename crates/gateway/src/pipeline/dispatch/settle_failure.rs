@@ -13,9 +13,13 @@ use quorate_catalog::RetryRule;
 use quorate_dialect::chat::{ProviderError, ResponseSummary, read_response};
 use quorate_routing::{AttemptFailure, Cause};
 use quorate_upstream::{AttemptError, ErrorResponse, ResponseKind, UpstreamResponse};
+use std::time::Duration;
 
 /// The largest error body that is passed on.
 pub(crate) const ERROR_BYTES_MAX: usize = 256 << 10;
+
+/// The longest wait for the body that explains a rejected credential. Only the record needs it.
+const REJECTION_BODY_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The caller must learn that its own credential was rejected, so no other target hides that.
 const CALLER_REJECTED: Cause = Cause::Ruled(RetryRule::Never);
@@ -57,8 +61,10 @@ pub(crate) async fn error_response(
     let status = response.status;
     match response.kind() {
         ResponseKind::CredentialsRefused if !target.has_caller_credential() => {
-            drop(response);
-            credentials_rejected(services, target, reserved, status)
+            let read =
+                tokio::time::timeout(REJECTION_BODY_TIMEOUT, response.read_error(ERROR_BYTES_MAX)).await;
+            let fault = target.fault(status, &read.map(|error| error.body).unwrap_or_default());
+            credentials_rejected(services, target, reserved, status).with_fault(fault)
         }
         ResponseKind::Refused | ResponseKind::CredentialsRefused => {
             provider_error(services, target, reserved, response.read_error(ERROR_BYTES_MAX).await).await
@@ -85,9 +91,10 @@ async fn provider_error(
     refusal: ErrorResponse,
 ) -> FailedAttempt {
     let ErrorResponse { reply, status, mut headers, retry_after, body } = refusal;
+    let fault = target.fault(status, &body);
     let is_rejected = reply == ResponseKind::CredentialsRefused;
     if is_rejected && !target.has_caller_credential() {
-        return credentials_rejected(services, target, reserved, status);
+        return credentials_rejected(services, target, reserved, status).with_fault(fault);
     }
     mark_as_providers(&mut headers, retry_after);
     let ResponseSummary { usage, error, .. } = read_response(&body);
@@ -120,7 +127,7 @@ async fn provider_error(
     if status == StatusCode::BAD_REQUEST && error.is_some_and(|error| error.is_invalid_signature()) {
         response.extensions_mut().insert(InvalidSignature);
     }
-    target.failed(AttemptFailure { retry_after, ..cause.into() }, response, charged)
+    target.failed(AttemptFailure { retry_after, ..cause.into() }, response, charged).with_fault(fault)
 }
 
 /// Handles an error inside a response with a success status, as if it had come with its own status.
@@ -135,12 +142,15 @@ pub(crate) fn embedded_error(
         (classify_failure::cause_of_embedded(error), classify_failure::status_of_embedded(error));
     let cause =
         if cause.is_auth_rejection() && target.has_caller_credential() { CALLER_REJECTED } else { cause };
+    let fault = target.embedded_fault(error);
     if cause.is_auth_rejection() {
         report_rejected_credentials(services, target, status);
-        return FailedAttempt::target(cause, RequestError::CredentialsExhausted, charged);
+        return FailedAttempt::target(cause, RequestError::CredentialsExhausted, charged).with_fault(fault);
     }
     mark_as_providers(&mut headers, None);
-    target.failed(cause.into(), response_from(status, headers, target.redact(body).into()), charged)
+    target
+        .failed(cause.into(), response_from(status, headers, target.redact(body).into()), charged)
+        .with_fault(fault)
 }
 
 /// Handles a model that aborted before the client had any content.

@@ -7,7 +7,7 @@ use quorate_dialect::chat::Generation;
 use quorate_dialect::{ClientApi, Operation};
 use quorate_domain::{LogTime, Name, NanoUsd};
 use quorate_ledger::JobId;
-use quorate_records::{Attempt, BudgetCharge, RecordKind, RequestRecord, TenantTimes, Text, Usage};
+use quorate_records::{Attempt, BudgetCharge, Failure, RecordKind, RequestRecord, TenantTimes, Text, Usage};
 use quorate_wallet::{Receipt, ReceiptLine};
 use smallvec::SmallVec;
 use std::sync::Arc;
@@ -28,6 +28,7 @@ pub(super) struct FinishedRequest {
     is_stream: bool,
     status: u16,
     error: Option<&'static str>,
+    failure: Option<Box<Failure>>,
     stream_error: Option<&'static str>,
     ended_at: LogTime,
     elapsed: Duration,
@@ -56,6 +57,7 @@ impl FinishedRequest {
         exchange: &mut Exchange,
         status: u16,
         error: Option<&'static str>,
+        failure: Option<Box<Failure>>,
     ) -> Self {
         let owner = exchange.key.take().filter(|_| !exchange.is_shadow).map(|key| Owner {
             key,
@@ -79,6 +81,7 @@ impl FinishedRequest {
             is_stream: exchange.is_stream,
             status,
             error,
+            failure,
             stream_error: exchange.stream_error,
             ended_at: node.clock.wall(),
             elapsed: exchange.elapsed(),
@@ -132,6 +135,15 @@ impl FinishedRequest {
             charges: self.charges.iter().copied().map(charge).collect(),
             ..RequestRecord::default()
         };
+        if let Some(failure) = self.failure {
+            record.failure = *failure;
+        }
+        for (index, attempt) in self.attempts.iter().enumerate() {
+            if let Some(code) = attempt.fault.as_ref().and_then(|fault| fault.code.clone()) {
+                record.attempt_provider_codes.resize(index, Text::default());
+                record.attempt_provider_codes.push(code);
+            }
+        }
         debug_assert_eq!(
             record.usage,
             record.attempts.iter().fold(Usage::default(), |sum, it| sum.plus(it.usage))
@@ -202,7 +214,7 @@ pub(crate) fn job_record(node: &NodeContext, exchange: &Exchange) -> RequestReco
     let mut copy = exchange.clone();
     (copy.receipt, copy.trace, copy.bodies_id, copy.charged) = (None, None, None, Charged::NOTHING);
     copy.attempts.clear();
-    let record = FinishedRequest::take(node, &mut copy, 0, None).into_record();
+    let record = FinishedRequest::take(node, &mut copy, 0, None, None).into_record();
     RequestRecord { ended_at: LogTime::default(), duration_us: 0, stream: false, ..record }
 }
 

@@ -1,13 +1,14 @@
 //! The record of a request with content features, which stays open while its response is screened and cached.
 
 use super::build_record::FinishedRequest;
+use super::explain_failure;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request::{ContentNotes, Exchange};
 use quorate_domain::Tokens;
 use quorate_guardrails::Effect;
 use quorate_guardrails::service::Direction;
-use quorate_records::{GuardrailResult, RequestRecord, Text};
+use quorate_records::{Failure, GuardrailResult, RequestRecord, Text};
 use std::sync::Arc;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -19,8 +20,8 @@ pub(in crate::pipeline) struct OpenRecord {
     pub(in crate::pipeline) cost_nano_usd: u64,
     node: Arc<NodeContext>,
     request: Option<FinishedRequest>,
-    /// The status and code of an error that took the response's place. A stream keeps its status.
-    replaced_by: Option<(Option<u16>, &'static str)>,
+    /// The error that took the response's place, and whether that is a stream, which keeps its status.
+    replaced_by: Option<(Box<RequestError>, bool)>,
     _in_flight: TaskTrackerToken,
 }
 
@@ -30,10 +31,11 @@ impl OpenRecord {
         exchange: &mut Exchange,
         status: u16,
         error: Option<&'static str>,
+        failure: Option<Box<Failure>>,
     ) -> Self {
         let last_charge = exchange.attempts.last().map_or(exchange.charged, |attempt| attempt.charged);
         let is_recorded = node.recording.get().is_some();
-        let request = is_recorded.then(|| FinishedRequest::take(node, exchange, status, error));
+        let request = is_recorded.then(|| FinishedRequest::take(node, exchange, status, error, failure));
         // A child has a copy of its parent's notes.
         let notes = exchange.content.take().filter(|_| !exchange.is_child).unwrap_or_default();
         // A provider may stop short of the limit, or report only a part of the output.
@@ -62,8 +64,7 @@ impl OpenRecord {
 
     /// Records that the client got this error in place of the response, or of the rest of its stream.
     pub(in crate::pipeline) fn replace_response(&mut self, error: &RequestError, is_stream: bool) {
-        let (status, _, code, ..) = error.classify();
-        self.replaced_by = Some(((!is_stream).then_some(status.as_u16()), code.as_str()));
+        self.replaced_by = Some((Box::new(error.clone()), is_stream));
     }
 
     fn findings(&self) -> impl Iterator<Item = (Direction, &quorate_guardrails::Finding)> {
@@ -85,8 +86,11 @@ impl OpenRecord {
             found: Text::copy(&finding.labels.iter().map(String::as_str).collect::<Vec<_>>().join(",")),
         };
         record.guardrails = self.findings().map(result).collect();
-        if let Some((status, code)) = self.replaced_by {
-            (record.status, record.error) = (status.map_or(record.status, u64::from), Some(code.into()));
+        if let Some((error, is_stream)) = &self.replaced_by {
+            let (status, _, code, ..) = error.classify();
+            record.status = if *is_stream { record.status } else { status.as_u16().into() };
+            record.error = Some(code.as_str().into());
+            record.failure = explain_failure::of_error(&self.node, error);
         }
         record
     }

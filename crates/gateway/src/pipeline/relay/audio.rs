@@ -6,7 +6,7 @@
 use super::services::RelayServices;
 use crate::billing::WithoutUsage;
 use crate::pipeline::provider_response::AudioStream;
-use crate::request::{Client, Exchange, Outcome, StreamSender};
+use crate::request::{Client, Exchange, INCOMPLETE_AUDIO, Outcome, StreamSender};
 use crate::telemetry::Phase;
 use quorate_dialect::chat::ReportedUsage;
 
@@ -32,7 +32,7 @@ pub(super) async fn relay(
     exchange.end_phase(Phase::Settle);
     exchange.is_stream = true;
     if !is_complete {
-        exchange.stream_error = Some("incomplete_audio");
+        exchange.stream_error = Some(INCOMPLETE_AUDIO);
         services.node.metrics.stream_cut();
         sender.abort();
     }

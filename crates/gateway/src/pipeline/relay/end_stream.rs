@@ -4,7 +4,7 @@
 
 use super::services::RelayServices;
 use crate::billing::WithoutUsage;
-use crate::error::{ErrorCode, RequestError};
+use crate::error::RequestError;
 use crate::pipeline::deduplicate::IdempotencyRecord;
 use crate::pipeline::provider_response::EventStream;
 use crate::request::{CLIENT_CLOSED, Exchange, PROVIDER_ERROR, StreamSender};
@@ -54,8 +54,8 @@ pub(super) async fn end(
     // The client's last event depends on what it has received, so it is chosen before the backlog is read.
     let mut last = last_events(&mut stream, &stop);
     let is_incomplete = matches!(stream.reader.end(), StreamEnd::Cut) && !stream.reader.progress().done;
+    note_error(exchange, &stream, &stop);
     report(services, exchange, &stream, &stop, &sender);
-    exchange.stream_error = error_code(&stream, &stop);
     let is_stopped_by_us = match &stop {
         Stop::ByProvider(error) => {
             matches!(error, Some(RequestError::DeadlineExceeded | RequestError::ProviderTimeout { .. }))
@@ -92,11 +92,7 @@ pub(super) async fn end(
 fn last_events(stream: &mut EventStream, stop: &Stop) -> LastEvents {
     let final_event = std::mem::take(&mut stream.final_event);
     let head = || stream.reader.chunk_head().unwrap_or_default();
-    let failure = |error: Option<&RequestError>| {
-        let provider = stream.attempt.target.provider.name().to_string();
-        let broken = RequestError::ProviderUnreachable { provider, may_have_been_charged: true };
-        error_event(&head(), &error.unwrap_or(&broken).body())
-    };
+    let failure = |error| error_event(&head(), &or_broken(stream, error).body());
     let only = |event| LastEvents::Normal([event, Bytes::new()]);
     match stop {
         Stop::ByProvider(error) => match stream.reader.end() {
@@ -114,17 +110,26 @@ fn last_events(stream: &mut EventStream, stop: &Stop) -> LastEvents {
     }
 }
 
-/// Returns the error code for the request's record, if the stream is incomplete.
-fn error_code(stream: &EventStream, stop: &Stop) -> Option<&'static str> {
-    let of = |error: &RequestError| error.classify().2.as_str();
+/// Returns this error, or else that of a stream which ended too early.
+fn or_broken(stream: &EventStream, error: Option<&RequestError>) -> RequestError {
+    error.cloned().unwrap_or_else(|| RequestError::ProviderUnreachable {
+        provider: stream.attempt.target.provider.name().to_string(),
+        may_have_been_charged: true,
+    })
+}
+
+/// Notes the error for the request's record, if the stream is incomplete.
+fn note_error(exchange: &mut Exchange, stream: &EventStream, stop: &Stop) {
     match (stop, stream.reader.end()) {
-        (Stop::ByProvider(_), StreamEnd::Done | StreamEnd::Finished) | (Stop::LimitIgnored, _) => None,
-        (Stop::ByProvider(_), StreamEnd::Failed) => Some(PROVIDER_ERROR),
-        (Stop::ByProvider(error), StreamEnd::Cut) => {
-            Some(error.as_ref().map_or(ErrorCode::ProviderUnreachable.as_str(), of))
+        (Stop::ByProvider(_), StreamEnd::Done | StreamEnd::Finished) | (Stop::LimitIgnored, _) => {}
+        (Stop::ByProvider(_), StreamEnd::Failed) => {
+            let error = stream.reader.progress().error.clone().unwrap_or_default();
+            exchange.note_fault(Some(stream.attempt.target.embedded_fault(&error)));
+            exchange.stream_error = Some(PROVIDER_ERROR);
         }
-        (Stop::Interrupted(error), _) => Some(of(error)),
-        (Stop::ClientGone, _) => Some(CLIENT_CLOSED),
+        (Stop::ByProvider(error), StreamEnd::Cut) => exchange.fail_stream(or_broken(stream, error.as_ref())),
+        (Stop::Interrupted(error), _) => exchange.fail_stream(error.clone()),
+        (Stop::ClientGone, _) => exchange.stream_error = Some(CLIENT_CLOSED),
     }
 }
 
@@ -157,11 +162,7 @@ fn report(
                 );
             }
             if !is_caused_by_request(stream, error.as_ref()) && !sender.has_lagged() {
-                services.health.record_failure(
-                    &attempt.sent_to,
-                    &mut Cause::AfterContent.into(),
-                    &exchange.credentials,
-                );
+                services.health.record_failure(&attempt.sent_to, &mut Cause::AfterContent.into(), exchange);
             }
         }
         Stop::Interrupted(_) | Stop::ClientGone => metrics.stream_cut(),

@@ -1,0 +1,87 @@
+//! `GET /health`: the state, error rate and latency of each model or provider.
+
+use super::collect_reports::{ClusterHealth, Observed, collect};
+use crate::error::AdminError;
+use crate::node_traits::call_results::{CallError, CallResults};
+use crate::records::parameters::with_missing;
+use crate::request::page::Order;
+use crate::request::query;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use http::request::Parts;
+use quorate_domain::{LogTime, Name};
+use quorate_records::format_time;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A silent node delays the response by this much.
+const PEER_TIMEOUT: Duration = Duration::from_millis(250);
+const DEGRADED_ERROR_RATE: f64 = 0.1;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct HealthQuery {
+    by: Option<Grouping>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Grouping {
+    Model,
+    Provider,
+}
+
+/// Lists the health of models or providers. It works without a quorum.
+pub(crate) async fn list(State(admin): State<Arc<Admin>>, parts: Parts) -> Result<Json<Value>, AdminError> {
+    admin.authenticate_local(&parts).await?;
+    let (_, page, HealthQuery { by }) = query::read_listing(&parts)?;
+    let ClusterHealth { models, providers, missing } = collect(&admin, PEER_TIMEOUT).await?;
+    let of_model = |(model, (provider, observed)): (&Name, &(Name, Observed))| {
+        let mut item = render(provider, observed, providers.get(provider).unwrap_or(observed));
+        item["model"] = json!(model);
+        item
+    };
+    let (field, items) = match by.unwrap_or(Grouping::Model) {
+        Grouping::Model => ("model", models.iter().map(of_model).collect()),
+        Grouping::Provider => ("provider", providers.iter().map(|(name, it)| render(name, it, it)).collect()),
+    };
+    let Json(mut response) = page.of_json::<String>(Order::Ascending, field, items)?;
+    response["window_ms"] = json!(CallResults::WINDOW_MS);
+    Ok(Json(with_missing(response, &missing)))
+}
+
+fn render(provider: &Name, observed: &Observed, of_provider: &Observed) -> Value {
+    let counts = &observed.calls.counts;
+    let error = |CallError { at_us, status, code }: &CallError| json!({ "at": format_time(LogTime::from_millis(at_us / 1_000)), "status": status, "code": code });
+    json!({
+        "provider": provider,
+        "state": state(observed, of_provider),
+        "requests": counts.requests,
+        "errors": counts.errors,
+        "error_rate": counts.error_rate(),
+        "latency_p50_ms": counts.latency_ms(50),
+        "latency_p95_ms": counts.latency_ms(95),
+        "latency_p99_ms": counts.latency_ms(99),
+        "last_error": observed.calls.last_errors.last().map(error),
+        "credentials_rejected": of_provider.has_rejected_credential(),
+    })
+}
+
+fn state(Observed { calls, routing_states }: &Observed, of_provider: &Observed) -> &'static str {
+    let avoided = ["down", "cooling_down"].into_iter().find(|state| routing_states.contains(*state));
+    let is_degraded = avoided.is_some()
+        || calls.errors_in_a_row() > 0
+        || calls.counts.error_rate() >= DEGRADED_ERROR_RATE
+        || of_provider.calls.is_failing()
+        || of_provider.has_rejected_credential();
+    match avoided {
+        Some(state) if routing_states.len() == 1 => state,
+        _ if calls.is_failing() => "failing",
+        _ if is_degraded => "degraded",
+        _ if routing_states.is_empty() && calls.succeeded_at_us == 0 => "unused",
+        _ => "healthy",
+    }
+}
