@@ -233,6 +233,20 @@ def test_a_provider_that_only_fails_is_reported_once_and_one_that_rejects_reques
         wait_for_alert(node.admin, subject=f"provider:{name}", state="resolved")
 
 
+def test_a_rejected_credential_fires_once_and_resolves_with_a_success(node, providers):
+    provider, key, subject = providers(), node.admin.key(), "provider:mistyped-0"
+    serve(node.admin, "mistyped", provider.url)
+    provider.behave(error_rate=1, error_status=401)
+    assert chat(node.url, key, "mistyped").status_code == 502
+    wait_for_alert(node.admin, subject=subject, kind="credentials_rejected", state="firing")
+
+    provider.behave(error_rate=0)
+    done(node, "provider", "set", "mistyped-0", "--credential", "corrected")
+    chat(node.url, key, "mistyped").raise_for_status()
+    wait_for_alert(node.admin, subject=subject, state="resolved")
+    assert len(fired(node.admin, subject=subject, kind="credentials_rejected")) == 1
+
+
 def test_a_failed_delivery_is_retried_with_the_same_id_and_logged_without_secrets(node, pager, slack):
     wait_for_delivery(node.admin, pager)
     pager.failures.append(500)

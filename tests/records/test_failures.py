@@ -160,7 +160,9 @@ def test_the_gateways_own_rejections_are_explained(cluster, key, target):
     admin.route("other", it.name)
     assert failure_of(cluster, it.ask(key=admin.key(allowed_models=["other"])))["model"] == it.name
 
-    admin.made_known(admin.call("POST", "/guardrails", {"name": "pii", "kind": "pii", "action": "block", "applies_to": "both"}))
+    admin.made_known(
+        admin.call("POST", "/guardrails", {"name": "pii", "kind": "pii", "action": "block", "applies_to": "both"})
+    )
     for text, side in (("bob@example.com", "request"), ("hello", "response")):
         response = it.ask(guardrails=["pii"], messages=[{"role": "user", "content": text}])
         assert failure_of(cluster, response)["summary"] == f"The guardrail pii blocked the {side}."

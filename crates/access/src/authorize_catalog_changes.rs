@@ -80,7 +80,8 @@ impl Rights {
     /// The receiver is that of a team outside the scope, or is the cluster's and the caller is no admin.
     pub fn check_receiver(&self, catalog: &Catalog, receiver: &ReceiverSpec) -> Result<(), Denied> {
         let Some(team) = &receiver.team else {
-            return self.ensure(self.has(Permission::Configure), "may manage only receivers that name a team");
+            return self
+                .ensure(self.has(Permission::Configure), "may manage only receivers that name a team");
         };
         self.require(Permission::WriteTenants)?;
         self.check_scope(catalog, &Subject::Team(team.clone()))

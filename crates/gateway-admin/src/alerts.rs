@@ -3,6 +3,7 @@
 mod checks;
 pub(crate) mod list_and_test;
 pub(crate) mod receivers;
+mod rejected_credentials;
 pub(crate) mod render;
 mod report_findings;
 mod soft_budget_window;

@@ -1,5 +1,6 @@
 //! Observes budgets, spend, providers and members, and fires the alerts that the rules find.
 
+use super::rejected_credentials;
 use super::render::subject_label;
 use super::soft_budget_window::WindowedBudget;
 use super::soft_budgets;
@@ -47,11 +48,14 @@ impl Admin {
         // Incidents come first, so that they never wait behind many budgets.
         let mut findings =
             findings_of(cluster_incidents(rules, &status, &replica.membership().read(), uptime, wall));
+        let (rejected, mut undecided) = rejected_credentials::incidents(self).await?;
+        findings.extend(findings_of(rejected));
         for budget in budgets_to_check(rules, &**replica) {
             let subject = budget.1.subject.clone();
             findings.extend(budget_findings(rules, &**replica, &subject, hard_usage(budget), now));
         }
-        for unknown in findings_of(undecided_incidents(rules, &status)) {
+        undecided.extend(undecided_incidents(rules, &status));
+        for unknown in findings_of(undecided) {
             unknown.remove_confirmed(&mut of_leader);
         }
         self.report_findings(Observer::Leader, findings, of_leader, now).await?;

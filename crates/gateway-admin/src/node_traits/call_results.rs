@@ -91,6 +91,11 @@ impl CallResults {
         }
     }
 
+    /// Returns the number, from 1, of the first credential that the provider rejects.
+    pub(crate) fn rejected_credential(&self) -> Option<usize> {
+        self.credentials.iter().position(CredentialResults::is_rejected).map(|position| position + 1)
+    }
+
     /// Returns how many of the kept errors came after the last success.
     pub(crate) fn errors_in_a_row(&self) -> usize {
         self.last_errors.iter().filter(|error| error.at_us > self.succeeded_at_us).count()
@@ -98,7 +103,7 @@ impl CallResults {
 
     /// Returns whether the last calls all failed: several, or all within the window.
     pub(crate) fn is_failing(&self) -> bool {
-        let enough = if self.counts.latencies.is_empty() { 1 } else { Self::ERRORS_KEPT };
+        let enough = if self.counts.has_responses() { Self::ERRORS_KEPT } else { 1 };
         self.errors_in_a_row() >= enough
     }
 }
@@ -121,6 +126,10 @@ impl CallCounts {
         }
     }
 
+    pub(crate) fn has_responses(&self) -> bool {
+        !self.latencies.is_empty()
+    }
+
     pub(crate) fn error_rate(&self) -> f64 {
         self.errors as f64 / self.requests.max(1) as f64
     }
@@ -136,7 +145,7 @@ impl CallCounts {
 
 impl CredentialResults {
     /// A 403 can be about one model or prompt, so it counts only if nothing was accepted for a whole window.
-    pub(crate) const fn is_rejected(&self) -> bool {
+    const fn is_rejected(&self) -> bool {
         self.rejected_at_us > self.accepted_at_us
             || self.forbidden_at_us > self.accepted_at_us + CallResults::WINDOW_MS * 1_000
     }

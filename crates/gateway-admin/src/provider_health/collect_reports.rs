@@ -2,7 +2,7 @@
 //! records nor a quorum.
 
 use crate::error::AdminError;
-use crate::node_traits::call_results::{CallResults, CredentialResults};
+use crate::node_traits::call_results::CallResults;
 use crate::node_traits::proxy_state::ModelHealth;
 use crate::state::Admin;
 use futures_util::future::join_all;
@@ -34,11 +34,6 @@ pub(crate) struct ClusterHealth {
 type Report = BTreeMap<Name, Observed>;
 
 impl Observed {
-    /// Returns whether a provider rejects any of its credentials.
-    pub(crate) fn has_rejected_credential(&self) -> bool {
-        self.calls.credentials.iter().any(CredentialResults::is_rejected)
-    }
-
     fn add(&mut self, other: &Self) {
         self.calls.add(&other.calls);
         self.routing_states.extend(other.routing_states.iter().cloned());

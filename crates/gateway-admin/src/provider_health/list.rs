@@ -66,7 +66,7 @@ fn render(provider: &Name, observed: &Observed, of_provider: &Observed) -> Value
         "latency_p95_ms": counts.latency_ms(95),
         "latency_p99_ms": counts.latency_ms(99),
         "last_error": observed.calls.last_errors.last().map(error),
-        "credentials_rejected": of_provider.has_rejected_credential(),
+        "credentials_rejected": of_provider.calls.rejected_credential().is_some(),
     })
 }
 
@@ -76,7 +76,7 @@ fn state(Observed { calls, routing_states }: &Observed, of_provider: &Observed) 
         || calls.errors_in_a_row() > 0
         || calls.counts.error_rate() >= DEGRADED_ERROR_RATE
         || of_provider.calls.is_failing()
-        || of_provider.has_rejected_credential();
+        || of_provider.calls.rejected_credential().is_some();
     match avoided {
         Some(state) if routing_states.len() == 1 => state,
         _ if calls.is_failing() => "failing",
