@@ -168,4 +168,5 @@ class ExportingNode:
 
 
 def by_id(records):
-    return {record["id"]: record for record in records}
+    """Blanks `key_label`, which only the admin API adds."""
+    return {record["id"]: {**record, "key_label": None} for record in records}

@@ -2,8 +2,8 @@
 
 use crate::admin_client::{Client, escaped};
 use crate::error::CliError;
-use crate::output::cell as dollars;
 use crate::output::{Column, Output, cell, printable, tell};
+use crate::support::readable_values::dollars;
 use crate::support::request_record_filter_flags::{Filters, Query, Range, Source, warn_of_missing};
 use clap::Subcommand;
 use serde_json::{Value, json};
@@ -96,7 +96,7 @@ impl RequestsVerb {
                 match items.is_empty() && output.is_table() {
                     true => tell("no request matches"),
                     false if output.is_table() => {
-                        output.rows(&items.iter().map(for_people).collect(), COLUMNS)
+                        output.rows(&items.iter().map(for_people).collect(), COLUMNS);
                     }
                     false => output.list(&json!({ "items": items }), COLUMNS),
                 }

@@ -1,5 +1,6 @@
 //! `GET /requests`, `GET /requests/REQUEST_ID` and `POST /feedback`.
 
+use super::key_labels::label_of;
 use super::parameters::{Parameters, incomplete, invalid, with_missing};
 use crate::audit_entries::action;
 use crate::auth::caller::Administrator;
@@ -11,7 +12,6 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use http::StatusCode;
 use quorate_access::Permission;
-use quorate_domain::KeyId;
 use quorate_records::{
     ClusterResult, Field, Filter, InvalidFeedback, MissingNode, Position, RecordKind, RecordQuery,
     RequestRecord, Text, TimeRange, format_time,
@@ -162,11 +162,7 @@ fn to_json(parameters: &Parameters, records: &[RequestRecord]) -> Value {
 fn labelled(parameters: &Parameters, record: &RequestRecord) -> Value {
     let label = record.key.and_then(|id| {
         let catalog = parameters.admin.replica().ok()?.catalog().read();
-        let key = catalog.key(KeyId::new(id))?;
-        key.spec
-            .label
-            .clone()
-            .filter(|_| parameters.caller.rights.scope.contains_owner(&catalog, &key.spec.owner))
+        label_of(&catalog, &parameters.caller.rights.scope, id)
     });
     let mut shown = record.to_json();
     shown["key_label"] = json!(label);
