@@ -340,7 +340,7 @@ def test_every_list_can_be_paged_and_searched(world):
         name = re.search(r"schemas/(\w+)", str(operation["responses"]))
         if method == "GET" and name and "items" in schemas[name[1]]["properties"]:
             lists.append(path)
-    assert len(lists) == 24
+    assert len(lists) == 25
 
     def ids(page):
         return [

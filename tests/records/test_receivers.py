@@ -235,7 +235,7 @@ def test_secrets_are_hidden_and_survive_a_rewrite_an_export_and_a_new_encryption
     file = tmp_path / "export.toml"
     file.write_text(done(node, "export"))
     add_email(node.admin, "extra")
-    done(node, "apply", "-f", file, "--prune", "--yes")
+    done(node, "apply", file, "--prune")
     assert node.admin.items("/receivers") == before
 
     node.file.env.update(KEY="2" * 64, OTHER_KEY="1" * 64)
