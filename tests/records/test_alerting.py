@@ -304,7 +304,7 @@ def test_a_soft_budget_follows_its_time_zone_and_keeps_it(node):
     key = node.admin.key(label="help-desk")
     subject = f"key:{key['id']}"
     record_of(node.admin, send(node.url, key, 1)[0])
-    for zone, start in [("Asia/Kolkata", "00:30"), ("Asia/Kathmandu", "00:45"), (zone_at_noon(), "00:00")]:
+    for zone, start in [("Asia/Kolkata", "00:00"), ("Asia/Kathmandu", "00:15"), (zone_at_noon(), "00:00")]:
         soft = shown(node, "soft-budget", "set", subject, "9M requests/day", "--time-zone", zone.lower())
         assert f"{datetime.fromisoformat(soft['window_start']).astimezone(ZoneInfo(zone)):%H:%M}" == start
         assert ("warning" in soft) == (start != "00:00")

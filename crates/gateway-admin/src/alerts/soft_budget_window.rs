@@ -3,8 +3,7 @@
 use crate::time_zones;
 use quorate_alerts::SoftBudget;
 use quorate_domain::{Calendar, LogTime, Weekday, Window, WindowId, ZoneName};
-
-const HOUR_MS: u64 = 3_600_000;
+use quorate_records::SpendQuery;
 
 /// A soft budget with the window that it counts now.
 pub(super) struct WindowedBudget {
@@ -17,19 +16,19 @@ pub(super) struct WindowedBudget {
 }
 
 impl WindowedBudget {
-    /// Finds the window. Spend totals are kept by UTC hour, so a boundary inside an hour moves to its end.
+    /// Finds the window. Spend is totalled by half hours, so a boundary inside one moves to its end.
     pub(super) fn new(id: u64, budget: SoftBudget, zone: ZoneName, now: LogTime) -> Self {
         let Some(rules) = time_zones::rules(&zone, now) else {
             let warning = Some(format!("this node does not know {zone}, so the window is in UTC"));
             return Self { id, window: Window::containing(budget.period, now), budget, zone, warning };
         };
-        let hour = LogTime::from_millis(now.millis() / HOUR_MS * HOUR_MS);
-        let exact = Calendar::new(budget.period, zone.clone(), Weekday::Monday).window(&rules.offsets, hour);
-        let round_up = |at: LogTime| LogTime::from_millis(at.millis().next_multiple_of(HOUR_MS));
+        let step = LogTime::from_millis(now.millis() / SpendQuery::STEP_MS * SpendQuery::STEP_MS);
+        let exact = Calendar::new(budget.period, zone.clone(), Weekday::Monday).window(&rules.offsets, step);
+        let round_up = |at: LogTime| LogTime::from_millis(at.millis().next_multiple_of(SpendQuery::STEP_MS));
         let window =
             Window { id: WindowId::beginning(round_up(exact.id.start())), end: exact.end.map(round_up) };
         let warning = (window != exact).then(|| {
-            format!("spend is totalled by UTC hour, so a window in {zone} begins and ends at the next full UTC hour")
+            format!("spend is totalled by half hours, so a window in {zone} begins and ends 15 minutes late")
         });
         Self { id, budget, zone, window, warning }
     }

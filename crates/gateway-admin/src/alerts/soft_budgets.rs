@@ -38,7 +38,7 @@ pub(crate) struct SoftBudgetInput {
     window: Option<Period>,
     limit: AmountInput,
     /// The IANA time zone of the window, such as `Europe/Berlin`. Without it, a new soft budget uses UTC and
-    /// an existing one keeps its zone. In a zone such as `Asia/Kolkata`, windows begin at the next full UTC hour.
+    /// an existing one keeps its zone. In a zone such as `Asia/Kathmandu`, windows begin 15 minutes late.
     #[serde(default)]
     time_zone: Option<String>,
 }

@@ -59,6 +59,8 @@ pub(super) async fn soft_budget_spend(
         if reports.iter().all(|(known, _)| *known != query) {
             let report = records.report(&query, TIMEOUT).await;
             is_partial |= !report.missing.is_empty() || report.value.is_too_large;
+            // The totals of the last release have no half hours.
+            is_partial |= report.value.undivided().next().is_some();
             reports.push((
                 query.clone(),
                 report.value.into_rows().into_iter().map(|row| (row.values, row.amounts)).collect(),
