@@ -1,7 +1,9 @@
 """The console in Chromium, used by keyboard alone."""
 
 import contextlib
+import re
 import shutil
+from urllib.parse import quote
 
 from access_site import ROOT
 from playwright.sync_api import expect, sync_playwright
@@ -10,13 +12,16 @@ from support.wait import eventually
 
 LOOKS = {"light": ("light", 1440, 960), "dark": ("dark", 1440, 960), "phone": ("light", 390, 844)}
 TIMEOUT_MS = 45_000
-PAGES = "overview cluster requests spend bills alerts audit budgets keys teams routing content playground start".split()
+PAGES = """overview cluster requests spend bills alerts audit budgets keys teams routing guardrails prompts cache
+    playground start""".split()
 TABS = {
     "teams": ["users", "organisations", "accounts"],
     "routing": ["models", "providers"],
-    "content": ["guardrails", "prompts"],
+    "alerts": ["receivers"],
     "budgets": ["soft_budgets", "jobs"],
 }
+LISTS = {name: name for name in PAGES} | {tab: f"{name}?tab={tab}" for name, tabs in TABS.items() for tab in tabs}
+NAMED_KINDS = "provider model route organisation team user guardrail prompt receiver".split()
 expect.set_options(timeout=TIMEOUT_MS)
 
 
@@ -30,25 +35,34 @@ def chromium(home):
         )
 
 
+def place_of(kind, name):
+    page, mark, query = LISTS.get(f"{kind}s", "routing").partition("?")
+    return f"{page}/{quote(str(name), safe='')}{mark}{query}"
+
+
 def every_page(admin):
-    """Returns the place of each page, each tab, and one object of each kind that has a page."""
-    request = max(eventually(lambda: admin.items("/requests")), key=lambda record: len(record["attempts"]))
+    """Returns the place of each page, each tab, and one object of each kind."""
+    served, failed = (eventually(lambda it=it: admin.items(f"/requests?failed={it}")) for it in ("false", "true"))
+    request = max(served, key=lambda record: len(record["attempts"]))
     return {
-        **{name: name for name in PAGES},
-        **{tab: f"{name}?tab={tab}" for name, tabs in TABS.items() for tab in tabs},
+        **LISTS,
+        **{kind: place_of(kind, admin.items(f"/{kind}s")[0]["name"]) for kind in NAMED_KINDS},
         "request": f"requests/{request['request_id']}",
+        "failed_request": f"requests/{failed[0]['request_id']}",
         "key": f"keys/{request['key']}",
         "budget": f"budgets/{admin.items('/budgets?limit=10')[-1]['id']}",
-        "prompt": f"content/{admin.items('/prompts')[0]['name']}",
     }
 
 
 class Console:
-    """One tab. Script errors, violations of the security policy and requests to elsewhere fail `close`."""
+    """One tab. Script errors, violations of the security policy and requests to elsewhere fail `close`.
 
-    def __init__(self, browser, url, look="light"):
+    With `by_tab`, each control must be reachable with the Tab key, which is slow.
+    """
+
+    def __init__(self, browser, url, look="light", by_tab=True):
         scheme, width, height = LOOKS[look]
-        self.url, self.faults = f"{url}/console/", []
+        self.url, self.faults, self.by_tab = f"{url}/console/", [], by_tab
         self.page = browser.new_page(color_scheme=scheme, viewport={"width": width, "height": height})
         self.page.set_default_timeout(TIMEOUT_MS)
         self.page.on("pageerror", lambda error: self.faults.append(error.stack))
@@ -94,6 +108,8 @@ class Console:
 
     def reach(self, target):
         expect(target).to_be_enabled()
+        if not self.by_tab:
+            return target.focus()
         for _ in range(150):
             if target.evaluate("element => element === document.activeElement"):
                 return
@@ -108,8 +124,35 @@ class Console:
         self.press(name, "link")
         expect(self.page.locator("h1")).to_contain_text(title or name)
 
-    def type(self, label, text):
-        self.reach(self.front.get_by_label(label, exact=True))
+    def field(self, label, group=None):
+        within = self.front.get_by_role("group", name=group, exact=True) if group else self.front
+        return within.get_by_label(label, exact=True).filter(visible=True)
+
+    def open_dialog(self, opener, within=None):
+        self.press(opener, within=within)
+        self.page.wait_for_selector("dialog")
+
+    def submit(self, name):
+        """Presses a dialog's button, and waits until the page is drawn again."""
+        self.page.evaluate("document.querySelector('main').dataset.old = true")
+        self.press(name)
+        self.page.wait_for_selector("main:not([data-old]), dialog .bad")
+        assert self.page.locator("dialog .bad").all_inner_texts() == []
+
+    def choose(self, label, option, group=None):
+        self.reach(self.field(label, group))
+        self.field(label, group).select_option(label=option)
+
+    def tick(self, label):
+        self.reach(self.front.get_by_role("checkbox", name=label, exact=True))
+        self.page.keyboard.press("Space")
+
+    def copy(self, start):
+        """Returns the block of text that begins like this."""
+        return self.front.locator("pre", has_text=re.compile(f"^{start}")).text_content()
+
+    def type(self, label, text, group=None):
+        self.reach(self.field(label, group))
         self.page.keyboard.press("Control+A")
         self.page.keyboard.insert_text(text)
 

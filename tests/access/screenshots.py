@@ -1,32 +1,45 @@
-"""`make screenshots`: every console page with the demo's traffic, in light, in dark and on a phone."""
+"""`make screenshots`: every console page, empty, and with the demo's traffic in light, in dark and on a phone."""
 
 import json
 import sys
 import tempfile
 from pathlib import Path
 
-from access_browser import LOOKS, Console, chromium, every_page
+from access_browser import LISTS, LOOKS, Console, chromium, every_page
+from access_site import chat
 
 import demo_traffic
 from support import isolation
 from support.cluster import Cluster
+from support.nodes import Town
+
+
+def capture(browser, url, token, look, pages, pattern):
+    console = Console(browser, url, look)
+    console.page.screenshot(path=pattern.format("login"))
+    console.log_in(token)
+    for name, place in pages.items():
+        console.open(place)
+        console.page.screenshot(path=pattern.format(name), full_page=name not in LISTS)
+    console.close()
 
 
 def main(folder, out):
-    cluster = Cluster(folder)
+    cluster, empty = Cluster(folder), Town(folder)
     try:
         ready = json.loads((folder / "ready.json").read_text())
-        demo_traffic.send(ready, demo_traffic.populate(ready), 150)
+        clients = demo_traffic.populate(ready)
+        cluster.admin.call("POST", "/users", {"name": "ann@example.com", "team": "research"})
+        cluster.admin.call("POST", "/receivers", {"name": "finance", "kind": "slack", "url": cluster.provider.url})
+        chat(cluster.nodes[0].client_url, clients[0][0], model="gpt-4p")
+        demo_traffic.send(ready, clients, 150)
         with chromium(folder) as browser:
             for look in LOOKS:
-                console = Console(browser, cluster.nodes[0].admin_url, look)
-                console.page.screenshot(path=out / f"login-{look}.png")
-                console.log_in(cluster.token)
-                for name, place in every_page(cluster.admin).items():
-                    console.open(place)
-                    console.page.screenshot(path=out / f"{name}-{look}.png")
-                console.close()
+                pages = every_page(cluster.admin)
+                capture(browser, cluster.nodes[0].admin_url, cluster.token, look, pages, f"{out}/{{}}-{look}.png")
+            capture(browser, empty.come("gw-1").admin_url, empty.token, "light", LISTS, f"{out}/{{}}-empty.png")
     finally:
+        empty.stop()
         cluster.discard()
 
 

@@ -14,6 +14,7 @@ from support.processes import binary
 from support.wait import eventually
 
 MARKUP = """<img src=x onerror="alert(1)"><b>'$(id)'</b>"""
+FORMS = re.compile("^(New (?!conversation)|Edit|Change|Connect)")
 
 
 def single_sign_on(console, login):
@@ -26,12 +27,9 @@ def single_sign_on(console, login):
 
 
 def fill_dialog(console, opener, **fields):
-    """Returns the command that the dialog shows."""
-    console.press(opener)
-    console.page.wait_for_selector("dialog")
+    console.open_dialog(opener)
     for label, text in fields.items():
         console.type(label, text)
-    return console.front.locator("pre").inner_text()
 
 
 @pytest.mark.campaign
@@ -41,18 +39,16 @@ def test_an_admin_goes_from_the_login_to_a_lost_quorum(browser, own_site):
     page = console.page
     single_sign_on(console, "ada+platform")
     console.follow("Teams and users")
-    assert fill_dialog(console, "New team", Name="vision") == "quorate team create vision"
-    console.check_accessibility()
-    console.press("Create")
-    expect(page.get_by_role("cell", name="vision")).to_be_visible()
+    fill_dialog(console, "New team", Name="vision")
+    console.submit("Create")
     console.follow("Budgets")
-    assert fill_dialog(console, "New budget", Subject="team:vision", Limit="$1,000").endswith(
-        "team:vision '$1000/month'"
-    )
-    console.press("Create")
-    console.shows("$1,000.00 per month")
+    fill_dialog(console, "New limit", Limit="$1,000")
+    console.choose("Applies to", "vision")
+    console.submit("Create")
+    console.shows("$1,000 a month")
     console.follow("Keys")
-    fill_dialog(console, "New key", Label=MARKUP, Team="vision")
+    fill_dialog(console, "New key", Label=MARKUP)
+    console.choose("Team", "vision")
     console.press("Create")
     console.shows("qk_")
     console.press("Done")
@@ -62,13 +58,12 @@ def test_an_admin_goes_from_the_login_to_a_lost_quorum(browser, own_site):
     console.follow("Playground")
     console.type("Message", "Hello")
     console.press("Send")
-    console.shows("chat → chat-0 at chat-0")
-    expect(page.locator("pre").first).to_have_text(MARKUP)
+    console.shows("chat-0 · Details")
+    expect(page.locator(".answer")).to_have_text(MARKUP)
     (record,) = eventually(lambda: site.admin.items("/requests"))
     console.follow("Requests")
-    console.type("Team", "vision")
-    page.keyboard.press("Enter")
-    expect(page).to_have_url(f"{console.url}#/requests?team=vision")
+    console.choose("Team", "vision")
+    expect(page).to_have_url(f"{console.url}#/requests?period=any&team=vision")
     page.reload()
     console.reach(page.locator("tbody a"))
     page.keyboard.press("Enter")
@@ -107,6 +102,9 @@ def pages(site):
     admin = site.admin
     objects = {
         "teams": [{"name": "search", "description": MARKUP}],
+        "organisations": [{"name": "acme", "display_name": MARKUP}],
+        "users": [{"name": "ann", "team": "search", "display_name": MARKUP}],
+        "receivers": [{"name": "pager", "kind": "webhook", "url": site.provider.url, "secret": "whsec_" + "a" * 32}],
         "guardrails": [{"name": "words", "kind": "words", "action": "observe", "words": [MARKUP]}],
         "prompts": [{"name": "reply", "description": MARKUP, "messages": [{"role": "system", "content": MARKUP}]}],
     }
@@ -119,6 +117,7 @@ def pages(site):
     eventually(
         lambda: chat(site.nodes[0].url, key["secret"], text=MARKUP, **{"x-quorate-property-note": MARKUP}).is_success
     )
+    assert chat(site.nodes[0].url, key["secret"], model=MARKUP).status_code == 404
     return every_page(admin)
 
 
@@ -126,7 +125,7 @@ def pages(site):
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize("look", LOOKS)
 def test_every_page_is_accessible_and_shows_markup_as_text(browser, site, pages, look):
-    console = Console(browser, site.url, look)
+    console = Console(browser, site.url, look, by_tab=False)
     console.check_accessibility()
     console.log_in(site.token)
     for name, place in pages.items():
@@ -134,18 +133,24 @@ def test_every_page_is_accessible_and_shows_markup_as_text(browser, site, pages,
         if name == "request":
             console.press("Show the bodies")
             console.shows("Response")
-        if name in ("keys", "key", "teams", "prompts", "prompt", "request", "audit"):
+        if name in ("keys", "key", "teams", "team", "user", "guardrail", "prompt", "request", "failed_request", "audit"):
             console.shows(MARKUP)
         assert console.page.locator("main :is(img, b, .notice.bad)").all_inner_texts() == [], name
         assert not re.search(r"undefined|NaN|\[object", console.page.inner_text("main")), name
         console.check_accessibility()
+        for opener in console.page.get_by_role("button", name=FORMS).all()[:1]:
+            opener.click()
+            console.page.wait_for_selector("dialog")
+            console.front.locator("details").evaluate_all("all => all.forEach(one => one.open = true)")
+            console.check_accessibility()
+            console.press("Cancel")
     console.open(f"requests?tag={MARKUP}")
     console.shows(MARKUP)
     console.close()
 
 
 def test_a_member_sees_only_their_own_and_the_log_follows_live(browser, site, pages):
-    console = Console(browser, site.url)
+    console = Console(browser, site.url, by_tab=False)
     console.page.goto(f"{console.url}#/keys")
     single_sign_on(console, "max+engineers")
     console.shows("There are no keys yet")
@@ -178,35 +183,27 @@ def test_each_dialog_and_the_command_that_it_shows_make_the_change(browser, site
     console = Console(browser, site.url)
     console.log_in(site.token)
     key = site.admin.key(budgets=[{"unit": "usd", "window": "day", "limit": "5"}])
+    guardrail = {"name": way, "kind": "pii", "action": "observe"}
+    site.admin.call("POST", "/apply", {"organisations": [{"name": way}], "users": [{"name": way}], "guardrails": [guardrail]})
     budget = f"budgets/{site.admin.budget_of(key)['id']}"
     path = f"{Path(binary('quorate', 'QUORATE_BIN')).parent}:{os.environ['PATH']}"
     environment = os.environ | {"PATH": path, "QUORATE_SERVER": site.url, "QUORATE_TOKEN": site.token}
     for number, (place, opener, fields) in enumerate([
-        ("teams?tab=organisations", "New organisation", {"Name": way, "Description": f"-{MARKUP}"}),
-        (f"teams?tab=organisations&search={way}", "Edit", {"Definition": f'{{"name": "{way}",\n"description": "it\'s"}}'}),
-        (f"teams?tab=organisations&search={way}", "Limits", {"Models": "chat"}),
-        (f"teams?tab=organisations&search={way}", "Delete", {}),
-        ("teams?tab=users", "New user", {"Name": way, "Team": "search"}),
-        ("keys", "New key", {"Label": MARKUP, "User": way, "Client addresses": "::1", "Models": "chat", "Monthly budget in dollars": "2.50"}),
-        ("budgets", "New budget", {"Subject": f"user:{way}", "Limit": "7"}),
-        (budget, "Change limit", {"Limit": "6"}),
+        (f"teams/{way}?tab=organisations", "Delete", {}),
         (budget, "Increase for now", {"Amount": "1"}),
         (budget, "Delete", {}),
-        (f"teams?tab=users&search={way}", "Offboard", {}),
+        (f"teams/{way}?tab=users", "Offboard", {}),
         *[(f"keys/{key['id']}", verb, {}) for verb in ("Disable", "Enable", "Rotate", "Revoke")],
-        ("routing", "New provider", {"Name": way, "Credential": "${env:KEY}"}),
-        ("routing", "New route", {"Name": way, "Targets": f"{way}/gpt-4o-mini, chat-0"}),
         ("content", "Purge everything", {}),
-        ("content?tab=guardrails", "New guardrail", {"Name": way}),
-        ("content?tab=prompts", "Push a prompt", {"Name": way, "System message": MARKUP}),
-        (f"content/{way}", "Label this version", {}),
-        ("playground", "Create a temporary key", {}),
+        (f"guardrails/{way}", "Turn on for a route", {}),
+        ("content/reply", "Label this version", {"Label": way}),
         ("cluster", "Add a node", {}),
     ]):  # fmt: skip
         reason = f"{way} {number}: Zoë's"
         console.page.goto(f"{console.url}?{number}#/{place}")
         console.press("Skip to the content")
-        command = fill_dialog(console, opener, **fields, Reason=reason)
+        fill_dialog(console, opener, **fields, Reason=reason)
+        command = console.copy("quorate")
         if way == "button":
             console.page.keyboard.press("Enter")
         else:

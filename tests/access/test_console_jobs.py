@@ -11,13 +11,15 @@ def test_a_job_at_a_discounted_provider_is_shown_and_resolved(browser, cluster):
     admin, console = cluster.admin, Console(browser, cluster.nodes[0].admin_url)
     console.log_in(cluster.token)
     console.open("routing?tab=providers")
-    console.press("New provider")
-    fields = {"Name": "night", "Base URL": f"{cluster.provider.url}/v1", "Credential": "sk-a", "Price factor": "0.8"}
+    console.open_dialog("Connect a provider")
+    console.front.get_by_text("More settings").click()
+    fields = {"Name": "night", "Address": f"{cluster.provider.url}/v1", "API key": "sk-a", "Price factor": "0.8"}
     for label, text in fields.items():
         console.type(label, text)
-    console.shows("--price-factor 0.8")
-    console.press("Create")
-    console.shows("\N{MULTIPLICATION SIGN} 0.8")
+    console.press("Save and pick models")
+    console.shows("Search models")
+    console.submit("Cancel")
+    assert admin.get("/providers/night")["price_factor"] == "0.8"
 
     admin.model("night", "night")
     admin.route("night", "night")

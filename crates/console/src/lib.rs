@@ -22,10 +22,15 @@ macro_rules! assets {
 
 const ASSETS: &[(&str, &str)] = assets! {
     "index.html" "style.css" "icon.svg"
-    "app.js" "api.js" "change.js" "charts.js" "dom.js" "format.js" "location.js" "widgets.js"
-    "pages/budgets.js" "pages/cluster.js" "pages/content.js" "pages/history.js" "pages/keys.js" "pages/login.js"
-    "pages/bills.js" "pages/jobs.js" "pages/overview.js" "pages/playground.js" "pages/requests.js"
-    "pages/routing.js" "pages/spend.js" "pages/start.js" "pages/tenants.js"
+    "api.js" "app.js" "change.js" "charts.js" "chat.js" "dom.js" "format.js" "location.js" "objects.js"
+    "period.js" "picker.js" "snippets.js" "widgets.js"
+    "forms/controls.js" "forms/editor.js" "forms/errors.js" "forms/inputs.js" "forms/layouts.js"
+    "forms/limit.js" "forms/schema.js" "forms/slot.js" "forms/summary.js"
+    "pages/alerts.js" "pages/audit.js" "pages/bills.js" "pages/budget.js" "pages/budgets.js" "pages/cache.js"
+    "pages/cluster.js" "pages/connect.js" "pages/guardrails.js" "pages/invitations.js" "pages/jobs.js"
+    "pages/keys.js" "pages/login.js" "pages/overview.js" "pages/playground.js" "pages/prompts.js"
+    "pages/requests.js" "pages/routing.js" "pages/spend.js" "pages/start.js" "pages/tenant.js"
+    "pages/tenants.js"
 };
 
 /// Returns the routes under `/console/`. They need no key, because the files hold no data.

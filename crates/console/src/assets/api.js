@@ -14,10 +14,11 @@ import { queryString } from "./location.js";
 export const session = { caller: null, key: "", clientKey: "" };
 
 export class ApiError extends Error {
-  /** @param {number} status @param {string} message */
-  constructor(status, message) {
+  /** @param {number} status @param {string} message @param {string} [code] */
+  constructor(status, message, code) {
     super(message);
     this.status = status;
+    this.code = code;
   }
 }
 
@@ -33,8 +34,11 @@ export const can = (permission) => session.caller.permissions.includes(permissio
  */
 export const path = (parts, ...values) => String.raw(parts, ...values.map(encodeURIComponent));
 
-/** @type {(method: string, path: string, body?: Json, reason?: string) => Promise<Json>} */
-export async function call(method, path, body, reason = "") {
+/**
+ * Returns a successful response, whose body may still be arriving.
+ * @type {(method: string, path: string, body?: Json, options?: {reason?: string, signal?: AbortSignal}) => Promise<Response>}
+ */
+export async function send(method, path, body, { reason = "", signal } = {}) {
   const headers = Object.entries({
     "content-type": "application/json",
     authorization: session.key && `Bearer ${session.key}`,
@@ -43,13 +47,22 @@ export async function call(method, path, body, reason = "") {
     // A header holds bytes, which the API reads as UTF-8.
     "x-quorate-reason": String.fromCharCode(...new TextEncoder().encode(reason)),
   }).filter(([, value]) => value);
-  const response = await fetch(`../admin/v1${path}`, { method, headers, body: JSON.stringify(body) }).catch(() => {
-    throw new ApiError(0, "This node does not respond. Every other node serves the console too.");
-  });
-  const isJson = response.headers.get("content-type")?.includes("json");
-  const result = await (isJson ? response.json() : response.blob());
-  if (response.ok) return result;
-  throw new ApiError(response.status, result.error?.message ?? `The server responded with ${response.status}.`);
+  const response = await fetch(`../admin/v1${path}`, { method, headers, body: JSON.stringify(body), signal }).catch(
+    () => {
+      throw new ApiError(0, "This node does not respond. Every other node serves the console too.");
+    },
+  );
+  const warning = response.headers.get("x-quorate-warning");
+  if (warning) dispatchEvent(new CustomEvent("api-warning", { detail: warning }));
+  if (response.ok) return response;
+  const { error } = await response.json().catch(() => ({}));
+  throw new ApiError(response.status, error?.message ?? `The server responded with ${response.status}.`, error?.code);
+}
+
+/** @type {(method: string, path: string, body?: Json, reason?: string) => Promise<Json>} */
+export async function call(method, path, body, reason) {
+  const response = await send(method, path, body, { reason });
+  return response.headers.get("content-type")?.includes("json") ? response.json() : response.blob();
 }
 
 /**
@@ -63,7 +76,26 @@ export const get = (path, query = {}) =>
 export const items = async (path, query) => (await get(path, query)).items;
 
 /**
- * Returns the first names of a list, as suggestions.
- * @type {(path: string) => Promise<string[]>}
+ * Reads a request's record, which appears a moment after its response.
+ * @type {(id: string) => Promise<Json>}
  */
-export const names = async (path) => (await items(path, { limit: 100 })).map((item) => item.name);
+export async function recordOf(id) {
+  for (let delayMs = 100; ; delayMs *= 2) {
+    try {
+      return await get(path`/requests/${id}`);
+    } catch (error) {
+      if (!hasStatus(error, 404) || delayMs > 2000) throw error;
+      await new Promise((resolve) => setTimeout(resolve, delayMs));
+    }
+  }
+}
+
+/**
+ * Returns the names of the routes that the user's keys may use.
+ * @returns {Promise<string[]>}
+ */
+export async function usableRoutes() {
+  const allowed = session.caller.allowed_models;
+  const routes = (await items("/routes", { limit: 1000 })).filter((route) => !route.prefix).map((route) => route.name);
+  return Array.isArray(allowed) ? routes.filter((name) => allowed.includes(name)) : routes;
+}

@@ -1,14 +1,18 @@
 // Draws the page that the URL names, inside the navigation.
 
 import { call, can, hasStatus, session } from "./api.js";
+import { inform } from "./change.js";
 import { h, update } from "./dom.js";
-import { words } from "./format.js";
+import { subjectName, words } from "./format.js";
 import { go, here, href } from "./location.js";
 import { button, failure, field, heading, link, toast } from "./widgets.js";
 
 const CALLER_POLL_MS = 2000;
 
-/** @type {Record<string, {title: string, icon: string, group?: string, module?: string, needs?: string}>} */
+/**
+ * `detail` names the module for one object of the page, if it has its own.
+ * @type {Record<string, {title: string, icon: string, group?: string, module?: string, detail?: string, needs?: string}>}
+ */
 // biome-ignore format: one row for each page
 const PAGES = {
   overview: { title: "Overview", group: "Monitor", icon: "M3 3h7v9H3zM14 3h7v5h-7zM14 12h7v9h-7zM3 16h7v5H3z" },
@@ -16,24 +20,29 @@ const PAGES = {
   requests: { title: "Requests", icon: "M2 12h4l3-8 6 16 3-8h4" },
   spend: { title: "Spend", icon: "M3 21h18M6 17v-5M12 17V4M18 17V8" },
   bills: { title: "Bills", needs: "read_cluster", icon: "M5 3h14v18l-3.5-2-3.5 2-3.5-2L5 21zM9 8h6M9 12h6" },
-  alerts: { title: "Alerts", module: "history", icon: "M12 3 2 20h20zM12 10v4M12 17v.1" },
-  audit: { title: "Audit log", module: "history", needs: "read_cluster", icon: "M5 3h14v18H5zM9 8h6M9 12h6M9 16h3" },
-  budgets: { title: "Budgets", group: "Manage", icon: "M21 12a9 9 0 1 1-9-9v9zM16 4l4 4" },
+  alerts: { title: "Alerts", icon: "M12 3 2 20h20zM12 10v4M12 17v.1" },
+  audit: { title: "Audit log", needs: "read_cluster", icon: "M5 3h14v18H5zM9 8h6M9 12h6M9 16h3" },
+  budgets: { title: "Budgets", group: "Manage", detail: "budget", icon: "M21 12a9 9 0 1 1-9-9v9zM16 4l4 4" },
   keys: { title: "Keys", icon: "M12 16a4 4 0 1 1-8 0 4 4 0 0 1 8 0M11 13l9-9M16 8l3 3" },
-  teams: { title: "Teams and users", module: "tenants", icon: "M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21c1-7 15-7 16 0" },
+  teams: { title: "Teams and users", module: "tenants", detail: "tenant", icon: "M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21c1-7 15-7 16 0" },
   routing: { title: "Routes and models", icon: "M2 12h7l5-7h7M9 12l5 7h7M18 2l3 3-3 3M18 16l3 3-3 3" },
-  content: { title: "Cache and content", needs: "read_cluster", icon: "M12 3 4 6c0 8 2 12 8 15 6-3 8-7 8-15z" },
+  guardrails: { title: "Guardrails", needs: "read_cluster", icon: "M12 3 4 6c0 8 2 12 8 15 6-3 8-7 8-15z" },
+  prompts: { title: "Prompts", needs: "read_cluster", icon: "M3 4h18v13H9l-6 4zM8 9h8M8 13h5" },
+  cache: { title: "Cache", needs: "read_cluster", icon: "M13 2 4 14h7l-1 8 10-13h-7z" },
   playground: { title: "Playground", group: "Try", icon: "M7 4v16l13-8z" },
   start: { title: "Getting started", icon: "M5 21V4h14l-3 5 3 5H5" },
 };
 
 const app = /** @type {HTMLElement} */ (document.getElementById("app"));
-let [drawCount, drawnPage] = [0, ""];
+let [drawCount, drawnPage, lastActor] = [0, "", ""];
 
 /** @returns {Promise<void>} */
 async function loadCaller() {
   try {
     session.caller = await call("GET", "/me");
+    // Modules hold the last user's keys and conversations, which another user must not find.
+    if (lastActor && lastActor !== session.caller.actor) location.reload();
+    lastActor = session.caller.actor;
   } catch (error) {
     if (hasStatus(error, 403) && sessionStorage.getItem("role")) {
       sessionStorage.removeItem("role");
@@ -48,14 +57,17 @@ async function loadCaller() {
 async function draw() {
   const number = ++drawCount;
   await loadCaller();
-  const isLogin = !session.caller || here().page === "login";
+  const isLogin = !session.caller || ["login", "join"].includes(here().page);
   const wanted = sessionStorage.getItem("after-login");
   if (!isLogin && wanted) {
     sessionStorage.removeItem("after-login");
     return go(wanted);
   }
   const place = here();
-  const content = isLogin ? await (await import("./pages/login.js")).login(place) : shell(await page(place));
+  // Bookmarks from when these three pages were tabs of one.
+  if (place.page === "content")
+    return location.replace(href(place.id ? "prompts" : (place.query.tab ?? "cache"), place.id));
+  const content = isLogin ? await publicPage(place) : shell(await page(place));
   if (number !== drawCount) return;
   update(app, content);
   const title = app.querySelector("h1");
@@ -68,10 +80,17 @@ async function draw() {
 }
 
 /** @type {import("./location.js").Page} */
+const publicPage = async (place) =>
+  place.page === "join"
+    ? (await import("./pages/invitations.js")).join(place)
+    : (await import("./pages/login.js")).login(place);
+
+/** @type {import("./location.js").Page} */
 async function page(place) {
   if (!Object.hasOwn(PAGES, place.page)) return heading("No such page", link("Go to the overview", "#/"));
-  const { title, module = place.page } = PAGES[place.page];
+  const { title, detail, module = place.page } = PAGES[place.page];
   try {
+    if (place.id && detail) return await (await import(`./pages/${detail}.js`))[detail](place);
     return await (await import(`./pages/${module}.js`))[place.page](place);
   } catch (error) {
     return [heading(title, link("Start again without filters", href(place.page))), failure(error)];
@@ -80,14 +99,16 @@ async function page(place) {
 
 /** @type {(content: import("./dom.js").Child) => HTMLElement} */
 function shell(content) {
+  const { user, team } = session.caller.owner;
+  const home = user ? ["My account", href("teams", user, { tab: "users" })] : team && ["My team", href("teams", team)];
   const links = Object.entries(PAGES).map(([name, { title, icon, group, needs = "read_usage" }]) => [
     group && h("p", group),
     can(needs) &&
       h(
         "a",
-        { href: href(name), "aria-current": name === here().page && "page" },
+        { href: name === "teams" && home ? home[1] : href(name), "aria-current": name === here().page && "page" },
         h("svg", { viewBox: "0 0 24 24", "aria-hidden": "true" }, h("path", { d: icon })),
-        title,
+        name === "teams" && home ? home[0] : title,
       ),
   ]);
   const menu = button("Menu", () => menu.setAttribute("aria-expanded", `${menu.ariaExpanded === "false"}`), "menu");
@@ -120,7 +141,7 @@ function account() {
     sessionStorage.setItem("role", /** @type {HTMLSelectElement} */ (target).value);
     go();
   };
-  const name = label ?? actor.replace(/^user:/, "").replace(/^key:/, "Key ");
+  const name = label ?? subjectName(actor.replace(/^user:/, ""));
   return h(
     "div.account",
     h("p", name, h("br"), h("small", `${words(role)} · ${scope}`)),
@@ -158,5 +179,8 @@ async function watchCaller() {
 
 document.documentElement.dataset.theme = localStorage.getItem("theme") ?? "";
 addEventListener("hashchange", draw);
+addEventListener("api-warning", (event) =>
+  inform("Saved, with a warning", h("p.notice.warn", /** @type {CustomEvent} */ (event).detail)),
+);
 watchCaller();
 draw();

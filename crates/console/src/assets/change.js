@@ -1,8 +1,8 @@
-// The dialog of every change. It shows the command that does the same.
+// The dialogs that confirm an action, such as a revocation. Each shows the command that does the same.
 
-import { call, can, path, session } from "./api.js";
+import { call, can, session } from "./api.js";
 import { h } from "./dom.js";
-import { cli, quoted } from "./format.js";
+import { keyName, quoted } from "./format.js";
 import { go } from "./location.js";
 import { button, copyable, field, form, toast, valuesOf } from "./widgets.js";
 
@@ -20,18 +20,30 @@ import { button, copyable, field, form, toast, valuesOf } from "./widgets.js";
  * @property {boolean} [isRefused]
  */
 
+export const REASON = { name: "reason", placeholder: "Optional, for the audit log" };
+
 /**
- * Returns a button that opens a change, if the user has the permission.
- * @type {(text: string, permission: string, describe: () => Change | Promise<Change>, style?: string) => Child}
+ * Returns a button that begins a change, if the user has the permission.
+ * @type {(text: string, permission: string, begin: () => Promise<unknown>, style?: string) => Child}
  */
-export function action(text, permission, describe, style) {
-  const element = button(text, () => Promise.resolve(describe()).then(confirm, (error) => toast(error.message)), style);
+export function changeButton(text, permission, begin, style) {
+  const onclick = async () => {
+    if (element.ariaBusy) return;
+    element.ariaBusy = "true";
+    await begin().catch((error) => toast(error.message));
+    element.ariaBusy = null;
+  };
+  const element = button(text, onclick, style);
   element.disabled = !session.caller.has_quorum;
   return can(permission) && element;
 }
 
+/** @type {(text: string, permission: string, describe: () => Change | Promise<Change>, style?: string) => Child} */
+export const action = (text, permission, describe, style) =>
+  changeButton(text, permission, async () => confirm(await describe()), style);
+
 /** @type {(title: string, content: Child) => HTMLDialogElement} */
-function open(title, content) {
+export function openDialog(title, content) {
   const dialog = h(
     "dialog",
     { "aria-label": title, onclose: () => dialog.remove() },
@@ -48,8 +60,9 @@ function confirm({ title, verb, intro, fields = [], request, command, done = () 
     const [method, target, body] = request(values);
     const result = await call(method, target, body, values.reason);
     dialog.close();
-    toast(`${title}: done`);
     done(result);
+    // A dialog with the result speaks for itself.
+    if (!document.querySelector("dialog[open]")) toast(`${title}: done`);
     if (result.withdrawn?.by === "may_go_on") {
       inform(
         "Not yet on every node",
@@ -60,9 +73,7 @@ function confirm({ title, verb, intro, fields = [], request, command, done = () 
       );
     }
   };
-  const controls = [...fields, { name: "reason", placeholder: "Optional, for the audit log" }].map(
-    (one) => one && field(one),
-  );
+  const controls = [...fields, REASON].map((one) => one && field(one));
   const preview = copyable("");
   const buttons = h(
     "div.row.end",
@@ -72,7 +83,7 @@ function confirm({ title, verb, intro, fields = [], request, command, done = () 
   const element = form(
     "stack",
     submit,
-    [intro, controls, h("div.field", h("small", "The same on the command line"), preview)],
+    [intro, controls, h("details", h("summary", "The same on the command line"), preview)],
     buttons,
   );
   const showCommand = () => {
@@ -81,12 +92,12 @@ function confirm({ title, verb, intro, fields = [], request, command, done = () 
   };
   element.oninput = showCommand;
   showCommand();
-  const dialog = open(title, element);
+  const dialog = openDialog(title, element);
 }
 
 /** @type {(title: string, content: Child, target?: string) => void} */
 export function inform(title, content, target) {
-  const dialog = open(title, [
+  const dialog = openDialog(title, [
     content,
     h(
       "div.row.end",
@@ -102,7 +113,7 @@ export function inform(title, content, target) {
  */
 export function listCreatedKeys({ dependent_keys = [], running_keys = [] }) {
   const list = (/** @type {string} */ text, /** @type {Json[]} */ keys) =>
-    keys.length > 0 && h("p", `${text}: ${keys.map((key) => key.label ?? key.id).join(", ")}.`);
+    keys.length > 0 && h("p", `${text}: ${keys.map(keyName).join(", ")}.`);
   if (dependent_keys.length + running_keys.length === 0) go();
   else
     inform("Keys that it created", [list("These stop too", dependent_keys), list("These keep working", running_keys)]);
@@ -116,42 +127,3 @@ export const given = (values) =>
   Object.fromEntries(
     Object.entries(values).filter(([name, value]) => name !== "reason" && value?.length !== 0 && value != null),
   );
-
-/**
- * Returns the column that edits and deletes objects of the catalogue.
- * @type {(kind: string, permission?: string, more?: (row: Json) => Child) => import("./widgets.js").Column | false}
- */
-export function editColumn(kind, permission = "configure", more = () => null) {
-  const buttons = (/** @type {Json} */ { revision, created_at, updated_at, ...spec }) => {
-    const target = path`/${kind}s/${spec.name}?expected_revision=${revision}`;
-    return [
-      action("Edit", "configure", () => ({
-        title: `Edit ${kind} ${spec.name}`,
-        verb: "Save",
-        fields: [
-          {
-            name: "definition",
-            type: "code",
-            value: JSON.stringify(spec, null, 2),
-            hint: "The keys are those of the configuration file.",
-          },
-        ],
-        request: ({ definition }) => ["PUT", target, JSON.parse(definition)],
-        command: ({ definition }) =>
-          `printf %s ${quoted(`{"${kind}s": [${definition.replace(/\s*\n\s*/g, " ")}]}`)} > change.json\nquorate apply change.json`,
-      })),
-      action(
-        "Delete",
-        permission,
-        () => ({
-          title: `Delete ${kind} ${spec.name}`,
-          verb: "Delete",
-          request: () => ["DELETE", target],
-          command: () => cli([kind === "organisation" ? "org" : kind, "delete", spec.name]),
-        }),
-        "danger",
-      ),
-    ];
-  };
-  return can(permission) && ["Actions", (row) => [more(row), buttons(row)], "right"];
-}

@@ -1,4 +1,4 @@
-// Formats numbers, times and command lines.
+// Formats numbers, times, names and command lines.
 
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
 
@@ -29,7 +29,8 @@ export const duration = (ms) =>
       : `${count(ms / 6e4)} min`;
 
 /** @type {(options: Intl.DateTimeFormatOptions) => (at: string | number | null) => string} */
-const timeFormat = (options) => (at) => (at ? new Date(at).toLocaleString("en", { hourCycle: "h23", ...options }) : "");
+export const timeFormat = (options) => (at) =>
+  at ? new Date(at).toLocaleString("en", { hourCycle: "h23", ...options }) : "";
 
 export const clock = timeFormat({ timeStyle: "medium" });
 export const time = timeFormat({ month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" });
@@ -39,12 +40,63 @@ export const utcDay = timeFormat({ month: "short", day: "numeric", timeZone: "UT
 /** @type {(name: string) => string} */
 export const words = (name) => name.charAt(0).toUpperCase() + name.slice(1).replaceAll("_", " ");
 
-/** @type {(text: string) => string[]} */
-export const commaList = (text) =>
-  text
-    .split(",")
-    .map((item) => item.trim())
-    .filter(Boolean);
+/** @type {(text: string) => string} */
+export const sentence = (text) => text.replace(/^[a-z]+\b(?![.:/-])/, words) + (/[.!?]$/.test(text) ? "" : ".");
+
+/** @type {(number: number, noun: string) => string} */
+export const plural = (number, noun) => `${count(number)} ${noun}${Number(number) === 1 ? "" : "s"}`;
+
+/**
+ * Formats a duration without rounding, so that the API reads the same value back.
+ * @type {(ms: number) => string}
+ */
+export function exactDuration(ms) {
+  const units = Object.entries({ day: 864e5, hour: 36e5, minute: 6e4, second: 1e3 });
+  const [unit, size] = units.find(([, size]) => ms > 0 && ms % size === 0) ?? [];
+  return size ? `${ms / size} ${unit}${ms === size ? "" : "s"}` : `${ms} ms`;
+}
+
+/** @type {(key: {id: number | string, label?: string}) => string} */
+export const keyName = ({ id, label }) => label || `Unnamed key …${`${id}`.slice(-4)}`;
+
+/** @type {(owner: Record<string, string>) => string} */
+export const ownerName = ({ user, team, organisation }) => user ?? team ?? organisation ?? "";
+
+/**
+ * Turns a subject such as `team:search` into words.
+ * @type {(subject: string) => string}
+ */
+export const subjectName = (subject) =>
+  subject
+    .replace(/^end-user:(.*)\/\*$/, "Each end user of $1")
+    .replace(/^key:(\d{10,})(?=$|\/)/, (_, id) => keyName({ id }))
+    .replace(/^([a-z-]+):/, (_, kind) => `${words(kind === "org" ? "organisation" : kind.replace("-", " "))} `)
+    .replace("/model:", " on ");
+
+/**
+ * Returns the name of a report's row, which for a key is its label.
+ * @type {(row: import("./api.js").Json, field: string) => string}
+ */
+export const groupName = (row, field) =>
+  !row[field] ? `No ${field}` : field === "key" ? keyName({ id: row.key, label: row.key_label }) : row[field];
+
+/** @type {(budget: import("./api.js").Json) => string} */
+export function limitText({ unit, limit, window, bucket }) {
+  if (unit === "permits") return `${plural(limit, "request")} at once`;
+  const period = bucket ?? window ?? "lifetime";
+  const size = unit === "usd" ? dollars(limit).replace(/\.00$/, "") : plural(limit, unit.slice(0, -1));
+  return `${size} ${period === "lifetime" ? "in total" : period === "hour" ? "an hour" : `a ${period}`}`;
+}
+
+export const TIME_ZONES = Intl.supportedValuesOf("timeZone");
+export const LOCAL_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+/** @type {Record<string, string>} */
+export const ALERT_KINDS = {
+  budget_threshold: "Budget running low",
+  budget_forecast: "Budget will not last",
+  spend_anomaly: "Unusual spend",
+};
 
 /**
  * Quotes a word for a POSIX shell.

@@ -1,8 +1,8 @@
 // The parts that pages are made of.
 
-import { get } from "./api.js";
+import { get, path } from "./api.js";
 import { h, update } from "./dom.js";
-import { words } from "./format.js";
+import { keyName, limitText, sentence, subjectName, words } from "./format.js";
 import { go, here, href, refined } from "./location.js";
 
 /** @import { Json } from "./api.js" */
@@ -13,18 +13,29 @@ import { go, here, href, refined } from "./location.js";
  * @property {string} name
  * @property {string} [label]
  * @property {string} [value]
- * @property {string} [type] That of an input, or `textarea` or `code`.
+ * @property {string} [type] That of an input, or `textarea`.
  * @property {string} [hint]
  * @property {string} [placeholder]
  * @property {boolean} [required]
  * @property {(string | string[])[]} [options] The values of a select, each perhaps with its label.
- * @property {string[]} [suggestions]
+ * @property {(attributes: import("./dom.js").Attributes, value: string) => HTMLElement} [control]
  */
 
 const TONES = {
-  good: ["active", "healthy", "serving", "live", "fine", "done", "hit", "semantic-hit"],
+  good: ["active", "healthy", "serving", "live", "fine", "done", "hit", "semantic-hit", "resolved", "delivered"],
   warn: ["rotating", "disabled", "draining", "drained", "degraded", "silent", "warned", "cooling_down", "frozen"],
-  bad: ["revoked", "down", "failing", "refused", "unreachable", "in_doubt", "node_removed", "deactivated"],
+  bad: [
+    "revoked",
+    "down",
+    "failing",
+    "refused",
+    "unreachable",
+    "in_doubt",
+    "node_removed",
+    "deactivated",
+    "firing",
+    "not_delivered",
+  ],
   accent: ["leader"],
 };
 
@@ -60,7 +71,7 @@ export const facts = (pairs) =>
   );
 
 /** @type {(error: unknown) => HTMLElement} */
-export const failure = (error) => h("p.notice.bad", `${error instanceof Error ? error.message : error}`);
+export const failure = (error) => h("p.notice.bad", sentence(`${error instanceof Error ? error.message : error}`));
 
 /** @type {(result: Json) => Child} */
 export const partial = (result) => [
@@ -115,10 +126,11 @@ export function pager({ next_cursor }) {
  * @type {(path: string, columns: (Column | false)[], whenEmpty: Child, limit?: number) => Promise<Child>}
  */
 export async function listing(path, columns, whenEmpty, limit = 50) {
-  const { search, cursor } = here().query;
-  const page = await get(path, { search, cursor, limit });
+  const { tab, search, cursor, ...filter } = here().query;
+  const page = await get(path, { ...filter, search, cursor, limit });
   const rows = table(columns, page.items, search ? "Nothing matches this search." : whenEmpty);
-  return [filters([{ name: "search", type: "search" }], "Search"), partial(page), card("", [rows, pager(page)])];
+  const searchBox = (search || page.items.length > 0) && filters([{ name: "search", type: "search" }], "Search");
+  return [searchBox, await chips(filter), partial(page), card("", [rows, pager(page)])];
 }
 
 /**
@@ -133,32 +145,42 @@ export function tabs(names) {
   return [current, h("nav.tabs", { "aria-label": "Sections" }, links)];
 }
 
+/**
+ * Returns tabs that switch content in place. `show` can refuse by returning `false`.
+ * @type {(names: string[], show: (name: string) => unknown) => HTMLElement}
+ */
+export function switcher(names, show) {
+  const mark = (/** @type {string} */ name) => {
+    for (const tab of buttons) tab.ariaPressed = `${tab.textContent === name}`;
+  };
+  const buttons = names.map((name) => button(name, () => show(name) !== false && mark(name)));
+  mark(names[0]);
+  return h("div.tabs", buttons);
+}
+
+/**
+ * Returns the options of a select. They include `value`, so that the select cannot change it unasked.
+ * @type {(options: (string | string[])[], value?: string) => Child}
+ */
+export function optionsOf(options, value) {
+  const pairs = options.map((option) => (Array.isArray(option) ? option : [option, option]));
+  if (value && !pairs.some(([known]) => known === value)) pairs.push([value, value]);
+  return pairs.map(([own, text]) => h("option", { value: own, selected: own === value }, text));
+}
+
 let fieldCount = 0;
 
 /** @type {(field: Field) => HTMLElement} */
-export function field({ name, label = words(name), value, type, hint, options, suggestions, ...rest }) {
+export function field({ name, label = words(name), value, type, hint, options, control: custom, ...rest }) {
   const id = `field-${fieldCount++}`;
   const attributes = { id, name, "aria-describedby": hint && `${id}-hint`, ...rest };
-  let control = h("input", { ...attributes, type, value, autocomplete: "off", list: suggestions && `${id}-list` });
+  let control = custom?.(attributes, value ?? "") ?? h("input", { ...attributes, type, value, autocomplete: "off" });
   if (options) {
-    const pairs = options.map((option) => (Array.isArray(option) ? option : [option, option]));
-    if (value && !pairs.some(([known]) => known === value)) pairs.push([value, value]);
-    control = h(
-      "select",
-      attributes,
-      pairs.map(([own, text]) => h("option", { value: own, selected: own === value }, text)),
-    );
-  } else if (type === "textarea" || type === "code") {
-    control = h(`textarea.${type}`, { ...attributes, rows: type === "code" ? 14 : 4 }, value);
+    control = h("select", attributes, optionsOf(options, value));
+  } else if (type === "textarea") {
+    control = h("textarea", { ...attributes, rows: 3 }, value);
   }
-  const list =
-    suggestions &&
-    h(
-      "datalist",
-      { id: `${id}-list` },
-      suggestions.map((value) => h("option", { value })),
-    );
-  return h("div.field", h("label", { for: id }, label), control, list, hint && h("small", { id: `${id}-hint` }, hint));
+  return h("div.field", h("label", { for: id }, label), control, hint && h("small", { id: `${id}-hint` }, hint));
 }
 
 /** @type {(form: HTMLFormElement) => Record<string, string>} */
@@ -189,24 +211,41 @@ export function form(style, submit, content, buttons) {
 
 /**
  * Returns a form whose values are those of the URL.
- * @type {(fields: Field[], action?: string) => HTMLElement}
+ * @type {(fields: (Field | false)[], action?: string) => HTMLElement}
  */
 export function filters(fields, action = "Apply") {
-  const controls = fields.map((one) => field({ ...one, value: here().query[one.name] ?? one.value }));
+  const controls = fields.map((one) => one && field({ ...one, value: here().query[one.name] ?? one.value }));
   const element = form("filters", (values) => go(refined(values)), controls, h("button", action));
   element.onchange = ({ target }) => target instanceof HTMLSelectElement && element.requestSubmit();
   return element;
 }
 
 /**
- * Returns a link for each of these filters, which removes it.
- * @type {(query: Record<string, string>) => Child}
+ * Returns a filter's value for people. The URL has the id of a key or a budget, which may be deleted by now.
+ * @type {(name: string, value: string) => Promise<string>}
  */
-export function chips(query) {
-  const links = Object.entries(query).map(([name, value]) =>
-    h("a.badge", { href: refined({ [name]: "" }), title: "Remove this filter" }, `${words(name)}: ${value} ×`),
+export async function filterText(name, value) {
+  const object = ["key", "budget"].includes(name) && (await get(path`/${name}s/${value}`).catch(() => null));
+  return !object
+    ? value
+    : name === "key"
+      ? keyName(object)
+      : `${subjectName(object.subject_label)}, ${limitText(object)}`;
+}
+
+/**
+ * Returns a link for each of these filters, which removes it.
+ * @type {(query: Record<string, string>) => Promise<Child>}
+ */
+export async function chips(query) {
+  const links = Object.entries(query).map(async ([name, value]) =>
+    h(
+      "a.badge",
+      { href: refined({ [name]: "" }), title: "Remove this filter" },
+      `${words(name)}: ${await filterText(name, value)} ×`,
+    ),
   );
-  return links.length > 0 && h("div.row", links);
+  return links.length > 0 && h("div.row", await Promise.all(links));
 }
 
 /**

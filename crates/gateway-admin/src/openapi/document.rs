@@ -4,7 +4,6 @@ use super::parameters::{self, Parameters};
 use super::response_schemas::ErrorResponse;
 use quorate_access::Permission;
 use schemars::generate::SchemaSettings;
-use schemars::transform::RecursiveTransform;
 use schemars::{Schema, SchemaGenerator};
 use serde_json::{Value, json};
 
@@ -29,13 +28,16 @@ type SchemaOf = fn(&mut SchemaGenerator) -> Schema;
 pub(crate) fn render<'a>(operations: impl Iterator<Item = &'a Operation>) -> Value {
     let settings =
         SchemaSettings::draft2020_12().with(|it| it.definitions_path = "/components/schemas".into());
-    // Doc comments are written for Rust. The manual describes the fields for users.
-    let without_comments = RecursiveTransform(|schema: &mut Schema| drop(schema.remove("description")));
-    let (mut schemas, mut paths) = (settings.with_transform(without_comments).into_generator(), json!({}));
+    let (mut schemas, mut paths) = (settings.into_generator(), json!({}));
     for operation in operations {
         paths[operation.path.replace('*', "")][operation.method] = operation.render(&mut schemas);
     }
     let error = json!({ "description": "See docs/errors/admin.md", "content": content(&schemas.subschema_for::<ErrorResponse>()) });
+    let mut definitions = schemas.take_definitions(true);
+    // A type's comment is written for Rust. A field's is written for users, and the console shows it.
+    for definition in definitions.values_mut().filter_map(Value::as_object_mut) {
+        definition.remove("description");
+    }
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -49,7 +51,7 @@ pub(crate) fn render<'a>(operations: impl Iterator<Item = &'a Operation>) -> Val
         "components": {
             "securitySchemes": { "key": { "type": "http", "scheme": "bearer" } },
             "responses": { "Error": error },
-            "schemas": schemas.take_definitions(true),
+            "schemas": definitions,
         },
     })
 }

@@ -1,291 +1,212 @@
-// Budgets, and where the money of each one is.
+// The lists of hard limits and soft budgets, and their forms.
 
-import { get, names, path, session } from "../api.js";
-import { action } from "../change.js";
-import { colour, legend, lines, meter } from "../charts.js";
+import { ApiError, can, get, items, path, session } from "../api.js";
+import { action, changeButton } from "../change.js";
+import { colour, meter } from "../charts.js";
 import { h } from "../dom.js";
-import { amount, cli, percent, time } from "../format.js";
-import { go, href } from "../location.js";
-import { badge, card, copyable, facts, heading, link, listing, live, partial, stat, table, tabs } from "../widgets.js";
+import { amount, cli, limitText, percent, subjectName, time } from "../format.js";
+import { openEditor } from "../forms/editor.js";
+import { BUDGET_FIELDS, MONTHLY } from "../forms/limit.js";
+import { href } from "../location.js";
+import { badge, card, heading, link, listing, table, tabs } from "../widgets.js";
 import { JOBS_SUMMARY, jobs } from "./jobs.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
+/** @import { Column } from "../widgets.js" */
 
-const HOUR_MS = 36e5;
+const HARD = "A request that would exceed a hard limit is refused, on every node.";
+const SOFT = "A soft budget sends alerts, and never refuses a request.";
 
 /** @type {(budget: Json) => string} */
-function limitText({ unit, limit, window, bucket }) {
-  const period = bucket
-    ? `per ${bucket}, refilling`
-    : window && window !== "lifetime"
-      ? `per ${window}`
-      : unit === "permits"
-        ? "at once"
-        : "in total";
-  return `${amount(unit, limit)} ${unit === "usd" ? "" : `${unit} `}${period}`;
-}
+export const subjectOf = (budget) => subjectName(budget.subject_label ?? budget.subject);
 
-/** @type {import("../widgets.js").Column[]} */
-export const BUDGET_COLUMNS = [
-  ["Subject", (row) => (row.revision ? link(row.subject, href("budgets", row.id)) : row.subject)],
-  ["Limit", limitText],
+/**
+ * Returns whether spending adds up in a limit. In a rate limit, a concurrency limit or a template it does not.
+ * @type {(budget: Json) => boolean}
+ */
+export const accumulates = ({ bucket, unit, subject }) => !bucket && unit !== "permits" && !subject.endsWith("/*");
+
+/** @type {(budget: Json) => boolean} */
+const isSoft = (budget) => !("reserve" in budget);
+/** @type {(budget: Json) => number} */
+export const spentOf = (budget) => Number(budget.spent ?? budget.used);
+
+/** @type {(budget: Json) => HTMLElement} */
+export const usageMeter = (budget) =>
+  meter([[spentOf(budget), colour(spentOf(budget) / budget.limit >= 0.9 ? 3 : 0)]], Number(budget.limit));
+
+/** @returns {(Column | false)[]} */
+const columns = () => [
+  ["Applies to", subjectOf],
   [
-    "Used",
-    (row) => !row.bucket && meter([[Number(row.used), colour(row.used / row.limit >= 0.9 ? 3 : 0)]], Number(row.limit)),
-    "wide",
+    "Limit",
+    (row) =>
+      isSoft(row)
+        ? [limitText(row), " ", badge("only_alerts"), row.warning && h("p.warn", row.warning)]
+        : link(limitText(row), href("budgets", row.id)),
   ],
-  ["Spent", (row) => !row.bucket && `${amount(row.unit, row.used)} (${percent(row.used, Number(row.limit))})`, "right"],
+  ["Used", (row) => accumulates(row) && usageMeter(row), "wide"],
+  [
+    "Spent",
+    (row) => accumulates(row) && `${amount(row.unit, spentOf(row))} (${percent(spentOf(row), Number(row.limit))})`,
+    "right",
+  ],
+  [
+    "Remaining",
+    (row) => accumulates(row) && amount(row.unit, row.remaining ?? Math.max(row.limit - row.used, 0)),
+    "right",
+  ],
   ["Resets", (row) => time(row.window_end), "right"],
+  can("write_tenants") && ["Actions", (row) => (isSoft(row) ? softActions(row) : editBudget(row)), "right"],
 ];
 
 /** @type {import("../location.js").Page} */
-export async function budgets({ id }) {
-  if (id) return detail(id);
+export async function budgets() {
   const [tab, links] = tabs(["hard_limits", "soft_budgets", "jobs"]);
   if (tab === "jobs") return [heading("Budgets", JOBS_SUMMARY), links, await jobs()];
-  const list =
-    tab === "hard_limits"
-      ? listing("/budgets", BUDGET_COLUMNS, "No budget is set, so spending is unlimited.")
-      : listing(
-          "/soft-budgets",
-          BUDGET_COLUMNS,
-          "A soft budget alerts, and never refuses. Create one with `quorate soft-budget set`.",
-        );
-  return [
-    heading("Budgets", "A hard limit holds across all nodes, whatever fails.", newBudget("", "primary")),
-    links,
-    await list,
-  ];
+  if (tab === "soft_budgets") {
+    const list = await listing("/soft-budgets", columns(), "There are no soft budgets yet.");
+    return [heading("Budgets", SOFT, newSoftBudget("primary")), links, list];
+  }
+  const list = await listing("/budgets", columns(), "There are no budgets or rate limits yet.");
+  return [heading("Budgets", HARD, newBudget("", "primary")), links, list];
 }
 
 /**
- * Removes the dollar sign and the thousands separators that people type.
- * @type {(text: string) => string}
+ * Returns the subjects of an owner's tenants.
+ * @type {(owner: Json) => string[]}
  */
-export const plainNumber = (text) =>
-  text.replace(/^\$\s*/, "").replace(/^[1-9]\d{0,2}(,\d{3})+(\.\d+)?$/, (number) => number.replaceAll(",", ""));
+export const subjectsOf = ({ user, team, organisation }) =>
+  Object.entries({ user, team, org: organisation }).flatMap(([kind, name]) => (name ? `${kind}:${name}` : []));
 
-/** @type {(unit: string, text: string) => string} */
-const cliAmount = (unit, text) => (unit === "usd" ? "$" : "") + plainNumber(text);
+/**
+ * Returns the limits of a subject, followed by those of others that also apply to it.
+ * @type {(subjects: string[], title?: string) => Promise<Child>}
+ */
+export async function limitsCard(subjects, title = "Limits") {
+  const [subject] = subjects;
+  // Soft budgets need records, which may be turned off.
+  const soft = items("/soft-budgets", { subject }).catch(() => []);
+  const lists = await Promise.all([...subjects.map((subject) => items("/budgets", { subject })), soft]);
+  const isOwn = subject === session.caller.scope;
+  const note =
+    isOwn &&
+    can("write_tenants") &&
+    h("small", "Only an admin above you can change these. You can give your members and keys limits of their own.");
+  return card(
+    title,
+    [table(columns(), lists.flat(), "No budget or rate limit is set."), note],
+    !isOwn && newBudget(subject),
+  );
+}
 
 /** @type {(subject: string, style?: string) => Child} */
-export function newBudget(subject, style) {
-  return action(
-    "New budget",
+export const newBudget = (subject, style) =>
+  changeButton(
+    "New limit",
     "write_tenants",
-    async () => ({
-      title: "New budget",
-      verb: "Create",
-      fields: [
-        {
-          name: "subject",
-          value: subject,
-          required: true,
-          hint: "team:NAME, user:NAME, org:NAME, key:ID or tag:NAME",
-          suggestions: (await names("/teams")).map((name) => `team:${name}`),
-        },
-        { name: "limit", required: true, placeholder: "500" },
-        {
-          name: "unit",
-          options: [
-            ["usd", "US dollars"],
-            ["tokens", "Tokens"],
-            ["requests", "Requests"],
-          ],
-        },
-        {
-          name: "window",
-          label: "Resets",
-          options: [
-            ...["month", "week", "day", "hour", "minute"].map((name) => [name, `Every ${name}`]),
-            ["lifetime", "Never"],
-          ],
-        },
-      ],
-      request: ({ subject, limit, unit, window }) => [
-        "POST",
-        "/budgets",
-        { subject, limit: plainNumber(limit), unit, window },
-      ],
-      command: ({ subject, limit, unit, window }) =>
-        cli([
-          "budget",
-          "create",
-          subject,
-          cliAmount(unit, limit) +
-            (unit === "requests" ? " requests" : "") +
-            (window === "lifetime" ? "" : `/${window}`),
-        ]),
-      done: (budget) => go(href("budgets", budget.id)),
-    }),
+    () =>
+      openEditor({
+        title: "New budget or rate limit",
+        intro: h("p", HARD),
+        operation: "post /budgets",
+        layout: { fields: { ...BUDGET_FIELDS, subject: { ...BUDGET_FIELDS.subject, isHidden: Boolean(subject) } } },
+        initial: { subject, ...MONTHLY },
+        save: (send, body) => send("POST", "/budgets", body),
+      }),
     style,
   );
-}
 
-/** @type {(id: string) => Promise<Child>} */
-async function detail(id) {
-  const budget = await get(path`/budgets/${id}`);
-  const { subject, unit, increase } = budget;
-  const target = path`/budgets/${id}?expected_revision=${budget.revision}`;
-  const actions = subject !== session.caller.scope && [
-    budget.window_end &&
-      action("Increase for now", "write_tenants", () => ({
-        title: "Increase until the window ends",
-        verb: "Increase",
-        fields: [{ name: "amount", required: true }],
-        request: (values) => ["PUT", path`/budgets/${id}/increase`, { amount: plainNumber(values.amount) }],
-        command: (values) => cli(["budget", "increase", id, cliAmount(unit, values.amount)]),
-      })),
-    action("Change limit", "write_tenants", () => ({
-      title: "Change the limit",
-      verb: "Save",
-      fields: [{ name: "limit", value: `${budget.limit}`, required: true }],
-      request: ({ limit }) => ["PUT", target, { limit: plainNumber(limit) }],
-      command: ({ limit }) => cli(["budget", "set", id, cliAmount(unit, limit)]),
-    })),
-    action(
-      "Delete",
-      "write_tenants",
-      () => ({
-        title: `Delete the budget of ${subject}`,
-        verb: "Delete",
-        request: () => ["DELETE", target],
-        command: () => cli(["budget", "delete", id]),
-        done: () => go(href("budgets")),
-      }),
-      "danger",
-    ),
-  ];
-  const summary = [
-    limitText(budget),
-    increase && `, with an increase of ${amount(unit, increase.amount)} until ${time(increase.until)}`,
-  ];
-  return [
-    heading(`Budget of ${subject}`, summary, actions),
-    await Promise.all([live(2000, () => balance(id)), live(15000, () => burnDown(id))]),
-  ];
-}
-
-/** @type {(id: string) => Promise<Child>} */
-async function balance(id) {
-  const budget = await get(path`/budgets/${id}/explain`);
-  const show = (/** @type {number} */ value) => amount(budget.unit, value);
-  const [limit, doubt, free, granted] = [budget.limit, budget.in_doubt, budget.free, budget.granted].map(Number);
-  const reserved = [...budget.holdings].reduce((sum, holding) => sum + Number(holding.reserved), 0);
-  const held = Number(budget.held);
-  const spent = budget.bucket
-    ? Math.max(limit - free - granted, 0)
-    : Number(budget.used) + Number(budget.overrun) + Number(budget.overspend);
-  /** @type {[string, number, string, string][]} */
-  const parts = [
-    ["Spent", spent - held, colour(0), "As the nodes last reported"],
-    ["Held", held, colour(4), "By running batches and background responses"],
-    ["Reserved", reserved, colour(2), `By requests on node ${session.caller.node}`],
-    ["Granted", Math.max(granted - doubt - reserved, 0), colour(1), "Nodes spend it without asking"],
-    ["In doubt", doubt, colour(3), "Held by nodes that died"],
-    ["Free", free, "var(--line)", "Not granted to any node"],
-  ];
-  const holdings = table(
-    [
-      ["Node", (row) => `Node ${row.node}, session ${row.session}`],
-      ["State", (row) => badge(row.state)],
-      ["Granted so far", (row) => show(row.granted), "right"],
-      ["Spent", (row) => show(row.used), "right"],
-      ["Returned", (row) => show(row.returned), "right"],
-      ["Still holds", (row) => show(row.outstanding), "right"],
-    ],
-    budget.holdings,
-    "No node holds a grant. A node asks for one at its first request.",
-  );
-  return [
-    h(
-      "div.stats",
-      parts.map(([name, value, , note]) => stat(name, show(value), note)),
-    ),
-    card("Where it is", [
-      meter(
-        parts.map(([, value, fill]) => [value, fill]),
-        limit,
-      ),
-      legend(parts.map(([name, value, fill]) => [`${name} ${percent(value, limit)}`, fill])),
-      holdings,
-    ]),
-    doubt > 0 &&
-      card("Resolve what is in doubt", [
-        h("p", budget.explanation),
-        copyable(`${cli(["budget", "resolve", id])} --session SESSION --spent AMOUNT -m REASON`),
-      ]),
-  ];
-}
-
-/**
- * Draws what was left over the window: the ledger's figure for now, and the spend totals back from there.
- * @type {(id: string) => Promise<Child>}
- */
-async function burnDown(id) {
-  const budget = await get(path`/budgets/${id}`);
-  if (!budget.window_end) return null;
-  const [start, end, limit, used] = [
-    Date.parse(budget.window_start),
-    Date.parse(budget.window_end),
-    Number(budget.limit),
-    Number(budget.used),
-  ];
-  const now = Math.min(Math.max(Date.now(), start + 1), end);
-  const [, kind, name] = budget.subject.match(/^(org|team|user|tag|provider|model|key(?=:\d+$)):(.*)/) ?? [];
-  const interval = end - start > 48 * HOUR_MS ? "day" : "hour";
-  const report =
-    kind && end - start > HOUR_MS
-      ? await get("/spend", { [kind]: name, from: budget.window_start, interval })
-      : { items: [] };
-  const left = Math.max(limit - used, 0);
-  const history = [[now, left]];
-  for (const row of report.items.toReversed()) {
-    const [from, after] = [Date.parse(row.start), history[0][1]];
-    const spent = Number(
-      budget.unit === "usd" ? row.cost_usd : budget.unit === "tokens" ? row.total_tokens : row.requests - row.errors,
+/** @type {(budget: Json) => import("../forms/slot.js").Layout} */
+const amountField = (budget) => ({
+  isRequired: true,
+  hint: `It is now ${limitText(budget)}. What has been spent stays.${budget.increase ? " A new limit ends the increase." : ""}`,
+  // People repeat the unit and the period, which cannot change.
+  onChange(draft) {
+    const unit = budget.unit === "usd" ? "dollars" : budget.unit;
+    draft.limit = draft.limit?.replace(
+      RegExp(`\\s*(${unit})?\\s*((/|an? |per )\\s*${budget.bucket ?? budget.window})?$`, "i"),
+      "",
     );
-    if (after < limit)
-      history.unshift(
-        [Math.max(from, start), Math.min(after + spent, limit)],
-        [Math.min(from + (interval === "day" ? 24 : 1) * HOUR_MS, now), after],
-      );
-  }
-  const since = history[0][0] < now ? history[0][0] : start;
-  const rate = used / (now - since);
-  const emptyAt = rate > 0 ? now + left / rate : Infinity;
-  const last = emptyAt < end ? [emptyAt, 0] : [end, left - rate * (end - now)];
-  const scaled = (/** @type {number[][]} */ points) =>
-    points.map(([at, value]) => [(at - start) / (end - start), value]);
-  const format = (/** @type {number} */ value) => amount(budget.unit, value);
-  const forecast =
-    left === 0
-      ? "It is used up"
-      : emptyAt < end
-        ? `Runs out on ${time(emptyAt)}`
-        : `Lasts, with ${format(last[1])} left`;
-  const chart = lines(
-    { label: `Burn-down. ${forecast}`, x: [start, (start + end) / 2, end].map(time), format },
-    limit,
-    [
-      {
-        name: "Even pace",
-        colour: colour(5),
-        dashes: "2 4",
-        points: [
-          [0, limit],
-          [1, 0],
-        ],
+  },
+});
+
+/** @type {(budget: Json, style?: string) => Child} */
+export function editBudget(budget, style) {
+  const fields = Object.entries(BUDGET_FIELDS).map(([name, { when, ...rest }]) => [
+    name,
+    { ...rest, isHidden: when && !when(budget) },
+  ]);
+  const edit = () =>
+    openEditor({
+      title: `Change the limit: ${subjectOf(budget)}`,
+      operation: "put /budgets/{id}",
+      documentedIn: "BudgetInput",
+      layout: { fields: { ...Object.fromEntries(fields), limit: amountField(budget) } },
+      load: () => get(path`/budgets/${budget.id}`),
+      // This route keeps an omitted field, so a cleared one needs its default.
+      save: (send, body, { revision }) =>
+        send("PUT", path`/budgets/${budget.id}?expected_revision=${revision}`, {
+          reserve: "bound",
+          auto_resolve: { rule: "never" },
+          ...body,
+        }),
+    });
+  return budget.editable && changeButton("Change", "write_tenants", edit, style);
+}
+
+/** @type {(style?: string) => Child} */
+const newSoftBudget = (style) =>
+  changeButton(
+    "New soft budget",
+    "write_tenants",
+    () =>
+      openEditor({
+        title: "New soft budget",
+        intro: h("p", SOFT),
+        operation: "put /soft-budgets",
+        layout: { fields: BUDGET_FIELDS },
+        initial: MONTHLY,
+        async save(send, body) {
+          const existing = await findSoftBudget(body);
+          if (existing) throw new Error(`limit: it already has a soft budget of ${limitText(existing)}`);
+          return send("PUT", "/soft-budgets", body);
+        },
+      }),
+    style,
+  );
+
+/** @type {(budget: Json) => Promise<Json>} */
+const findSoftBudget = async ({ subject, unit, window }) =>
+  (await items("/soft-budgets", { subject })).find((other) => other.unit === unit && other.window === window);
+
+/** @type {(budget: Json) => Child} */
+function softActions(budget) {
+  const load = async () => (await findSoftBudget(budget)) ?? Promise.reject(new Error("This soft budget was deleted."));
+  const edit = () =>
+    openEditor({
+      title: `Change the soft budget: ${subjectOf(budget)}`,
+      operation: "put /soft-budgets",
+      layout: { fields: { ...BUDGET_FIELDS, subject: { isHidden: true }, limit: amountField(budget) } },
+      load,
+      async save(send, body, stored) {
+        // A soft budget has no revision.
+        const { limit, time_zone } = await load();
+        if (limit !== stored.limit || time_zone !== stored.time_zone) throw new ApiError(412, "", "revision_conflict");
+        return send("PUT", "/soft-budgets", { time_zone: "UTC", ...body });
       },
-      { name: "Remaining", colour: colour(0), points: scaled([[start, limit], ...history]) },
-      { name: "Forecast", colour: colour(2), dashes: "6 4", points: scaled([[now, left], last]) },
-    ],
+    });
+  const remove = action(
+    "Delete",
+    "write_tenants",
+    () => ({
+      title: `Delete the soft budget: ${subjectOf(budget)}`,
+      verb: "Delete",
+      request: () => ["DELETE", path`/soft-budgets/${budget.id}`],
+      command: () => cli(["soft-budget", "delete", budget.id]),
+    }),
+    "danger",
   );
-  const figures = facts({ Forecast: forecast, "Based on": `${format(rate * HOUR_MS)} per hour since ${time(since)}` });
-  return card(
-    "Burn-down",
-    [partial(report), chart, figures],
-    link("Its requests", href("requests", "", { budget: id })),
-  );
+  return budget.subject !== session.caller.scope && [changeButton("Change", "write_tenants", edit), remove];
 }

@@ -36,6 +36,17 @@ export async function cluster() {
   ];
 }
 
+/**
+ * A single node tolerates no failure, and that is its normal state.
+ * @type {(status: Json) => boolean}
+ */
+const isHealthy = ({ verdict, members, tolerance }) =>
+  verdict === "healthy" || (verdict === "no_tolerance" && members.length === 1 && tolerance === 0);
+
+/** @type {(status: Json) => HTMLElement} */
+export const healthText = (status) =>
+  isHealthy(status) ? h("span.good", "Healthy") : h("span.warn", words(status.verdict));
+
 /** @returns {Promise<Child>} */
 async function state() {
   const [status, nodes, events] = await Promise.all([
@@ -53,20 +64,18 @@ async function state() {
     ? `No quorum without ${critical.map((zone) => zone ?? "the nodes with no zone").join(" or ")}`
     : "Survives the loss of any zone";
   return [
-    status.verdict !== "healthy" && h("p.notice.warn", status.sentence),
+    !isHealthy(status) && h("p.notice.warn", status.sentence),
     h(
       "div.stats",
-      stat(
-        "Health",
-        h(status.verdict === "healthy" ? "span.good" : "span.warn", words(status.verdict)),
-        `As node ${status.node} sees it`,
-      ),
+      stat("Health", healthText(status), `As node ${status.node} sees it`),
       stat(
         "Leader",
         nodes.find((node) => node.id === status.leader)?.name ?? "None",
         `Term ${status.term}, log entry ${count(status.applied)}`,
       ),
-      stat("Failure tolerance", Math.max(status.tolerance, 0), `A quorum is ${quorum} of ${voters.length} voters`),
+      nodes.length === 1
+        ? stat("Nodes", 1, "With three, one of them may fail")
+        : stat("Failure tolerance", Math.max(status.tolerance, 0), `A quorum is ${quorum} of ${voters.length} voters`),
       zones.some(Boolean)
         ? stat("Zones", zones.filter(Boolean).length, zoneNote)
         : stat("Zones", "Not set", "Set node.zone to spread the voters"),

@@ -21,7 +21,7 @@ export function jobs() {
       ["Kind", (job) => words(job.kind)],
       ["Provider", (job) => job.provider],
       ["Provider's id", (job) => (job.provider_id ? h("code", job.provider_id) : badge("unknown"))],
-      ["Owner", (job) => job.team ?? job.user ?? job.organisation ?? `Key ${job.key}`],
+      ["Owner", (job) => job.team ?? job.user ?? job.organisation ?? link("Its key", href("keys", job.key))],
       ["Requests", (job) => count(job.requests), "right"],
       ["Held", (job) => dollars(job.held_usd), "right"],
       ["Opened", (job) => time(job.opened_at)],

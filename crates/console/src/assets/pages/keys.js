@@ -1,18 +1,19 @@
 // The keys in the user's scope. For a member, their own.
 
-import { can, get, items, names, path, session } from "../api.js";
-import { action, given, inform, listCreatedKeys } from "../change.js";
+import { get, hasStatus, path, session } from "../api.js";
+import { action, changeButton, inform, listCreatedKeys } from "../change.js";
 import { h } from "../dom.js";
-import { cli, commaList, count, dollars, fullTime, percent, time, words } from "../format.js";
+import { cli, fullTime, keyName, ownerName, subjectName, time, words } from "../format.js";
+import { USUAL_LIMITS, withFilledLimits } from "../forms/limit.js";
 import { href } from "../location.js";
-import { badge, card, copyable, facts, failure, heading, link, listing, partial, stat, table } from "../widgets.js";
-import { BUDGET_COLUMNS, newBudget, plainNumber } from "./budgets.js";
+import { createObject, editObject, layoutOf, settingsCard } from "../objects.js";
+import { badge, copyable, heading, link, listing } from "../widgets.js";
+import { limitsCard, subjectsOf } from "./budgets.js";
+import { monthTotals } from "./spend.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
-/** A role can hand out those up to itself. */
-const ROLES = ["client", "member", "viewer", "team_admin", "org_admin", "operator", "scim", "admin"];
 const EFFECTS = {
   disable: "No node accepts the key until it is enabled again.",
   enable: "The key works again, with the same secret.",
@@ -20,112 +21,94 @@ const EFFECTS = {
   revoke: "No node accepts the key any more. This cannot be undone.",
 };
 
-/** @type {(key: Json) => string} */
-const models = ({ role, allowed_models }) =>
-  role !== "client" ? "" : allowed_models === "all" ? "All" : allowed_models.join(", ") || "None";
+/** @type {import("../widgets.js").Column[]} */
+export const KEY_COLUMNS = [
+  ["Key", (key) => link(keyName(key), href("keys", key.id))],
+  ["State", (key) => badge(key.state)],
+  ["Use", ({ role }) => (role === "client" ? "Calls models" : `Logs in as ${words(role).toLowerCase()}`)],
+  ["Owner", (key) => ownerName(key.owner)],
+  ["Limited to", ({ allowed_models }) => allowed_models !== "all" && (allowed_models.join(", ") || "No model")],
+  ["Created", (key) => time(key.created_at), "right"],
+];
 
 /** @type {import("../location.js").Page} */
 export async function keys({ id }) {
   if (id) return detail(id);
-  return [
-    heading(
-      session.caller.role === "member" ? "My keys" : "Keys",
-      "Applications call models with client keys. The other roles are for this console and the admin API.",
-      newKey("primary"),
-    ),
-    await listing(
-      "/keys",
-      [
-        ["Key", (key) => link(key.label ?? key.id, href("keys", key.id))],
-        ["State", (key) => badge(key.state)],
-        ["Role", (key) => words(key.role)],
-        ["Owner", (key) => Object.values(key.owner).filter(Boolean).join(" / ")],
-        ["Models", models],
-        ["Created", (key) => time(key.created_at), "right"],
-      ],
-      "There are no keys yet.",
-    ),
+  const { role, owner, allowed_models } = session.caller;
+  const summary = [
+    "Applications call models with keys of their own, and never see a provider's.",
+    Array.isArray(allowed_models) && ` Yours can use ${allowed_models.join(", ") || "no model"}.`,
   ];
+  return Promise.all([
+    heading(role === "member" ? "My keys" : "Keys", summary, newKey({ style: "primary" })),
+    listing("/keys", KEY_COLUMNS, "There are no keys yet."),
+    role === "member" && limitsCard(subjectsOf(owner), "Limits that apply to you"),
+  ]);
 }
 
-/** @type {(key: Json) => void} */
-function showSecret(key) {
-  if (key.role === "client") session.clientKey = key.secret;
-  inform(
-    "Copy the secret now",
-    [
-      h("p", "This is the only time it is shown."),
-      copyable(key.secret),
-      key.warning && h("p.notice.warn", key.warning),
-    ],
-    href("keys", key.id),
-  );
+/** @type {(key: Json, target?: string) => void} */
+function showSecret(key, target = href("keys", key.id)) {
+  const isClient = key.role === "client";
+  if (isClient) session.clientKey = key.secret;
+  const content = [
+    h("p", "This is the only time it is shown."),
+    copyable(key.secret),
+    isClient &&
+      h(
+        "p",
+        "Use it as the API key of an OpenAI client, with the base URL ",
+        h("code", `${session.caller.client_url}/v1`),
+      ),
+    key.warning && h("p.notice.warn", key.warning),
+  ];
+  inform("Copy the secret now", content, target);
 }
 
-/** @type {(style?: string) => Child} */
-export function newKey(style) {
-  const { role, owner } = session.caller;
-  const ownerOf = (/** @type {Record<string, string>} */ { team, user, organisation }) =>
-    given({ organisation, team: team ?? (user && owner.team), user });
-  return action(
-    "New key",
-    "write_keys",
-    async () => ({
-      title: "New key",
-      verb: "Create",
-      fields: [
-        { name: "label", required: true, placeholder: "What it is for" },
-        !owner.team && !owner.user && { name: "team", suggestions: await names("/teams") },
-        !owner.user && { name: "user", suggestions: await names("/users") },
-        role === "admin" && { name: "organisation", placeholder: "That of the team or the user" },
-        { name: "budget", label: "Monthly budget in dollars", placeholder: "None of its own" },
-        { name: "models", placeholder: "All that you may use", suggestions: await names("/routes") },
-        { name: "addresses", label: "Client addresses", placeholder: "Any, or ranges such as 192.0.2.0/24" },
-        can("write_tenants") && {
-          name: "role",
-          options: ROLES.slice(0, ROLES.indexOf(role) + 1).map((name) => [name, words(name)]),
-        },
-      ],
-      request: (values) => [
-        "POST",
-        "/keys",
-        given({
-          label: values.label,
-          role: values.role,
-          owner: Object.keys(ownerOf(values)).length ? ownerOf(values) : null,
-          allowed_models: commaList(values.models),
-          allowed_addresses: commaList(values.addresses),
-          budgets: values.budget && [{ unit: "usd", window: "month", limit: plainNumber(values.budget) }],
-        }),
-      ],
-      command: (values) =>
-        cli(["key", "create"], {
-          label: values.label,
-          ...ownerOf(values),
-          role: values.role === "client" ? "" : values.role,
-          model: commaList(values.models),
-          address: commaList(values.addresses),
-          budget: values.budget && `$${plainNumber(values.budget)}/month`,
-        }),
-      done: showSecret,
-    }),
-    style,
-  );
+/** @type {(options: {style?: string, owner?: Json, staysHere?: boolean}) => Child} */
+export function newKey({ style, owner = session.caller.owner, staysHere }) {
+  const { fields = {} } = layoutOf("key");
+  fields.label.isRequired = true;
+  const create = () =>
+    createObject("key", {
+      documentedIn: "KeyEntry",
+      layout: { fields },
+      initial: { owner, budgets: USUAL_LIMITS },
+      save: (send, body) => withFilledLimits(body.budgets, (budgets) => send("POST", "/keys", { ...body, budgets })),
+      done: (key) => showSecret(key, staysHere ? location.hash : undefined),
+    });
+  return changeButton("New key", "write_keys", create, style);
+}
+
+/**
+ * Adds the team and the organisation that an owner implies.
+ * @type {(owner: Json) => Promise<Json>}
+ */
+export async function completeOwner({ user, team, organisation }) {
+  // A tenant outside the user's scope is one of their own.
+  const read = (/** @type {string} */ target) =>
+    get(target).catch((error) => (hasStatus(error, 403, 404) ? session.caller.owner : Promise.reject(error)));
+  const ofUser = user ? await read(path`/users/${user}`) : {};
+  team ??= ofUser.team;
+  organisation ??= ofUser.organisation ?? (team && (await read(path`/teams/${team}`)).organisation);
+  return { user, team, organisation };
+}
+
+/** @type {(subject?: string) => Promise<Child>} */
+async function actorName(subject) {
+  const [, id] = subject?.match(/^key:(\d+)$/) ?? [];
+  return id ? get(path`/keys/${id}`).then(keyName, () => "An admin above you") : subject && subjectName(subject);
 }
 
 /** @type {(id: string) => Promise<Child>} */
 async function detail(id) {
-  const [key, budgets, spend] = await Promise.all([
-    get(path`/keys/${id}`),
-    items("/budgets", { subject: `key:${id}` }),
-    get("/spend", { key: id }).then(totals, failure),
-  ]);
+  const key = await get(path`/keys/${id}`);
+  const [name, isClient] = [keyName(key), key.role === "client"];
   const change = (/** @type {keyof typeof EFFECTS} */ verb) =>
     action(
       words(verb),
       "write_keys",
       () => ({
-        title: `${words(verb)} ${key.label ?? `key ${id}`}`,
+        title: `${words(verb)} ${name}`,
         verb: words(verb),
         intro: h("p", EFFECTS[verb]),
         request: () => ["POST", path`/keys/${id}/${verb}`, {}],
@@ -134,52 +117,37 @@ async function detail(id) {
       }),
       verb === "revoke" ? "danger" : "",
     );
-  const settings = facts({
-    State: badge(key.state),
-    "Stopped by": key.stopped_by,
-    Role: words(key.role),
-    Organisation: key.owner.organisation,
-    Team: key.owner.team,
-    User: key.owner.user,
-    Models: models(key),
-    "Client addresses": key.allowed_addresses.join(", "),
-    Tags: key.tags.join(", "),
-    Guardrails: key.guardrails.join(", "),
-    Region: key.region,
-    Bodies: key.record_bodies && "Recorded",
-    "Without a quorum": words(key.without_quorum),
-    Created: fullTime(key.created_at),
-    "Created by": key.created_by,
-    Expires: fullTime(key.expires_at) || "Never",
-  });
-  const isClient = key.role === "client";
-  return [
+  const edit = () =>
+    editObject("key", id, {
+      title: `Edit ${name}`,
+      operation: "put /keys/{id}",
+      documentedIn: "KeyEntry",
+      layout: session.caller.role === "admin" ? layoutOf("key") : layoutOf("key", "owner"),
+    });
+  const [owner, creator, stopper] = await Promise.all([
+    completeOwner(key.owner),
+    actorName(key.created_by),
+    actorName(key.stopped_by),
+  ]);
+  const tags = [...key.tags, ...key.request_tags].map((tag) => `tag:${tag}`);
+  return Promise.all([
     heading(
-      key.label ?? `Key ${id}`,
-      `Key ${id}`,
-      key.state !== "revoked" && [change(key.disabled_by ? "enable" : "disable"), change("rotate"), change("revoke")],
+      name,
+      badge(key.state),
+      key.state !== "revoked" && [
+        changeButton("Edit", "write_keys", edit, "primary"),
+        change(key.disabled_by ? "enable" : "disable"),
+        change("rotate"),
+        change("revoke"),
+      ],
     ),
-    isClient && spend,
-    card("Settings", settings, isClient && link("Its requests", href("requests", "", { key: id }))),
-    isClient &&
-      card(
-        "Budgets",
-        table(BUDGET_COLUMNS, budgets, "It has none of its own. Those of its owners apply."),
-        newBudget(`key:${id}`),
-      ),
-  ];
-}
-
-/** @type {(report: Json) => Child} */
-function totals(report) {
-  const { cost_usd, requests, errors, total_tokens } = report.total;
-  return [
-    partial(report),
-    h(
-      "div.stats",
-      stat("Spend in 30 days", dollars(cost_usd)),
-      stat("Requests", count(requests), `${percent(errors, requests)} failed`),
-      stat("Tokens", count(total_tokens)),
-    ),
-  ];
+    isClient && monthTotals({ key: id }),
+    isClient && limitsCard([`key:${id}`, ...subjectsOf(owner), ...new Set(tags)]),
+    settingsCard("key", key, ["label"], {
+      "Stopped by": stopper,
+      Created: fullTime(key.created_at),
+      "Created by": creator,
+      Id: id,
+    }),
+  ]);
 }

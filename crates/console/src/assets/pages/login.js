@@ -24,7 +24,7 @@ export async function login({ page, query }) {
     label: "Key",
     type: "password",
     required: true,
-    hint: "Any key but a client key. The first one is in admin-token, in the founding node's data directory.",
+    hint: "Your login key, not one that calls models. The first admin's is in the file admin-token, in the founding node's data directory.",
   });
   return h(
     "main.login",

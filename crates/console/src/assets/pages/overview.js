@@ -1,26 +1,41 @@
 // The last day at a glance, and the requests that are coming in.
 
 import { can, get, items, session } from "../api.js";
-import { bars, colour, meter } from "../charts.js";
+import { bars, colour } from "../charts.js";
 import { h } from "../dom.js";
-import { amount, clock, count, dollars, duration, percent, time, words } from "../format.js";
+import { amount, clock, count, dollars, duration, percent } from "../format.js";
 import { href } from "../location.js";
-import { badge, card, heading, link, live, partial, stat, table } from "../widgets.js";
+import { objectLink } from "../objects.js";
+import { card, heading, link, live, partial, stat, table } from "../widgets.js";
+import { ALERT_COLUMNS } from "./alerts.js";
+import { accumulates, spentOf, subjectOf, usageMeter } from "./budgets.js";
+import { healthText } from "./cluster.js";
+import { healthBadge } from "./routing.js";
+import { topSpenders } from "./spend.js";
+import { start } from "./start.js";
 
 /** @import { Child } from "../dom.js" */
 
 const LATEST_REQUESTS = 48;
 
 /** @type {import("../location.js").Page} */
-export async function overview() {
+export async function overview(place) {
+  if (can("configure") && !(await items("/routes", { limit: 1 })).length) {
+    history.replaceState(null, "", href("start"));
+    return start(place);
+  }
   const { scope } = session.caller;
   const parts = await Promise.all([
+    can("read_cluster") && live(10000, failingProviders),
     live(5000, totals),
     live(2000, traffic),
     live(5000, breakdown),
     live(10000, limits),
   ]);
-  return [heading("Overview", `The last 24 hours of ${scope === "cluster" ? "the whole cluster" : scope}.`), parts];
+  return [
+    heading("Overview", `The last 24 hours of ${scope === "cluster" ? "the whole cluster" : scope.replace(":", " ")}.`),
+    parts,
+  ];
 }
 
 /** @returns {Promise<Child>} */
@@ -32,13 +47,22 @@ async function totals() {
     h(
       "div.stats",
       stat("Spend", dollars(cost_usd), `${dollars(saved_usd)} saved by the cache`),
-      stat("Requests", count(requests), `${percent(errors, requests)} failed`),
+      stat(
+        "Requests",
+        count(requests),
+        errors ? link(`${percent(errors, requests)} failed`, href("requests", "", { failed: true })) : "None failed",
+      ),
       stat("Tokens", count(total_tokens), `${percent(output_tokens, total_tokens)} output`),
       cluster &&
         stat(
           "Cluster",
-          h(cluster.verdict === "healthy" ? "span.good" : "span.warn", words(cluster.verdict)),
-          link(`${Math.max(cluster.tolerance, 0)} of ${cluster.members.length} nodes may fail`, href("cluster")),
+          healthText(cluster),
+          link(
+            cluster.members.length === 1
+              ? "One node"
+              : `${Math.max(cluster.tolerance, 0)} of ${cluster.members.length} nodes may fail`,
+            href("cluster"),
+          ),
         ),
     ),
   ];
@@ -68,58 +92,27 @@ async function traffic() {
 /** @returns {Promise<Child>} */
 async function breakdown() {
   const { team, user } = session.caller.owner;
-  const top = async (/** @type {string} */ group_by) => {
-    const { items, total } = await get("/spend", { from: "24h", group_by, limit: 4 });
-    const rows = table(
-      [
-        [
-          words(group_by),
-          (row) =>
-            row[group_by]
-              ? link(row[group_by], href("spend", "", { [group_by]: row[group_by], from: "24h" }))
-              : `No ${group_by}`,
-        ],
-        ["Share", (row) => meter([[Number(row.cost_usd), colour(0)]], Number(total.cost_usd)), "wide"],
-        ["Requests", (row) => count(row.requests), "right"],
-        ["Spend", (row) => dollars(row.cost_usd), "right"],
-      ],
-      items,
-      "Nothing was spent.",
-    );
-    return card(`Spend by ${group_by}`, rows);
-  };
+  const top = (/** @type {string} */ group) => topSpenders(group, { from: "24h" });
   return h("div.columns", await Promise.all([top("model"), top(team || user ? "key" : "team")]));
 }
 
 /** @returns {Promise<Child>} */
 async function limits() {
-  const [usage, alerts] = await Promise.all([get("/usage", { limit: 100 }), items("/alerts", { limit: 4 })]);
+  const [usage, alerts] = await Promise.all([get("/budgets", { limit: 100 }), items("/alerts", { limit: 4 })]);
   const fullest = [...usage.items]
-    .filter((row) => !row.bucket)
-    .sort((a, b) => b.used / b.limit - a.used / a.limit)
+    .filter(accumulates)
+    .sort((a, b) => spentOf(b) / b.limit - spentOf(a) / a.limit)
     .slice(0, 4);
   const budgets = table(
     [
-      ["Subject", (row) => link(row.subject, href("budgets", row.budget))],
-      [
-        "Used",
-        (row) => meter([[Number(row.used), colour(row.used / row.limit >= 0.9 ? 3 : 0)]], Number(row.limit)),
-        "wide",
-      ],
-      ["Amount", (row) => `${amount(row.unit, row.used)} of ${amount(row.unit, row.limit)}`, "right"],
+      ["Applies to", (row) => link(subjectOf(row), href("budgets", row.id))],
+      ["Used", usageMeter, "wide"],
+      ["Spent", (row) => `${amount(row.unit, spentOf(row))} of ${amount(row.unit, row.limit)}`, "right"],
     ],
     fullest,
     "No budget is set.",
   );
-  const fired = table(
-    [
-      ["Time", (alert) => time(alert.at)],
-      ["Kind", (alert) => badge(alert.kind, "warn")],
-      ["Subject", (alert) => alert.subject],
-    ],
-    alerts,
-    "No alert has fired.",
-  );
+  const fired = table(ALERT_COLUMNS.slice(0, 3), alerts, "No alert has fired.");
   return h(
     "div.columns",
     card(
@@ -128,5 +121,24 @@ async function limits() {
       link("All budgets", href("budgets")),
     ),
     card("Latest alerts", fired, link("All alerts", href("alerts"))),
+  );
+}
+
+/** @returns {Promise<Child>} */
+async function failingProviders() {
+  const failing = (await items("/health", { by: "provider" })).filter(
+    ({ state }) => !["healthy", "unused"].includes(state),
+  );
+  return failing.map((row) =>
+    card(
+      "",
+      h(
+        "p",
+        healthBadge(row),
+        " The provider ",
+        objectLink("provider", row.provider),
+        ` failed ${count(row.errors)} of its last ${count(row.requests)} calls.`,
+      ),
+    ),
   );
 }

@@ -1,98 +1,248 @@
-// Sends a real request with a client key, and shows how it was routed and what it cost.
+// A streamed conversation with one route, or with two side by side, and what each answer cost.
 
-import { call, names, session } from "../api.js";
-import { action } from "../change.js";
+import { call, can, get, path, recordOf, session, usableRoutes } from "../api.js";
+import { streamChat } from "../chat.js";
 import { h, update } from "../dom.js";
-import { cli, count, dollars, duration, quoted } from "../format.js";
-import { href } from "../location.js";
-import { card, copyable, facts, failure, field, form, heading, link } from "../widgets.js";
+import { count, dollars, duration } from "../format.js";
+import { controls } from "../forms/controls.js";
+import { clearErrors, markInvalid } from "../forms/errors.js";
+import { shapeOf } from "../forms/schema.js";
+import { go, href } from "../location.js";
+import { curl } from "../snippets.js";
+import { button, card, copyable, failure, field, form, heading, link, toast } from "../widgets.js";
 
 /** @import { Json } from "../api.js" */
+/** @import { Child } from "../dom.js" */
+/** @typedef {{messages: Json[], log: HTMLElement}} Conversation */
 
-/** @type {(request: Json) => string} */
-export const curl = (request) =>
-  `curl "$QUORATE_URL/v1/chat/completions" \\\n  -H "Authorization: Bearer $QUORATE_KEY" -H "Content-Type: application/json" \\\n  -d ${quoted(JSON.stringify(request))}`;
+const TEMPORARY_KEY = { label: "playground", expires_in_ms: 36e5, budgets: [{ unit: "usd", limit: "1" }] };
+const [TEXT, NUMBER] = [{ type: "string" }, { type: "number" }];
+const SETTINGS = shapeOf({
+  type: "object",
+  required: ["route"],
+  properties: {
+    route: TEXT,
+    other: TEXT,
+    system: TEXT,
+    template: TEXT,
+    variables: { type: "object" },
+    temperature: NUMBER,
+    max_tokens: NUMBER,
+    key: TEXT,
+    version: TEXT,
+    top_p: NUMBER,
+    reasoning_effort: { enum: ["none", "minimal", "low", "medium", "high"] },
+    seed: NUMBER,
+    stop: { type: "array" },
+  },
+});
+
+/**
+ * It outlives a visit to another page, such as an answer's record. Each route has its own conversation.
+ * @type {{settings: Json, conversations: Map<string, Conversation>, temporaryKey?: Json, running?: AbortController}}
+ */
+const state = { settings: {}, conversations: new Map() };
+
+/** @type {(route: string) => Conversation} */
+function conversationWith(route) {
+  const conversation = state.conversations.get(route) ?? {
+    messages: [],
+    log: h("div.chat", { role: "log", "aria-label": route, tabindex: 0 }),
+  };
+  state.conversations.set(route, conversation);
+  return conversation;
+}
+
+/** @returns {string[]} */
+const chosenRoutes = () => [...new Set([state.settings.route, state.settings.other])].filter(Boolean);
+
+/**
+ * Adds an empty field for each variable of the chosen template, or one with its default.
+ * @returns {Promise<void>}
+ */
+async function loadVariables() {
+  const { template, version } = state.settings;
+  if (!template || !can("read_cluster")) return;
+  const { variables, defaults } = await get(path`/prompts/${template}/versions/${version ?? "latest"}`);
+  state.settings.variables = Object.fromEntries([...variables].map((name) => [name, defaults[name] ?? ""]));
+}
+
+/** @type {(routes: string[]) => Promise<HTMLElement>} */
+async function settingsForm(routes) {
+  const choices = Object.fromEntries(routes.map((name) => [name, name]));
+  const when = (/** @type {Json} */ settings) => settings.template;
+  /** @type {Record<string, import("../forms/slot.js").Layout>} */
+  const fields = {
+    route: { choices },
+    other: { label: "Compare with", choices, unset: "No other route" },
+    system: { label: "System message", input: "lines" },
+    template: {
+      label: "Prompt template",
+      from: "/prompts",
+      onChange: () =>
+        can("read_cluster") &&
+        loadVariables().then(
+          () => drawn.form.redraw(),
+          (error) => toast(error.message),
+        ),
+    },
+    version: { label: "Template version", unset: "The one that clients get", when },
+    variables: can("read_cluster") ? { when } : { isRare: true },
+    temperature: { unset: "The model's default" },
+    max_tokens: { label: "Output limit in tokens", unset: "The model's default" },
+    key: {
+      label: "Key that pays",
+      input: "secret",
+      isRequired: !can("write_keys"),
+      hint: can("write_keys") ? "Without one, the playground creates a key that can spend $1 within an hour." : "",
+    },
+  };
+  const drawn = await controls(SETTINGS, { fields }, state.settings);
+  return drawn.element;
+}
 
 /** @type {import("../location.js").Page} */
 export async function playground({ query }) {
-  const routes = await names("/routes");
-  const output = h(
-    "div.stack",
-    { "aria-live": "polite" },
-    h("p.empty", "The response appears here, with its route and its cost."),
-  );
-  const send = async (/** @type {Record<string, string>} */ { key, route, system, message }) => {
-    session.clientKey = key;
-    const messages = [
-      { role: "system", content: system },
-      { role: "user", content: message },
-    ].filter(({ content }) => content);
-    const [request, began] = [{ model: route, messages }, performance.now()];
-    update(output, h("p.empty", "Waiting for the model…"));
-    update(
-      output,
-      await call("POST", "/playground", { key, request }).then(
-        (result) => response(request, result, performance.now() - began),
-        failure,
-      ),
-    );
+  const routes = await usableRoutes();
+  const summary = "Real requests, through the same budgets, guardrails and cache as any other.";
+  if (!routes.length)
+    return [
+      heading("Playground", summary),
+      card("", h("p.empty", "There is no model to ask yet. ", link("Get started", href("start")))),
+    ];
+  const { settings } = state;
+  Object.assign(settings, { route: query.route ?? settings.route ?? routes[0], key: session.clientKey });
+  if (query.template) {
+    Object.assign(settings, { template: query.template, version: query.version });
+    await loadVariables();
+  }
+  history.replaceState(null, "", href("playground"));
+  const [options, columns] = [await settingsForm(routes), h("div.columns.narrow")];
+  const drawColumns = () => {
+    session.clientKey = settings.key ?? "";
+    if (columns.dataset.routes !== `${chosenRoutes()}`)
+      update(
+        columns,
+        chosenRoutes().map((route) => card(route, conversationWith(route).log)),
+      );
+    columns.dataset.routes = chosenRoutes();
   };
-  const input = form(
-    "stack",
-    send,
-    [
-      field({
-        name: "key",
-        label: "Client key",
-        type: "password",
-        required: true,
-        hint: "Its budgets pay. It is forgotten when you reload.",
-      }),
-      field({ name: "route", required: true, value: query.route, options: routes }),
-      field({ name: "system", label: "System message", placeholder: "Optional" }),
-      field({ name: "message", type: "textarea", required: true }),
-    ],
-    h("div.row.end", h("button.primary", { disabled: !session.caller.has_quorum }, "Send")),
-  );
-  const useKey = (/** @type {{secret: string}} */ { secret }) => {
-    session.clientKey = input.key.value = secret;
+  options.onchange = drawColumns;
+  drawColumns();
+  const restart = () => {
+    state.running?.abort();
+    state.conversations.clear();
+    go();
   };
-  useKey({ secret: session.clientKey });
-  const temporaryKey = action("Create a temporary key", "write_keys", () => ({
-    title: "Create a temporary key",
-    verb: "Create",
-    intro: h("p", "It can spend $1, and expires in an hour."),
-    request: () => [
-      "POST",
-      "/keys",
-      { label: "playground", expires_in_ms: 36e5, budgets: [{ unit: "usd", limit: "1" }] },
-    ],
-    command: () => cli(["key", "create"], { label: "playground", expires: "1h", budget: "$1" }),
-    done: useKey,
-  }));
   return [
-    heading("Playground", "A real request, through the same budgets, guardrails and cache as any other.", temporaryKey),
-    h("div.columns", card("Request", input), card("Response", output)),
+    heading("Playground", summary, button("New conversation", restart)),
+    h("div.workbench", h("div.stack", columns, card("", composer(options))), card("Settings", options)),
   ];
 }
 
-/** @type {(request: Json, result: Json, elapsedMs: number) => import("../dom.js").Child} */
-function response(request, { status, headers, body }, elapsedMs) {
-  const own = (/** @type {string} */ name) => headers[`x-quorate-${name}`];
-  const text = body.choices?.[0]?.message?.content;
-  return [
-    status === 200
-      ? h("pre", typeof text === "string" ? text : JSON.stringify(body, null, 2))
-      : failure(`${status}: ${body.error?.message ?? JSON.stringify(body)}`),
-    facts({
-      Cost: own("cost-usd") && dollars(own("cost-usd")),
-      Route: own("model") && `${request.model} → ${own("model")} at ${own("provider")}`,
-      Attempts: own("attempts"),
-      Cache: own("cache"),
-      Tokens: body.usage && `${count(body.usage.prompt_tokens)} in, ${count(body.usage.completion_tokens)} out`,
-      Duration: duration(elapsedMs),
-      "In the log": link(headers["x-request-id"], href("requests", headers["x-request-id"])),
-    }),
-    copyable(curl(request)),
+/** @type {(options: HTMLElement) => HTMLElement} */
+function composer(options) {
+  const stop = Object.assign(
+    button("Stop", () => state.running?.abort()),
+    { disabled: true },
+  );
+  const submit = async (/** @type {Record<string, string>} */ { message }) => {
+    clearErrors(options);
+    if (markInvalid(options)) return;
+    if (!message && !state.settings.template) throw new Error("Write a message first.");
+    const key = state.settings.key || (await temporaryKey());
+    state.running?.abort();
+    state.running = new AbortController();
+    const { signal } = state.running;
+    [element.message.value, stop.disabled] = ["", false];
+    const results = await Promise.all(chosenRoutes().map((route) => ask(route, message, key, signal)));
+    if (!results.includes(true)) element.message.value ||= message;
+    stop.disabled = true;
+  };
+  const element = form(
+    "stack",
+    submit,
+    field({ name: "message", type: "textarea", hint: "Enter sends, and Shift+Enter begins a new line." }),
+    h("div.row.end", stop, h("button.primary", { disabled: !session.caller.has_quorum }, "Send")),
+  );
+  element.message.onkeydown = (/** @type {KeyboardEvent} */ event) => {
+    if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+    event.preventDefault();
+    element.requestSubmit();
+  };
+  return element;
+}
+
+/** @returns {Promise<string>} */
+async function temporaryKey() {
+  if (!(Date.parse(state.temporaryKey?.expires_at) > Date.now() + 6e4))
+    state.temporaryKey = await call("POST", "/keys", TEMPORARY_KEY);
+  return state.temporaryKey.secret;
+}
+
+/** @type {(model: string, messages: Json[]) => Json} */
+function requestFor(model, messages) {
+  const { route, other, key, system, template, version, variables, ...parameters } = state.settings;
+  const selector = { [/^\d+$/.test(version) ? "version" : "label"]: version };
+  return {
+    model,
+    messages: [...(system ? [{ role: "system", content: system }] : []), ...messages],
+    prompt: template && { id: template, variables, ...selector },
+    ...parameters,
+  };
+}
+
+/**
+ * Adds a turn to a route's conversation, and returns whether it was answered. The model never sees a failed turn.
+ * @type {(route: string, message: string, key: string, signal: AbortSignal) => Promise<boolean>}
+ */
+async function ask(route, message, key, signal) {
+  const { messages, log } = conversationWith(route);
+  const question = message ? [{ role: "user", content: message }] : [];
+  const request = requestFor(route, [...messages, ...question]);
+  /** @type {import("../chat.js").Reply} */
+  const reply = { text: "", reasoning: "", headers: {} };
+  const [reasoning, answer, figures] = [h("p.muted"), h("p.answer", "…"), h("small")];
+  const turn = h("div.turn", { "aria-busy": "true" }, message && h("p.question", message), reasoning, answer);
+  const scroll = () => log.scrollTo(0, log.scrollHeight);
+  const show = () => {
+    [reasoning.textContent, answer.textContent] = [reply.reasoning, reply.text];
+    scroll();
+  };
+  log.append(turn);
+  scroll();
+  const began = performance.now();
+  const problem = await streamChat(key, request, signal, reply, show).catch((error) =>
+    signal.aborted ? h("p.notice", "Stopped.") : failure(error),
+  );
+  const timing = [
+    duration(performance.now() - began),
+    reply.firstTokenMs && `first token after ${duration(reply.firstTokenMs)}`,
   ];
+  if (!problem && reply.text) messages.push(...question, { role: "assistant", content: reply.text });
+  const cut = reply.finishReason === "length" && h("p.notice", "It ended at the output limit.");
+  turn.append(problem || cut || "", figures, h("details", h("summary", "As a command"), copyable(curl(request))));
+  turn.ariaBusy = null;
+  show();
+  figuresOf(reply.headers, timing).then((content) => {
+    update(figures, content);
+    scroll();
+  });
+  return !problem;
+}
+
+/**
+ * Returns an answer's cost and timing. A stream's headers cannot have its cost, so that comes from its record.
+ * @type {(headers: Record<string, string>, timing: unknown[]) => Promise<Child>}
+ */
+async function figuresOf(headers, timing) {
+  const id = headers["x-request-id"];
+  const record = id && (await recordOf(id).catch(() => null));
+  const parts = [
+    record ? dollars(record.cost_usd) : "Cost unknown",
+    ...timing,
+    record && `${count(record.input_tokens)} tokens in, ${count(record.output_tokens)} out`,
+    headers["x-quorate-cache"]?.endsWith("hit") ? "from the cache" : headers["x-quorate-model"],
+  ];
+  return [parts.filter(Boolean).join(" · "), record && [" · ", link("Details", href("requests", id))]];
 }

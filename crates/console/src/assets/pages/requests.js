@@ -1,10 +1,13 @@
 // The request log of all nodes, and one request with the waterfall of its attempts.
 
-import { can, get, hasStatus, path } from "../api.js";
+import { can, get, path, recordOf } from "../api.js";
 import { colour, meter } from "../charts.js";
 import { h, update } from "../dom.js";
-import { count, dollars, duration, fullTime, logTime } from "../format.js";
+import { count, dollars, duration, fullTime, groupName, logTime, sentence, subjectName } from "../format.js";
 import { href, refined } from "../location.js";
+import { objectLink } from "../objects.js";
+import { periodFilter } from "../period.js";
+import { loadChoices, picker } from "../picker.js";
 import {
   badge,
   button,
@@ -13,6 +16,7 @@ import {
   facts,
   failure,
   filters,
+  filterText,
   heading,
   link,
   live,
@@ -31,26 +35,30 @@ const result = ({ status, error }) => badge([status, error].filter(Boolean).join
 /** @type {import("../location.js").Page} */
 export async function requests({ id, query: { live: isLive, ...query } }) {
   if (id) return detail(id);
-  const { search, route, team, failed, cursor, ...others } = query;
+  const { range, fields, others: filter } = periodFilter(query, "", "datetime-local");
+  const { search, key, route, model, team, failed, cursor, ...others } = filter;
   const list = async () => {
-    const page = await get("/requests", { ...query, limit: 40, scan_ms: search ? undefined : 200 });
+    const page = await get("/requests", { ...filter, ...range, limit: 40, scan_ms: search ? undefined : 200 });
     const rows = table(
       [
         ["Time", (row) => link(logTime(row.ended_at), href("requests", row.request_id))],
-        ["Status", result],
+        ["Status", (row) => badge(`${row.status ?? "failed"}`, row.error ? "bad" : "good")],
         ["Route", (row) => row.route],
         [
-          "Served by",
+          "Served by, or why it failed",
           (row) =>
-            row.cache?.endsWith("hit")
-              ? badge("cache", "accent")
-              : row.model && [
-                  row.model,
-                  " ",
-                  row.attempts.length > 1 && badge(`${row.attempts.length} attempts`, "warn"),
-                ],
+            row.error
+              ? h("span.bad", reason(row))
+              : row.cache?.endsWith("hit")
+                ? badge("cache", "accent")
+                : row.model && [
+                    row.model,
+                    " ",
+                    row.attempts.length > 1 && badge(`${row.attempts.length} attempts`, "warn"),
+                  ],
+          "wrap",
         ],
-        ["Caller", (row) => row.user ?? row.team ?? (row.key && `key ${row.key}`)],
+        ["Key", (row) => row.key && [groupName(row, "key"), h("br"), h("small", row.user ?? row.team)]],
         ["Tokens", (row) => count(row.total_tokens), "right"],
         ["Cost", (row) => dollars(row.cost_usd), "right"],
         ["Duration", (row) => duration(row.duration_ms), "right"],
@@ -62,6 +70,10 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
       page.searched_to && h("p.notice", `Searched back to ${logTime(page.searched_to)}. Older requests may match too.`);
     return [partial(page), paused, card("", [rows, !isLive && pager(page)])];
   };
+  const [rows, ...pickers] = await Promise.all([
+    isLive ? live(1500, list) : list().catch(failure),
+    ...["key", "route", "model", "team"].map((name) => pickerField(name, filter[name])),
+  ]);
   return [
     heading(
       "Requests",
@@ -70,9 +82,6 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
       h("a.button", { href: refined({ live: !isLive && 1 }) }, isLive ? "Pause" : "Live tail"),
     ),
     filters([
-      { name: "search", label: "Request id", type: "search" },
-      { name: "route" },
-      { name: "team" },
       {
         name: "failed",
         label: "Result",
@@ -82,21 +91,60 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
           ["false", "Served"],
         ],
       },
+      ...fields,
+      ...pickers,
+      { name: "search", label: "Request id" },
     ]),
-    chips(others),
-    await (isLive ? live(1500, list) : list().catch(failure)),
+    await chips(others),
+    rows,
   ];
+}
+
+/** @type {(name: string, chosen?: string) => Promise<import("../widgets.js").Field>} */
+async function pickerField(name, chosen) {
+  const choices = await loadChoices(`/${name}s`);
+  if (chosen && !choices?.options.some(([value]) => value === chosen))
+    choices?.options.push([chosen, await filterText(name, chosen)]);
+  return { name, control: (attributes, value) => picker(choices, value, "Any", attributes) };
+}
+
+/** @type {(request: Json) => string} */
+const reason = ({ failure, error }) => sentence(failure?.summary ?? error.replaceAll("_", " "));
+
+/** @type {(request: Json, target: string) => HTMLElement} */
+function whyItFailed(request, target) {
+  const { limit, model, provider_code, has_provider_message } = request.failure ?? {};
+  const render = (/** @type {Json} */ { failure }) =>
+    h("pre", { tabindex: -1 }, failure.provider_message ?? "It has expired.");
+  const show = async () => update(message, await get(target, { bodies: true }).then(render, failure));
+  const message = h(
+    "div.row",
+    can("read_bodies") && button("Show the message", show),
+    h(
+      "small",
+      `It can quote the prompt, so reading it ${can("read_bodies") ? "is written to the audit log" : "needs the permission for bodies"}.`,
+    ),
+  );
+  return card("Why it failed", [
+    h("p.lead", reason(request)),
+    facts({
+      Limit:
+        limit &&
+        link(`${subjectName(limit.subject_label ?? limit.subject)}: ${limit.text}`, href("budgets", limit.budget)),
+      "It resets": fullTime(limit?.resets_at),
+      "Requested model": model && h("code", model),
+      Provider: objectLink("provider", request.provider),
+      "Provider's code": provider_code && h("code", provider_code),
+      "Provider's message": has_provider_message && message,
+      "Gateway's code": h("code", request.error),
+    }),
+  ]);
 }
 
 /** @type {(id: string) => Promise<Child>} */
 async function detail(id) {
   const target = path`/requests/${id}`;
-  const request = await get(target).catch(async (error) => {
-    if (!hasStatus(error, 404)) throw error;
-    // A record appears a moment after its response.
-    await new Promise((resolve) => setTimeout(resolve, 1500));
-    return get(target);
-  });
+  const request = await recordOf(id);
   const similar = (/** @type {string} */ name) =>
     request[name] && link(request[name], href("requests", "", { [name]: request[name] }));
   const list = (/** @type {Json[]} */ rows, /** @type {(row: Json) => string} */ text) => rows.map(text).join("; ");
@@ -112,7 +160,7 @@ async function detail(id) {
     Trace: request.trace_id,
   });
   const caller = facts({
-    Key: request.key && link(request.key, href("keys", request.key)),
+    Key: request.key && link(groupName(request, "key"), href("keys", request.key)),
     User: similar("user"),
     Team: similar("team"),
     Organisation: similar("organisation"),
@@ -125,6 +173,7 @@ async function detail(id) {
   return [
     heading(`Request ${id}`, fullTime(request.started_at), result(request)),
     partial(request),
+    request.error && whyItFailed(request, target),
     h(
       "div.stats",
       stat("Cost", dollars(request.cost_usd)),
@@ -154,7 +203,7 @@ function waterfall(request) {
   return table(
     [
       ["Model", (row) => [row.model, " ", row.kind !== "request" && badge(row.kind)]],
-      ["Result", result],
+      ["Result", (row) => [result(row), " ", row.provider_code && h("code", row.provider_code)]],
       [
         `0 to ${duration(whole)}`,
         (row) =>
@@ -187,7 +236,7 @@ function bodies(target) {
           h("h3", "Response"),
           h("pre", bodies.response),
         ]
-      : h("p.muted", "None were recorded. Set record_bodies on the key or the route.");
+      : h("p.muted", "None were recorded. Turn on “Record bodies” in the settings of the key or the route.");
   const show = async () =>
     update(element, h("div.stack", { tabindex: -1 }, await get(target, { bodies: true }).then(render, failure)));
   const element = h(

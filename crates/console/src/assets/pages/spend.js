@@ -3,10 +3,25 @@
 import { get } from "../api.js";
 import { bars, colour, meter } from "../charts.js";
 import { h } from "../dom.js";
-import { count, dollars, percent, time, utcDay, words } from "../format.js";
+import { count, dollars, groupName, percent, sentence, timeFormat, words } from "../format.js";
 import { href, refined } from "../location.js";
-import { button, card, chips, filters, heading, link, pager, partial, stat, table, toast } from "../widgets.js";
+import { periodFilter } from "../period.js";
+import {
+  button,
+  card,
+  chips,
+  failure,
+  filters,
+  heading,
+  link,
+  pager,
+  partial,
+  stat,
+  table,
+  toast,
+} from "../widgets.js";
 
+/** @import { Child } from "../dom.js" */
 /** @import { Json } from "../api.js" */
 
 /** In the order of the drill-down. */
@@ -14,54 +29,57 @@ const GROUPS = ["team", "model", "key", "user", "route", "provider", "organisati
 const SERIES_MAX = 5;
 
 /** @type {import("../location.js").Page} */
-export async function spend({ query: { from = "24h", group_by: chosen, metric = "cost_usd", cursor, ...filter } }) {
+export async function spend({ query: { group_by: chosen, metric = "cost_usd", cursor, ...query } }) {
+  const { range, fields, others: filter } = periodFilter(query, "this_month", "date");
+  const selection = { ...filter, ...range };
   const unfiltered = GROUPS.filter((name) => !filter[name]);
   const group_by = chosen ?? unfiltered[0] ?? "model";
-  const report = await get("/spend", { ...filter, from, group_by, cursor, limit: 25 });
-  const { total } = report;
+  const report = await get("/spend", { ...selection, group_by, cursor, limit: 25, compare: true });
+  const { total, previous } = report;
   const deeper = (/** @type {Json} */ row) =>
     refined({ [group_by]: row[group_by], group_by: unfiltered.find((name) => name !== group_by) });
   const rows = table(
     [
-      [words(group_by), (row) => (row[group_by] ? link(row[group_by], deeper(row)) : `No ${group_by}`)],
+      [words(group_by), (row) => (row[group_by] ? link(groupName(row, group_by), deeper(row)) : `No ${group_by}`)],
       ["Share", (row) => meter([[Number(row[metric]), colour(0)]], Number(total[metric])), "wide"],
       [
         "Requests",
         (row) =>
           row[group_by]
-            ? link(count(row.requests), href("requests", "", { ...filter, from, [group_by]: row[group_by] }))
+            ? link(count(row.requests), href("requests", "", { ...selection, [group_by]: row[group_by] }))
             : count(row.requests),
         "right",
       ],
       ["Failed", (row) => percent(row.errors, row.requests), "right"],
       ["Tokens", (row) => count(row.total_tokens), "right"],
       ["Spend", (row) => dollars(row.cost_usd), "right"],
+      ["Period before", (row) => dollars(row.previous.cost_usd), "right"],
+      ["Change", (row) => change(row.cost_usd, row.previous.cost_usd), "right"],
       total.charge_usd !== total.cost_usd && ["With mark-up", (row) => dollars(row.charge_usd), "right"],
     ],
     report.items,
     "No requests in this period.",
   );
   const download = async () => {
-    const url = URL.createObjectURL(await get("/spend", { ...filter, from, group_by, format: "csv" }));
-    h("a", { href: url, download: "spend.csv" }).click();
+    const url = URL.createObjectURL(await get("/spend", { ...selection, group_by, format: "csv" }));
+    h("a", {
+      href: url,
+      download: `spend-by-${group_by}-${report.from.slice(0, 10)}.csv`,
+    }).click();
     URL.revokeObjectURL(url);
   };
+  const compared = (/** @type {string} */ name, /** @type {typeof count} */ format) =>
+    Number(previous.total[name])
+      ? `${change(total[name], previous.total[name])} from ${format(previous.total[name])} in the period before`
+      : "None in the period before";
   return [
     heading(
       "Spend",
-      "Select a row to see what it consists of.",
+      `${rangeText(report, range.time_zone)}, compared with ${rangeText(previous, range.time_zone)}. Select a row to break it down.`,
       button("Download CSV", () => download().catch((error) => toast(error.message))),
     ),
     filters([
-      {
-        name: "from",
-        label: "Period",
-        options: [
-          ["24h", "24 hours"],
-          ["7d", "7 days"],
-          ["30d", "30 days"],
-        ],
-      },
+      ...fields,
       { name: "group_by", value: group_by, options: GROUPS.map((name) => [name, words(name)]) },
       {
         name: "metric",
@@ -72,40 +90,37 @@ export async function spend({ query: { from = "24h", group_by: chosen, metric = 
         ],
       },
     ]),
-    chips(filter),
+    await chips(filter),
     partial(report),
+    report.notice && h("p.notice", sentence(report.notice)),
     h(
       "div.stats",
-      stat("Spend", dollars(total.cost_usd)),
-      stat("Requests", count(total.requests)),
+      stat("Spend", dollars(total.cost_usd), compared("cost_usd", dollars)),
+      stat("Requests", count(total.requests), compared("requests", count)),
       stat("Per request", dollars(total.cost_usd / (total.requests || 1))),
       stat("Saved by the cache", dollars(total.saved_usd)),
     ),
-    report.items.length > 0 && (await chart(report, { ...filter, from }, metric)),
+    total.requests > 0 && (await chart(report, selection, metric)),
     card("", [rows, pager(report)]),
   ];
 }
 
 /** @type {(report: Json, filter: Record<string, string>, metric: string) => Promise<HTMLElement>} */
 async function chart({ items, from, to, group_by: [group_by] }, filter, metric) {
-  const isHourly = Date.parse(to) - Date.parse(from) < 72 * 36e5;
-  const [interval, step] = isHourly ? ["hour", 36e5] : ["day", 864e5];
-  const top = [...items]
-    .map((row) => row[group_by])
-    .filter(Boolean)
-    .slice(0, SERIES_MAX);
+  const days = (Date.parse(to) - Date.parse(from)) / 864e5;
+  const interval = days < 3 ? "hour" : days < 100 ? "day" : days < 360 ? "week" : "month";
+  const top = [...items].filter((row) => row[group_by] && row.requests).slice(0, SERIES_MAX);
   const [all, parts] = await Promise.all([
     get("/spend", { ...filter, interval }),
-    get("/spend", { ...filter, interval, group_by, [group_by]: top.join() }),
+    get("/spend", { ...filter, interval, group_by, [group_by]: top.map((row) => row[group_by]).join() }),
   ]);
-  const first = Math.floor(Date.parse(from) / step) * step;
-  const starts = Array.from({ length: Math.ceil((Date.parse(to) - first) / step) }, (_, at) => first + at * step);
+  const starts = [...all.starts].map(Date.parse);
   const values = (/** @type {Json[]} */ rows) =>
     starts.map((start) => Number(rows.find((row) => Date.parse(row.start) === start)?.[metric] ?? 0));
-  const series = top.map((name, at) => ({
-    name: `${name}`,
+  const series = top.map((group, at) => ({
+    name: groupName(group, group_by),
     colour: colour(at),
-    values: values([...parts.items].filter((row) => row[group_by] === name)),
+    values: values([...parts.items].filter((row) => row[group_by] === group[group_by])),
   }));
   const rest = values(all.items).map((sum, at) =>
     Math.max(
@@ -114,9 +129,66 @@ async function chart({ items, from, to, group_by: [group_by] }, filter, metric) 
     ),
   );
   if (items.length > top.length) series.push({ name: "Other", colour: colour(SERIES_MAX), values: rest });
-  const label = isHourly ? "By hour" : "By day (UTC)";
-  return card(
-    label,
-    bars({ label, x: starts.map(isHourly ? time : utcDay), format: metric === "cost_usd" ? dollars : count }, series),
+  const label = `By ${interval} (${filter.time_zone})`;
+  const tick = timeFormat({
+    month: "short",
+    day: "numeric",
+    timeZone: filter.time_zone,
+    ...(interval === "hour" && { hour: "2-digit", minute: "2-digit" }),
+  });
+  return card(label, bars({ label, x: starts.map(tick), format: metric === "cost_usd" ? dollars : count }, series));
+}
+
+/** @type {(now: number, before: number) => string} */
+const change = (now, before) =>
+  Number(before) ? `${now - before < 0 ? "−" : "+"}${percent(Math.abs(now - before), Number(before))}` : "";
+
+/** @type {(range: {from: string, to: string}, timeZone: string) => string} */
+const rangeText = ({ from, to }, timeZone) =>
+  new Intl.DateTimeFormat("en", { dateStyle: "medium", timeZone }).formatRange(Date.parse(from), Date.parse(to) - 1);
+
+/**
+ * Returns this month's figures of an object, such as `{team: "search"}`.
+ * @type {(filter: Record<string, string>) => Promise<Child>}
+ */
+export function monthTotals(filter) {
+  const query = { ...filter, period: "this_month" };
+  const render = (/** @type {Json} */ report) => {
+    const { cost_usd, requests, errors, total_tokens } = report.total;
+    return [
+      partial(report),
+      h(
+        "div.stats",
+        stat("Spend this month (UTC)", dollars(cost_usd), link("Report", href("spend", "", query))),
+        stat("Requests", count(requests), link("List them", href("requests", "", query))),
+        stat(
+          "Failed",
+          percent(errors, requests),
+          errors > 0 && link("See why", href("requests", "", { ...query, failed: true })),
+        ),
+        stat("Tokens", count(total_tokens)),
+      ),
+    ];
+  };
+  return get("/spend", query).then(render, failure);
+}
+
+/** @type {(group_by: string, query: Record<string, string>) => Promise<Child>} */
+export async function topSpenders(group_by, query) {
+  const { items, total } = await get("/spend", { ...query, group_by, limit: 4 });
+  const name = (/** @type {Json} */ row) =>
+    row[group_by]
+      ? link(groupName(row, group_by), href("spend", "", { ...query, [group_by]: row[group_by] }))
+      : groupName(row, group_by);
+  const rows = table(
+    [
+      [words(group_by), name],
+      ["Share", (row) => meter([[Number(row.cost_usd), colour(0)]], Number(total.cost_usd)), "wide"],
+      ["Requests", (row) => count(row.requests), "right"],
+      ["Spend", (row) => dollars(row.cost_usd), "right"],
+    ],
+    items,
+    "Nothing was spent.",
   );
+  return card(`Spend by ${group_by}`, rows);
 }

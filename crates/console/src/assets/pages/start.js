@@ -1,48 +1,63 @@
-// The steps from an empty cluster to a first request, each marked when it is done.
+// The steps from an empty cluster to a first answer, each marked when it is done.
 
-import { can, items } from "../api.js";
+import { can, items, session, usableRoutes } from "../api.js";
 import { h } from "../dom.js";
 import { href } from "../location.js";
-import { badge, card, copyable, heading } from "../widgets.js";
-import { newBudget } from "./budgets.js";
+import { snippets } from "../snippets.js";
+import { badge, card, heading } from "../widgets.js";
+import { addModels, newProvider } from "./connect.js";
 import { newKey } from "./keys.js";
-import { curl } from "./playground.js";
-import { newProvider, newRoute } from "./routing.js";
+import { newTenant } from "./tenants.js";
 
 /** @import { Child } from "../dom.js" */
 
 /** @type {import("../location.js").Page} */
 export async function start() {
-  /** @type {(path: string, search?: string) => Promise<import("../api.js").Json>} */
-  const first = async (path, search) => (await items(path, { limit: 1, search }))[0];
-  // Records may be turned off.
-  const [provider, route, key, budget, request] = await Promise.all([
+  /** @type {(path: string, query?: import("../location.js").Query) => Promise<import("../api.js").Json>} */
+  const first = async (path, query) => (await items(path, { limit: 1, ...query }))[0];
+  const [provider, [route], key, team, request] = await Promise.all([
     can("configure") && first("/providers"),
-    first("/routes"),
-    first("/keys", "client active"),
-    first("/budgets"),
-    first("/requests").catch(() => null),
+    usableRoutes(),
+    first("/keys", { search: "client active" }),
+    first("/teams"),
+    // Records may be turned off.
+    first("/requests", { failed: "false", scan_ms: 200 }).catch(() => null),
   ]);
-  const example = copyable(curl({ model: route?.name ?? "ROUTE", messages: [{ role: "user", content: "Hello" }] }));
-  /** @type {[string, unknown, Child, string, Child?][]} */
+  /** @type {[title: string, isDone: unknown, action: (style: string) => Child, text: string, more?: Child][]} */
   const steps = [
-    ["Connect a provider", provider, newProvider(), "OpenAI, Anthropic, Gemini, Bedrock, or a server of your own."],
-    ["Add a route", route, newRoute(), "Clients ask for a route. Give it two targets, and it fails over."],
-    ["Create a key", key, newKey(), "Applications get keys of their own, and never see the provider's."],
-    ["Set a budget", budget, newBudget(""), "For a key, a user, a team or an organisation. It is never overspent."],
+    ["Connect a provider", provider, newProvider, "OpenAI, Anthropic, Gemini, Bedrock, or a server of your own."],
+    ["Pick its models", route, (style) => addModels("", style), "Prices and limits come from the built-in catalogue."],
     [
-      "Send a request",
+      "Create a key",
+      key,
+      (style) => newKey({ style, staysHere: true }),
+      "Applications get keys of their own, and never see the provider's.",
+    ],
+    [
+      "Get a first answer",
       request,
-      h("a.button", { href: href("playground") }, "Open the playground"),
-      "Point an OpenAI, Anthropic or Gemini SDK at the client port of any node (8080 by default).",
-      example,
+      (style) => h(`a.button.${style}`, { href: href("playground") }, "Open the playground"),
+      "Ask in the playground, or from your own code.",
+      route && snippets(route, session.clientKey),
+    ],
+    [
+      "Give a team a budget",
+      team,
+      (style) => newTenant("team", style),
+      "Its members then make their own keys, and cannot overspend.",
     ],
   ];
-  const own = steps.filter(([, , action]) => action);
+  const own = steps.filter(([, , action]) => action(""));
+  const next = own.findIndex(([, isDone]) => !isDone);
   return [
-    heading("Getting started", `${own.filter(([, done]) => done).length} of ${own.length} steps are done.`),
-    own.map(([title, done, action, text, more], at) =>
-      card(`${at + 1}. ${title}`, [h("p.muted", text), more], badge(done ? "done" : "to_do"), action),
+    heading("Getting started", `${own.filter(([, isDone]) => isDone).length} of ${own.length} steps are done.`),
+    own.map(([title, isDone, action, text, more], at) =>
+      card(
+        `${at + 1}. ${title}`,
+        [h("p.muted", text), more],
+        badge(isDone ? "done" : "to_do"),
+        action(at === next ? "primary" : ""),
+      ),
     ),
   ];
 }

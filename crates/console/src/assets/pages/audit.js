@@ -1,33 +1,8 @@
-// The alerts that have fired, and the audit log.
+// The audit log.
 
-import { action } from "../change.js";
 import { h } from "../dom.js";
-import { cli, fullTime } from "../format.js";
+import { fullTime, subjectName } from "../format.js";
 import { badge, heading, listing } from "../widgets.js";
-
-/** @type {import("../location.js").Page} */
-export async function alerts() {
-  const test = action("Send a test alert", "operate", () => ({
-    title: "Send a test alert",
-    verb: "Send",
-    intro: h("p", "Every configured receiver gets it."),
-    request: () => ["POST", "/alerts/test"],
-    command: () => cli(["alerts", "test"]),
-  }));
-  return [
-    heading("Alerts", "Budgets that run low, unusual spend, and failing providers or nodes.", test),
-    await listing(
-      "/alerts",
-      [
-        ["Time", (row) => fullTime(row.at)],
-        ["Kind", (row) => badge(row.kind, "warn")],
-        ["Subject", (row) => row.subject],
-        ["Message", (row) => row.message, "wrap"],
-      ],
-      "No alert has fired.",
-    ),
-  ];
-}
 
 /** @type {import("../location.js").Page} */
 export async function audit() {
@@ -37,12 +12,12 @@ export async function audit() {
       "/audit",
       [
         ["Time", (row) => fullTime(row.at)],
-        ["Actor", (row) => row.actor],
+        ["Actor", (row) => subjectName(row.actor_label ?? row.actor)],
         [
           "Action",
           (row) => badge(row.action, ["delete", "revoke", "deactivate"].includes(row.action) ? "bad" : "accent"),
         ],
-        ["Object", (row) => row.object],
+        ["Object", (row) => row.object_label ?? row.object],
         ["Details", details, "wrap"],
       ],
       "Nothing has been changed yet.",

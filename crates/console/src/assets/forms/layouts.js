@@ -1,0 +1,256 @@
+// The common fields of each kind of object, in their order and in people's words. All others are folded away.
+
+import { can, session } from "../api.js";
+import { ALERT_KINDS } from "../format.js";
+import { LIMITS } from "./limit.js";
+
+/** @import { Json } from "../api.js" */
+/** @import { Layout } from "./slot.js" */
+
+const HIDDEN = { isHidden: true };
+const NAME = { hint: "Use letters, digits and . _ : / @ + - without spaces. It cannot be changed later." };
+const MODELS = { label: "Models", from: "/routes", unset: "All models", hint: "" };
+const GUARDRAILS = { from: "/guardrails", hint: "", item: { label: "Guardrail" } };
+const FALLBACK = { from: "/models", isOrdered: true, item: { label: "Model" } };
+
+/** @type {Record<string, string>} */
+export const STRATEGIES = {
+  ordered: "In order: the later targets are fallbacks",
+  weighted: "By weight",
+  least_latency: "The fastest first",
+  least_busy: "The least busy first",
+  cheapest: "The cheapest first",
+  consistent: "The same target for a whole conversation",
+};
+/** @type {Record<string, string>} */
+export const DETECTORS = {
+  pii: "Personal data",
+  secrets: "Credentials",
+  words: "Listed words",
+  patterns: "Regular expressions",
+  webhook: "What your webhook flags",
+  presidio: "What Presidio flags",
+  openai_moderation: "What OpenAI's moderation flags",
+  bedrock: "What a Bedrock guardrail flags",
+};
+/** A role can hand out those up to itself. */
+const ROLES = {
+  client: "Client: calls models",
+  member: "Member: manages one user's keys",
+  viewer: "Viewer: reads usage",
+  team_admin: "Team admin: leads a team",
+  org_admin: "Organisation admin",
+  operator: "Operator: runs the nodes",
+  scim: "SCIM: provisions users",
+  admin: "Admin: may do everything",
+};
+
+/** @type {(...kinds: string[]) => (object: Json) => boolean} */
+const kindIs =
+  (...kinds) =>
+  (object) =>
+    kinds.includes(object.kind);
+const isExternal = kindIs("webhook", "presidio", "openai_moderation", "bedrock");
+const isClient = (/** @type {Json} */ { role = "client" }) => role === "client";
+
+/** @returns {Record<string, Layout>} */
+const tenant = () => ({
+  name: NAME,
+  display_name: { hint: "" },
+  team: { from: "/teams", hint: "" },
+  budgets: LIMITS,
+  allowed_models: MODELS,
+  organisation: { from: "/organisations", isRare: true },
+  guardrails: { ...GUARDRAILS, isRare: true },
+  markup: { label: "Mark-up", isRare: true },
+  disabled_by: HIDDEN,
+});
+
+/** @type {Record<string, () => Record<string, Layout>>} */
+export const LAYOUTS = {
+  organisation: tenant,
+  team: tenant,
+  user: tenant,
+
+  provider: () => ({
+    vendor: {
+      from: "/vendors",
+      unset: "Another OpenAI-compatible service",
+      hint: "",
+      onChange: (provider) => delete provider.dialect,
+    },
+    name: NAME,
+    credential: {
+      label: "API key",
+      input: "secret",
+      hint: `Paste the key, or write \${env:NAME} to let each node read it from its environment. Your own server may need none.`,
+      item: { label: "API key" },
+    },
+    base_url: { label: "Address", unset: "The vendor's own", hint: "" },
+    auth: {
+      label: "Cloud authentication",
+      unset: "None",
+      isRare: true,
+      hint: "Use a cloud identity in place of an API key.",
+    },
+    dialect: { label: "API format", isRare: true },
+    headers: { input: "secret", isRare: true },
+    when_client_leaves: { isRare: true, hint: "Reading on gets the usage of a stream whose client has disconnected." },
+    health_check: { isRare: true, hint: "Each node calls the provider regularly, and avoids it while it fails." },
+  }),
+
+  model: () => ({
+    name: { hint: "Routes refer to the model by this name." },
+    provider: { from: "/providers", hint: "" },
+    upstream_model: { label: "Name at the provider" },
+    price: {
+      isRequired: true,
+      hint: "In US dollars per million tokens. An empty price is the catalogue's, or free on your own server.",
+      fields: { input: { hint: "" }, output: { hint: "" } },
+    },
+    context_tokens: {
+      label: "Context window",
+      hint: "In tokens, such as 128k. The catalogue knows it for the models that it lists.",
+    },
+    takes: { label: "Capabilities", unset: "All", isRare: true },
+  }),
+
+  route: () => ({
+    name: { hint: "Clients send this as the model's name." },
+    targets: {
+      isOrdered: true,
+      hint: "If a target fails, the next one is its fallback.",
+      item: { label: "Target", fields: { model: { from: "/models", hint: "" } } },
+    },
+    strategy: { choices: STRATEGIES, hint: "" },
+    cache: {
+      hint: "Answers a repeated request without calling the provider.",
+      initial: { ttl_ms: 600_000 },
+      fields: {
+        ttl_ms: { label: "Keep responses for", hint: "" },
+        scope: { label: "Share them within one", hint: "" },
+        semantic: { isRare: true, fields: { embedding_route: { from: "/routes" }, judge_route: { from: "/routes" } } },
+      },
+    },
+    guardrails: GUARDRAILS,
+    fallbacks: {
+      label: "Special fallbacks",
+      isRare: true,
+      fields: { context_window: FALLBACK, content_policy: FALLBACK, budget: FALLBACK },
+    },
+    shadow: { isRare: true, fields: { model: { from: "/models" } } },
+  }),
+
+  key: () => {
+    const { owner, role } = session.caller;
+    const roles = Object.keys(ROLES);
+    return {
+      label: { hint: "Lists and reports show the key by this name." },
+      owner: {
+        isHidden: Boolean(owner.user),
+        hint: "The key spends its owners' budgets.",
+        fields: {
+          team: { from: "/teams", hint: "" },
+          user: { from: "/users", hint: "" },
+          organisation: { from: "/organisations", hint: "", isRare: true, isHidden: !can("configure") },
+        },
+      },
+      role: { choices: ROLES, only: roles.slice(0, roles.indexOf(role) + 1), isRare: role === "member", hint: "" },
+      budgets: { ...LIMITS, hint: "These apply in addition to the limits of its owners.", when: isClient },
+      allowed_models: { ...MODELS, unset: "All that its owners may use" },
+      expires_at: {
+        label: "Expires",
+        input: "date",
+        unset: "Never",
+        hint: "It works until the end of this day in UTC, or for ever without a date.",
+      },
+      allowed_addresses: { label: "Client addresses", isRare: true, item: { label: "Address" } },
+      guardrails: { ...GUARDRAILS, isRare: true },
+      passthrough: { from: "/providers", isRare: true },
+      read_bodies: { isRare: true, hint: "Whether the key's role may read recorded prompts and responses." },
+      expires_in_ms: HIDDEN,
+      created_by: HIDDEN,
+      stopped_by: HIDDEN,
+    };
+  },
+
+  guardrail: () => ({
+    name: NAME,
+    kind: { label: "Finds", choices: DETECTORS, hint: "" },
+    words: { when: kindIs("words"), hint: "", item: { label: "Word" } },
+    patterns: { when: kindIs("patterns"), hint: "", item: { label: "Pattern" } },
+    provider: { when: isExternal, from: "/providers", isRequired: true },
+    bedrock_id: { when: kindIs("bedrock"), isRequired: true },
+    bedrock_version: { when: kindIs("bedrock"), isRequired: true },
+    action: {
+      hint: "",
+      choices: {
+        mask: "Mask it",
+        pseudonymize: "Replace it, and restore it in the response",
+        block: "Block the request",
+        observe: "Only record it",
+      },
+    },
+    applies_to: {
+      label: "Screens",
+      choices: { both: "Requests and responses", input: "Requests", output: "Responses" },
+      hint: "",
+    },
+    entities: { isRare: true, when: kindIs("pii", "presidio", "openai_moderation"), item: { label: "Entity" } },
+    label: { isRare: true, when: kindIs("words", "patterns") },
+    language: { isRare: true, when: kindIs("presidio") },
+    model: { isRare: true, when: kindIs("openai_moderation") },
+    score_min: { isRare: true, when: kindIs("presidio", "openai_moderation") },
+    fail_open: { isRare: true, when: isExternal },
+    timeout_ms: { isRare: true, when: isExternal },
+  }),
+
+  prompt: () => ({
+    name: {},
+    messages: {
+      isOrdered: true,
+      hint: "They go before the client's messages. Write a variable as {{name}}.",
+      item: {
+        label: "Message",
+        initial: { role: "user" },
+        fields: { role: { hint: "" }, content: { label: "Text", input: "lines", hint: "" } },
+      },
+    },
+    defaults: {},
+    model: { from: "/routes" },
+    labels: {
+      label: "Release as",
+      hint: "Clients get the version with the label production, or the latest if no version has it.",
+    },
+    description: { isRare: true, hint: "", onChange: (prompt) => (prompt.description ??= "") },
+  }),
+
+  receiver: () => ({
+    name: NAME,
+    kind: { label: "Sends by", choices: { email: "Email", slack: "Slack", webhook: "Webhook" }, hint: "" },
+    to: { label: "Recipients", when: kindIs("email"), hint: "", item: { label: "Recipient" } },
+    smtp: {
+      label: "Own mail server",
+      when: kindIs("email"),
+      hint: "Without one, it uses the mail server of the cluster's email receiver.",
+      fields: {
+        host: { hint: "" },
+        port: {},
+        security: { choices: { starttls: "STARTTLS", tls: "TLS", none: "None" }, hint: "" },
+        username: { hint: "" },
+        password: { input: "secret", hint: "" },
+        from: { label: "Sender", hint: "" },
+      },
+    },
+    url: { label: "URL", input: "secret", isRequired: true, when: kindIs("slack", "webhook"), hint: "" },
+    secret: { label: "Signing secret", isRequired: true, input: "secret", when: kindIs("webhook") },
+    team: {
+      label: "Alerts of",
+      from: "/teams",
+      unset: can("configure") ? "The whole cluster" : undefined,
+      isRequired: !can("configure"),
+      hint: "",
+    },
+    only: { label: "Only these alerts", choices: ALERT_KINDS, isRare: true, hint: "With none chosen, it gets all." },
+  }),
+};

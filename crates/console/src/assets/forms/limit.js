@@ -1,0 +1,167 @@
+// The controls of a budget: an amount with its unit and period, and the subject that it applies to.
+
+import { can, session } from "../api.js";
+import { h, update } from "../dom.js";
+import { TIME_ZONES } from "../format.js";
+import { loadChoices, picker } from "../picker.js";
+import { failure } from "../widgets.js";
+import { attributesOf, labelled, select } from "./inputs.js";
+
+/** @import { Json } from "../api.js" */
+/** @import { Layout, Slot } from "./slot.js" */
+
+const UNITS = { usd: "US dollars", requests: "requests", tokens: "tokens", permits: "requests at once" };
+/** Each is a field and its value. A soft budget has only the first four. */
+const PERIODS = {
+  "window month": "a month",
+  "window week": "a week",
+  "window day": "a day",
+  "window hour": "an hour",
+  "bucket minute": "a minute",
+  "bucket second": "a second",
+  "window lifetime": "in total",
+  "window minute": "a calendar minute",
+  "bucket hour": "an hour, refilling",
+  "bucket day": "a day, refilling",
+};
+
+/** @type {(budget: Json) => string} */
+const periodOf = ({ bucket, window }) => (bucket ? `bucket ${bucket}` : `window ${window ?? "lifetime"}`);
+
+/** @type {(budget: Json, period: string) => void} */
+function setPeriod(budget, period) {
+  const [field, value] = period.split(" ");
+  Object.assign(budget, { window: undefined, bucket: undefined, [field]: value });
+  if (field === "bucket" || value === "lifetime") budget.time_zone = undefined;
+  if (value !== "week") budget.week_starts = undefined;
+}
+
+/**
+ * Takes the unit and the period from a text that has them, such as `$500 a month`. The server reads the amount.
+ * @type {(budget: Json, text: string) => void}
+ */
+function readLimit(budget, text) {
+  const spelled = text.trim().toLowerCase().replace(/rpm$/, " requests/minute").replace(/tpm$/, " tokens/minute");
+  const [, amount, unit, period] =
+    spelled.match(
+      /^(.*?)\s*(tokens|requests)?(?:(?:\s*\/|\s+(?:an?|per)\s)\s*(second|minute|hour|day|week|month))?$/,
+    ) ?? [];
+  const isRate = period === "second" || period === "minute";
+  budget.limit = amount || undefined;
+  budget.unit = unit ?? (amount.startsWith("$") ? "usd" : isRate && budget.unit === "usd" ? "requests" : budget.unit);
+  if (period) setPeriod(budget, `${isRate ? "bucket" : "window"} ${period}`);
+}
+
+/** @type {(place: Slot) => HTMLElement} */
+function limitControl(place) {
+  const { value: budget, shape, parent: list } = /** @type {Slot} */ (place.parent);
+  const kind = budget.unit === "permits" ? "Concurrency limit" : budget.bucket ? "Rate limit" : "Budget";
+  const slot = place.as(place.shape, list ? { label: kind, isRequired: false } : {});
+  const isSoft = !shape.fields?.bucket;
+  const setUnit = (/** @type {string} */ unit) => {
+    if ([unit, budget.unit].includes("permits"))
+      setPeriod(budget, unit === "permits" ? "window lifetime" : "window month");
+    budget.unit = unit;
+  };
+  const units = Object.entries(UNITS).slice(0, isSoft ? 3 : undefined);
+  const periods = Object.entries(PERIODS).slice(0, isSoft ? 4 : undefined);
+  const unit = select(slot, units, budget.unit, setUnit, { "aria-label": `${slot.label}: unit` });
+  const period = select(slot, periods, periodOf(budget), (chosen) => setPeriod(budget, chosen), {
+    "aria-label": `${slot.label}: period`,
+  });
+  const oninput = () => {
+    readLimit(budget, amount.value);
+    [unit.value, period.value] = [budget.unit, periodOf(budget)];
+  };
+  const placeholder = list && "No limit";
+  const amount = h("input", { ...attributesOf(slot), value: budget.limit, placeholder, autocomplete: "off", oninput });
+  return labelled(slot, h("div.inline", amount, unit, budget.unit !== "permits" && period));
+}
+
+/** @type {[name: string, pattern: string, list?: string][]} */
+const SUBJECTS = [
+  ["A team", "team:%", "/teams"],
+  ["A user", "user:%", "/users"],
+  ["A key", "key:%", "/keys"],
+  ["An organisation", "org:%", "/organisations"],
+  ["Each end user of", "end-user:%/*", "/organisations"],
+  ["A provider", "provider:%", "/providers"],
+  ["A model", "model:%", "/models"],
+  ["A tag", "tag:%"],
+  ["Another subject", "%"],
+];
+
+/** @type {(slot: Slot) => HTMLElement} */
+function subjectControl(slot) {
+  const subject = `${slot.value ?? ""}`;
+  const below = SUBJECTS.slice(session.caller.owner.team ? 1 : 0, 3);
+  const kinds = can("configure") ? SUBJECTS : [...below, ...SUBJECTS.slice(-1)];
+  const nameIn = (/** @type {string} */ pattern) =>
+    subject.match(`^${pattern.replace("*", "\\*").replace("%", "(.*)")}$`)?.[1];
+  const [, pattern, list] = kinds.find(([, pattern]) => nameIn(pattern) !== undefined) ?? kinds[0];
+  const options = kinds.map(([name, pattern]) => [pattern, name]);
+  const kind = select(slot, options, pattern, (chosen) => slot.set(chosen.replace("%", "")), {
+    "aria-label": "Kind of subject",
+  });
+  const oninput = (/** @type {Json} */ { target }) => slot.set(pattern.replace("%", () => target.value.trim()));
+  const unset = list ? "Choose…" : pattern === "%" ? "end-user:acme/customer-42" : "";
+  const name = h("div.field");
+  const draw = async () => {
+    if (list && !slot.form.lists.has(list)) slot.form.lists.set(list, await loadChoices(list));
+    update(
+      name,
+      picker(slot.form.lists.get(list ?? ""), nameIn(pattern) ?? "", unset, { ...attributesOf(slot), oninput }),
+    );
+  };
+  draw().catch((error) => update(name, failure(error)));
+  return labelled(slot, h("div.inline", kind, name));
+}
+
+/** @type {Record<string, Layout>} */
+export const BUDGET_FIELDS = {
+  subject: { label: "Applies to", hint: "", control: subjectControl },
+  limit: { hint: "", control: limitControl },
+  unit: { isHidden: true },
+  window: { isHidden: true },
+  bucket: { isHidden: true },
+  reserve: {
+    label: "Each request holds",
+    choices: { bound: "The most that it can use", estimate: "What it is expected to use" },
+    unset: "The most that it can use",
+    hint: "The expected usage gets much closer to the rate, but can exceed it briefly.",
+    when: ({ unit, bucket }) => unit === "tokens" && bucket,
+  },
+  time_zone: {
+    isRare: true,
+    unset: "UTC",
+    hint: "The budget resets at midnight there.",
+    choices: Object.fromEntries(TIME_ZONES.map((zone) => [zone, zone])),
+    when: ({ window }) => window && window !== "lifetime",
+  },
+  week_starts: { isRare: true, when: ({ window }) => window === "week" },
+  auto_resolve: { label: "Grants of dead nodes", isRare: true, when: ({ window }) => window === "lifetime" },
+  end_users_max: { isRare: true, when: ({ subject }) => subject?.endsWith("/*") },
+};
+
+export const MONTHLY = { unit: "usd", window: "month" };
+/** The empty rows that the form of a new key or tenant starts with. */
+export const USUAL_LIMITS = [MONTHLY, { unit: "requests", bucket: "minute" }];
+
+/** @type {Layout} */
+export const LIMITS = {
+  label: "Limits",
+  hint: "A request that would exceed a limit is refused.",
+  item: { label: "Limit", initial: MONTHLY, fields: BUDGET_FIELDS },
+};
+
+/**
+ * Saves the limits that have an amount. An error about one of them gets the number of its row in the form.
+ * @type {(rows: Json[] | undefined, save: (budgets: Json[]) => Promise<Json>) => Promise<Json>}
+ */
+export function withFilledLimits(rows, save) {
+  const filled = (rows ?? []).filter((row) => typeof row === "string" || row.limit !== undefined);
+  return save(filled).catch((/** @type {Error} */ error) => {
+    error.message = error.message.replace(/(?<=budgets\[)\d+/, (at) => `${rows?.indexOf(filled[Number(at)])}`);
+    throw error;
+  });
+}

@@ -1,0 +1,63 @@
+// The response cache: which routes use it, and what it saved.
+
+import { can, get } from "../api.js";
+import { action, changeButton } from "../change.js";
+import { h } from "../dom.js";
+import { cli, count, dollars, exactDuration, percent } from "../format.js";
+import { href } from "../location.js";
+import { editObject, layoutOf, objectLink } from "../objects.js";
+import { badge, heading, link, listing, partial, stat } from "../widgets.js";
+
+/** @import { Json } from "../api.js" */
+/** @import { Child } from "../dom.js" */
+
+/** @type {(route?: string) => Child} */
+const purge = (route) =>
+  action(route ? "Purge" : "Purge everything", "operate", () => ({
+    title: `Purge the cache${route ? ` of ${route}` : ""}`,
+    verb: "Purge",
+    request: () => ["POST", "/cache/purge", route ? { route } : { all: true }],
+    command: () => (route ? cli(["cache", "purge"], { route }) : cli(["cache", "purge", "--all"])),
+  }));
+
+/** @type {(route: Json) => Child} */
+function configure(route) {
+  const { fields = {} } = layoutOf("route", "name", "targets", "strategy", "guardrails");
+  const initial = route.cache ? {} : { cache: fields.cache.initial };
+  const edit = () => editObject("route", route.name, { title: `Cache of ${route.name}`, layout: { fields }, initial });
+  return changeButton(route.cache ? "Change" : "Turn on", "configure", edit);
+}
+
+/** @type {import("../location.js").Page} */
+export async function cache() {
+  const report = await get("/spend", { from: "7d", group_by: "route" });
+  const { cache_hits, requests, saved_usd } = report.total;
+  const usage = new Map([...report.items].filter((row) => row.cache_hits).map((row) => [row.route, row]));
+  const hits = (/** @type {Json} */ row) =>
+    row &&
+    link(
+      `${count(row.cache_hits)} (${percent(row.cache_hits, row.requests)})`,
+      href("requests", "", { route: row.route, cache: "hit,semantic-hit" }),
+    );
+  return [
+    heading("Cache", "A route can answer a repeated request without calling the provider.", purge()),
+    partial(report),
+    h(
+      "div.stats",
+      stat("Hits in 7 days", count(cache_hits)),
+      stat("Of all requests", percent(cache_hits, requests)),
+      stat("Saved", dollars(saved_usd)),
+    ),
+    await listing(
+      "/routes",
+      [
+        ["Route", (route) => objectLink("route", route.name)],
+        ["Cache", ({ cache }) => (cache ? [badge("on", "good"), ` for ${exactDuration(cache.ttl_ms)}`] : badge("off"))],
+        ["Hits", ({ name }) => hits(usage.get(name)), "right"],
+        ["Saved", ({ name }) => usage.has(name) && dollars(usage.get(name).saved_usd), "right"],
+        can("operate") && ["Actions", (route) => [route.cache && purge(route.name), configure(route)], "right"],
+      ],
+      "There are no routes yet.",
+    ),
+  ];
+}
