@@ -5,10 +5,12 @@
 
 mod alert;
 mod conditions;
+mod forecast;
 mod replicated_alert_state;
 mod rules;
 
 pub use alert::{Alert, Finding};
 pub use conditions::{AlertState, Conditions, Observer};
+pub use forecast::Forecast;
 pub use replicated_alert_state::{Alerts, Command, SoftBudget};
 pub use rules::{BudgetUsage, Incident, KINDS, Rules, SPEND_HISTORY_DAYS, dollars};

@@ -1,6 +1,7 @@
 //! Decides which observations deserve an alert, and words them.
 
 use crate::alert::Finding;
+use crate::forecast::{FORECAST_AFTER_PERCENT, Forecast};
 use quorate_domain::{ALERT_KINDS, Amount, LogTime, NanoUsd, Period, Span, Unit, Window};
 
 /// Every kind of alert.
@@ -13,9 +14,6 @@ const HOUR_MS: u64 = 3_600_000;
 const LIFETIME_QUIET: Span = Span::from_millis(365 * 24 * HOUR_MS);
 /// A hard budget refuses requests before its last unit is spent.
 const HARD_PERCENT_MAX: u64 = 99;
-/// A forecast needs this share of its window, and a window of about a day.
-const FORECAST_AFTER_PERCENT: u64 = 20;
-const FORECAST_WINDOW_MIN_MS: u64 = 23 * HOUR_MS;
 /// A team that is newer has no usual spend.
 const ACTIVE_DAYS_MIN: usize = 3;
 
@@ -107,23 +105,14 @@ impl Rules {
 
     /// Returns a finding if the average rate so far exhausts a budget before its window ends.
     fn forecast(usage: &BudgetUsage, now: LogTime) -> Option<Finding> {
-        let start = usage.window.id.start();
-        let (length, elapsed) = (usage.window.end?.since(start).millis(), now.since(start).millis());
-        if length < FORECAST_WINDOW_MIN_MS
-            || elapsed * 100 < length * FORECAST_AFTER_PERCENT
-            || usage.has_reached(100)
-        {
-            return None;
-        }
-        let lasts =
-            (u128::from(elapsed) * u128::from(usage.limit.get())).checked_div(usage.spent.get().into())?;
-        let left = u64::try_from(lasts).ok().filter(|lasts| *lasts < length)?.saturating_sub(elapsed);
+        let forecast = Forecast::of(usage.window, usage.spent, usage.limit, now)?;
+        let left = forecast.exhausted_at.filter(|_| !usage.has_reached(100))?.since(now).millis();
         let message = format!(
             "at its rate so far, {} exhausts its {} in {}, before the window ends in {}: {} spent",
             usage.subject,
             usage.describe(),
             roughly(left),
-            roughly(length.saturating_sub(elapsed)),
+            roughly(usage.window.end?.since(now).millis()),
             usage.spent(),
         );
         let mut finding = usage.finding("budget_forecast", message, now);
