@@ -3,7 +3,7 @@
 use crate::fill_model_defaults::{Incomplete, NON_TEXT_CONTEXT, complete};
 use crate::vendor_lookup_and_multipliers::Seller;
 use crate::{builtin_price_table, read_model};
-use quorate_catalog::stored::LEVEL_JSON;
+use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_catalog::{
     Catalog, Change, Completion, Expected, Listing, ModelSpec, OutputLimitParameter, ProviderSpec,
     RequiredField,
@@ -108,8 +108,13 @@ fn attach(
             spec.context_tokens = NON_TEXT_CONTEXT.max(spec.output_tokens_max);
         }
     }
-    if has_no_table && !completion.left_out.is_empty() {
-        return Err(Incomplete::new(completion.left_out, seller, spec.upstream_model.as_str(), false));
+    let (is_free, mut missing) = (seller.serves_for_free(&completion.left_out), completion.left_out.clone());
+    // Nodes of older releases could not serve a self-hosted model without a price.
+    if is_free && level >= LEVEL_TENANCY {
+        missing.retain(|field| *field == RequiredField::ContextTokens);
+    }
+    if (has_no_table || (is_free && is_unlisted)) && !missing.is_empty() {
+        return Err(Incomplete::new(missing, seller, spec.upstream_model.as_str(), false));
     }
     completion.keeps_max_tokens &= seller.wants_max_completion_tokens();
     if seller.wants_max_completion_tokens() && !completion.keeps_max_tokens && level >= LEVEL_JSON {

@@ -2,7 +2,7 @@
 
 use crate::derive_missing_rates::{Take, fill};
 use crate::json::{flatten, to_json};
-use crate::vendor_lookup_and_multipliers::Seller;
+use crate::vendor_lookup_and_multipliers::{Seller, TOKEN_RATES};
 use crate::{builtin_price_table, family};
 use quorate_catalog::{Listing, ModelSpec, OutputLimitParameter, Prices, ProviderSpec, RequiredField};
 use quorate_domain::{LogTime, PicoUsdPerToken, Tokens};
@@ -38,6 +38,8 @@ pub enum Source {
     Family,
     /// A conservative value, because no source has one.
     Assumed,
+    /// The default for a server that the operator runs.
+    SelfHosted,
 }
 
 /// The error for a model that lacks a required field which the catalogue cannot supply.
@@ -83,6 +85,9 @@ pub fn complete(
         }
         done.take_rates(&list, is_trusted);
         done.valid_until = listing.next_change(now);
+    } else if seller.serves_for_free(&missing) {
+        // Decided here and not when the model is stored, so that it is not free after a move to a paid vendor.
+        done.make_free(&mut missing);
     }
     let is_placeholder = stored.is_wildcard() && requested.is_none();
     if !missing.is_empty() && !is_placeholder {
@@ -146,6 +151,16 @@ impl Completed {
         });
     }
 
+    fn make_free(&mut self, missing: &mut BTreeSet<RequiredField>) {
+        (self.spec.price.input, self.spec.price.output) = (PicoUsdPerToken::FREE, PicoUsdPerToken::FREE);
+        missing.retain(|field| !TOKEN_RATES.contains(field));
+        self.sources.extend(TOKEN_RATES.map(|rate| (rate.path().to_owned(), Source::SelfHosted)));
+        // Without an output limit, a budget would reject requests that state none.
+        if self.spec.output_tokens_max == Tokens::ZERO && missing.is_empty() {
+            self.record(Source::SelfHosted, |spec| spec.output_tokens_max = spec.context_tokens);
+        }
+    }
+
     fn take_limits(&mut self, listing: &Listing) {
         if self.spec.output_tokens_max == Tokens::ZERO {
             // No output is longer than the context window.
@@ -191,11 +206,11 @@ fn without_competing_units(mut list: Prices, own: &Prices, is_trusted: bool) -> 
 }
 
 /// Checks whether a model generates tokens: its output has a rate, or the whole model is free.
-fn has_output(price: &Prices) -> bool {
+pub(crate) fn has_output(price: &Prices) -> bool {
     price.output != PicoUsdPerToken::FREE || (price.input == PicoUsdPerToken::FREE && is_text_model(price))
 }
 
-fn is_text_model(price: &Prices) -> bool {
+pub(crate) fn is_text_model(price: &Prices) -> bool {
     let media = [price.image_output, price.audio_output, price.audio_input];
     !price.has_unit_price() && media.iter().all(Option::is_none)
 }

@@ -58,6 +58,7 @@ fn describe(source: Source, path: &str, listing: Option<&Listing>) -> String {
         Source::Ratio => format!("your base price times the ratio in the {}", entry()),
         Source::Vendor => "the vendor's published rule".to_owned(),
         Source::Family => "the vendor's documentation of the model family".to_owned(),
+        Source::SelfHosted => "the default for a self-hosted model".to_owned(),
         Source::Assumed => "assumed, since the catalogue has no value".to_owned(),
     }
 }

@@ -1,8 +1,11 @@
 //! Finds the vendor whose listings apply to a provider, and the multipliers that vendors publish for all models.
 
 use crate::{builtin_price_table, match_model_names};
-use quorate_catalog::{Dialect, Listing, Multiplier, Prices, ProviderSpec};
+use quorate_catalog::{Dialect, Listing, Multiplier, Prices, ProviderSpec, RequiredField};
 use quorate_domain::{Name, PicoUsdPerToken, UnitPrice};
+use std::collections::BTreeSet;
+
+pub(crate) const TOKEN_RATES: [RequiredField; 2] = [RequiredField::InputPrice, RequiredField::OutputPrice];
 
 const CENT: UnitPrice = UnitPrice::new(10_000_000_000);
 
@@ -86,6 +89,11 @@ impl<'a> Seller<'a> {
         names
     }
 
+    /// Returns whether a model without an entry costs nothing. One token rate does not make the other free.
+    pub(crate) fn serves_for_free(&self, left_out: &BTreeSet<RequiredField>) -> bool {
+        is_self_hosted(self.vendor) && TOKEN_RATES.iter().all(|rate| left_out.contains(rate))
+    }
+
     /// Returns whether the address is one at which the vendor adds a regional surcharge.
     pub(crate) fn is_regional(&self) -> bool {
         let location = self.host.strip_suffix("-aiplatform.googleapis.com");
@@ -132,6 +140,14 @@ impl<'a> Seller<'a> {
             tiers.priority = tiers.priority.or(Multiplier::ratio(9, 5).map(Into::into));
         }
     }
+}
+
+/// Returns whether a vendor is a server that operators run themselves, whose models are free by default.
+///
+/// `older-openai` is not one, because it also stands for paid services.
+#[must_use]
+pub fn is_self_hosted(vendor: &str) -> bool {
+    matches!(vendor, "llama-cpp" | "lm-studio" | "localai" | "ollama" | "sglang" | "tgi" | "vllm")
 }
 
 /// Maps vendors that are another API of the same seller to that seller's name in the table.

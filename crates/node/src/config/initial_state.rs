@@ -6,7 +6,7 @@
 use crate::config::collect_all_problems::Problems;
 use crate::config::file_format::Config;
 use crate::config::{receiver_addresses, secret_reference};
-use quorate_catalog::stored::LEVEL_JSON;
+use quorate_catalog::stored::LEVEL_TENANCY;
 use quorate_catalog::{
     Actor, ApiKeyText, Apply, Catalog, Change, Command, Expected, Founding, KeySpec, NewKey, ObjectId,
     Outcome, Pepper, Role,
@@ -37,7 +37,7 @@ impl InitialState {
         let mut state = Self::default();
         let (declared_keys, budgets) = (config.keys.clone(), config.budgets.clone());
         for (path, change) in changes(config) {
-            let prepared = quorate_prices::prepare(&trial, std::slice::from_ref(&change), LEVEL_JSON);
+            let prepared = quorate_prices::prepare(&trial, std::slice::from_ref(&change), LEVEL_TENANCY);
             for change in problems.take(&path, prepared).unwrap_or_else(|| vec![change]) {
                 problems.take(&path, apply_to_trial(&mut trial, change.clone()));
                 state.changes.push(change);
