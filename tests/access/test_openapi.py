@@ -30,6 +30,8 @@ def test_schemathesis_finds_no_server_error_and_no_deviation(pytestconfig, tmp_p
         ]
         command += ["--header", f"Authorization: Bearer {cluster.token}", "--seed", "1", "--max-examples", "20"]
         command += ["--max-redirects", "0", "--no-shrink", "--suppress-health-check", "all", "--warnings", "off"]
+        # A connection test would call the generated addresses.
+        command += ["--exclude-path", "/provider-test"]
         environment = {"SCHEMATHESIS_HOOKS": "hooks", "PYTHONUTF8": "1"}
         ended = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=1_700)
         print(ended.stdout)

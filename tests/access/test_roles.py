@@ -35,6 +35,7 @@ SCOPED = READERS - CLUSTER
 PUBLIC = {
     ("GET", "/login"), ("POST", "/login"), ("POST", "/login/device"), ("POST", "/login/device/token"), ("GET", "/sso"),
     ("GET", "/sso-callback"), ("GET", "/openapi.json"), ("POST", "/cluster/init"), ("POST", "/cluster/join"),
+    ("POST", "/invitations/accept"),
 }  # fmt: skip
 MODEL = {"provider": "chat-0", "upstream_model": "m", "price": {"input": "1", "output": "2"}, "context_tokens": 9_000}
 PROMPT = {"messages": [{"role": "system", "content": "Help {{name}}."}], "labels": ["live"]}
@@ -107,6 +108,10 @@ def scoped_steps(admin, side):
     for verb in ("rotate", "disable", "enable", "revoke"):
         yield OWNERS, "POST", f"{key}/{verb}", {}
     yield ADMIN | {"scim"}, "PUT", f"/accounts/{side}", {"active": True}
+    invitation = {"user": side, "team": side}
+    yield LEADS, "POST", "/invitations", invitation
+    yield LEADS, "POST", "/invitations", {"user": unique("new"), "team": side, "role": "team_admin"}
+    yield LEADS, "DELETE", f"/invitations/{admin.call('POST', '/invitations', invitation)['id']}", None
     for allowed, path, place in ((ORG, "/teams", "organisation"), (LEADS, "/users", "team")):
         admin.call("POST", path, {"name": name, place: side})
         yield allowed, "POST", path, {"name": unique("new"), place: side}
@@ -143,6 +148,9 @@ def cluster_steps(admin):
     yield ADMIN, "DELETE", f"/prompts/{name}/labels/live", None
     yield ADMIN, "DELETE", f"/prompts/{name}/versions/1", None
     yield ADMIN, "POST", "/apply", {}
+    yield ADMIN, "POST", "/provider-test", admin.get("/providers/chat-0")
+    yield CLUSTER, "GET", "/vendors/anthropic/models", None
+    yield READERS, "GET", "/invitations", None
     yield ADMIN, "POST", "/prices/update", {"dry_run": True}
     yield CLUSTER, "GET", "/bills", None
     line = {"day": "2026-01-05", "item": "m", "usd": "1.5", "tokens": {"total": 7}}
@@ -339,8 +347,8 @@ def test_every_list_can_be_paged_and_searched(world):
     for (method, path), operation in world.contract.operations.items():
         name = re.search(r"schemas/(\w+)", str(operation["responses"]))
         if method == "GET" and name and "items" in schemas[name[1]]["properties"]:
-            lists.append(path)
-    assert len(lists) == 25
+            lists.append(path.format(name="anthropic"))
+    assert len(lists) == 27
 
     def ids(page):
         return [

@@ -217,7 +217,7 @@ def test_a_bill_is_checked_from_a_cost_api_and_from_a_file(reader):
 
 
 @with_nodes
-@runs("docs/access.md", 3)
+@runs("docs/access.md", 4)
 @runs("docs/console.md", 1)
 def test_a_team_is_delegated_and_its_key_holder_sees_what_is_left(reader):
     start_readme_node(reader)
@@ -225,6 +225,7 @@ def test_a_team_is_delegated_and_its_key_holder_sees_what_is_left(reader):
     reader.open("docs/access.md")
     listed = reader.run("team_admin")
     assert "search-app" in listed and "default" not in listed, listed
+    assert "/console/#/join?token=qk_" in reader.run("invitation create")
     (key,) = documents(reader.run("/v1/key"))
     assert {Decimal(limit["remaining"]) for limit in key["limits"]} == {50, 500}
     reader.run("key disable")

@@ -307,7 +307,11 @@ class Run(Driver):
         return [item for item in items if reader.scope.sees(item.place)]
 
     def visible_budgets(self, reader):
-        return [it for it in self.model.budgets.values() if not it.is_orphan and reader.scope.sees(it.holder.place)]
+        """A role that makes keys also sees the budgets above its scope, which limit those keys."""
+        place = reader.place if reader.role == "member" else reader.scope.place
+        above = [] if reader.role == "viewer" else [place.org, place.team]
+        budgets = [it for it in self.model.budgets.values() if not it.is_orphan]
+        return [it for it in budgets if reader.scope.sees(it.holder.place) or it.holder in above]
 
     def check_tenants(self, is_full):
         """Checks where each user is, because tokens create and move them."""

@@ -3,8 +3,8 @@
 use crate::permission::Permission;
 use crate::rights::{Denied, Rights};
 use quorate_catalog::{
-    AccessChange, AllowedModels, ApiKey, Catalog, Change, KeySpec, Owner, ReceiverSpec, Role, TeamSpec,
-    UserSpec,
+    AccessChange, AllowedModels, ApiKey, Catalog, Change, Invitation, KeySpec, Owner, ReceiverSpec, Role,
+    TeamSpec, UserSpec,
 };
 use quorate_domain::{AddressRange, KeyId, Name, Subject};
 use std::collections::BTreeSet;
@@ -109,7 +109,15 @@ impl Rights {
                 self.check_guardrails_stay(catalog, user, home)
             }
             AccessChange::SetCreator(id, _) => self.managed_key(catalog, *id).map(drop),
+            AccessChange::Invite(invitation) => self.check_invitation(catalog, invitation),
+            AccessChange::WithdrawInvitation(id) => {
+                self.require(Permission::WriteTenants)?;
+                let invitation =
+                    catalog.invitation(*id).ok_or_else(|| Denied(format!("there is no invitation {id}")))?;
+                self.check_scope(catalog, &Subject::Team(invitation.team.clone()))
+            }
             AccessChange::CreateTokenKey(..)
+            | AccessChange::AcceptInvitation(_)
             | AccessChange::LogIn(..)
             | AccessChange::LogOut(_)
             | AccessChange::Link { .. }
@@ -133,7 +141,22 @@ impl Rights {
         self.ensure(is_inside, format_args!("may not manage a key of {}", other.scope))
     }
 
+    /// Checks an invitation as a new key in its team. The catalogue checks that the user, whom the same command
+    /// may create, is in that team.
+    fn check_invitation(&self, catalog: &Catalog, invitation: &Invitation) -> Result<(), Denied> {
+        self.require(Permission::WriteTenants)?;
+        let mut spec = invitation.key.spec.clone();
+        spec.owner.team = Some(invitation.team.clone());
+        self.check_granted_rights(catalog, invitation.key.role, &spec)
+    }
+
     fn check_new_key(&self, catalog: &Catalog, role: Role, spec: &KeySpec) -> Result<(), Denied> {
+        self.check_granted_rights(catalog, role, spec)?;
+        let other = spec.owner.user.clone().filter(|user| self.ceiling.owner.user.as_ref() != Some(user));
+        other.map_or(Ok(()), |user| self.check_scope(catalog, &Subject::User(user)))
+    }
+
+    fn check_granted_rights(&self, catalog: &Catalog, role: Role, spec: &KeySpec) -> Result<(), Denied> {
         self.check_covers(catalog, role, spec)?;
         // The key spends the budgets of every tenant that it names.
         let (own, new) = (self.scope.tenants(), catalog.complete_owner(&spec.owner));
@@ -143,9 +166,6 @@ impl Rights {
             has_team && new.organisation == own.organisation,
             "may not name another team or organisation",
         )?;
-        if let Some(user) = new.user.filter(|user| self.ceiling.owner.user.as_ref() != Some(user)) {
-            self.check_scope(catalog, &Subject::User(user))?;
-        }
         // A key for the admin API must end when the caller's own access does.
         let (is_client, user) = (role == Role::Client, &self.ceiling.owner.user);
         let is_tied = is_client || role == Role::Member || user.is_none() || *user == spec.owner.user;

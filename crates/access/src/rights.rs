@@ -2,8 +2,9 @@
 
 use crate::permission::Permission;
 use crate::scope::Scope;
-use quorate_catalog::{Catalog, KeySpec, Role};
-use quorate_domain::Subject;
+use quorate_catalog::{AllowedModels, Catalog, KeySpec, Role};
+use quorate_domain::{LogTime, Subject};
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// What a caller of the admin API may do.
@@ -80,6 +81,35 @@ impl Rights {
             !is_own,
             format_args!("may not change {subject} or its limits, which apply to the caller"),
         )
+    }
+
+    /// Returns the subjects whose budgets the caller may read even outside the scope, because they limit the
+    /// caller's own client keys. `GET /v1/key` shows them to those keys too.
+    #[must_use]
+    pub fn limiting_subjects(&self, catalog: &Catalog, now: LogTime) -> BTreeSet<Subject> {
+        if !self.role.is_delegated() {
+            return BTreeSet::new();
+        }
+        let keys = self.ceiling.owner.user.iter().flat_map(|user| catalog.keys_of_user(user)).filter(|key| {
+            key.role == Role::Client
+                && self.scope.contains_owner(catalog, &key.spec.owner)
+                && catalog.check_usable(key, now).is_ok()
+        });
+        let specs = keys.map(|key| &key.spec).chain([&self.ceiling]);
+        let tags = specs.flat_map(|spec| spec.tags.iter().chain(spec.request_tags.iter()));
+        let own = self.scope.tenants().clone();
+        let tenants = [own.team.map(Subject::Team), own.organisation.map(Subject::Organisation)];
+        tags.cloned().map(Subject::Tag).chain(tenants.into_iter().flatten()).collect()
+    }
+
+    /// Returns the routes that the caller's own key and all tenants of the scope allow.
+    #[must_use]
+    pub fn allowed_models(&self, catalog: &Catalog) -> AllowedModels {
+        let own =
+            if self.role == Role::Admin { AllowedModels::All } else { self.ceiling.allowed_models.clone() };
+        catalog.tenants_of(self.scope.tenants()).model_lists().fold(own, |allowed, routes| {
+            AllowedModels::Only(routes.iter().filter(|it| allowed.contains(it.as_str())).cloned().collect())
+        })
     }
 
     pub(crate) fn ensure(&self, is_allowed: bool, otherwise: impl fmt::Display) -> Result<(), Denied> {

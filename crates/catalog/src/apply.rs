@@ -110,15 +110,6 @@ impl Catalog {
     }
 }
 
-impl NewKey {
-    fn into_key(self, at: LogTime, revision: Revision) -> ApiKey {
-        let Self { id, role, spec, digest } = self;
-        let loosest = spec.without_quorum;
-        let state = KeyState::Active;
-        ApiKey { id, role, spec, state, digest, loosest, revision, created_at: at, updated_at: at }
-    }
-}
-
 /// A command that is being applied. It ends with [`Transaction::commit`] or [`Transaction::roll_back`].
 struct Transaction<'a> {
     catalog: &'a mut Catalog,

@@ -5,6 +5,7 @@ pub(crate) mod authenticate;
 pub(crate) mod backfill_tenant_identity_tables;
 pub(crate) mod check_cache_purged;
 pub(crate) mod check_invariants;
+mod check_invitations;
 mod check_receivers;
 mod check_references;
 mod find_user_by_login_or_scim_id;
@@ -179,6 +180,11 @@ impl Catalog {
     #[must_use]
     pub const fn keys(&self) -> &BTreeMap<KeyId, Arc<ApiKey>> {
         &self.keys.by_id
+    }
+
+    /// Returns the keys that name a user, including revoked ones.
+    pub fn keys_of_user<'a>(&'a self, user: &Name) -> impl Iterator<Item = &'a Arc<ApiKey>> + use<'a> {
+        self.keys.of_user(user)
     }
 
     /// Returns all guardrails, by name.

@@ -87,6 +87,7 @@ pub use route::target_conditions::{Conditions, ConditionsError, RequestAttribute
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
 pub use tables::accounts_and_logins::{AccessTables, Account, Group, Login, Principal};
 pub use tables::guardrails_prompts_purges::ContentTables;
+pub use tables::invitations::{Invitation, InvitationEnd};
 pub use tables::reused_name_tracking::{Link, OlderData, Person, TenancyTables};
 pub use validated_values::fraction::Fraction;
 pub use validated_values::header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};

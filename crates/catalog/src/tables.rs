@@ -3,5 +3,6 @@
 
 pub(crate) mod accounts_and_logins;
 pub(crate) mod guardrails_prompts_purges;
+pub(crate) mod invitations;
 pub(crate) mod keys_by_id_and_user;
 pub(crate) mod reused_name_tracking;

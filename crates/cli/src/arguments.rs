@@ -23,6 +23,7 @@ use crate::commands::generate_starter_config::InitOptions;
 use crate::commands::guardrail::GuardrailFields;
 use crate::commands::health_probe::Probe;
 use crate::commands::import::ImportVerb;
+use crate::commands::invitation::InvitationVerb;
 use crate::commands::join_token::TokenVerb;
 use crate::commands::list_and_resolve_jobs::JobVerb;
 use crate::commands::list_and_verify_audit_log::AuditVerb;
@@ -33,8 +34,8 @@ use crate::commands::model_prices::PricesVerb;
 use crate::commands::offboard_tenant::Offboard;
 use crate::commands::org_team_user::{OrganisationFields, TeamFields, UserFields};
 use crate::commands::prompt_template::PromptVerb;
-use crate::commands::provider::ProviderFields;
 use crate::commands::provider_health::Health;
+use crate::commands::provider_test::ProviderVerb;
 use crate::commands::recover_lost_quorum::RecoverVerb;
 use crate::commands::request_records::RequestsVerb;
 use crate::commands::rotate_certificate_authority::AuthorityVerb;
@@ -174,7 +175,7 @@ pub(crate) enum RemoteCommand {
     ///
     /// Most options correspond to keys of the configuration file. See `docs/providers.md`.
     #[command(subcommand)]
-    Provider(Verb<ProviderFields>),
+    Provider(ProviderVerb),
     /// List the known vendors, for `provider create --vendor`.
     Vendors,
     /// Manage models: their prices and token limits.
@@ -216,6 +217,9 @@ pub(crate) enum RemoteCommand {
     /// Manage users.
     #[command(subcommand)]
     User(Verb<UserFields>),
+    /// Invite people to a team, with links that work once.
+    #[command(subcommand)]
+    Invitation(InvitationVerb),
     /// List the accounts of single sign-on, or deactivate a user.
     #[command(subcommand)]
     Account(AccountVerb),

@@ -59,6 +59,7 @@ async fn run_remote(command: RemoteCommand, client: &Client, output: &Output) ->
         RemoteCommand::Cluster(verb) => verb.run(client, output).await,
         RemoteCommand::Node(verb) => verb.run(client, output).await,
         RemoteCommand::Autopilot(verb) => verb.run(client, output).await,
+        RemoteCommand::Invitation(verb) => verb.run(client, output).await,
         RemoteCommand::Token(verb) => verb.run(client, output).await,
         RemoteCommand::Authority(verb) => verb.run(client, output).await,
         RemoteCommand::Upgrade(verb) => verb.run(client, output).await,

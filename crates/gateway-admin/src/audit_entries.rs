@@ -170,7 +170,13 @@ fn access(catalog: &Catalog, change: &AccessChange) -> Option<Described> {
             (catalog.link(user).map(|it| &it.person) != person).then(|| json!(person))?
         }
         AccessChange::Move { home, .. } => json!({ "team": home.team, "organisation": home.organisation }),
+        AccessChange::Invite(it) => {
+            let expires_at = crate::json_response::time(it.expires_at);
+            json!({ "user": it.user, "team": it.team, "role": it.key.role, "expires_at": expires_at })
+        }
         AccessChange::PutProfile { .. }
+        | AccessChange::AcceptInvitation(_)
+        | AccessChange::WithdrawInvitation(_)
         | AccessChange::SetCreator(..)
         | AccessChange::DeleteProfile(_)
         | AccessChange::SetActive(..)

@@ -5,6 +5,7 @@ use crate::error::AdminError;
 use crate::json_response;
 use crate::request::page::Order;
 use crate::state::Admin;
+use crate::subject_labels::audit_label;
 use axum::Json;
 use axum::extract::State;
 use quorate_audit::Entry;
@@ -40,12 +41,22 @@ pub(crate) async fn list(
         .filter(|entry| filter.matches(entry))
         .map(|it| (it.number, Arc::clone(it)))
         .collect();
-    let text =
-        |it: &Arc<Entry>| format!("{} {} {} {}", it.actor, it.change.action, it.change.object, it.reason);
+    let labels =
+        |it: &Entry| [&it.actor, &it.change.object].map(|text| audit_label(&replica.catalog().read(), text));
+    let text = |it: &Arc<Entry>| {
+        format!(
+            "{} {} {} {} {}",
+            it.actor,
+            it.change.action,
+            it.change.object,
+            it.reason,
+            labels(it).join(" ")
+        )
+    };
     Ok(page
         .or_limit(LIMIT_DEFAULT)
         .select(Order::Descending, entries, text)?
-        .respond(|entry| to_json(&entry)))
+        .respond(|entry| to_json(&entry, &labels(&entry))))
 }
 
 impl AuditQuery {
@@ -68,16 +79,18 @@ impl AuditQuery {
     }
 }
 
-fn to_json(entry: &Entry) -> Value {
+fn to_json(entry: &Entry, [actor_label, object_label]: &[String; 2]) -> Value {
     let parsed = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
     json!({
         "number": entry.number,
         "at": json_response::time(entry.at),
         "at_ms": entry.at,
         "actor": entry.actor,
+        "actor_label": actor_label,
         "reason": (!entry.reason.is_empty()).then_some(&entry.reason),
         "action": entry.change.action,
         "object": entry.change.object,
+        "object_label": object_label,
         "before": parsed(&entry.change.before),
         "after": parsed(&entry.change.after),
         "previous_hash": entry.previous_hash,

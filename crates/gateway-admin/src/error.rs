@@ -4,7 +4,7 @@ use crate::node_traits::cluster_setup::SetupError;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use quorate_access::Denied;
-use quorate_catalog::{KeyringError, Rejection};
+use quorate_catalog::{InvitationEnd, KeyringError, Rejection};
 use quorate_domain::{NodeId, SessionId};
 use quorate_gateway_replica::{MembershipError, TransferError, Unavailable};
 use quorate_identity::SsoError;
@@ -155,6 +155,9 @@ pub enum AccessError {
     /// A node lacks an encryption key.
     #[error("nothing was changed: {0}")]
     EncryptionKey(String),
+    /// An invitation has ended.
+    #[error(transparent)]
+    Invitation(InvitationEnd),
 }
 
 const FOUND_OR_JOIN: &str = "run `quorate cluster init` on one node, and start the others with a join token";
@@ -308,6 +311,17 @@ const fn access_info(error: &AccessError) -> ErrorInfo {
         }
         AccessError::Sso(SsoError::Off(_)) => {
             (StatusCode::CONFLICT, "sso_off", "use a key, or set up single sign-on: docs/sso.md")
+        }
+        AccessError::Invitation(InvitationEnd::Used) => (
+            StatusCode::GONE,
+            "invitation_used",
+            "log in with the key that it gave you, or have that key revoked",
+        ),
+        AccessError::Invitation(InvitationEnd::Expired) => {
+            (StatusCode::GONE, "invitation_expired", "ask for a new invitation")
+        }
+        AccessError::Invitation(InvitationEnd::Withdrawn | InvitationEnd::Stopped) => {
+            (StatusCode::GONE, "invitation_withdrawn", "ask for a new invitation")
         }
         AccessError::BootstrapSecret => (
             StatusCode::UNAUTHORIZED,

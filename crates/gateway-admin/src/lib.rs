@@ -14,6 +14,7 @@ mod bills;
 mod budgets;
 mod catalog;
 mod changes_by_node;
+mod client_url;
 mod cluster;
 mod deprecated_rust_aliases;
 mod error;
@@ -27,8 +28,8 @@ mod node_traits;
 mod offboard;
 mod openapi;
 mod own_key_report;
+mod playground;
 mod provider_health;
-mod provider_health_and_playground;
 mod raft_commit;
 mod random;
 mod records;
@@ -37,6 +38,7 @@ mod router;
 mod routes;
 mod scim;
 mod state;
+mod subject_labels;
 pub mod time_zones;
 
 #[cfg(test)]
@@ -48,6 +50,7 @@ pub use apply_and_export_endpoints::key_entry::{KeyEntry, ResolvedKey};
 pub use audit_entries::audit_note;
 pub use budgets::parse_definition::{BudgetDefinition, BudgetInput, NewBudget};
 pub use catalog::resolve_provider_definition::{ProviderInput, deserialize_providers};
+pub use client_url::ClientUrl;
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Wanted, providers};
 pub use error::{AccessError, AdminError};
@@ -58,6 +61,7 @@ pub use node_traits::call_results::{CallCounts, CallError, CallResults, Credenti
 pub use node_traits::cluster_setup::{Initialised, Setup, SetupError};
 pub use node_traits::encryption::{NodeKeys, PeerKeys};
 pub use node_traits::log_level::LogLevel;
+pub use node_traits::provider_test::{ListedModel, ProviderTest};
 pub use node_traits::proxy_state::{ModelHealth, RequestPath};
 pub use own_key_report::KeyReports;
 pub use request::headers::{ClientAddress, Peer};

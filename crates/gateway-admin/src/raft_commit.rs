@@ -232,12 +232,13 @@ fn pin(
 }
 
 fn takes_access_away(changes: &[Change]) -> bool {
-    use AccessChange::{SetActive, SetDisabled};
+    use AccessChange::{SetActive, SetDisabled, WithdrawInvitation};
     let stops_keys = |change: &Change| {
         matches!(
             change,
             Change::RevokeKey { .. }
                 | Change::Access(SetActive(_, false, _) | SetDisabled { by: Some(_), .. })
+                | Change::Access(WithdrawInvitation(_))
         )
     };
     changes.is_empty() || changes.iter().any(|change| stops_keys(change) || disables_tenant(change))

@@ -11,22 +11,24 @@ use crate::bills::list_and_check as bills;
 use crate::budgets::parse_definition::{BudgetInput, BudgetUpdate};
 use crate::budgets::{crud as budgets, expire_session, explain_balance, increase, resolve_in_doubt};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
-use crate::catalog::resolve_provider_definition::{ProviderInput, vendors};
-use crate::catalog::{crud, encryption, key_crud as keys, price_updates, prompts, purge_cache};
+use crate::catalog::resolve_provider_definition::ProviderInput;
+use crate::catalog::{
+    crud, encryption, key_crud as keys, price_updates, prompts, purge_cache, test_provider, vendors,
+};
 use crate::cluster::{
     autopilot_settings as autopilot, certificate_authority as authority, download_snapshot,
     format_upgrade as upgrade, init_and_join, join_tokens, list_nodes, membership_history, node_actions,
     node_diagnostics, status, transfer_leader,
 };
 use crate::log_filter::{self, LogFilter};
-use crate::logins::{accounts, sessions, single_sign_on as sso};
+use crate::logins::{accounts, invitations, sessions, single_sign_on as sso};
+use crate::node_traits::provider_test::ProviderTest;
 use crate::openapi::document::{self, Operation};
 use crate::openapi::parameters::Parameters;
 use crate::openapi::response_schemas::*;
-use crate::provider_health;
 use crate::records::{reconcile, requests, spend};
 use crate::state::Admin;
-use crate::{audit_log, jobs, offboard, provider_health_and_playground};
+use crate::{audit_log, jobs, offboard, playground, provider_health};
 use axum::handler::Handler;
 use axum::response::IntoResponse;
 use axum::routing::{self, MethodRouter};
@@ -85,20 +87,24 @@ pub(crate) static ROUTES: &[Row] = routes! {
         sso::begin, [] () => 303 ();
     Public        get    "/sso-callback", "Return from the identity provider":
         sso::callback, [Callback] () => 303 ();
+    /// `allowed_models` is what the caller's key and all its tenants allow. `client_url` is the address for
+    /// clients, without `/v1`.
     Identify      get    "/me", "Show the caller's rights":
         sessions::show_caller, [Read] () => 200 Caller;
     Public        get    "/openapi.json", "This document":
         openapi, [] () => 200 Value;
 
     // Keys and tenants
+    /// The filters are exact. A key also matches the team and organisation that it inherits.
     ReadUsage     get    "/keys", "List keys":
-        keys::list, [Paged] () => 200 List<Key>;
+        keys::list, [Paged, ByOrganisation, ByTeam, ByUserAndLabel] () => 200 List<Key>;
     /// The response shows the key's `secret`, once. Unlike in the configuration file, `user`, `team` and
     /// `organisation` go inside `owner`, and `allowed_models` may be `"all"`.
     WriteKeys     post   "/keys", "Create a key":
         keys::create, [] NewKeyInput => 201 Key;
     ReadUsage     get    "/keys/{id}", "Show a key":
         keys::show, [Read] () => 200 Key;
+    /// A key that was read can be written back as it is. Its `revision` must then still be current.
     WriteKeys     put    "/keys/{id}", "Write a key's settings":
         keys::set, [Conditional] KeyInput => 200 Key;
     /// The old secret stays valid for `overlap_ms`, which is 0 by default and at most 90 days.
@@ -124,7 +130,7 @@ pub(crate) static ROUTES: &[Row] = routes! {
     Configure     delete "/organisations/{*name}", "Delete an organisation":
         crud::remove::<OrganisationSpec>, [Conditional] () => 204 ();
     ReadUsage     get    "/teams", "List teams":
-        crud::list::<TeamSpec>, [Paged] () => 200 List<Team>;
+        crud::list_teams, [Paged, ByOrganisation] () => 200 List<Team>;
     WriteTenants  post   "/teams", "Create a team":
         crud::create::<TeamSpec>, [] TeamSpec => 201 Team;
     ReadUsage     get    "/teams/{*name}", "Show a team":
@@ -134,7 +140,7 @@ pub(crate) static ROUTES: &[Row] = routes! {
     WriteTenants  delete "/teams/{*name}", "Delete a team":
         crud::remove::<TeamSpec>, [Conditional] () => 204 ();
     ReadUsage     get    "/users", "List users":
-        crud::list::<UserSpec>, [Paged] () => 200 List<User>;
+        crud::list_users, [Paged, ByOrganisation, ByTeam] () => 200 List<User>;
     WriteTenants  post   "/users", "Create a user":
         crud::create::<UserSpec>, [] UserSpec => 201 User;
     ReadUsage     get    "/users/{*name}", "Show a user":
@@ -143,6 +149,21 @@ pub(crate) static ROUTES: &[Row] = routes! {
         crud::set::<UserSpec>, [Conditional] UserSpec => 200 User;
     WriteTenants  delete "/users/{*name}", "Delete a user":
         crud::remove::<UserSpec>, [Conditional] () => 204 ();
+    /// `state` is `pending`, `used` or `expired`. The last includes those whose inviter, user or team has no
+    /// access. An invitation is kept for at least 30 days after `expires_at`.
+    ReadUsage     get    "/invitations", "List invitations":
+        invitations::list, [Paged, ByTeam] () => 200 List<Invitation>;
+    /// Creates a missing user in the team, and shows the `token`, once. The caller must be allowed to create
+    /// that user, and a key with that `role`. It lasts 7 days by default and 30 at most.
+    WriteTenants  post   "/invitations", "Invite a user to a team":
+        invitations::create, [] invitations::InvitationRequest => 201 Invitation;
+    /// The user stays in the team.
+    WriteTenants  delete "/invitations/{id}", "Withdraw an invitation":
+        invitations::withdraw, [] () => 204 ();
+    /// Works once. It logs the browser in, and shows the `secret` of the user's new key, which has the
+    /// invitation's id.
+    Public        post   "/invitations/accept", "Accept an invitation":
+        invitations::accept, [] sessions::LoginRequest => 200 AcceptedInvitation;
     /// These are the users who came through single sign-on or SCIM, or were deactivated.
     ReadUsage     get    "/accounts", "List accounts":
         accounts::list, [Paged] () => 200 List<Account>;
@@ -157,6 +178,9 @@ pub(crate) static ROUTES: &[Row] = routes! {
     // Budgets
     /// Budgets that were created from an end-user template have `made_from`. They are listed only with a
     /// filter such as `?subject=end-user:acme/17`.
+    /// Members and leads also see the budgets of their team, organisation and own keys' tags, which are not
+    /// `editable`. `remaining` includes the nodes' grants. A window of a day or more has a `forecast` from a
+    /// fifth of its length until the limit is reached.
     ReadUsage     get    "/budgets", "List budgets":
         budgets::list, [Paged, BySubject] () => 200 List<Budget>;
     /// With `?spent=AMOUNT`, the new budget has already used that much. A budget with a window is returned
@@ -262,9 +286,10 @@ pub(crate) static ROUTES: &[Row] = routes! {
     /// Lists the newest first, 100 by default.
     ReadCluster   get    "/audit", "List the audit log":
         audit_log::list, [Paged, ByChange] () => 200 List<AuditEntry>;
-    /// The request is served as a chat completion on the client port would be.
+    /// The request is served as a chat completion on the client port would be. With `request.stream`, a
+    /// successful response is the event stream itself, with its `x-request-id` and `x-quorate-*` headers.
     ReadUsage     post   "/playground", "Send a chat request with a client key":
-        provider_health_and_playground::playground, [] provider_health_and_playground::PlaygroundRequest => 200 PlaygroundResult;
+        playground::send, [] playground::PlaygroundRequest => 200 PlaygroundResult;
 
     // Configuration
     ReadCluster   get    "/providers", "List providers":
@@ -277,6 +302,11 @@ pub(crate) static ROUTES: &[Row] = routes! {
         crud::set::<ProviderSpec>, [Conditional] ProviderInput => 200 Provider;
     Configure     delete "/providers/{*name}", "Delete a provider":
         crud::remove::<ProviderSpec>, [Conditional] () => 204 ();
+    /// Asks for the provider's models with each credential, from the node that you call, and stores nothing.
+    /// `***` stands for the stored credential. It waits 10 seconds and reads 4 MiB at most. `ok` is `null` if
+    /// the API cannot be tested without cost.
+    Configure     post   "/provider-test", "Test a provider's connection":
+        test_provider::test, [] ProviderInput => 200 ProviderTest;
     ReadCluster   get    "/models", "List models":
         crud::list::<ModelSpec>, [Paged] () => 200 List<Model>;
     Configure     post   "/models", "Create a model":
@@ -315,7 +345,11 @@ pub(crate) static ROUTES: &[Row] = routes! {
     ReadCluster   get    "/export", "Read the configuration as one document":
         export::export, [Read] () => 200 ApplyRequest;
     ReadCluster   get    "/vendors", "List vendors":
-        vendors, [Paged] () => 200 List<Vendor>;
+        vendors::list, [Paged] () => 200 List<Vendor>;
+    /// These models of the built-in catalogue need only their name. Prices are dollars per million tokens.
+    /// `chat` is a guess from the name and the prices.
+    ReadCluster   get    "/vendors/{name}/models", "List a vendor's models":
+        vendors::models, [Paged] () => 200 List<VendorModel>;
     /// Updates all models in one change, from a `file` of up to 32 MiB if one is given. Returns the
     /// `differences`, the number of changed `models`, the `incomplete` entries, which have no context window,
     /// and the new `revision`, which is `null` if nothing was written.

@@ -1,5 +1,6 @@
 //! The [`Admin`] state that all handlers share.
 
+use crate::client_url::ClientUrl;
 use crate::error::AdminError;
 use crate::login_limit::LoginLimit;
 use crate::node_traits::alert_sender::AlertSender;
@@ -37,6 +38,7 @@ pub struct Admin {
     pub(crate) security: Security,
     pub(crate) peer_keys: OnceLock<Arc<dyn PeerKeys>>,
     pub(crate) login_limit: LoginLimit,
+    pub(crate) client_url: OnceLock<ClientUrl>,
 }
 
 /// A node's identity provider and encryption keys.
@@ -85,6 +87,7 @@ impl Admin {
             security: Security::default(),
             peer_keys: OnceLock::new(),
             login_limit: LoginLimit::default(),
+            client_url: OnceLock::new(),
         }
     }
 
@@ -97,6 +100,11 @@ impl Admin {
     /// Lets it ask the other nodes for their encryption keys. Later calls have no effect.
     pub fn attach_peer_keys(&self, peers: Arc<dyn PeerKeys>) {
         self.peer_keys.get_or_init(|| peers);
+    }
+
+    /// Attaches the address of the client port. Later calls have no effect.
+    pub fn attach_client_url(&self, url: ClientUrl) {
+        self.client_url.get_or_init(|| url);
     }
 
     /// Enables the rest of the API once the node is in a cluster. Later calls have no effect.

@@ -12,9 +12,10 @@ use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
+use quorate_catalog::ProviderSpec;
 use quorate_domain::Clock;
 use quorate_domain::Name;
-use quorate_gateway_admin::{Admin, CallResults, ModelHealth, Probes, RequestPath};
+use quorate_gateway_admin::{Admin, CallResults, ModelHealth, Probes, ProviderTest, RequestPath};
 use quorate_gateway_replica::{BoxFuture, Replica};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -87,6 +88,10 @@ impl RequestPath for Proxy {
 
     fn serve(&self, request: Request) -> Option<BoxFuture<'static, Response>> {
         Some(Box::pin(TowerToHyperService::new(self.routes()).call(request).map(IntoResponse::into_response)))
+    }
+
+    fn test_provider<'a>(&'a self, spec: &'a ProviderSpec) -> Option<BoxFuture<'a, ProviderTest>> {
+        Some(Box::pin(self.test_connection(spec)))
     }
 }
 

@@ -4,13 +4,15 @@ use crate::billing::jobs::JobPoller;
 use crate::node_context::{NodeContext, Recording};
 use crate::pipeline::Services;
 use crate::request_caps_and_timeouts::{JobLimits, Limits};
+use crate::targets::connection_test;
 use crate::targets::health_checks::HealthChecker;
 use crate::telemetry::{Gauges, Metrics};
 use crate::{endpoints, receive_provider_hints};
 use axum::Router;
+use quorate_catalog::ProviderSpec;
 use quorate_domain::Clock;
 use quorate_domain::Name;
-use quorate_gateway_admin::{CallResults, ModelHealth};
+use quorate_gateway_admin::{CallResults, ModelHealth, ProviderTest};
 use quorate_gateway_funds::Funds;
 use quorate_gateway_replica::Replica;
 use quorate_identity::ClientTokens;
@@ -103,6 +105,10 @@ impl Proxy {
     pub(crate) fn check_provider(&self, name: &Name) -> Option<String> {
         let config = self.services.node.catalog().provider(name.as_str())?;
         self.services.targets.providers.check(&config).err()
+    }
+
+    pub(crate) async fn test_connection(&self, spec: &ProviderSpec) -> ProviderTest {
+        connection_test::run(&self.services.node, &self.services.targets.providers, spec).await
     }
 
     /// Runs the health checks of providers until the future is dropped.

@@ -3,6 +3,7 @@
 mod attempt_target;
 mod circuit_breakers;
 mod complete_model_from_catalogue;
+pub(crate) mod connection_test;
 pub(crate) mod health_checks;
 mod load_tracker;
 mod outages;

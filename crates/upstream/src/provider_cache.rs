@@ -111,6 +111,16 @@ impl Upstream {
         Ok(if tls.is_empty() { Ok(()) } else { tls.config(*http).map(drop) }?)
     }
 
+    /// Prepares a provider outside the cache. It has its own connections, which end with it.
+    ///
+    /// # Errors
+    /// The provider cannot be used from this node.
+    pub fn prepare_uncached(&self, name: &Name, setup: &ProviderSetup) -> Result<Provider, ProviderUnusable> {
+        let context =
+            AuthContext { connections: Arc::new(HttpClientCache::new(self.pool)), ..self.context.clone() };
+        Self { pool: self.pool, context, providers: RwLock::default() }.prepare(name, setup)
+    }
+
     fn prepare(&self, name: &Name, setup: &ProviderSetup) -> Result<Provider, ProviderUnusable> {
         let ProviderSetup { settings, http, tls } = setup;
         let (vendor, base_url) = (settings.vendor(name)?, settings.base_url(name)?);

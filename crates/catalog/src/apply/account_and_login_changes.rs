@@ -5,8 +5,8 @@
 
 use super::Transaction;
 use crate::{
-    AccessChange, AccessTables, Account, ApiKey, Catalog, Expected, Group, KeySpec, Link, Login, Object,
-    ObjectId, Owner, Principal, Rejection, Role, UserSpec,
+    AccessChange, AccessTables, Account, ApiKey, Catalog, Expected, Group, Invitation, InvitationEnd,
+    KeySpec, Link, Login, Object, ObjectId, Owner, Principal, Rejection, Role, UserSpec,
 };
 use quorate_domain::{KeyId, LogTime, Name, Revision};
 use std::collections::BTreeMap;
@@ -67,6 +67,11 @@ impl Transaction<'_> {
                 self.write_key(ApiKey { spec, ..self.next_version(&key) });
                 return Ok(());
             }
+            AccessChange::Invite(invitation) => self.check_new_invitation(invitation)?,
+            AccessChange::AcceptInvitation(id) => self.check_invitation_end(*id, |_| true)?,
+            AccessChange::WithdrawInvitation(id) => {
+                self.check_invitation_end(*id, |end| end == InvitationEnd::Used)?
+            }
             AccessChange::DeleteGroup(_)
             | AccessChange::Link { .. }
             | AccessChange::LogIn(..)
@@ -101,6 +106,30 @@ impl Transaction<'_> {
             let problem = format!("its credentials must be encrypted with key {key}; try again");
             Err(Rejection::Invalid { object, problem })
         })
+    }
+
+    fn check_new_invitation(&self, invitation: &Invitation) -> Result<(), Rejection> {
+        let Invitation { user, team, key, .. } = invitation;
+        if self.catalog.invitation(key.id).is_some() {
+            return Err(Rejection::AlreadyExists { object: ObjectId::Key(key.id) });
+        }
+        self.check_key(key.id, key.role, &key.spec)?;
+        let is_in_team = self.catalog.users.get(user).is_some_and(|it| it.spec.team.as_ref() == Some(team));
+        let problem = match self.catalog.disabled_tenant(key.role, &key.spec.owner) {
+            _ if !is_in_team => format!("is not in team {team}"),
+            Some(tenant) => format!("cannot be invited while {tenant} is disabled"),
+            None => return Ok(()),
+        };
+        Err(Rejection::Invalid { object: ObjectId::User(user.clone()), problem })
+    }
+
+    /// Rejects a change of an invitation that has ended in a way that `forbids` it.
+    fn check_invitation_end(&self, id: KeyId, forbids: fn(InvitationEnd) -> bool) -> Result<(), Rejection> {
+        let invitation =
+            self.catalog.invitation(id).ok_or(Rejection::Missing { object: ObjectId::Key(id) })?;
+        let end = self.catalog.check_invitation(invitation, self.at).err().filter(|end| forbids(*end));
+        let object = ObjectId::User(invitation.user.clone());
+        end.map_or(Ok(()), |end| Err(Rejection::Invalid { object, problem: end.to_string() }))
     }
 
     fn enrol(&mut self, name: &Name, home: &Owner) -> Result<(), Rejection> {
@@ -223,7 +252,20 @@ impl Catalog {
             }
             // A login keeps the groups that it began with.
             AccessChange::Move { user, .. } => tables.log_out(&user),
+            AccessChange::Invite(invitation) => {
+                if let Some(tenancy) = &mut self.tenancy {
+                    tenancy.invitations.insert(*invitation, at);
+                }
+            }
+            AccessChange::AcceptInvitation(id) => self.end_invitation(id, InvitationEnd::Used),
+            AccessChange::WithdrawInvitation(id) => self.end_invitation(id, InvitationEnd::Withdrawn),
             AccessChange::SetDisabled { .. } | AccessChange::SetCreator(..) => {}
+        }
+    }
+
+    fn end_invitation(&mut self, id: KeyId, end: InvitationEnd) {
+        if let Some(tenancy) = &mut self.tenancy {
+            tenancy.invitations.end(id, end);
         }
     }
 }

@@ -62,6 +62,10 @@ impl Transaction<'_> {
     /// Stores the placements after an accepted command, and returns the budget transfers.
     pub(super) fn commit_placements(&mut self) -> BudgetTransfers {
         let (mut transfers, catalog) = (BTreeMap::new(), &mut *self.catalog);
+        let moved = &self.placements.before;
+        if let Some(tables) = catalog.tenancy.as_mut().filter(|_| moved.values().any(Option::is_some)) {
+            tables.invitations.withdraw_for(|user| moved.contains_key(&Subject::User(user.clone())));
+        }
         for (subject, before) in std::mem::take(&mut self.placements.before) {
             forget_detached_token_key(catalog, &subject, before.as_ref());
             let after = Placement::of(catalog, &subject);

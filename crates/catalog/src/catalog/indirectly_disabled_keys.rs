@@ -1,7 +1,7 @@
 //! Finds the disabled tenant, or the creator that lost its access, that stops a key from working.
 
 use crate::{ApiKey, Catalog, Creator, CreatorId, Owner, Role, Tenants};
-use quorate_domain::{LogTime, Subject};
+use quorate_domain::{LogTime, Name, Subject};
 
 impl Catalog {
     /// Returns the key and then each key that it depends on. The length is limited, so that a cycle ends too.
@@ -45,12 +45,13 @@ impl Catalog {
         .disabled()
     }
 
+    pub(super) fn is_active_user(&self, name: &Name) -> bool {
+        self.users.get(name).is_some_and(|user| !user.spec.disabled) && !self.access.is_deactivated(name)
+    }
+
     fn still_delegates(&self, creator: &Creator, key: &ApiKey, now: LogTime) -> bool {
         match &creator.id {
-            CreatorId::User(name) => {
-                self.users.get(name).is_some_and(|user| !user.spec.disabled)
-                    && !self.access.is_deactivated(name)
-            }
+            CreatorId::User(name) => self.is_active_user(name),
             CreatorId::Key(id) => self.keys.get(id).is_some_and(|parent| {
                 let (above, own) =
                     (self.complete_owner(&parent.spec.owner), self.complete_owner(&key.spec.owner));

@@ -1,7 +1,7 @@
 //! Changes to accounts, groups, logins and credential encryption.
 
 use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_TENANCY};
-use crate::{Creator, Expected, Group, Link, Login, NewKey, Owner, Role};
+use crate::{Creator, Expected, Group, Invitation, Link, Login, NewKey, Owner, Role};
 use quorate_domain::{KeyId, Name};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -85,12 +85,23 @@ pub enum AccessChange {
     },
     /// Makes a key depend on a caller that has learned its secret.
     SetCreator(KeyId, Creator),
+    /// Stores an invitation. Rejected unless its user is in its team.
+    Invite(Box<Invitation>),
+    /// Marks an invitation as used. Rejected if it has ended. The same command creates its key.
+    AcceptInvitation(KeyId),
+    /// Withdraws an invitation. Rejected if it was used.
+    WithdrawInvitation(KeyId),
 }
 
 impl AccessChange {
     pub(crate) const fn level(&self) -> u32 {
         match self {
-            Self::Link { .. } | Self::Move { .. } | Self::SetCreator(..) => LEVEL_TENANCY,
+            Self::Link { .. }
+            | Self::Move { .. }
+            | Self::SetCreator(..)
+            | Self::Invite(_)
+            | Self::AcceptInvitation(_)
+            | Self::WithdrawInvitation(_) => LEVEL_TENANCY,
             Self::Enrol { .. }
             | Self::PutProfile { .. }
             | Self::DeleteProfile(_)
@@ -126,6 +137,9 @@ impl AccessChange {
             Self::Link { user, link: None, .. } => ("unlink", format!("account {user}")),
             Self::Move { user, .. } => ("move", format!("user {user}")),
             Self::SetCreator(id, _) => ("take over", format!("key {id}")),
+            Self::Invite(invitation) => ("create", format!("invitation {}", invitation.key.id)),
+            Self::AcceptInvitation(id) => ("accept", format!("invitation {id}")),
+            Self::WithdrawInvitation(id) => ("withdraw", format!("invitation {id}")),
         }
     }
 }

@@ -180,6 +180,15 @@ pub struct NewKey {
     pub digest: Digest,
 }
 
+impl NewKey {
+    pub(crate) fn into_key(self, at: LogTime, revision: Revision) -> ApiKey {
+        let Self { id, role, spec, digest } = self;
+        let loosest = spec.without_quorum;
+        let state = KeyState::Active;
+        ApiKey { id, role, spec, state, digest, loosest, revision, created_at: at, updated_at: at }
+    }
+}
+
 impl AllowedModels {
     /// Returns whether the route is allowed.
     #[must_use]

@@ -1,6 +1,7 @@
 //! The tables of cluster level 4, which keep tenants and people apart when names are reused. Snapshots store
 //! them as one section (docs/adr/0058-tenant-identity.md).
 
+use super::invitations::InvitationTable;
 use quorate_domain::{LogTime, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,9 @@ pub struct TenancyTables {
     pub(crate) people: BTreeMap<String, Name>,
     /// The user for each SCIM `externalId`, in lower case. An entry outlives its profile.
     pub(crate) external_ids: BTreeMap<String, Name>,
+    /// The invitations to teams.
+    #[serde(default, skip_serializing_if = "InvitationTable::is_empty")]
+    pub(crate) invitations: InvitationTable,
 }
 
 /// A person or a service, as an identity provider identifies them.

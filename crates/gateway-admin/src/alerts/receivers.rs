@@ -22,7 +22,7 @@ pub(crate) async fn list(
     Listing { caller, page, filter: TeamQuery { team } }: Listing<TeamQuery>,
 ) -> Result<Json<Value>, AdminError> {
     let mut response =
-        crud::page_of(&admin, &caller, &page, |it: &ReceiverSpec| team.is_none() || it.team == team)?;
+        crud::page_of(&admin, &caller, &page, |_, it: &ReceiverSpec| team.is_none() || it.team == team)?;
     let sender = admin.alert_sender().ok().filter(|_| caller.rights.scope.is_cluster() && team.is_none());
     response["file_receivers"] = json!(sender.map(|it| it.file_receivers()).unwrap_or_default());
     Ok(response)

@@ -1,13 +1,13 @@
 //! The console's cookies, and the CSRF token that a change with them needs.
 //!
-//! They have no `Path`, so a browser scopes them to `/admin/v1` under whatever prefix it sees.
+//! Without a `Path`, a browser scopes them to `/admin/v1` under whatever prefix it sees.
 
 use crate::error::{AccessError, AdminError};
 use crate::request::headers;
 use crate::state::Admin;
-use http::HeaderName;
 use http::header::{COOKIE, SET_COOKIE};
 use http::request::Parts;
+use http::{HeaderName, Uri};
 use quorate_domain::Span;
 use quorate_identity::derived_token;
 use subtle::ConstantTimeEq;
@@ -55,6 +55,23 @@ impl Cookie {
         let (name, seconds, secure) =
             (self.name(admin), lifetime.millis() / 1_000, if is_secure { "; Secure" } else { "" });
         (SET_COOKIE, format!("{name}={value}; Max-Age={seconds}; HttpOnly; SameSite={}{secure}", self.1))
+    }
+
+    /// Does the same from a route in a folder below `/admin/v1`, to which a browser would scope the cookie.
+    ///
+    /// A proxy's prefix is read from the console's address in `Referer`.
+    pub(crate) fn set_from_folder(
+        &self,
+        admin: &Admin,
+        parts: &Parts,
+        value: &str,
+        lifetime: Span,
+    ) -> (HeaderName, String) {
+        let page = headers::text(parts, "referer").and_then(|url| url.parse::<Uri>().ok());
+        let prefix = page.as_ref().and_then(|page| Some(page.path().rsplit_once("/console/")?.0));
+        let prefix = prefix.filter(|prefix| !prefix.contains(';')).unwrap_or_default();
+        let (name, cookie) = self.set(admin, parts, value, lifetime);
+        (name, format!("{cookie}; Path={prefix}/admin/v1"))
     }
 }
 

@@ -4,7 +4,9 @@ use crate::audit_entries;
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::budgets::parse_definition::{AmountInput, BudgetDefinition, BudgetInput, BudgetUpdate, LIMIT_MAX};
-use crate::budgets::report_json::{audit_name, budget_json, settings_json, usage_json, with_increase};
+use crate::budgets::report_json::{
+    audit_name, budget_json, for_caller, settings_json, usage_json, with_increase,
+};
 use crate::budgets::{enum_names, window_settings};
 use crate::error::AdminError;
 use crate::json_response;
@@ -14,14 +16,15 @@ use crate::request::path_params::PathId;
 use crate::request::precondition::Precondition;
 use crate::request::query::{self, SubjectQuery};
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use crate::subject_labels::subject_label;
 use crate::time_zones;
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use http::request::Parts;
-use quorate_domain::{Amount, BudgetId, Subject, Unit};
-use quorate_gateway_replica::for_each_budget;
+use quorate_domain::{Amount, BudgetId, LogTime, Subject, Unit};
+use quorate_gateway_replica::{Replica, for_each_budget};
 use quorate_ledger::{
     AutoResolve, Budget, BudgetReport, BudgetSpec, Command, Expected, Ledger, Outcome, Rejection, Reserve,
 };
@@ -44,9 +47,9 @@ pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     listing: Listing<SubjectQuery>,
 ) -> Result<Json<Value>, AdminError> {
-    let increases = admin.replica()?.ledger().read().increases().clone();
+    let (replica, now) = (admin.replica()?, admin.clock.wall());
     Ok(reports(&admin, &listing, |_| true)?
-        .respond(|report| with_increase(budget_json(&report), &report, increases.of(report.budget))))
+        .respond(|report| render(&**replica, &listing.caller, &report, now)))
 }
 
 pub(crate) async fn usage(
@@ -62,7 +65,11 @@ pub(crate) async fn usage(
         return Err(AdminError::Missing(subject.to_string()));
     }
     // Permits are held, never spent.
-    Ok(reports(&admin, &listing, |unit| unit != Unit::Permits)?.respond(|report| usage_json(&report)))
+    Ok(reports(&admin, &listing, |unit| unit != Unit::Permits)?.respond(|report| {
+        let mut usage = usage_json(&report);
+        usage["subject_label"] = json!(subject_label(&replica.catalog().read(), &report.spec.subject));
+        usage
+    }))
 }
 
 pub(crate) async fn show(
@@ -70,8 +77,8 @@ pub(crate) async fn show(
     ConsistentReader(caller): ConsistentReader,
     PathId(id): PathId,
 ) -> Result<Response, AdminError> {
-    caller.check_scope(&admin, &report(&admin, BudgetId::new(id))?.spec.subject)?;
-    respond(&admin, StatusCode::OK, BudgetId::new(id))
+    check_readable(&admin, &caller, &report(&admin, BudgetId::new(id))?.spec.subject)?;
+    respond(&admin, &caller, StatusCode::OK, BudgetId::new(id))
 }
 
 pub(crate) async fn create(
@@ -99,7 +106,7 @@ pub(crate) async fn create(
     let id = store_with_spend(&admin, &caller, definition, Expected::Absent, spent).await?;
     // Wait for all nodes: one that has not applied the budget would serve requests without it.
     admin.replica()?.everywhere(admin.clock.mono()).await;
-    respond(&admin, StatusCode::CREATED, id)
+    respond(&admin, &caller, StatusCode::CREATED, id)
 }
 
 pub(crate) async fn set(
@@ -134,7 +141,7 @@ pub(crate) async fn set(
             {
                 admin.catch_up().await?;
             }
-            stored => return respond(&admin, StatusCode::OK, stored?),
+            stored => return respond(&admin, &caller, StatusCode::OK, stored?),
         }
     }
 }
@@ -270,7 +277,13 @@ fn audit_fields(report: &BudgetReport) -> audit_entries::Fields {
 fn subject_of(admin: &Admin, listing: &Listing<SubjectQuery>) -> Result<Option<Subject>, AdminError> {
     let Some(text) = &listing.filter.subject else { return Ok(None) };
     let subject = text.parse::<Subject>().map_err(|error| AdminError::Request(error.to_string()))?;
-    listing.caller.check_scope(admin, &subject).map(|()| Some(subject))
+    check_readable(admin, &listing.caller, &subject).map(|()| Some(subject))
+}
+
+/// Fails unless the subject is within the caller's scope, or its budgets limit the caller.
+fn check_readable(admin: &Admin, caller: &Administrator, subject: &Subject) -> Result<(), AdminError> {
+    let limiting = caller.rights.limiting_subjects(&admin.replica()?.catalog().read(), admin.clock.wall());
+    if limiting.contains(subject) { Ok(()) } else { caller.check_scope(admin, subject) }
 }
 
 fn reports(
@@ -296,10 +309,14 @@ fn reports(
             }
         }),
     }
+    let (rights, catalog) = (&listing.caller.rights, replica.catalog());
+    let limiting = rights.limiting_subjects(&catalog.read(), admin.clock.wall());
     let visible = found
         .into_iter()
-        .filter(|(_, (_, of))| listing.caller.rights.scope.contains(&replica.catalog().read(), of));
-    let selected = listing.page.select(Order::Ascending, visible, |(_, subject)| subject.to_string())?;
+        .filter(|(_, (_, of))| limiting.contains(of) || rights.scope.contains(&catalog.read(), of));
+    let selected = listing.page.select(Order::Ascending, visible, |(_, subject)| {
+        format!("{subject} {}", subject_label(&catalog.read(), subject))
+    })?;
     let ledger = replica.ledger().read();
     Ok(selected.filter_map(|(id, _)| ledger.report(id)))
 }
@@ -309,9 +326,19 @@ pub(super) fn report(admin: &Admin, id: BudgetId) -> Result<BudgetReport, AdminE
     report.ok_or_else(|| AdminError::Missing(format!("budget {id}")))
 }
 
-pub(super) fn respond(admin: &Admin, status: StatusCode, id: BudgetId) -> Result<Response, AdminError> {
+pub(super) fn respond(
+    admin: &Admin,
+    caller: &Administrator,
+    status: StatusCode,
+    id: BudgetId,
+) -> Result<Response, AdminError> {
     let report = report(admin, id)?;
-    let increase = admin.replica()?.ledger().read().increases().of(id);
-    let budget = with_increase(budget_json(&report), &report, increase);
+    let budget = render(&**admin.replica()?, caller, &report, admin.clock.wall());
     Ok(json_response::with_etag(status, report.revision, budget).into_response())
+}
+
+fn render(replica: &dyn Replica, caller: &Administrator, report: &BudgetReport, now: LogTime) -> Value {
+    let increase = replica.ledger().read().increases().of(report.budget);
+    let budget = with_increase(budget_json(report), report, increase);
+    for_caller(budget, report, &replica.catalog().read(), &caller.rights, now)
 }

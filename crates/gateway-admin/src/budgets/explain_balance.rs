@@ -1,8 +1,9 @@
 //! `GET /budgets/ID/explain`: how much of a budget is spent, granted to each node, in doubt and free.
 
+use crate::auth::caller::Administrator;
 use crate::auth::extractors::ConsistentReader;
 use crate::budgets::enum_names;
-use crate::budgets::report_json::{budget_json, window_end};
+use crate::budgets::report_json::{budget_json, for_caller, window_end};
 use crate::budgets::window_settings;
 use crate::error::AdminError;
 use crate::json_response;
@@ -37,18 +38,20 @@ pub(crate) async fn explain(
     PathId(id): PathId,
 ) -> Result<Response, AdminError> {
     caller.check_scope(&admin, &super::crud::report(&admin, BudgetId::new(id))?.spec.subject)?;
-    respond(&admin, BudgetId::new(id))
+    respond(&admin, &caller, BudgetId::new(id))
 }
 
 /// Builds the response that explains a budget.
-pub(super) fn respond(admin: &Admin, id: BudgetId) -> Result<Response, AdminError> {
+pub(super) fn respond(admin: &Admin, caller: &Administrator, id: BudgetId) -> Result<Response, AdminError> {
     let wallet = admin.funds.get().and_then(Funds::wallet);
     let explanation = Explanation::new(&admin.replica()?.ledger().read(), wallet.as_deref(), id);
     let mut explanation = explanation.ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
     let members = admin.replica()?.membership().read();
     explanation.removed_nodes = members.issued_ids().filter(|node| members.is_gone(*node)).collect();
     drop(members);
-    Ok(json_response::with_etag(StatusCode::OK, explanation.current.revision, explanation.to_json()))
+    let (shown, catalog) = (explanation.to_json(), admin.replica()?.catalog().read());
+    let shown = for_caller(shown, &explanation.current, &catalog, &caller.rights, admin.clock.wall());
+    Ok(json_response::with_etag(StatusCode::OK, explanation.current.revision, shown))
 }
 
 impl Explanation {

@@ -69,7 +69,7 @@ pub(crate) async fn set(
     admin
         .commit_ledger(&caller, entry, Command::Increase(Increase { budget: current.budget, amount, until }))
         .await?;
-    respond(&admin, StatusCode::OK, current.budget)
+    respond(&admin, &caller, StatusCode::OK, current.budget)
 }
 
 pub(crate) async fn end(
@@ -87,7 +87,7 @@ pub(crate) async fn end(
     admin
         .commit_ledger(&caller, entry, Command::Increase(Increase { amount: Amount::ZERO, ..increase }))
         .await?;
-    respond(&admin, StatusCode::OK, current.budget)
+    respond(&admin, &caller, StatusCode::OK, current.budget)
 }
 
 async fn current(admin: &Admin, caller: &Administrator, id: u64) -> Result<BudgetReport, AdminError> {

@@ -4,7 +4,11 @@ use crate::audit_entries::{Fields, fields};
 use crate::budgets::enum_names;
 use crate::budgets::window_settings;
 use crate::json_response;
-use quorate_domain::{Amount, Period, Unit};
+use crate::subject_labels::subject_label;
+use quorate_access::{Permission, Rights};
+use quorate_alerts::Forecast;
+use quorate_catalog::Catalog;
+use quorate_domain::{Amount, LogTime, Period, Unit};
 use quorate_ledger::{BudgetReport, BudgetSpec, Increase, Kind};
 use serde_json::{Value, json};
 
@@ -21,6 +25,8 @@ pub(crate) fn budget_json(report: &BudgetReport) -> Value {
         "time_zone": time_zone(report),
         "week_starts": week_starts(report),
         "limit": amount(report.spec.limit),
+        "spent": amount(spent(report)),
+        "remaining": remaining(report),
         "used": amount(report.used),
         "overspend": amount(report.overspend),
         "granted": amount(report.outstanding),
@@ -35,6 +41,30 @@ pub(crate) fn budget_json(report: &BudgetReport) -> Value {
         "end_users_max": report.end_users.map(|end_users| end_users.most),
         "revision": report.revision,
     })
+}
+
+/// Adds the subject's label, the forecast, and whether the caller may change it, to a rendered budget.
+pub(super) fn for_caller(
+    mut budget: Value,
+    report: &BudgetReport,
+    catalog: &Catalog,
+    rights: &Rights,
+    now: LogTime,
+) -> Value {
+    let BudgetSpec { subject, unit, limit, kind, .. } = &report.spec;
+    budget["subject_label"] = json!(subject_label(catalog, subject));
+    budget["editable"] =
+        json!(rights.has(Permission::WriteTenants) && rights.check_below(catalog, subject).is_ok());
+    // An end-user template spends nothing itself.
+    let keeps_total = kind.refill().is_none() && report.end_users.is_none();
+    let forecast = Forecast::of(report.window, spent(report), *limit, now).filter(|_| keeps_total);
+    budget["forecast"] = forecast.map_or(Value::Null, |it| {
+        json!({
+            "spent_at_end": json_response::amount(*unit, it.spent_at_end),
+            "exhausted_at": it.exhausted_at.map(json_response::time),
+        })
+    });
+    budget
 }
 
 /// Adds the temporary increase, which is part of the limit, to a rendered budget.
@@ -78,18 +108,24 @@ pub(super) fn usage_json(report: &BudgetReport) -> Value {
 
 /// Renders a limit for the holder of a key, to whom the nodes' grants are simply what is left.
 pub(crate) fn holder_json(report: &BudgetReport) -> Value {
-    let gone = [report.overrun, report.overspend, report.in_doubt]
-        .into_iter()
-        .fold(report.used, Amount::saturating_add);
-    let left = report.free.saturating_add(report.outstanding).saturating_sub(report.in_doubt);
-    let remaining =
-        if report.spec.kind.refill().is_some() { left } else { report.spec.limit.saturating_sub(gone) };
     let mut limit = usage_json(report);
-    limit["remaining"] = json!(
-        (report.spec.unit != Unit::Permits).then(|| json_response::amount(report.spec.unit, remaining))
-    );
+    limit["remaining"] = remaining(report);
     limit["window_end"] = json!(report.window.end.map(json_response::time));
     limit
+}
+
+fn spent(report: &BudgetReport) -> Amount {
+    report.used.saturating_add(report.overrun).saturating_add(report.overspend)
+}
+
+/// Renders what is left, including the grants of live nodes. Only the nodes know that of a concurrency limit.
+fn remaining(report: &BudgetReport) -> Value {
+    let left = match report.spec.kind.refill() {
+        Some(_) => report.free.saturating_add(report.outstanding),
+        None => report.spec.limit.saturating_sub(spent(report)),
+    };
+    let unit = report.spec.unit;
+    json!((unit != Unit::Permits).then(|| json_response::amount(unit, left.saturating_sub(report.in_doubt))))
 }
 
 fn window_start(report: &BudgetReport) -> Value {

@@ -60,7 +60,7 @@ pub(crate) async fn resolve(
             .await
             .map_err(|error| with_display_unit(error, spec.unit))?;
     }
-    explain_balance::respond(&admin, budget)
+    explain_balance::respond(&admin, &caller, budget)
 }
 
 fn describe(spec: &BudgetSpec, budget: BudgetId, session: SessionId, spent: Amount) -> String {

@@ -3,6 +3,7 @@
 
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
+use crate::catalog::list_filters::{TeamQuery, UserQuery};
 use crate::catalog::price_updates::complete_and_commit;
 use crate::catalog::resolve_provider_definition::ResolvedProvider;
 use crate::catalog::revocation_barrier::await_tenants;
@@ -159,7 +160,23 @@ pub(crate) async fn list<R: Resource>(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, .. }: Listing,
 ) -> Result<impl IntoResponse, AdminError> {
-    page_of(&admin, &caller, &page, |_: &R| true)
+    page_of::<R>(&admin, &caller, &page, |_, _| true)
+}
+
+pub(crate) async fn list_teams(
+    State(admin): State<Arc<Admin>>,
+    Listing { caller, page, filter }: Listing<TeamQuery>,
+) -> Result<Json<Value>, AdminError> {
+    page_of(&admin, &caller, &page, |_, team: &TeamSpec| {
+        filter.organisation.is_none() || filter.organisation == team.organisation
+    })
+}
+
+pub(crate) async fn list_users(
+    State(admin): State<Arc<Admin>>,
+    Listing { caller, page, filter }: Listing<UserQuery>,
+) -> Result<Json<Value>, AdminError> {
+    page_of(&admin, &caller, &page, |catalog, user: &UserSpec| filter.matches(catalog, &user.name))
 }
 
 /// Returns a page of the wanted objects that the caller may see.
@@ -167,11 +184,11 @@ pub(crate) fn page_of<R: Resource>(
     admin: &Admin,
     caller: &Administrator,
     page: &Page,
-    is_wanted: impl Fn(&R) -> bool,
+    is_wanted: impl Fn(&Catalog, &R) -> bool,
 ) -> Result<Json<Value>, AdminError> {
     let (lock, now) = (admin.replica()?.catalog(), admin.clock.wall());
     let catalog = lock.read();
-    let is_visible = |spec: &R| is_wanted(spec) && spec.is_in(&caller.rights.scope, &catalog);
+    let is_visible = |spec: &R| is_wanted(&catalog, spec) && spec.is_in(&caller.rights.scope, &catalog);
     let visible = R::table(&catalog).iter().filter(|(_, object)| is_visible(&object.spec));
     let visible: Vec<_> = visible.map(|(name, object)| (name.clone(), Arc::clone(object))).collect();
     drop(catalog);

@@ -3,9 +3,11 @@
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::budgets::crud::{remove_key_budgets, store_key_budgets};
+use crate::budgets::parse_definition::NewBudget;
 use crate::catalog::find_keys_by_creator::CreatedKeys;
-use crate::catalog::key_json::{inherited_fields, search_text, to_json};
+use crate::catalog::key_json::{READ_ONLY, inherited_fields, search_text, to_json};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
+use crate::catalog::list_filters::KeyQuery;
 use crate::catalog::revocation_barrier::await_revocation;
 use crate::error::AdminError;
 use crate::json_response;
@@ -13,15 +15,17 @@ use crate::random;
 use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::PathId;
+use crate::request::precondition::Precondition;
 use crate::state::Admin;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use quorate_access::{Denied, Scope};
 use quorate_catalog::{
-    AccessChange, ApiKeyText, Catalog, Change, Creator, Digest, NewKey, ObjectId, Owner, Rejection, Role,
+    AccessChange, ApiKeyText, Catalog, Change, Creator, Digest, KeySpec, NewKey, ObjectId, Owner, Rejection,
+    Role,
 };
-use quorate_domain::{KeyId, Subject};
+use quorate_domain::{KeyId, Revision, Subject};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -30,13 +34,14 @@ const OWNED_ADMIN: &str = "an admin key manages the whole cluster, even if it ha
 
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    Listing { caller, page, .. }: Listing,
+    Listing { caller, page, filter }: Listing<KeyQuery>,
 ) -> Result<impl IntoResponse, AdminError> {
     let (lock, now) = (admin.replica()?.catalog(), admin.clock.wall());
     let catalog = lock.read();
     let visible = catalog
         .keys()
         .iter()
+        .filter(|(_, key)| filter.matches(&catalog, &key.spec))
         .filter(|(_, key)| caller.rights.scope.contains_owner(&catalog, &key.spec.owner));
     let visible: Vec<_> = visible.map(|(id, key)| (id.get(), Arc::clone(key))).collect();
     drop(catalog);
@@ -58,19 +63,7 @@ pub(crate) async fn create(
     caller: Administrator,
     body: JsonBody,
 ) -> Result<Response, AdminError> {
-    let (role, input, budgets) =
-        body.with_defaults(inherited_fields(&caller.rights)).read::<NewKeyInput>()?.split();
-    let mut spec = input.into_spec(admin.clock.wall())?;
-    role.check(&spec).map_err(AdminError::Body)?;
-    if caller.rights.role != Role::Admin {
-        if role != Role::Client {
-            // Such a key ends with the caller's own access.
-            spec.expires_at = spec.expires_at.or(caller.rights.ceiling.expires_at);
-            spec.owner.user = spec.owner.user.or_else(|| caller.rights.ceiling.owner.user.clone());
-        }
-        admin.catch_up().await?;
-    }
-    spec.created_by = creator_of_new_key(&admin.replica()?.catalog().read(), &caller, role)?.map(Box::new);
+    let (role, spec, budgets) = read_new_key(&admin, &caller, body).await?;
     loop {
         let (text, digest) = random::secret(&admin.replica()?.catalog().read())?;
         let id = text.id();
@@ -104,18 +97,73 @@ pub(crate) async fn create(
     }
 }
 
+/// Reads the role, settings and budgets of a new key, with what it inherits from the caller.
+pub(crate) async fn read_new_key(
+    admin: &Admin,
+    caller: &Administrator,
+    body: JsonBody,
+) -> Result<(Role, KeySpec, Vec<NewBudget>), AdminError> {
+    let (role, input, budgets) =
+        body.with_defaults(inherited_fields(&caller.rights)).read::<NewKeyInput>()?.split();
+    let mut spec = input.into_spec(admin.clock.wall())?;
+    role.check(&spec).map_err(AdminError::Body)?;
+    if caller.rights.role != Role::Admin {
+        if role != Role::Client {
+            // Such a key ends with the caller's own access.
+            spec.expires_at = spec.expires_at.or(caller.rights.ceiling.expires_at);
+            spec.owner.user = spec.owner.user.or_else(|| caller.rights.ceiling.owner.user.clone());
+        }
+        admin.catch_up().await?;
+    }
+    spec.created_by = creator_of_new_key(&admin.replica()?.catalog().read(), caller, role)?.map(Box::new);
+    Ok((role, spec, budgets))
+}
+
 pub(crate) async fn set(
     State(admin): State<Arc<Admin>>,
     ConditionalWriter { caller, precondition }: ConditionalWriter,
     PathId(id): PathId,
-    body: JsonBody,
+    mut body: JsonBody,
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
+    let read_at = take_read_only_fields(&admin, &caller, id, &mut body).await?;
+    let precondition = if precondition == Precondition::None { read_at } else { precondition };
     let spec = body.read::<KeyInput>()?.into_spec(admin.clock.wall())?;
     admin
         .commit_catalog(&caller, vec![Change::UpdateKey { id, expected: precondition.into(), spec }])
         .await?;
     respond(&admin, StatusCode::OK, id, OneTimeFields::default())
+}
+
+/// Lets a key that was read be written back, and returns its `revision` as a precondition.
+///
+/// Fails if a read-only field differs from the stored key, because the update would not change it.
+async fn take_read_only_fields(
+    admin: &Admin,
+    caller: &Administrator,
+    id: KeyId,
+    body: &mut JsonBody,
+) -> Result<Precondition, AdminError> {
+    let given: Vec<_> = READ_ONLY.into_iter().filter_map(|name| Some((name, body.take(name)?))).collect();
+    if given.is_empty() {
+        return Ok(Precondition::None);
+    }
+    admin.catch_up().await?;
+    caller.check_scope(admin, &Subject::Key(id))?;
+    let (catalog, object) = (admin.replica()?.catalog().read(), ObjectId::Key(id));
+    let key = catalog.key(id).ok_or_else(|| AdminError::Missing(object.to_string()))?;
+    let read_at =
+        given.iter().find(|(name, _)| *name == "revision").and_then(|(_, it)| it.as_u64().map(Revision::new));
+    if let Some(expected) = read_at.filter(|it| *it != key.revision) {
+        return Err(AdminError::Catalog(Rejection::Changed { object, expected, actual: key.revision }));
+    }
+    let stored = to_json(&key, &catalog, admin.clock.wall());
+    match given.iter().find(|(name, value)| stored[*name] != *value) {
+        Some((name, _)) => {
+            Err(AdminError::Body(format!("{name}: is {}, which an update cannot change", stored[*name])))
+        }
+        None => Ok(read_at.map_or(Precondition::None, Precondition::Revision)),
+    }
 }
 
 pub(crate) async fn rotate(

@@ -21,6 +21,19 @@ const INHERITED: [&str; 11] = [
     "guardrails",
 ];
 
+/// The fields of a rendered key that an update cannot change.
+pub(super) const READ_ONLY: [&str; 9] = [
+    "revision",
+    "id",
+    "role",
+    "state",
+    "disabled_by",
+    "old_secret_valid_until",
+    "revoked_at",
+    "created_at",
+    "updated_at",
+];
+
 pub(super) fn to_json(key: &ApiKey, catalog: &Catalog, now: LogTime) -> Value {
     let ((state, until, revoked_at), mut object) = (state(key, catalog, now), settings(&key.spec));
     let references = [
@@ -82,13 +95,18 @@ fn state(key: &ApiKey, catalog: &Catalog, now: LogTime) -> (&'static str, Option
 
 pub(crate) fn settings(spec: &KeySpec) -> Value {
     let mut object = json_response::to_json(&KeySpec { created_by: None, ..spec.clone() });
-    if let AllowedModels::Only(routes) = &spec.allowed_models {
-        object["allowed_models"] = json!(routes);
-    }
+    object["allowed_models"] = allowed_models_json(&spec.allowed_models);
     object["expires_at"] = json!(spec.expires_at.map(json_response::time));
     // The stored form leaves these out at their defaults.
     (object["bounds"], object["record_bodies"], object["guardrails"]) =
         (json!(spec.bounds), json!(spec.record_bodies), json!(spec.guardrails));
     object["allowed_addresses"] = json!(spec.allowed_addresses);
     object
+}
+
+pub(crate) fn allowed_models_json(allowed: &AllowedModels) -> Value {
+    match allowed {
+        AllowedModels::All => json!("all"),
+        AllowedModels::Only(routes) => json!(routes),
+    }
 }

@@ -74,14 +74,14 @@ pub(crate) struct NewKeyInput {
 /// The value of `allowed_models`: `"all"` or a list of route names.
 #[derive(Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "allowed_models: expected \"all\" or a list of route names")]
-enum AllowedModelsInput {
+pub(crate) enum AllowedModelsInput {
     Keyword(AllKeyword),
     Only(BTreeSet<Name>),
 }
 
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-enum AllKeyword {
+pub(crate) enum AllKeyword {
     All,
 }
 

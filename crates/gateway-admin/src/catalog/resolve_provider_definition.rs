@@ -1,8 +1,5 @@
-//! Provider definitions, with omitted fields filled in from the vendor's preset, and `GET /vendors`.
+//! Provider definitions, with omitted fields filled in from the vendor's preset.
 
-use crate::auth::extractors::Listing;
-use crate::request::page::Order;
-use axum::response::IntoResponse;
 use quorate_catalog::{
     Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, Multiplier, PassthroughPath,
     ProviderSpec, ProviderTls, RetryRules, Timeouts, WhenClientLeaves,
@@ -12,7 +9,7 @@ use quorate_dialect::chat::CostField;
 use quorate_domain::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// A provider with its vendor's defaults filled in.
@@ -184,7 +181,7 @@ fn vendor_names() -> String {
     Vendor::all().map(|vendor| vendor.name).collect::<Vec<_>>().join(", ")
 }
 
-const fn dialect(vendor: &'static Vendor) -> Dialect {
+pub(super) const fn dialect(vendor: &'static Vendor) -> Dialect {
     match vendor.dialect {
         quorate_dialect::Dialect::OpenAi => Dialect::OpenAi,
         quorate_dialect::Dialect::Anthropic => Dialect::Anthropic,
@@ -201,26 +198,12 @@ fn base_url(provider: &Name, vendor: Option<&'static Vendor>) -> Result<BaseUrl,
         .expect("a test reads the addresses of all vendors"))
 }
 
-/// Lists the vendors that a provider can name.
-pub(crate) async fn vendors(Listing { page, .. }: Listing) -> impl IntoResponse {
-    page.of_json::<String>(Order::Ascending, "name", Vendor::all().map(vendor_json).collect())
-}
-
-fn vendor_json(vendor: &'static Vendor) -> Value {
-    json!({
-        "name": vendor.name,
-        "dialect": dialect(vendor),
-        "base_url": vendor.address,
-        "remark": vendor.remark,
-        "page": vendor.page,
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::json_response;
     use expect_test::{Expect, expect};
+    use serde_json::json;
 
     fn resolved(input: Value) -> Result<Value, String> {
         let resolved: Result<ResolvedProvider, _> = serde_json::from_value(input);

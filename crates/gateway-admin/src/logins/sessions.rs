@@ -4,6 +4,7 @@ use crate::audit_entries::audit_note;
 use crate::auth::caller::Administrator;
 use crate::auth::cookies::{LOGIN, csrf_token};
 use crate::auth::extractors::LocalAdmin;
+use crate::catalog::key_json::allowed_models_json;
 use crate::error::{AccessError, AdminError};
 use crate::request::body::JsonBody;
 use crate::request::headers;
@@ -24,7 +25,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// How long a login with a key lasts.
-const DURATION: Span = Span::from_millis(8 * 3_600_000);
+pub(super) const DURATION: Span = Span::from_millis(8 * 3_600_000);
 /// How long a link can be used.
 const LINK_DURATION: Span = Span::from_millis(30 * 60_000);
 
@@ -34,6 +35,18 @@ pub(crate) struct LoginRequest {
     /// A key, or the token of a link.
     #[schemars(with = "String")]
     token: Secret<String>,
+}
+
+impl LoginRequest {
+    /// Reads the token of a request that logs a browser in.
+    pub(super) fn token(parts: &Parts, body: JsonBody) -> Result<Secret<String>, AdminError> {
+        // A form on another site cannot send this type, and so cannot log the browser in as another user.
+        if !headers::text(parts, "content-type").is_some_and(|it| it.starts_with("application/json")) {
+            return Err(AccessError::Csrf.into());
+        }
+        let Self { token } = body.read()?;
+        Ok(Secret::new(token.expose().trim().to_owned()))
+    }
 }
 
 /// Says which ways to log in there are.
@@ -49,12 +62,8 @@ pub(crate) async fn log_in(
     parts: Parts,
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
-    // A form on another site cannot send this type, and so cannot log the browser in as another user.
-    if !headers::text(&parts, "content-type").is_some_and(|it| it.starts_with("application/json")) {
-        return Err(AccessError::Csrf.into());
-    }
-    let LoginRequest { token } = body.read()?;
-    let caller = admin.rate_limited(&parts, admin.caller_of(token.expose().trim(), &parts, None)).await?;
+    let token = LoginRequest::token(&parts, body)?;
+    let caller = admin.rate_limited(&parts, admin.caller_of(token.expose(), &parts, None)).await?;
     let (end, used_link) =
         (end_of_login(&admin, &caller), caller.login.map(|(id, _)| AccessChange::LogOut(id).into()));
     let token = start(&admin, caller.principal, (end, None), Vec::from_iter(used_link)).await?;
@@ -93,6 +102,7 @@ pub(crate) async fn show_caller(
     let (replica, rights) = (admin.replica()?, &caller.rights);
     let permissions: Vec<_> =
         Permission::ALL.into_iter().filter(|it| rights.has(*it)).map(Permission::name).collect();
+    let allowed_models = rights.allowed_models(&replica.catalog().read());
     Ok(Json(json!({
         "actor": caller.principal.to_string(),
         "label": rights.ceiling.label,
@@ -101,6 +111,8 @@ pub(crate) async fn show_caller(
         "owner": rights.scope.tenants(),
         "permissions": permissions,
         "roles": caller.roles,
+        "allowed_models": allowed_models_json(&allowed_models),
+        "client_url": admin.client_url.get().map(|url| url.for_request(&parts)),
         "expires_at": caller.login.as_ref().map(|(_, login)| login.expires_at).or(rights.ceiling.expires_at).map(json_response::time),
         "csrf_token": LOGIN.read(&admin, &parts).map(csrf_token),
         "node": replica.node(),

@@ -1,8 +1,10 @@
 //! The interface to the state of the node's request path.
 
 use super::call_results::CallResults;
+use super::provider_test::ProviderTest;
 use axum::extract::Request;
 use axum::response::Response;
+use quorate_catalog::ProviderSpec;
 use quorate_domain::Name;
 use quorate_gateway_replica::BoxFuture;
 use schemars::JsonSchema;
@@ -42,6 +44,11 @@ pub trait RequestPath: Send + Sync + 'static {
 
     /// Serves a request as the client port does, or returns `None` if it cannot.
     fn serve(&self, _request: Request) -> Option<BoxFuture<'static, Response>> {
+        None
+    }
+
+    /// Asks a provider, which need not be stored, for its models. Returns `None` if this node cannot.
+    fn test_provider<'a>(&'a self, _spec: &'a ProviderSpec) -> Option<BoxFuture<'a, ProviderTest>> {
         None
     }
 }

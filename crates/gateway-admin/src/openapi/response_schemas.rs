@@ -2,7 +2,7 @@
 
 use crate::budgets::enum_names::AutoResolveRule;
 use crate::budgets::parse_definition::AmountInput as Amount;
-use crate::catalog::key_request_bodies::KeyInput;
+use crate::catalog::key_request_bodies::{AllowedModelsInput, KeyInput};
 use crate::catalog::resolve_provider_definition::ProviderInput;
 use crate::node_traits::alert_sender::{FileReceiver, TestDelivery};
 use quorate_catalog::{
@@ -54,7 +54,8 @@ objects! {
     Organisation: OrganisationSpec + Versioned {}
     Team: TeamSpec + Versioned {}
     User: UserSpec + Versioned {}
-    Vendor { name base_url page: String, dialect: Dialect, remark: Text }
+    Vendor { name base_url page: String, dialect: Dialect, remark: Text, self_hosted needs_base_url: bool }
+    VendorModel { id input output: String, context_tokens: Number, chat deprecated: bool }
     Applied { revision: u64, changes: Vec<AppliedChange>, warnings: Vec<String>; withdrawn: Withdrawn }
     AppliedChange { action object: String, before after: Value }
     PriceUpdate { differences: Vec<PriceDifference>, incomplete unpriced: Vec<String>, models: u64, revision: Number }
@@ -83,8 +84,10 @@ objects! {
     }
     Caller {
         actor scope: String, label expires_at csrf_token: Text, role: Role, owner: Owner, permissions roles: Vec<String>,
-        node: u64, has_quorum: bool
+        node: u64, has_quorum: bool, allowed_models: AllowedModelsInput, client_url: Text
     }
+    Invitation { id: u64, user team expires_at state: String, role: Role; token: String }
+    AcceptedInvitation { user team secret: String, role: Role }
     LoginMethods { sso_url: Text, initialised: bool }
     LoginToken { token expires_at: String }
     DeviceLogin { device_code user_code verification_uri: String, verification_uri_complete: Text, expires_in interval: u64 }
@@ -94,12 +97,13 @@ objects! {
     NodeEncryption { node: u64, keys: Option<Vec<String>>, scrubbed_for error: Text }
 
     Balance { subject unit: String, window bucket time_zone window_start: Text, limit used overspend: Amount }
-    Usage: Balance { budget: u64 }
+    Usage: Balance { budget: u64, subject_label: String }
     Budget: Balance {
         id revision: u64, week_starts window_end window_end_local: Text, granted free: Amount, reserve: String,
-        auto_resolve: AutoResolveRule, made_from end_users end_users_max: Number;
-        increase: Option<Increase>
+        auto_resolve: AutoResolveRule, made_from end_users end_users_max: Number, spent: Amount, remaining: Option<Amount>;
+        increase: Option<Increase>, subject_label: String, editable: bool, forecast: Option<Forecast>
     }
+    Forecast { spent_at_end: Amount, exhausted_at: Text }
     Increase { amount: Amount, until: String }
     Explanation: Budget {
         mode: String, waiting: u64, held in_doubt crash_charged overrun excess debt spent_at_most: Amount, holdings: Vec<Holding>;
@@ -158,7 +162,7 @@ objects! {
     SpendReport: Completeness { from to source: String, group_by: Vec<String>, total: Spend, items: Vec<Spend>, next_cursor: Text;
         missing_records: Number, time_zone: String, notice: Text, starts: Option<Vec<String>>, previous: PreviousPeriod }
     Bill { name source tolerance_percent tolerance_usd: String, providers projects ignore: Vec<String>, models: Texts, delay_ms: u64, daily: bool }
-    AuditEntry { number at_ms: u64, at actor action object previous_hash hash: String, reason: Text, before after: Value }
+    AuditEntry { number at_ms: u64, at actor actor_label action object object_label previous_hash hash: String, reason: Text, before after: Value }
     Alert { id at kind subject subject_label message state: String, resolved_at: Text, number: u64, details: Map<String, Value> }
     Deliveries { deliveries: Vec<TestDelivery> }
     TestAlert: Alert + Deliveries {}

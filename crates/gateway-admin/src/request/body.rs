@@ -55,6 +55,11 @@ impl JsonBody {
         problems.first().map_or(Ok(value), |problem| Err(AdminError::Body(problem.to_string())))
     }
 
+    /// Removes a field, and returns its value.
+    pub(crate) fn take(&mut self, name: &str) -> Option<Value> {
+        self.0.remove(name)
+    }
+
     /// Adds the fields that the body lacks.
     pub(crate) fn with_defaults(self, defaults: Map<String, Value>) -> Self {
         Self(defaults.into_iter().chain(self.0).collect())

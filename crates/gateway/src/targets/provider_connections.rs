@@ -2,7 +2,7 @@
 
 use super::circuit_breakers::TargetHealth;
 use crate::node_context::NodeContext;
-use quorate_catalog::{CredentialPool, Provider as ProviderConfig};
+use quorate_catalog::{CredentialPool, Provider as ProviderConfig, ProviderSpec};
 use quorate_domain::{Name, Secret};
 use quorate_upstream::{
     Auth, AwsRole, CredentialNamer, HttpVersion, Provider, ProviderSettings, ProviderSetup, ProviderUnusable,
@@ -26,24 +26,34 @@ impl Providers {
     /// # Errors
     /// This node cannot use the provider, for example because it cannot read a credential.
     pub(crate) fn prepare(&self, config: &ProviderConfig) -> Result<Arc<Provider>, ProviderUnusable> {
-        self.upstream.provider(&config.spec.name, config.revision, || self.setup(config))
+        self.upstream.provider(&config.spec.name, config.revision, || self.setup(&config.spec))
     }
 
     /// Checks that this node has the provider's variables and files.
     pub(crate) fn check(&self, config: &ProviderConfig) -> Result<(), String> {
         self.upstream
-            .check(&self.setup(config))
+            .check(&self.setup(&config.spec))
             .map_err(|cause| format!("provider {}: {cause}", config.spec.name))
     }
 
-    fn setup(&self, config: &ProviderConfig) -> ProviderSetup {
+    /// Returns a connection that requests do not share. All of the provider's credentials must resolve.
+    pub(super) fn prepare_uncached(
+        &self,
+        spec: &ProviderSpec,
+    ) -> Result<Provider, Box<dyn std::error::Error>> {
+        let setup = self.setup(spec);
+        self.upstream.check(&setup)?;
+        Ok(self.upstream.prepare_uncached(&spec.name, &setup)?)
+    }
+
+    fn setup(&self, spec: &ProviderSpec) -> ProviderSetup {
         let key = self.node.catalog().credential_key().unwrap_or(Secret::new([0; 16]));
-        let tls = config.spec.tls.clone().unwrap_or_default();
+        let tls = spec.tls.clone().unwrap_or_default();
         let [authorities, certificate, private_key] =
             [tls.ca_file, tls.certificate_file, tls.key_file].map(|path| path.map(String::from));
         ProviderSetup {
-            settings: settings(config, CredentialNamer { key, node: self.node.replica.boot().get() }),
-            http: if config.spec.http1_only { HttpVersion::Http1 } else { HttpVersion::Negotiated },
+            settings: settings(spec, CredentialNamer { key, node: self.node.replica.boot().get() }),
+            http: if spec.http1_only { HttpVersion::Http1 } else { HttpVersion::Negotiated },
             tls: quorate_upstream::TlsFiles { authorities, certificate, private_key },
         }
     }
@@ -79,8 +89,7 @@ impl Providers {
     }
 }
 
-fn settings(provider: &ProviderConfig, naming: CredentialNamer) -> ProviderSettings {
-    let spec = &provider.spec;
+fn settings(spec: &ProviderSpec, naming: CredentialNamer) -> ProviderSettings {
     let secret = |credential: &quorate_catalog::Credential| Secret::new(String::from(credential.clone()));
     ProviderSettings {
         vendor: spec.vendor.clone(),

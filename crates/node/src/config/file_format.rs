@@ -11,8 +11,8 @@ use crate::config::egress_proxy_section::EgressTable;
 use crate::config::records_and_exporters_sections::{ExporterTable, RecordsTable};
 use crate::config::tls_secrets_sso_sections::{SecretsTable, SsoTable, TlsTable};
 use quorate_catalog::{
-    GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec,
-    UserSpec,
+    BaseUrl, GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec, RouteSpec,
+    TeamSpec, UserSpec,
 };
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
 use quorate_domain::{AddressRange, Name};
@@ -108,6 +108,9 @@ pub struct Node {
     pub runtime_dir: Option<PathBuf>,
     /// The address that serves the client APIs (`docs/client-apis.md`).
     pub client_listen: SocketAddr,
+    /// The URL at which clients reach the gateway, such as a load balancer's. The console shows it in code
+    /// snippets. The default follows from `client_listen`.
+    pub client_url: Option<BaseUrl>,
     /// The address that serves the admin API (`docs/admin-api.md`), metrics (`docs/metrics.md`) and probes.
     /// Keep it private.
     pub admin_listen: SocketAddr,
@@ -147,6 +150,7 @@ impl Default for Node {
             data_dir: PathBuf::from("quorate-data"),
             runtime_dir: None,
             client_listen: SocketAddr::from(([127, 0, 0, 1], 8080)),
+            client_url: None,
             admin_listen: SocketAddr::from(([127, 0, 0, 1], 8081)),
             admin_address: None,
             drain_ms: 30_000,

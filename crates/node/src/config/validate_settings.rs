@@ -7,6 +7,7 @@ use crate::config::file_format::{self, ApplySettings, Config, DEFAULT_ELECTION_M
 use crate::config::memory_and_connection_limits::Capacity;
 use crate::wallet_tally_file::require_tmpfs;
 use crate::{AlertSettings, InitialState, RecordSettings, SecuritySettings, environment, logging};
+use quorate_catalog::BaseUrl;
 use quorate_consensus::MachineLimits;
 use quorate_domain::{Name, Span, Tokens};
 use quorate_gateway::server::{CorsOrigins, Forwarding};
@@ -45,6 +46,8 @@ pub struct Settings {
     pub runtime_dir: PathBuf,
     /// The address of the client port.
     pub client_listen: SocketAddr,
+    /// The configured URL at which clients reach the gateway.
+    pub client_url: Option<BaseUrl>,
     /// The address of the admin port.
     pub admin_listen: SocketAddr,
     /// The admin address that the node advertises.
@@ -140,6 +143,7 @@ impl Settings {
             data_dir: config.node.data_dir.clone(),
             runtime_dir: runtime_dir(config.node.runtime_dir.as_deref(), &mut problems),
             client_listen: config.node.client_listen,
+            client_url: config.node.client_url.clone(),
             admin_listen: config.node.admin_listen,
             drain: Duration::from_millis(config.node.drain_ms),
             unready: Duration::from_millis(config.node.unready_ms),

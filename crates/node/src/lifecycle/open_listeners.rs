@@ -5,7 +5,7 @@ use crate::Settings;
 use crate::tasks::{OnEnd, Tasks};
 use quorate_domain::Clock;
 use quorate_gateway::Operations;
-use quorate_gateway::admin::Admin;
+use quorate_gateway::admin::{Admin, ClientUrl};
 use quorate_gateway::server::{self, Listener};
 use std::io;
 use std::sync::Arc;
@@ -28,6 +28,11 @@ pub(crate) async fn open(
         connections_max: settings.capacity.connections,
         forwarding: settings.forwarding.clone(),
     };
+    admin.attach_client_url(ClientUrl {
+        configured: settings.client_url.clone(),
+        listener: client_listener.tcp.local_addr()?,
+        is_tls: client_listener.tls.is_some(),
+    });
     let admin_listener = Listener {
         tls: security.admin_tls.clone(),
         forwarding: settings.forwarding.clone(),

@@ -1,0 +1,86 @@
+//! `quorate invitation`: manages the links with which people join a team.
+
+use crate::admin_client::{Client, escaped};
+use crate::error::CliError;
+use crate::output::{Column, Output, cell, tell};
+use clap::Subcommand;
+use quorate_domain::Name;
+use quorate_input::duration;
+use serde_json::json;
+
+#[derive(Subcommand)]
+pub(crate) enum InvitationVerb {
+    /// Invite a user, and print a link that works once.
+    ///
+    /// The link logs the person in to the console, and gives them a key for later logins. It has the address
+    /// of `--server`, which the person must be able to reach.
+    Create {
+        /// The user, such as an email address. A new user is created in the team.
+        user: Name,
+        /// The team. The default is your own.
+        #[arg(long)]
+        team: Option<Name>,
+        /// The person's role: `member` or `team_admin`.
+        #[arg(long, default_value = "member")]
+        role: String,
+        /// How long the link works, such as 24h. The maximum is 30d.
+        #[arg(long, default_value = "7d", value_parser = duration::millis)]
+        expires_in: u64,
+    },
+    /// List invitations, without their links.
+    List {
+        /// List only this team's.
+        #[arg(long)]
+        team: Option<Name>,
+    },
+    /// Withdraw an invitation that has not been used.
+    Delete {
+        /// The invitation's id.
+        id: u64,
+    },
+}
+
+const COLUMNS: &[Column] = &[
+    ("USER", "/user"),
+    ("TEAM", "/team"),
+    ("ROLE", "/role"),
+    ("STATE", "/state"),
+    ("EXPIRES", "/expires_at"),
+    ("ID", "/id"),
+];
+
+impl InvitationVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::Create { user, team, role, expires_in } => {
+                let client = client.only_responding().await?;
+                let team = match team {
+                    Some(team) => json!(team),
+                    None => client.get("/me").await?["owner"]["team"].take(),
+                };
+                if team.is_null() {
+                    return Err(CliError::Usage("name the team with --team".to_owned()));
+                }
+                let role = role.replace('-', "_");
+                let body = json!({ "user": user, "team": team, "role": role, "expires_in_ms": expires_in });
+                let mut made = client.post("/invitations", &body).await?;
+                let url = format!("{}/console/#/join?token={}", client.servers()[0], cell(&made["token"]));
+                made["url"] = json!(url);
+                output.sentence(&url, &made);
+                tell(&format!(
+                    "send this link to {user}; it works once, until {}",
+                    cell(&made["expires_at"])
+                ));
+            }
+            Self::List { team } => {
+                let query = team.map(|team| format!("?team={}", escaped(team.as_str()))).unwrap_or_default();
+                output.list(&client.get(&format!("/invitations{query}")).await?, COLUMNS);
+            }
+            Self::Delete { id } => {
+                client.delete(&format!("/invitations/{id}")).await?;
+                tell(&format!("invitation {id} is withdrawn"));
+            }
+        }
+        Ok(())
+    }
+}

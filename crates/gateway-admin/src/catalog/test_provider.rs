@@ -1,0 +1,31 @@
+//! `POST /provider-test`: tests a provider's definition without storing it.
+
+use super::resolve_provider_definition::ResolvedProvider;
+use crate::auth::caller::Administrator;
+use crate::error::AdminError;
+use crate::node_traits::provider_test::ProviderTest;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use std::sync::Arc;
+
+pub(crate) async fn test(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    mut body: JsonBody,
+) -> Result<Json<ProviderTest>, AdminError> {
+    // A provider that was read can be tested as it is.
+    for name in ["revision", "created_at", "updated_at"] {
+        body.take(name);
+    }
+    let ResolvedProvider(spec) = body.read()?;
+    admin.catch_up().await?;
+    let stored = admin.replica()?.catalog().read().provider(spec.name.as_str());
+    let spec = spec.unmasked(stored.as_ref().map(|it| &it.spec)).map_err(AdminError::Catalog)?;
+    // A stored credential may go to a new address, which must leave a trace.
+    let url = spec.base_url.as_str();
+    tracing::info!(actor = %caller.principal, provider = %spec.name, url, "testing a provider");
+    let test = admin.request_path.get().and_then(|path| path.test_provider(&spec));
+    Ok(Json(test.ok_or(AdminError::NotInitialised)?.await))
+}
