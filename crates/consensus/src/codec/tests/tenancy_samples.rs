@@ -9,8 +9,11 @@ use crate::codec::{Kind, encode};
 use crate::command::Command;
 use crate::replicated_state::{SnapshotState, State};
 use bytes::Bytes;
-use quorate_catalog::{AccessChange, Change, Creator, CreatorId, Expected, Link, NewKey, Person, Role};
-use quorate_domain::{EndUserId, KeyId, Subject};
+use quorate_catalog::{
+    AccessChange, Change, Creator, CreatorId, Expected, Invitation, InvitationEnd, Link, NewKey, Person,
+    Principal, Role,
+};
+use quorate_domain::{EndUserId, KeyId, LogTime, Subject};
 use quorate_ledger::{Command as Ledger, ProvisionEndUser};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -79,7 +82,49 @@ fn at_level_4() -> State {
     snapshot_state_samples::after(founding().chain(own).chain(idempotency_samples::script()))
 }
 
+/// Checks the commands for invitations, and a snapshot with a pending, a used and a withdrawn one.
+fn check_invitations(samples: &mut Samples) {
+    let ids = [41, 42, 43].map(KeyId::new);
+    let invite = |id| {
+        let (spec, digest) = (read(json!({ "owner": { "user": "eve" } })), founded().digest("link").unwrap());
+        Change::from(AccessChange::Invite(Box::new(Invitation {
+            user: name("eve"),
+            team: name("search"),
+            key: NewKey { id, role: Role::Member, spec, digest },
+            inviter: Principal::User(name("ann"), ["leads".to_owned()].into()),
+            expires_at: LogTime::from_millis(4_000_000_000_000),
+            end: None,
+        })))
+    };
+    let user = Change::PutUser {
+        expected: Expected::Absent,
+        spec: read(json!({ "name": "eve", "team": "search" })),
+    };
+    let commands = [
+        ("v4_invite", [user].into_iter().chain(ids.map(invite)).collect()),
+        ("v4_accept_invitation", vec![AccessChange::AcceptInvitation(ids[1]).into()]),
+        ("v4_withdraw_invitation", vec![AccessChange::WithdrawInvitation(ids[2]).into()]),
+    ];
+    let commands = commands.map(|(sample, changes)| {
+        let command = Command::Catalog(apply(changes));
+        assert_eq!(command.level(), 4);
+        samples.check(sample, Kind::State, &command);
+        command
+    });
+    let written = snapshot_state_samples::after(founding().chain(commands));
+    let sections: BTreeMap<String, Bytes> =
+        samples.read("v4_state_invitations", Kind::StateV3, || written.freeze().1.encode());
+    let state = snapshot_state_samples::restored(
+        1,
+        &SnapshotState::decode(&encode(Kind::StateV3, &sections)).unwrap(),
+    );
+    let catalog = state.catalog.read();
+    let ends: Vec<_> = catalog.invitations().map(|it| catalog.check_invitation(it, NOW).err()).collect();
+    assert_eq!(ends, [None, Some(InvitationEnd::Used), Some(InvitationEnd::Withdrawn)]);
+}
+
 pub(super) fn check(samples: &mut Samples) {
+    check_invitations(samples);
     let sections: BTreeMap<String, Bytes> =
         samples.read("v4_state", Kind::StateV3, || at_level_4().freeze().1.encode());
     for section in ["tenancy", "end_user_shares", "idempotency_tenants"] {
