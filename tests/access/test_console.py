@@ -50,12 +50,13 @@ def test_an_admin_goes_from_the_login_to_a_lost_quorum(browser, own_site):
     fill_dialog(console, "New key", Label=MARKUP)
     console.choose("Team", "vision")
     console.press("Create")
-    console.shows("qk_")
+    secret = console.copy("qk_")
     console.press("Done")
     expect(page.locator("h1")).to_have_text(MARKUP)
 
     site.provider.behave(strict=True, final_text=MARKUP)
     console.follow("Playground")
+    console.type("Key that pays", secret)
     console.type("Message", "Hello")
     console.press("Send")
     console.shows("chat-0 · Details")
@@ -191,6 +192,7 @@ def test_each_dialog_and_the_command_that_it_shows_make_the_change(browser, site
     for number, (place, opener, fields) in enumerate([
         (f"teams/{way}?tab=organisations", "Delete", {}),
         (budget, "Increase for now", {"Amount": "1"}),
+        (budget, "End the increase", {}),
         (budget, "Delete", {}),
         (f"teams/{way}?tab=users", "Offboard", {}),
         *[(f"keys/{key['id']}", verb, {}) for verb in ("Disable", "Enable", "Rotate", "Revoke")],
@@ -209,4 +211,22 @@ def test_each_dialog_and_the_command_that_it_shows_make_the_change(browser, site
         else:
             subprocess.run(["sh", "-ec", command], cwd=tmp_path, env=environment, check=True, timeout=60)
         eventually(lambda reason=reason: site.admin.items("/audit?limit=1")[0]["reason"] == reason, what=opener)
+    console.close()
+
+
+@pytest.mark.campaign
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("role", ["member", "viewer", "team_admin", "org_admin", "operator"])
+def test_no_page_that_a_role_can_open_shows_an_error(browser, site, pages, role):
+    admin, console = site.admin, Console(browser, site.url, by_tab=False)
+    admin.call("POST", "/teams", {"name": role, "organisation": "acme"})
+    admin.call("POST", "/users", {"name": role, "team": role})
+    budget = admin.call("POST", "/budgets", {"subject": f"team:{role}", "limit": "$5/month"})
+    key = admin.key(owner={"user": role}, tags=["nightly"])
+    owners = {"member": {"user": role}, "org_admin": {"organisation": "acme"}, "operator": {}}
+    console.log_in(admin.key(role=role, owner=owners.get(role, {"team": role}))["secret"])
+    places = console.page.locator(".side nav a").evaluate_all("links => links.map(link => link.hash.slice(2))")
+    for place in [*places, f"keys/{key['id']}", f"budgets/{budget['id']}", f"teams/{role}?tab=users", "routing/chat"]:
+        console.open(place)
+        assert console.page.locator(".notice.bad").all_inner_texts() == [], place
     console.close()

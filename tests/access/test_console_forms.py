@@ -25,6 +25,8 @@ def example(gateway):
     objects["providers"][0]["credential"] = ["sk-first", "sk-second"]
     objects["providers"][1]["credential"] = "AKIDEXAMPLE:secret"
     gateway.admin.call("POST", "/apply", objects)
+    monthly = next(it for it in gateway.admin.items("/budgets") if it["window"] == "month")
+    gateway.admin.call("PUT", f"/budgets/{monthly['id']}/increase", {"amount": "5"})
 
 
 def stored(admin, kind):
@@ -99,3 +101,25 @@ def test_a_soft_budget_is_soft_and_a_long_list_is_searched(console, gateway):
     (soft,) = gateway.admin.items("/soft-budgets?subject=user:user-149")
     assert (soft["limit"], soft["unit"], soft["window"]) == (5_000_000, "tokens", "week")
     assert gateway.admin.items("/budgets?subject=user:user-149") == []
+
+
+def test_a_typed_limit_sets_only_the_unit_and_period_that_it_states(console):
+    console.open("budgets")
+    console.open_dialog("New limit")
+    for text, expected in {
+        "60 a minute": ["requests", "bucket minute"],
+        "500": ["usd", "window month"],
+        "100k TPM": ["tokens", "bucket minute"],
+        "$50 daily": ["usd", "window day"],
+        "5 dollars/min": ["usd", "bucket minute"],
+        "1.5M tokens in total": ["tokens", "window lifetime"],
+    }.items():
+        console.type("Limit", text)
+        assert [console.field(f"Limit: {part}").input_value() for part in ("unit", "period")] == expected, text
+
+
+def test_another_vendor_gets_neither_the_old_address_nor_the_old_key(console, example):
+    console.open(place_of("provider", "openai"))
+    console.open_dialog("Edit")
+    console.choose("Vendor", "mistral")
+    assert [console.field(label).input_value() for label in ("Address", "API key")] == ["", ""]

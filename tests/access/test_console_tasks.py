@@ -210,7 +210,7 @@ def test_turn_on_the_cache_and_a_guardrail(console, gateway, route):
 
 
 def test_edit_a_prompt(console, gateway, route):
-    messages = [{"role": role, "content": f" {role}\r\n{{{{tone}}}}"} for role in ("system", "user", "assistant")]
+    messages = [{"role": role, "content": f" {role}\n{{{{tone}}}}"} for role in ("system", "user", "assistant")]
     prompt = {"name": "support", "model": route, "defaults": {"tone": "calm"}, "messages": messages}
     gateway.admin.call("POST", "/prompts", prompt)
     console.open("prompts/support")

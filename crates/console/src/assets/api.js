@@ -91,11 +91,13 @@ export async function recordOf(id) {
 }
 
 /**
- * Returns the names of the routes that the user's keys may use.
+ * Returns the names of the routes that the user's keys may use. Prefixes come last, and end with `*`.
  * @returns {Promise<string[]>}
  */
 export async function usableRoutes() {
   const allowed = session.caller.allowed_models;
-  const routes = (await items("/routes", { limit: 1000 })).filter((route) => !route.prefix).map((route) => route.name);
-  return Array.isArray(allowed) ? routes.filter((name) => allowed.includes(name)) : routes;
+  const routes = (await items("/routes", { limit: 1000 })).filter(
+    ({ name }) => !Array.isArray(allowed) || allowed.includes(name),
+  );
+  return routes.sort((a, b) => a.prefix - b.prefix).map(({ name, prefix }) => (prefix ? `${name}*` : name));
 }

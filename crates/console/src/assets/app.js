@@ -5,7 +5,7 @@ import { inform } from "./change.js";
 import { h, update } from "./dom.js";
 import { subjectName, words } from "./format.js";
 import { go, here, href } from "./location.js";
-import { button, failure, field, heading, link, toast } from "./widgets.js";
+import { button, failure, field, heading, link } from "./widgets.js";
 
 const CALLER_POLL_MS = 2000;
 
@@ -40,9 +40,6 @@ let [drawCount, drawnPage, lastActor] = [0, "", ""];
 async function loadCaller() {
   try {
     session.caller = await call("GET", "/me");
-    // Modules hold the last user's keys and conversations, which another user must not find.
-    if (lastActor && lastActor !== session.caller.actor) location.reload();
-    lastActor = session.caller.actor;
   } catch (error) {
     if (hasStatus(error, 403) && sessionStorage.getItem("role")) {
       sessionStorage.removeItem("role");
@@ -51,6 +48,16 @@ async function loadCaller() {
     // While the node is unreachable, the pages stay and say so.
     if (hasStatus(error, 401, 403)) session.caller = null;
   }
+  if (lastActor && lastActor !== session.caller?.actor) await forgetSecrets();
+  lastActor = session.caller?.actor;
+}
+
+/**
+ * Reloads the tab, because modules and dialogs hold the keys and conversations of a login.
+ * @returns {Promise<never>}
+ */
+function forgetSecrets() {
+  return new Promise(() => location.reload());
 }
 
 /** @returns {Promise<void>} */
@@ -139,7 +146,7 @@ function account() {
   });
   selector.onchange = ({ target }) => {
     sessionStorage.setItem("role", /** @type {HTMLSelectElement} */ (target).value);
-    go();
+    forgetSecrets();
   };
   const name = label ?? subjectName(actor.replace(/^user:/, ""));
   return h(
@@ -160,10 +167,13 @@ function switchTheme() {
 
 /** @returns {Promise<void>} */
 async function logOut() {
-  await call("DELETE", "/login").catch((error) => toast(`The login may still be valid: ${error.message}`));
-  Object.assign(session, { caller: null, key: "", clientKey: "" });
+  const error = await call("DELETE", "/login").then(
+    () => "",
+    ({ message }) => `The login may still be valid: ${message}`,
+  );
   sessionStorage.clear();
-  go("#/");
+  history.replaceState(null, "", error ? href("login", "", { error }) : "#/");
+  await forgetSecrets();
 }
 
 /**
@@ -172,7 +182,7 @@ async function logOut() {
  */
 async function watchCaller() {
   const before = session.caller;
-  if (before && !document.hidden) await loadCaller();
+  if (app.querySelector(".shell") && !document.hidden) await loadCaller();
   if (before?.has_quorum !== session.caller?.has_quorum) draw();
   setTimeout(watchCaller, CALLER_POLL_MS);
 }

@@ -14,6 +14,15 @@ export function dollars(value) {
   return Number(value).toLocaleString("en", { style: "currency", currency: "USD", ...digits });
 }
 
+/**
+ * Formats a limit or a price, which must not be rounded.
+ * @type {(value: number | string) => string}
+ */
+export const exactDollars = (value) =>
+  Number(value)
+    .toLocaleString("en", { style: "currency", currency: "USD", maximumFractionDigits: 9 })
+    .replace(/\.00$/, "");
+
 /** @type {(unit: string, value: number | string) => string} */
 export const amount = (unit, value) => (unit === "usd" ? dollars(value) : count(value));
 
@@ -44,7 +53,8 @@ export const words = (name) => name.charAt(0).toUpperCase() + name.slice(1).repl
 export const sentence = (text) => text.replace(/^[a-z]+\b(?![.:/-])/, words) + (/[.!?]$/.test(text) ? "" : ".");
 
 /** @type {(number: number, noun: string) => string} */
-export const plural = (number, noun) => `${count(number)} ${noun}${Number(number) === 1 ? "" : "s"}`;
+export const plural = (number, noun) =>
+  `${Number(number).toLocaleString("en")} ${noun}${Number(number) === 1 ? "" : "s"}`;
 
 /**
  * Formats a duration without rounding, so that the API reads the same value back.
@@ -84,7 +94,7 @@ export const groupName = (row, field) =>
 export function limitText({ unit, limit, window, bucket }) {
   if (unit === "permits") return `${plural(limit, "request")} at once`;
   const period = bucket ?? window ?? "lifetime";
-  const size = unit === "usd" ? dollars(limit).replace(/\.00$/, "") : plural(limit, unit.slice(0, -1));
+  const size = unit === "usd" ? exactDollars(limit) : plural(limit, unit.slice(0, -1));
   return `${size} ${period === "lifetime" ? "in total" : period === "hour" ? "an hour" : `a ${period}`}`;
 }
 

@@ -125,9 +125,10 @@ export function choiceInput(slot) {
 /** @type {(slot: Slot) => HTMLElement} */
 export function objectPicker(slot) {
   const { from = "", unset = slot.isRequired ? "Choose…" : "None" } = slot.layout;
-  const oninput = (/** @type {Json} */ { target }) => {
-    slot.set(target.value.trim() || undefined);
-    if (target instanceof HTMLSelectElement) slot.form.redraw();
-  };
-  return labelled(slot, picker(slot.form.lists.get(from), slot.value ?? "", unset, { ...attributesOf(slot), oninput }));
+  const oninput = (/** @type {Json} */ { target }) => slot.set(target.value.trim() || undefined);
+  const onchange = (/** @type {Event} */ { target }) => target instanceof HTMLSelectElement && slot.form.redraw();
+  return labelled(
+    slot,
+    picker(slot.form.lists.get(from), slot.value ?? "", unset, { ...attributesOf(slot), oninput, onchange }),
+  );
 }

@@ -77,7 +77,9 @@ export const LAYOUTS = {
       from: "/vendors",
       unset: "Another OpenAI-compatible service",
       hint: "",
-      onChange: (provider) => delete provider.dialect,
+      // One vendor must not get the key of another.
+      onChange: (provider) =>
+        Object.assign(provider, { dialect: undefined, base_url: undefined, credential: undefined }),
     },
     name: NAME,
     credential: {

@@ -36,20 +36,66 @@ function setPeriod(budget, period) {
   if (value !== "week") budget.week_starts = undefined;
 }
 
+/** @type {Record<string, string>} */
+// biome-ignore format: one row for units, and one for periods
+const SPELLINGS = {
+  usd: "usd|dollars?|\\$", tokens: "tokens?|tok", requests: "requests?|reqs?", permits: "permits?|concurrent",
+  second: "second|sec|s", minute: "minute|min", hour: "hour|hourly|hr|h", day: "day|daily|d", week: "week|weekly|wk|w", month: "month|monthly|mo", lifetime: "lifetime|total",
+};
+
 /**
- * Takes the unit and the period from a text that has them, such as `$500 a month`. The server reads the amount.
- * @type {(budget: Json, text: string) => void}
+ * Splits a text such as `$500 a month` into its amount, and the unit and period that it states. The server reads the
+ * amount.
+ * @type {(text: string) => {amount: string, unit?: string, period?: string}}
  */
-function readLimit(budget, text) {
-  const spelled = text.trim().toLowerCase().replace(/rpm$/, " requests/minute").replace(/tpm$/, " tokens/minute");
-  const [, amount, unit, period] =
-    spelled.match(
-      /^(.*?)\s*(tokens|requests)?(?:(?:\s*\/|\s+(?:an?|per)\s)\s*(second|minute|hour|day|week|month))?$/,
-    ) ?? [];
+export function splitLimit(text) {
+  let amount = text
+    .trim()
+    .replace(
+      /([rt])p([smhd])$/i,
+      (_, unit, period) => ` ${/r/i.test(unit) ? "req" : "tok"}/${period.replace(/m/i, "min")}`,
+    );
+  const take = (/** @type {string[]} */ names, /** @type {string} */ before) => {
+    const ending = (/** @type {string} */ name) => RegExp(`${before}(${SPELLINGS[name]})$`, "i");
+    const found = names.find((name) => ending(name).test(amount));
+    if (found) amount = amount.replace(ending(found), "").trim();
+    return found;
+  };
+  const period = take(
+    Object.keys(SPELLINGS).filter((name) => !(name in UNITS)),
+    "(/|\\s(an?|per|in)\\s|\\s)\\s*",
+  );
+  const unit = take(Object.keys(UNITS), "") ?? (amount.startsWith("$") ? "usd" : undefined);
+  return { amount, unit, period };
+}
+
+/** The budgets whose unit the user has selected. */
+const withChosenUnit = new WeakSet();
+
+/**
+ * Writes a typed limit. What the text does not state stays as in `selected`.
+ * @type {(budget: Json, selected: Json, text: string) => void}
+ */
+function readLimit(budget, selected, text) {
+  const { amount, unit, period } = splitLimit(text);
   const isRate = period === "second" || period === "minute";
-  budget.limit = amount || undefined;
-  budget.unit = unit ?? (amount.startsWith("$") ? "usd" : isRate && budget.unit === "usd" ? "requests" : budget.unit);
-  if (period) setPeriod(budget, `${isRate ? "bucket" : "window"} ${period}`);
+  const meansRequests = isRate && selected.unit === "usd" && !withChosenUnit.has(budget);
+  const { time_zone, week_starts } = selected;
+  Object.assign(budget, {
+    limit: amount || undefined,
+    unit: unit ?? (meansRequests ? "requests" : selected.unit),
+    time_zone,
+    week_starts,
+  });
+  const isSelected = !period || periodOf(selected).endsWith(period);
+  setPeriod(
+    budget,
+    unit === "permits"
+      ? "window lifetime"
+      : isSelected
+        ? periodOf(selected)
+        : `${isRate ? "bucket" : "window"} ${period}`,
+  );
 }
 
 /** @type {(place: Slot) => HTMLElement} */
@@ -62,6 +108,7 @@ function limitControl(place) {
     if ([unit, budget.unit].includes("permits"))
       setPeriod(budget, unit === "permits" ? "window lifetime" : "window month");
     budget.unit = unit;
+    withChosenUnit.add(budget);
   };
   const units = Object.entries(UNITS).slice(0, isSoft ? 3 : undefined);
   const periods = Object.entries(PERIODS).slice(0, isSoft ? 4 : undefined);
@@ -69,8 +116,9 @@ function limitControl(place) {
   const period = select(slot, periods, periodOf(budget), (chosen) => setPeriod(budget, chosen), {
     "aria-label": `${slot.label}: period`,
   });
+  const selected = { ...budget };
   const oninput = () => {
-    readLimit(budget, amount.value);
+    readLimit(budget, selected, amount.value);
     [unit.value, period.value] = [budget.unit, periodOf(budget)];
   };
   const placeholder = list && "No limit";
@@ -98,9 +146,9 @@ function subjectControl(slot) {
   const kinds = can("configure") ? SUBJECTS : [...below, ...SUBJECTS.slice(-1)];
   const nameIn = (/** @type {string} */ pattern) =>
     subject.match(`^${pattern.replace("*", "\\*").replace("%", "(.*)")}$`)?.[1];
-  const [, pattern, list] = kinds.find(([, pattern]) => nameIn(pattern) !== undefined) ?? kinds[0];
+  const [, pattern, list] = kinds.find(([, pattern]) => subject && nameIn(pattern) !== undefined) ?? kinds[0];
   const options = kinds.map(([name, pattern]) => [pattern, name]);
-  const kind = select(slot, options, pattern, (chosen) => slot.set(chosen.replace("%", "")), {
+  const kind = select(slot, options, pattern, (chosen) => slot.set(chosen.replace("%", "") || "end-user:"), {
     "aria-label": "Kind of subject",
   });
   const oninput = (/** @type {Json} */ { target }) => slot.set(pattern.replace("%", () => target.value.trim()));

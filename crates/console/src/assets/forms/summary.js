@@ -64,6 +64,7 @@ export const isSame = (a, b) => JSON.stringify(a ?? null) === JSON.stringify(b ?
 
 /** @type {(line: Line) => boolean} */
 function isDefault({ slot, value }) {
+  if (slot.parent?.shape.type === "map") return false;
   // In a list that may be unset, such as the allowed models, no entry is a restriction.
   const isRestriction = value !== null && (slot.shape.isNullable || slot.layout.unset);
   return isSame(slot.value, slot.default) || (isEmpty(value) && !isRestriction && !slot.default);
@@ -83,7 +84,11 @@ export function describe(shape, layout, object) {
 
 /** @type {(shape: Shape, layout: Layout, before: Json, after: Json) => {label: string, from?: string, to?: string}[]} */
 export function differences(shape, layout, before, after) {
-  const [old, current] = [linesByPath(shape, layout, before), linesByPath(shape, layout, after)];
+  // The JSON tab can change hidden fields too.
+  const fields = Object.entries(layout.fields ?? {}).map(([name, field]) => [name, { ...field, isHidden: false }]);
+  const [old, current] = [before, after].map((object) =>
+    linesByPath(shape, { fields: Object.fromEntries(fields) }, object),
+  );
   return [...new Map([...old, ...current])].flatMap(([path, line]) => {
     const [from, to] = [old.get(path), current.get(path)];
     const isUnchanged = from && to ? isSame(from.value, to.value) : isDefault(line) || line.slot.value === undefined;

@@ -53,7 +53,8 @@ export async function alerts({ id }) {
       testAlert("operate", "/alerts/test", ["alerts", "test"], "Every receiver of the cluster gets it."),
       newReceiver(session.caller.owner.team, "primary"),
     ),
-    receivers.items?.length + inFiles.length === 0 && h("p.notice", NO_RECEIVER),
+    receivers.items?.length + inFiles.length === 0 &&
+      h("p.notice", can("read_cluster") ? NO_RECEIVER : "Add a receiver to get these alerts yourself."),
     links,
     list,
     tab === "receivers" && inFiles.length > 0 && h("p.notice", `This node's file also has: ${inFiles.join(", ")}.`),

@@ -20,10 +20,18 @@ export async function budget({ id }) {
   const { unit, increase } = budget;
   const actions = budget.editable && [
     editBudget(budget, "primary"),
+    increase &&
+      action("End the increase", "write_tenants", () => ({
+        title: "End the increase",
+        verb: "End it",
+        request: () => ["DELETE", path`/budgets/${id}/increase`],
+        command: () => cli(["budget", "increase", id, "--end"]),
+      })),
     budget.window_end &&
       action("Increase for now", "write_tenants", () => ({
         title: `Increase until ${time(budget.window_end)}`,
         verb: "Increase",
+        intro: increase && h("p", `This replaces the increase of ${amount(unit, increase.amount)}.`),
         fields: [{ name: "amount", required: true, hint: unit === "usd" ? "In US dollars." : `In ${unit}.` }],
         request: ({ amount }) => ["PUT", path`/budgets/${id}/increase`, { amount }],
         command: ({ amount }) => cli(["budget", "increase", id, unit === "usd" ? amount.replace(/^\$?/, "$") : amount]),

@@ -1,12 +1,12 @@
 // The lists of hard limits and soft budgets, and their forms.
 
-import { ApiError, can, get, items, path, session } from "../api.js";
+import { ApiError, can, get, hasStatus, items, path, session } from "../api.js";
 import { action, changeButton } from "../change.js";
 import { colour, meter } from "../charts.js";
 import { h } from "../dom.js";
 import { amount, cli, limitText, percent, subjectName, time } from "../format.js";
 import { openEditor } from "../forms/editor.js";
-import { BUDGET_FIELDS, MONTHLY } from "../forms/limit.js";
+import { BUDGET_FIELDS, MONTHLY, splitLimit } from "../forms/limit.js";
 import { href } from "../location.js";
 import { badge, card, heading, link, listing, table, tabs } from "../widgets.js";
 import { JOBS_SUMMARY, jobs } from "./jobs.js";
@@ -15,6 +15,7 @@ import { JOBS_SUMMARY, jobs } from "./jobs.js";
 /** @import { Child } from "../dom.js" */
 /** @import { Column } from "../widgets.js" */
 
+const END_USERS_BY_DEFAULT = 10_000;
 const HARD = "A request that would exceed a hard limit is refused, on every node.";
 const SOFT = "A soft budget sends alerts, and never refuses a request.";
 
@@ -82,24 +83,44 @@ export const subjectsOf = ({ user, team, organisation }) =>
 
 /**
  * Returns the limits of a subject, followed by those of others that also apply to it.
- * @type {(subjects: string[], title?: string) => Promise<Child>}
+ * @type {(subjects: string[]) => Promise<Child>}
  */
-export async function limitsCard(subjects, title = "Limits") {
+export async function limitsCard(subjects) {
   const [subject] = subjects;
   // Soft budgets need records, which may be turned off.
   const soft = items("/soft-budgets", { subject }).catch(() => []);
-  const lists = await Promise.all([...subjects.map((subject) => items("/budgets", { subject })), soft]);
+  // A role may not read every limit above its scope.
+  const read = (/** @type {string} */ subject) =>
+    items("/budgets", { subject }).catch((error) => (hasStatus(error, 403) ? null : Promise.reject(error)));
+  const onRoutes = subject.startsWith("key:") ? items("/budgets", { search: `${subject}/model:` }) : [];
+  const lists = await Promise.all([...subjects.map(read), onRoutes, soft]);
+  const hidden = subjects.filter((_, at) => !lists[at]).map(subjectName);
   const isOwn = subject === session.caller.scope;
   const note =
     isOwn &&
     can("write_tenants") &&
     h("small", "Only an admin above you can change these. You can give your members and keys limits of their own.");
   return card(
-    title,
-    [table(columns(), lists.flat(), "No budget or rate limit is set."), note],
+    "Limits",
+    [
+      table(
+        columns(),
+        lists.flatMap((list) => list ?? []),
+        "No budget or rate limit is set.",
+      ),
+      note,
+      hidden.length > 0 && h("small", `Limits that your role cannot read may also apply: ${hidden.join(", ")}.`),
+    ],
     !isOwn && newBudget(subject),
   );
 }
+
+/**
+ * Returns all limits on a member's keys: their own, their tags', and their tenants'.
+ * @returns {Promise<Child>}
+ */
+export const ownLimits = async () =>
+  card("Limits that apply to you", table(columns(), await items("/budgets"), "No budget or rate limit is set."));
 
 /** @type {(subject: string, style?: string) => Child} */
 export const newBudget = (subject, style) =>
@@ -124,11 +145,9 @@ const amountField = (budget) => ({
   hint: `It is now ${limitText(budget)}. What has been spent stays.${budget.increase ? " A new limit ends the increase." : ""}`,
   // People repeat the unit and the period, which cannot change.
   onChange(draft) {
-    const unit = budget.unit === "usd" ? "dollars" : budget.unit;
-    draft.limit = draft.limit?.replace(
-      RegExp(`\\s*(${unit})?\\s*((/|an? |per )\\s*${budget.bucket ?? budget.window})?$`, "i"),
-      "",
-    );
+    const own = budget.bucket ?? budget.window;
+    const { amount, unit = budget.unit, period = own } = splitLimit(draft.limit ?? "");
+    if (unit === budget.unit && period === own) draft.limit = amount;
   },
 });
 
@@ -146,11 +165,14 @@ export function editBudget(budget, style) {
       layout: { fields: { ...Object.fromEntries(fields), limit: amountField(budget) } },
       load: () => get(path`/budgets/${budget.id}`),
       // This route keeps an omitted field, so a cleared one needs its default.
-      save: (send, body, { revision }) =>
+      save: (send, body, { revision, limit, end_users_max }) =>
         send("PUT", path`/budgets/${budget.id}?expected_revision=${revision}`, {
           reserve: "bound",
           auto_resolve: { rule: "never" },
+          end_users_max: end_users_max && END_USERS_BY_DEFAULT,
           ...body,
+          // The stored limit includes any increase.
+          limit: body.limit === limit ? undefined : body.limit,
         }),
     });
   return budget.editable && changeButton("Change", "write_tenants", edit, style);
@@ -191,6 +213,8 @@ function softActions(budget) {
       layout: { fields: { ...BUDGET_FIELDS, subject: { isHidden: true }, limit: amountField(budget) } },
       load,
       async save(send, body, stored) {
+        if (["subject", "unit", "window"].some((name) => body[name] !== stored[name]))
+          throw new Error("Its subject, unit and window cannot change.");
         // A soft budget has no revision.
         const { limit, time_zone } = await load();
         if (limit !== stored.limit || time_zone !== stored.time_zone) throw new ApiError(412, "", "revision_conflict");

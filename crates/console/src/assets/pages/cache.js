@@ -6,7 +6,7 @@ import { h } from "../dom.js";
 import { cli, count, dollars, exactDuration, percent } from "../format.js";
 import { href } from "../location.js";
 import { editObject, layoutOf, objectLink } from "../objects.js";
-import { badge, heading, link, listing, partial, stat } from "../widgets.js";
+import { badge, failure, heading, link, listing, partial, stat } from "../widgets.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
@@ -30,7 +30,11 @@ function configure(route) {
 
 /** @type {import("../location.js").Page} */
 export async function cache() {
-  const report = await get("/spend", { from: "7d", group_by: "route" });
+  const report = await get("/spend", { from: "7d", group_by: "route" }).catch((error) => ({
+    error,
+    total: {},
+    items: [],
+  }));
   const { cache_hits, requests, saved_usd } = report.total;
   const usage = new Map([...report.items].filter((row) => row.cache_hits).map((row) => [row.route, row]));
   const hits = (/** @type {Json} */ row) =>
@@ -42,12 +46,14 @@ export async function cache() {
   return [
     heading("Cache", "A route can answer a repeated request without calling the provider.", purge()),
     partial(report),
-    h(
-      "div.stats",
-      stat("Hits in 7 days", count(cache_hits)),
-      stat("Of all requests", percent(cache_hits, requests)),
-      stat("Saved", dollars(saved_usd)),
-    ),
+    report.error
+      ? failure(report.error)
+      : h(
+          "div.stats",
+          stat("Hits in 7 days", count(cache_hits)),
+          stat("Of all requests", percent(cache_hits, requests)),
+          stat("Saved", dollars(saved_usd)),
+        ),
     await listing(
       "/routes",
       [

@@ -3,7 +3,7 @@
 import { call, get, hasStatus, items, path } from "../api.js";
 import { changeButton, inform, openDialog } from "../change.js";
 import { h, update } from "../dom.js";
-import { count, dollars, plural, sentence } from "../format.js";
+import { count, exactDollars, plural, sentence } from "../format.js";
 import { checkbox } from "../forms/inputs.js";
 import { go } from "../location.js";
 import { createObject, layoutOf } from "../objects.js";
@@ -18,7 +18,7 @@ const ROWS_MAX = 100;
 /** @type {(price: Json) => string} */
 export const priceText = ({ input, output, ...others } = {}) =>
   Number(input) || Number(output)
-    ? `${dollars(input)} in, ${dollars(output)} out`
+    ? `${exactDollars(input)} in, ${exactDollars(output)} out`
     : input === undefined || Object.values(others).some(Number)
       ? ""
       : "Free";
@@ -133,7 +133,7 @@ function offerRow(model) {
 }
 
 /**
- * Adds a model, and a route of its name. If that name is taken, the route's name begins with the provider's.
+ * Adds a model, and a route of its name.
  * @type {(provider: string, model: Json) => Promise<string>}
  */
 async function addModel(provider, model) {
@@ -151,11 +151,18 @@ async function addModel(provider, model) {
     upstream_model: id,
     ...(!isListed ? unlisted : !model.hasContext && { context_tokens }),
   });
-  const addRoute = (/** @type {string} */ route) => call("POST", "/routes", { name: route, targets: [name] });
-  model.route ??= await addRoute(short).catch((error) =>
-    hasStatus(error, 409) ? addRoute(name) : Promise.reject(error),
-  );
+  model.route ??= await addRoute(short, name);
   return model.route.name;
+}
+
+/**
+ * Adds a route to one model. If its name is taken, it gets the model's.
+ * @type {(name: string, model: string) => Promise<Json>}
+ */
+function addRoute(name, model) {
+  const retry = (/** @type {Error} */ error) =>
+    hasStatus(error, 409) && name !== model ? addRoute(model, model) : Promise.reject(error);
+  return call("POST", "/routes", { name, targets: [model] }).catch(retry);
 }
 
 /** @type {(wanted: string) => Promise<void>} */
@@ -195,7 +202,10 @@ async function pickModels(wanted) {
     toast(`Added ${plural(chosen.length, "model")}. Clients can now ask for ${routes.join(", ")}.`);
   };
   const byHand = async () => {
-    await createObject("model", { initial: { provider: element.provider.value } });
+    await createObject("model", {
+      initial: { provider: element.provider.value },
+      done: ({ name }) => addRoute(name, name).finally(() => go()),
+    });
     dialog.close();
   };
   const element = form(

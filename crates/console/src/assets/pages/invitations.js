@@ -66,7 +66,7 @@ export function openInvitations(invitations) {
 export async function join({ query: { token = "" } }) {
   const accept = async () => {
     const { user, team, secret } = await call("POST", "/invitations/accept", { token });
-    Object.assign(session, { caller: null, key: "", clientKey: "" });
+    session.key = "";
     sessionStorage.clear();
     history.replaceState(null, "", "#/");
     update(content, [

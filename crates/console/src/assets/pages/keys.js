@@ -8,7 +8,7 @@ import { USUAL_LIMITS, withFilledLimits } from "../forms/limit.js";
 import { href } from "../location.js";
 import { createObject, editObject, layoutOf, settingsCard } from "../objects.js";
 import { badge, copyable, heading, link, listing } from "../widgets.js";
-import { limitsCard, subjectsOf } from "./budgets.js";
+import { limitsCard, ownLimits, subjectsOf } from "./budgets.js";
 import { monthTotals } from "./spend.js";
 
 /** @import { Json } from "../api.js" */
@@ -34,7 +34,7 @@ export const KEY_COLUMNS = [
 /** @type {import("../location.js").Page} */
 export async function keys({ id }) {
   if (id) return detail(id);
-  const { role, owner, allowed_models } = session.caller;
+  const { role, allowed_models } = session.caller;
   const summary = [
     "Applications call models with keys of their own, and never see a provider's.",
     Array.isArray(allowed_models) && ` Yours can use ${allowed_models.join(", ") || "no model"}.`,
@@ -42,16 +42,17 @@ export async function keys({ id }) {
   return Promise.all([
     heading(role === "member" ? "My keys" : "Keys", summary, newKey({ style: "primary" })),
     listing("/keys", KEY_COLUMNS, "There are no keys yet."),
-    role === "member" && limitsCard(subjectsOf(owner), "Limits that apply to you"),
+    role === "member" && ownLimits(),
   ]);
 }
 
 /** @type {(key: Json, target?: string) => void} */
 function showSecret(key, target = href("keys", key.id)) {
   const isClient = key.role === "client";
-  if (isClient) session.clientKey = key.secret;
+  // The next steps of that page use the key.
+  if (isClient && target === href("start")) session.clientKey = key.secret;
   const content = [
-    h("p", "This is the only time it is shown."),
+    h("p", "The gateway does not keep it, so you cannot look it up later."),
     copyable(key.secret),
     isClient &&
       h(

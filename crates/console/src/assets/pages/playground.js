@@ -63,28 +63,27 @@ const chosenRoutes = () => [...new Set([state.settings.route, state.settings.oth
 async function loadVariables() {
   const { template, version } = state.settings;
   if (!template || !can("read_cluster")) return;
-  const { variables, defaults } = await get(path`/prompts/${template}/versions/${version ?? "latest"}`);
+  const [released = "latest"] = Object.keys((await get(path`/prompts/${template}`)).labels.production ?? {});
+  const { variables, defaults } = await get(path`/prompts/${template}/versions/${version ?? released}`);
   state.settings.variables = Object.fromEntries([...variables].map((name) => [name, defaults[name] ?? ""]));
 }
 
 /** @type {(routes: string[]) => Promise<HTMLElement>} */
 async function settingsForm(routes) {
-  const choices = Object.fromEntries(routes.map((name) => [name, name]));
+  // A client completes the name of a prefix route, so it must be typed.
+  const choices = routes.some((name) => name.endsWith("*"))
+    ? undefined
+    : Object.fromEntries(routes.map((name) => [name, name]));
   const when = (/** @type {Json} */ settings) => settings.template;
   /** @type {Record<string, import("../forms/slot.js").Layout>} */
   const fields = {
-    route: { choices },
+    route: { choices, hint: choices ? "" : `Such as ${routes.slice(0, 8).join(", ")}.` },
     other: { label: "Compare with", choices, unset: "No other route" },
     system: { label: "System message", input: "lines" },
     template: {
       label: "Prompt template",
       from: "/prompts",
-      onChange: () =>
-        can("read_cluster") &&
-        loadVariables().then(
-          () => drawn.form.redraw(),
-          (error) => toast(error.message),
-        ),
+      onChange: (settings) => delete settings.version,
     },
     version: { label: "Template version", unset: "The one that clients get", when },
     variables: can("read_cluster") ? { when } : { isRare: true },
@@ -98,6 +97,13 @@ async function settingsForm(routes) {
     },
   };
   const drawn = await controls(SETTINGS, { fields }, state.settings);
+  drawn.element.addEventListener("change", ({ target }) => {
+    if (can("read_cluster") && /** @type {Element} */ (target).closest("[data-path=template], [data-path=version]"))
+      loadVariables().then(
+        () => drawn.form.redraw(),
+        (error) => toast(error.message),
+      );
+  });
   return drawn.element;
 }
 

@@ -114,6 +114,7 @@ const reason = ({ failure, error }) => sentence(failure?.summary ?? error.replac
 /** @type {(request: Json, target: string) => HTMLElement} */
 function whyItFailed(request, target) {
   const { limit, model, provider_code, has_provider_message } = request.failure ?? {};
+  const subject = limit?.subject.replace(/(?<=^key:)\d+/, () => request.key_label ?? request.key);
   const render = (/** @type {Json} */ { failure }) =>
     h("pre", { tabindex: -1 }, failure.provider_message ?? "It has expired.");
   const show = async () => update(message, await get(target, { bodies: true }).then(render, failure));
@@ -128,9 +129,7 @@ function whyItFailed(request, target) {
   return card("Why it failed", [
     h("p.lead", reason(request)),
     facts({
-      Limit:
-        limit &&
-        link(`${subjectName(limit.subject_label ?? limit.subject)}: ${limit.text}`, href("budgets", limit.budget)),
+      Limit: limit && link(`${subjectName(subject)}: ${limit.text}`, href("budgets", limit.budget)),
       "It resets": fullTime(limit?.resets_at),
       "Requested model": model && h("code", model),
       Provider: objectLink("provider", request.provider),

@@ -18,6 +18,9 @@ import { monthTotals } from "./spend.js";
 /** @import { Column } from "../widgets.js" */
 /** @typedef {{report: Json, of: (name: string) => Json}} Health */
 
+const FOLLOWS_CATALOGUE =
+  "Prices and limits from the catalogue follow it until you change them, also to another provider or model.";
+
 /** @type {(by: string) => Promise<Health>} */
 async function loadHealth(by) {
   const report = can("read_cluster") ? await get("/health", { by: by === "provider" && by }) : { items: [] };
@@ -133,7 +136,12 @@ async function upstream(kind, name) {
       `${words(kind)} ${name}`,
       [healthBadge(own), !isProvider && [" at ", objectLink("provider", object.provider)]],
       isProvider && testProvider(object),
-      editAndDelete(kind, object, "configure", isProvider ? { test: CONNECTION_TEST } : {}),
+      editAndDelete(
+        kind,
+        object,
+        "configure",
+        isProvider ? { test: CONNECTION_TEST } : { intro: object.catalogue && h("p", FOLLOWS_CATALOGUE) },
+      ),
     ),
     partial(health.report),
     own.credentials_rejected &&

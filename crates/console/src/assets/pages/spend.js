@@ -26,6 +26,7 @@ import {
 
 /** In the order of the drill-down. */
 const GROUPS = ["team", "model", "key", "user", "route", "provider", "organisation", "tag", "operation"];
+const HOURS_KEPT_MS = 60 * 864e5;
 const SERIES_MAX = 5;
 
 /** @type {import("../location.js").Page} */
@@ -34,7 +35,10 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
   const selection = { ...filter, ...range };
   const unfiltered = GROUPS.filter((name) => !filter[name]);
   const group_by = chosen ?? unfiltered[0] ?? "model";
-  const report = await get("/spend", { ...selection, group_by, cursor, limit: 25, compare: true });
+  const report = await get("/spend", { ...selection, group_by, cursor, limit: 25, compare: true }).catch((error) => ({
+    error,
+  }));
+  if (report.error) return [heading("Spend", ""), filters(fields), await chips(filter), failure(report.error)];
   const { total, previous } = report;
   const deeper = (/** @type {Json} */ row) =>
     refined({ [group_by]: row[group_by], group_by: unfiltered.find((name) => name !== group_by) });
@@ -100,7 +104,7 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
       stat("Per request", dollars(total.cost_usd / (total.requests || 1))),
       stat("Saved by the cache", dollars(total.saved_usd)),
     ),
-    total.requests > 0 && (await chart(report, selection, metric)),
+    total.requests > 0 && (await chart(report, selection, metric).catch(failure)),
     card("", [rows, pager(report)]),
   ];
 }
@@ -108,7 +112,14 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
 /** @type {(report: Json, filter: Record<string, string>, metric: string) => Promise<HTMLElement>} */
 async function chart({ items, from, to, group_by: [group_by] }, filter, metric) {
   const days = (Date.parse(to) - Date.parse(from)) / 864e5;
-  const interval = days < 3 ? "hour" : days < 100 ? "day" : days < 360 ? "week" : "month";
+  const interval =
+    days < 3 && Date.now() - Date.parse(from) < HOURS_KEPT_MS
+      ? "hour"
+      : days < 100
+        ? "day"
+        : days < 360
+          ? "week"
+          : "month";
   const top = [...items].filter((row) => row[group_by] && row.requests).slice(0, SERIES_MAX);
   const [all, parts] = await Promise.all([
     get("/spend", { ...filter, interval }),

@@ -19,7 +19,7 @@ export async function start() {
     can("configure") && first("/providers"),
     usableRoutes(),
     first("/keys", { search: "client active" }),
-    first("/teams"),
+    first("/budgets", { search: "team:" }),
     // Records may be turned off.
     first("/requests", { failed: "false", scan_ms: 200 }).catch(() => null),
   ]);

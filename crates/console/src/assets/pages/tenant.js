@@ -89,6 +89,7 @@ function offboard(kind, name, permission) {
       "Budgets to delete": plan.deleted_budgets.length + plan.deleted_soft_budgets.length || "",
       "Alert receivers to delete": plan.deleted_receivers?.join(", "),
       "To delete": plan.deleted.map(subjectName).join(", "),
+      "Alert receivers that may still reach them": plan.running_receivers?.join(", "),
       "Keys that keep working": keys(plan.running_keys),
     });
     return {
