@@ -76,8 +76,8 @@ def test_an_invitation_works_once_in_a_race_and_gives_a_login_and_a_key(cluster,
 
     entries = cluster.admin.items(f"/audit?object=invitation {team.invitation['id']}")
     assert [(it["action"], it["actor_label"], it["object_label"]) for it in entries] == [
-        ("accept", f"key:{team.user}", f"invitation {team.user}"),
-        ("create", f"key:lead of {team.name}", f"invitation {team.user}"),
+        ("accept", f"key:{team.user} ({entries[0]['actor'].removeprefix('key:')})", f"invitation {team.user}"),
+        ("create", f"key:lead of {team.name} ({team.key['id']})", f"invitation {team.user}"),
     ]
     assert "qk_" not in json.dumps(cluster.admin.items("/audit"))
     cluster.admin.call("POST", f"/keys/{team.key['id']}/revoke")
@@ -278,6 +278,8 @@ def test_only_a_self_hosted_model_is_free_by_default(cluster):
     def sold_by(vendor):
         admin.call("PUT", "/providers/own", {"vendor": vendor, "base_url": f"{cluster.provider.url}/v1"})
 
+    sold_by("ollama")
+    assert "missing field `price" in admin.http.post("/models", json=model | {"upstream_model": "tiny:cloud"}).text
     for vendor, price in (("openai", {}), ("older-openai", {}), (None, {}), ("vllm", {"price": {"input": "1"}})):
         sold_by(vendor)
         assert "missing field `price" in admin.http.post("/models", json=model | price).text

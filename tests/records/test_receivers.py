@@ -217,6 +217,8 @@ def test_a_receiver_does_not_pass_to_another_organisation_or_a_later_team(node, 
     exhaust(node, "earlier", team="brief")
     mail.wait_for(first, "key:earlier")
 
+    node.admin.call("POST", "/users", {"name": "leaver", "team": "brief"})
+    assert node.admin.call("POST", "/offboard", {"subject": "user:leaver"})["running_receivers"] == ["first"]
     assert node.admin.call("POST", "/offboard", {"subject": "team:brief"})["deleted_receivers"] == ["first"]
     second = add_email(lead_of(node, "brief", organisation="two"), "second", team="brief")
     exhaust(node, "newer", team="brief")

@@ -80,6 +80,9 @@ impl AuditQuery {
 }
 
 fn to_json(entry: &Entry, [actor_label, object_label]: &[String; 2]) -> Value {
+    // A key's owner can give it any label, so a label alone could blame another key.
+    let id = entry.actor.strip_prefix("key:").filter(|_| *actor_label != entry.actor);
+    let actor_label = id.map_or_else(|| actor_label.clone(), |id| format!("{actor_label} ({id})"));
     let parsed = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
     json!({
         "number": entry.number,

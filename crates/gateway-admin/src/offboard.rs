@@ -70,6 +70,7 @@ pub(crate) async fn offboard(
         "moved_users": plan.moved_users,
         "deleted": plan.deleted.iter().map(Subject::to_string).collect::<Value>(),
         "deleted_receivers": plan.deleted_receivers,
+        "running_receivers": plan.running_receivers,
         "deleted_budgets": hard.iter().map(|(id, subject)| summary(id.get(), subject)).collect::<Value>(),
         "deleted_soft_budgets": soft.iter().map(|(id, budget)| summary(*id, &budget.subject)).collect::<Value>(),
     });

@@ -108,7 +108,8 @@ fn attach(
             spec.context_tokens = NON_TEXT_CONTEXT.max(spec.output_tokens_max);
         }
     }
-    let (is_free, mut missing) = (seller.serves_for_free(&completion.left_out), completion.left_out.clone());
+    let (is_free, mut missing) =
+        (seller.serves_for_free(name, &completion.left_out), completion.left_out.clone());
     // Nodes of older releases could not serve a self-hosted model without a price.
     if is_free && level >= LEVEL_TENANCY {
         missing.retain(|field| *field == RequiredField::ContextTokens);

@@ -85,7 +85,7 @@ pub fn complete(
         }
         done.take_rates(&list, is_trusted);
         done.valid_until = listing.next_change(now);
-    } else if seller.serves_for_free(&missing) {
+    } else if seller.serves_for_free(&name, &missing) {
         // Decided here and not when the model is stored, so that it is not free after a move to a paid vendor.
         done.make_free(&mut missing);
     }

@@ -90,8 +90,11 @@ impl<'a> Seller<'a> {
     }
 
     /// Returns whether a model without an entry costs nothing. One token rate does not make the other free.
-    pub(crate) fn serves_for_free(&self, left_out: &BTreeSet<RequiredField>) -> bool {
-        is_self_hosted(self.vendor) && TOKEN_RATES.iter().all(|rate| left_out.contains(rate))
+    pub(crate) fn serves_for_free(&self, model: &str, left_out: &BTreeSet<RequiredField>) -> bool {
+        // Ollama also sells hosted models, at its own address and through a local server.
+        let is_sold = self.vendor == "ollama"
+            && (self.host.ends_with("ollama.com") || model.ends_with("-cloud") || model.ends_with(":cloud"));
+        is_self_hosted(self.vendor) && !is_sold && TOKEN_RATES.iter().all(|rate| left_out.contains(rate))
     }
 
     /// Returns whether the address is one at which the vendor adds a regional surcharge.

@@ -70,7 +70,7 @@ impl Transaction<'_> {
             AccessChange::Invite(invitation) => self.check_new_invitation(invitation)?,
             AccessChange::AcceptInvitation(id) => self.check_invitation_end(*id, |_| true)?,
             AccessChange::WithdrawInvitation(id) => {
-                self.check_invitation_end(*id, |end| end == InvitationEnd::Used)?
+                self.check_invitation_end(*id, |end| end == InvitationEnd::Used)?;
             }
             AccessChange::DeleteGroup(_)
             | AccessChange::Link { .. }

@@ -4,6 +4,8 @@ use crate::{Catalog, ObjectId, ReceiverKind, ReceiverSpec, Rejection, TeamSpec};
 use quorate_domain::Name;
 
 const PER_TEAM_MAX: usize = 10;
+/// A new encryption key rewrites all receivers and providers in one command, so they must fit into one.
+const TOTAL_MAX: usize = 500;
 
 impl Catalog {
     /// Returns a team's receivers.
@@ -17,6 +19,10 @@ impl Catalog {
         let team = self.receivers.get(name).and_then(|it| it.spec.team.as_ref());
         if team.is_some_and(|team| self.receivers_of(team).count() > PER_TEAM_MAX) {
             let problem = format!("a team may have at most {PER_TEAM_MAX} receivers");
+            return Err(Rejection::Invalid { object, problem });
+        }
+        if self.receivers.len() > TOTAL_MAX {
+            let problem = format!("a cluster may have at most {TOTAL_MAX} receivers");
             return Err(Rejection::Invalid { object, problem });
         }
         let mut all = self.receivers.values().map(|it| &it.spec);

@@ -10,7 +10,7 @@ use clap::Args;
 use serde_json::json;
 
 /// Each list of a plan, with its heading.
-const STEPS: [(&str, &str); 8] = [
+const STEPS: [(&str, &str); 9] = [
     ("revoked_keys", "keys to revoke, permanently"),
     ("deactivated_users", "accounts to deactivate"),
     ("moved_users", "users who leave the team and stay in its organisation"),
@@ -19,6 +19,7 @@ const STEPS: [(&str, &str); 8] = [
     ("deleted_receivers", "alert receivers to delete"),
     ("deleted", "tenants to delete"),
     ("running_keys", "keys that they created for others, which keep working"),
+    ("running_receivers", "alert receivers of their team, which may still reach them"),
 ];
 #[derive(Args)]
 pub(crate) struct Offboard {

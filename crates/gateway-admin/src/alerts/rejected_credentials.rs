@@ -23,7 +23,7 @@ pub(super) async fn incidents(admin: &Admin) -> Result<(Vec<Incident>, Vec<Incid
             Some(number) => found.push(incident(format!(
                 "provider {provider} rejects its credential {number}: check the key, and the account's funds and permissions"
             ))),
-            None if observed.calls.counts.has_responses() => {}
+            None if observed.calls.has_recovered() => {}
             None => undecided.push(incident(String::new())),
         }
     }

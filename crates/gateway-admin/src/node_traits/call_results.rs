@@ -93,7 +93,22 @@ impl CallResults {
 
     /// Returns the number, from 1, of the first credential that the provider rejects.
     pub(crate) fn rejected_credential(&self) -> Option<usize> {
-        self.credentials.iter().position(CredentialResults::is_rejected).map(|position| position + 1)
+        // A 403 can be about one model or prompt. It counts only among several errors in a row, and if the
+        // credential was not accepted for a whole window.
+        let keeps_failing = self.errors_in_a_row() >= Self::ERRORS_KEPT;
+        let is_rejected = |it: &CredentialResults| {
+            it.rejected_at_us > it.accepted_at_us
+                || (keeps_failing && it.forbidden_at_us > it.accepted_at_us + Self::WINDOW_MS * 1_000)
+        };
+        self.credentials.iter().position(is_rejected).map(|position| position + 1)
+    }
+
+    /// Returns whether the rejections have ended. After several errors, that takes a window without one, so
+    /// that an alert does not fire and resolve with every other call.
+    pub(crate) fn has_recovered(&self) -> bool {
+        let is_past =
+            |it: &CredentialResults| it.rejected_at_us + Self::WINDOW_MS * 1_000 < self.succeeded_at_us;
+        self.counts.has_responses() && (self.counts.errors <= 1 || self.credentials.iter().all(is_past))
     }
 
     /// Returns how many of the kept errors came after the last success.
@@ -143,17 +158,33 @@ impl CallCounts {
     }
 }
 
-impl CredentialResults {
-    /// A 403 can be about one model or prompt, so it counts only if nothing was accepted for a whole window.
-    const fn is_rejected(&self) -> bool {
-        self.rejected_at_us > self.accepted_at_us
-            || self.forbidden_at_us > self.accepted_at_us + CallResults::WINDOW_MS * 1_000
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const HOUR_US: u64 = 3_600_000_000;
+
+    #[test]
+    fn a_single_403_rejects_no_credential() {
+        let mut calls = CallResults::default();
+        calls.credential(0).forbidden_at_us = HOUR_US;
+        let verdicts = [(); 3].map(|()| {
+            calls.note_error(CallError { at_us: HOUR_US, status: Some(403), code: String::new() });
+            calls.rejected_credential()
+        });
+        assert_eq!(verdicts, [None, None, Some(1)]);
+    }
+
+    #[test]
+    fn a_success_between_rejections_is_no_recovery() {
+        let mut calls = CallResults { succeeded_at_us: HOUR_US + 1, ..CallResults::default() };
+        calls.credential(0).rejected_at_us = HOUR_US;
+        calls.counts.count_response(1);
+        calls.counts.errors = 2;
+        assert!(!calls.has_recovered());
+        calls.succeeded_at_us += CallResults::WINDOW_MS * 1_000;
+        assert!(calls.has_recovered());
+    }
 
     #[test]
     fn percentiles_cover_the_calls_of_all_nodes() {

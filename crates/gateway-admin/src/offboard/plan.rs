@@ -26,6 +26,8 @@ pub(super) struct Plan {
     /// The users of a team, who stay in its organisation.
     pub(super) moved_users: Vec<Name>,
     pub(super) deleted_receivers: Vec<Name>,
+    /// The receivers of a user's team, which may still send to that user.
+    pub(super) running_receivers: Vec<Name>,
     pub(super) deleted: BTreeSet<Subject>,
     /// The tenant's own keys, also those that were revoked before.
     own_keys: BTreeSet<KeyId>,
@@ -100,6 +102,9 @@ impl Plan {
             let has_account = catalog.access().account(&name).is_some();
             self.deactivated_users.extend(has_account.then(|| name.clone()));
             if matches!(tenant, Subject::User(_)) {
+                let receivers =
+                    catalog.users()[&name].spec.team.iter().flat_map(|it| catalog.receivers_of(it));
+                self.running_receivers.extend(receivers.map(|it| it.name.clone()));
                 // A linked user is the one that an admin chose to keep.
                 let others = other_users(catalog, sso, &name).into_iter();
                 self.deactivated_users

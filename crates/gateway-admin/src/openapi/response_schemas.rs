@@ -75,7 +75,8 @@ objects! {
     Offboarding {
         subject: String, revision: u64, revoked_keys running_keys: Vec<KeySummary>,
         deleted_budgets deleted_soft_budgets: Vec<BudgetSummary>,
-        deactivated_users moved_users deleted deleted_receivers: Vec<String>; withdrawn: Withdrawn
+        deactivated_users moved_users deleted deleted_receivers running_receivers: Vec<String>;
+        withdrawn: Withdrawn
     }
     Withdrawn { by: String, waited_ms: u64, silent_nodes: Vec<u64> }
     Account: Versioned {

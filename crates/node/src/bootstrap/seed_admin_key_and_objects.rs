@@ -175,6 +175,9 @@ async fn create_missing_objects(
     let mut changes = initial_state.missing_in(&replica.catalog().read(), level, now);
     keyring.encrypt_changes(&replica.catalog().read(), &mut changes)?;
     check_level(&changes, level)?;
+    // The file was read for the newest level, at which a self-hosted model needs no price.
+    quorate_prices::prepare(&replica.catalog().read(), &changes, level)
+        .map_err(|error| InitialStateRejected(format!("at the cluster's level {level}, {error}")))?;
     // Budgets come first, so that a new key is never usable without them.
     let budgets = initial_state.budgets_in(&replica.catalog().read());
     for wanted in budgets {
