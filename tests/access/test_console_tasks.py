@@ -125,7 +125,7 @@ def test_a_lead_invites_a_member_who_makes_a_key(browser, gateway, route, team):
     console.press("Create the link")
     link = console.copy("http")
     console.submit("Done")
-    console.shows("Pending")
+    console.shows("Has not joined")
     console.press("Log out")
     console.shows("Log in to Quorate")
 
@@ -261,7 +261,7 @@ def test_compare_two_routes_in_a_streamed_conversation(console, gateway, route, 
     console.open(f"playground?route={route}")
     console.choose("Compare with", "rival")
     console.choose("Prompt template", "tone")
-    for label, text in {"mood": "kind", "Temperature": "0.50", "Key that pays": " ", "Message": "One"}.items():
+    for label, text in {"mood": "kind", "Temperature": "0.50", "Message": "One"}.items():
         console.type(label, text)
     console.press("Send")
     expect(page.locator(".turn small")).to_have_text([re.compile(r"^\$0\.0+[1-9].*first token after")] * 2)

@@ -111,7 +111,8 @@ def test_an_invitation_ends_with_what_it_depends_on(cluster, connect, team, caus
 
 def test_an_invitation_expires_and_grants_no_more_than_a_key(cluster, connect, team):
     short = team.invite(expires_in_ms=1).json()
-    eventually(lambda: column(team.lead, "/invitations", "state") == ["expired", "pending"])
+    eventually(lambda: column(team.lead, "/invitations", "state") == ["expired"])
+    assert accept(connect(), team.invitation).status_code == 404
     assert refusal(accept(connect(), short)) == "410 invitation_expired"
     assert refusal(accept(connect(), {"token": team.key["secret"]})) == "404 not_found"
     assert "whole link" in accept(connect(), {"token": short["token"][:-1]}).text
@@ -130,6 +131,15 @@ def test_an_invitation_expires_and_grants_no_more_than_a_key(cluster, connect, t
     assert second.post("/invitations", json=third).status_code == 201
 
 
+def test_a_lead_who_accepts_their_own_link_keeps_no_key_after_the_user_moves(cluster, connect, team):
+    member = connect(accept(connect(), team.invitation).json()["secret"])
+    second = connect(member.post("/keys", json={"role": "member"}).json()["secret"])
+    keys = [it.post("/keys", json={"owner": {"user": team.user}}).json() for it in (member, second)]
+    other = cluster.admin.call("POST", "/teams", {"name": f"next-{team.name}", "organisation": team.name})
+    cluster.admin.call("PUT", f"/users/{team.user}", {"team": other["name"]})
+    assert [cluster.admin.get(f"/keys/{key['id']}")["state"] for key in keys] == ["revoked"] * 2
+
+
 def test_the_cookie_of_an_invitation_covers_the_api_behind_a_prefix(connect, team):
     browser = connect()
     browser.headers["referer"] = "https://example.com/tools/gateway/console/"
@@ -140,7 +150,7 @@ def test_the_command_line_prints_a_link(cluster, connect, team):
     printed = quorate(cluster, "invitation", "create", team.user, token=team.key["secret"]).stdout
     url, token = printed.split("/console/#/join?token=")
     assert url in [node.admin_url for node in cluster.nodes] and accept(connect(), {"token": token}).is_success
-    done(cluster, "invitation", "delete", team.invitation["id"])
+    done(cluster, "invitation", "delete", team.invite(user=f"other-{team.user}").json()["id"])
     assert [it["state"] for it in shown(cluster, "invitation", "list", "--team", team.name)] == ["used"]
     assert "--team" in quorate(cluster, "invitation", "create", team.user).stderr
 
@@ -213,8 +223,10 @@ def test_a_connection_test_reads_each_kind_of_list(cluster, connect, server):
     ):
         server.answer(path, whole(200, body))
         result = tried(connect(cluster.token), server, vendor=vendor)
-        assert (result["ok"], result["status"], result["models"]) == (True, 200, [{"id": "m", "context_tokens": 4096}])
+        ok = None if vendor == "llama-cpp" else True
+        assert (result["ok"], result["status"], result["models"]) == (ok, 200, [{"id": "m", "context_tokens": 4096}])
     assert tried(connect(cluster.token), server, vendor="bedrock")["ok"] is None and len(server.order()) == 6
+    assert cluster.admin.items("/audit?object=provider new")[0]["after"] == {"base_url": f"{server.url}/v1"}
     assert cluster.admin.http.get("/providers/new").status_code == 404
 
 

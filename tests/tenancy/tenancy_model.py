@@ -298,6 +298,9 @@ class Model:
             self.reached.add(f"{tenant.kind} with data moved to another org by {by}")
         for key in self.keys():
             maker = key.maker if key.owner is tenant and tenant.kind == "user" and not key.ended_in else None
+            # A role that knows one of the user's keys could have made this one with it.
+            while maker and maker.owner is tenant and maker.maker:
+                maker = maker.maker
             if (
                 maker
                 and maker.owner is not tenant

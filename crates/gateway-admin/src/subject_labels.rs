@@ -24,7 +24,8 @@ pub(crate) fn audit_label(catalog: &Catalog, text: &str) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-fn with_key_label(catalog: &Catalog, subject: &str) -> Option<String> {
+/// Returns `None` unless the subject is a key that has a label.
+pub(crate) fn with_key_label(catalog: &Catalog, subject: &str) -> Option<String> {
     let rest = subject.strip_prefix("key:")?;
     let (id, route) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     Some(["key:", key_label(catalog, id)?, route].concat())

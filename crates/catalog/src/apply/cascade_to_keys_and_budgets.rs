@@ -7,12 +7,12 @@ use super::track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers, P
 use crate::catalog::generic_table_and_undo::UndoRecord;
 use crate::{ApiKey, Catalog, CreatorId, Expected, KeySpec, Owner, Rejection, Role};
 use quorate_domain::{KeyId, Span, Subject};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Transaction<'_> {
     /// Revokes the keys that would follow a user out of the scope of the admin that created them. That admin
-    /// knows their secrets.
+    /// knows their secrets, and could have used them to create more of the user's keys.
     pub(super) fn revoke_keys_from_former_admins(&mut self) -> Result<(), Rejection> {
         let catalog = &*self.catalog;
         let is_left_behind = |(subject, before): (&Subject, &Option<Placement>)| {
@@ -27,7 +27,22 @@ impl Transaction<'_> {
             let follows_user = key.spec.owner.team.is_none() && key.spec.owner.user.as_ref() == Some(user);
             (follows_user && has_left && !stays_in_team && !is_own).then_some(*id)
         };
-        let ids: Vec<KeyId> = self.placements.before.iter().filter_map(is_left_behind).collect();
+        let mut ids: BTreeSet<KeyId> = self.placements.before.iter().filter_map(is_left_behind).collect();
+        let is_made_with_one = |key: &&Arc<ApiKey>| {
+            let Some(CreatorId::Key(id)) = key.spec.created_by.as_ref().map(|it| &it.id) else {
+                return false;
+            };
+            let Some(creator) = catalog.keys.get(id) else { return false };
+            let follows_user =
+                key.spec.owner.team.is_none() && key.spec.owner.user == creator.spec.owner.user;
+            follows_user && catalog.creator_chain(creator).any(|it| ids.contains(&it.id))
+        };
+        let moved =
+            self.placements.before.keys().filter_map(|subject| {
+                if let Subject::Key(id) = subject { catalog.keys.get(id) } else { None }
+            });
+        let derived: Vec<KeyId> = moved.filter(is_made_with_one).map(|key| key.id).collect();
+        ids.extend(derived);
         ids.into_iter().try_for_each(|id| self.revoke_key(id, Expected::Any))
     }
 

@@ -6,6 +6,8 @@ use quorate_domain::Name;
 const PER_TEAM_MAX: usize = 10;
 /// A new encryption key rewrites all receivers and providers in one command, so they must fit into one.
 const TOTAL_MAX: usize = 500;
+/// One organisation must not use up the total.
+const PER_ORGANISATION_MAX: usize = 200;
 
 impl Catalog {
     /// Returns a team's receivers.
@@ -19,6 +21,13 @@ impl Catalog {
         let team = self.receivers.get(name).and_then(|it| it.spec.team.as_ref());
         if team.is_some_and(|team| self.receivers_of(team).count() > PER_TEAM_MAX) {
             let problem = format!("a team may have at most {PER_TEAM_MAX} receivers");
+            return Err(Rejection::Invalid { object, problem });
+        }
+        let organisation_of = |team: Option<&Name>| self.teams.get(team?)?.spec.organisation.as_ref();
+        let own = organisation_of(team);
+        let siblings = self.receivers.values().filter(|it| organisation_of(it.spec.team.as_ref()) == own);
+        if own.is_some() && siblings.count() > PER_ORGANISATION_MAX {
+            let problem = format!("an organisation may have at most {PER_ORGANISATION_MAX} receivers");
             return Err(Rejection::Invalid { object, problem });
         }
         if self.receivers.len() > TOTAL_MAX {

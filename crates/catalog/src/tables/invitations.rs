@@ -53,8 +53,9 @@ impl InvitationTable {
         self.0.is_empty()
     }
 
+    /// Replaces the user's earlier invitation, whose link may have gone to the wrong person.
     pub(crate) fn insert(&mut self, invitation: Invitation, at: LogTime) {
-        self.0.retain(|_, other| other.expires_at.plus(RETENTION) > at);
+        self.0.retain(|_, other| other.user != invitation.user && other.expires_at.plus(RETENTION) > at);
         self.0.insert(invitation.key.id, Arc::new(invitation));
     }
 

@@ -37,7 +37,9 @@ pub(crate) fn new_budget(limit: &Limit, window: Option<&str>) -> Result<Value, C
 pub(crate) fn amount_for(budget: &Value, limit: &Limit) -> Result<Value, CliError> {
     let unit = cell(&budget["unit"]);
     Err(CliError::Usage(match (limit.unit, limit.period) {
-        (None, _) if unit == "usd" => format!("the budget is in dollars: write '$AMOUNT', in single quotes"),
+        (None, _) if unit == "usd" => {
+            "the budget is in dollars: write '$AMOUNT', in single quotes".to_owned()
+        }
         (Some(given), _) if given != unit => format!("the budget is in {unit}, not in {given}"),
         (_, Some((_, period))) if budget["window"] != period && budget["bucket"] != period => {
             format!("the budget is {}: its period cannot change, so create another", describe(budget))

@@ -28,6 +28,10 @@ export const hasStatus = (error, ...statuses) => error instanceof ApiError && st
 /** @type {(permission: string) => boolean} */
 export const can = (permission) => session.caller.permissions.includes(permission);
 
+/** @type {(route: string) => boolean} */
+export const mayUse = (route) =>
+  !Array.isArray(session.caller.allowed_models) || session.caller.allowed_models.includes(route);
+
 /**
  * Builds a path in which every value is one segment.
  * @type {(parts: TemplateStringsArray, ...values: (string | number)[]) => string}
@@ -95,9 +99,6 @@ export async function recordOf(id) {
  * @returns {Promise<string[]>}
  */
 export async function usableRoutes() {
-  const allowed = session.caller.allowed_models;
-  const routes = (await items("/routes", { limit: 1000 })).filter(
-    ({ name }) => !Array.isArray(allowed) || allowed.includes(name),
-  );
+  const routes = (await items("/routes", { limit: 1000 })).filter(({ name }) => mayUse(name));
   return routes.sort((a, b) => a.prefix - b.prefix).map(({ name, prefix }) => (prefix ? `${name}*` : name));
 }

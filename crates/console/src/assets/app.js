@@ -3,7 +3,7 @@
 import { call, can, hasStatus, session } from "./api.js";
 import { inform } from "./change.js";
 import { h, update } from "./dom.js";
-import { subjectName, words } from "./format.js";
+import { keyName, words } from "./format.js";
 import { go, here, href } from "./location.js";
 import { button, failure, field, heading, link } from "./widgets.js";
 
@@ -148,7 +148,7 @@ function account() {
     sessionStorage.setItem("role", /** @type {HTMLSelectElement} */ (target).value);
     forgetSecrets();
   };
-  const name = label ?? subjectName(actor.replace(/^user:/, ""));
+  const name = actor.startsWith("key:") ? keyName({ id: actor, label, role }) : (label ?? actor.replace(/^user:/, ""));
   return h(
     "div.account",
     h("p", name, h("br"), h("small", `${words(role)} · ${scope}`)),

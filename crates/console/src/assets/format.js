@@ -66,8 +66,9 @@ export function exactDuration(ms) {
   return size ? `${ms / size} ${unit}${ms === size ? "" : "s"}` : `${ms} ms`;
 }
 
-/** @type {(key: {id: number | string, label?: string}) => string} */
-export const keyName = ({ id, label }) => label || `Unnamed key …${`${id}`.slice(-4)}`;
+/** @type {(key: {id: number | string, label?: string, role?: string}) => string} */
+export const keyName = ({ id, label, role = "client" }) =>
+  label || `${role === "client" ? "Unnamed" : words(role)} key …${`${id}`.slice(-4)}`;
 
 /** @type {(owner: Record<string, string>) => string} */
 export const ownerName = ({ user, team, organisation }) => user ?? team ?? organisation ?? "";
@@ -103,7 +104,7 @@ export const LOCAL_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 /** @type {Record<string, string>} */
 export const ALERT_KINDS = {
-  budget_threshold: "Budget running low",
+  budget_threshold: "Budget nearly or fully spent",
   budget_forecast: "Budget will not last",
   spend_anomaly: "Unusual spend",
 };

@@ -1,6 +1,7 @@
 //! Renders alerts as the admin API and webhooks show them.
 
 use crate::json_response;
+use crate::subject_labels::with_key_label;
 use quorate_alerts::{Alert, AlertState};
 use quorate_catalog::Catalog;
 use quorate_domain::{Name, Subject};
@@ -57,7 +58,5 @@ pub fn alert_json_in(catalog: &Catalog, alert: &Alert, state: AlertState) -> Val
 /// Returns a subject for people. It names a key by its label, and never names an end user.
 pub(super) fn subject_label(catalog: &Catalog, subject: &Subject) -> String {
     let text = subject.for_logs();
-    let (Subject::Key(id) | Subject::KeyModel(id, _)) = subject else { return text };
-    let Some(label) = catalog.keys().get(id).and_then(|key| key.spec.label.as_ref()) else { return text };
-    text.replacen(&id.to_string(), label.as_str(), 1)
+    with_key_label(catalog, &text).unwrap_or(text)
 }

@@ -1,6 +1,7 @@
 //! `POST /provider-test`: tests a provider's definition without storing it.
 
 use super::resolve_provider_definition::ResolvedProvider;
+use crate::audit_entries::action;
 use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::node_traits::provider_test::ProviderTest;
@@ -8,6 +9,7 @@ use crate::request::body::JsonBody;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
+use serde_json::json;
 use std::sync::Arc;
 
 pub(crate) async fn test(
@@ -24,8 +26,9 @@ pub(crate) async fn test(
     let stored = admin.replica()?.catalog().read().provider(spec.name.as_str());
     let spec = spec.unmasked(stored.as_ref().map(|it| &it.spec)).map_err(AdminError::Catalog)?;
     // A stored credential may go to a new address, which must leave a trace.
-    let url = spec.base_url.as_str();
-    tracing::info!(actor = %caller.principal, provider = %spec.name, url, "testing a provider");
+    let (object, url) = (format!("provider {}", spec.name), spec.base_url.as_str());
+    let change = action("test", object.clone(), &json!({ "base_url": url }));
+    admin.report_change(&caller, &format!("test {object} at {url}"), change).await;
     let test = admin.request_path.get().and_then(|path| path.test_provider(&spec));
     Ok(Json(test.ok_or(AdminError::NotInitialised)?.await))
 }

@@ -172,7 +172,9 @@ async fn pending(admin: &Admin, token: &str) -> Result<Arc<Invitation>, AdminErr
     let catalog = admin.replica()?.catalog().read();
     let digest = catalog.digest(token);
     let invitation = catalog.invitation(id).filter(|it| Some(it.key.digest) == digest);
-    let invitation = invitation.ok_or_else(|| AdminError::Missing("this invitation".to_owned()))?;
+    let invitation = invitation.ok_or_else(|| {
+        AdminError::Missing("this invitation, which a newer one may have replaced,".to_owned())
+    })?;
     catalog.check_invitation(invitation, now).map_err(AccessError::Invitation)?;
     Ok(Arc::clone(invitation))
 }

@@ -55,6 +55,8 @@ pub struct CredentialResults {
     pub rejected_at_us: u64,
     /// When it last got a 403.
     pub forbidden_at_us: u64,
+    /// How many 403s it had got in a row by then.
+    pub forbidden_in_a_row: usize,
 }
 
 impl CallResults {
@@ -88,26 +90,21 @@ impl CallResults {
             ours.accepted_at_us = ours.accepted_at_us.max(theirs.accepted_at_us);
             ours.rejected_at_us = ours.rejected_at_us.max(theirs.rejected_at_us);
             ours.forbidden_at_us = ours.forbidden_at_us.max(theirs.forbidden_at_us);
+            ours.forbidden_in_a_row += theirs.forbidden_in_a_row;
         }
     }
 
     /// Returns the number, from 1, of the first credential that the provider rejects.
     pub(crate) fn rejected_credential(&self) -> Option<usize> {
-        // A 403 can be about one model or prompt. It counts only among several errors in a row, and if the
-        // credential was not accepted for a whole window.
-        let keeps_failing = self.errors_in_a_row() >= Self::ERRORS_KEPT;
-        let is_rejected = |it: &CredentialResults| {
-            it.rejected_at_us > it.accepted_at_us
-                || (keeps_failing && it.forbidden_at_us > it.accepted_at_us + Self::WINDOW_MS * 1_000)
-        };
-        self.credentials.iter().position(is_rejected).map(|position| position + 1)
+        self.credentials.iter().position(CredentialResults::is_rejected).map(|position| position + 1)
     }
 
     /// Returns whether the rejections have ended. After several errors, that takes a window without one, so
     /// that an alert does not fire and resolve with every other call.
     pub(crate) fn has_recovered(&self) -> bool {
-        let is_past =
-            |it: &CredentialResults| it.rejected_at_us + Self::WINDOW_MS * 1_000 < self.succeeded_at_us;
+        let is_past = |it: &CredentialResults| {
+            it.rejected_at_us.max(it.forbidden_at_us) + Self::WINDOW_MS * 1_000 < self.succeeded_at_us
+        };
         self.counts.has_responses() && (self.counts.errors <= 1 || self.credentials.iter().all(is_past))
     }
 
@@ -158,6 +155,21 @@ impl CallCounts {
     }
 }
 
+impl CredentialResults {
+    /// Counts a 403.
+    pub const fn note_forbidden(&mut self, at_us: u64) {
+        let earlier = if self.forbidden_at_us > self.accepted_at_us { self.forbidden_in_a_row } else { 0 };
+        (self.forbidden_in_a_row, self.forbidden_at_us) = (earlier + 1, at_us);
+    }
+
+    /// A 403 can be about one model or prompt, so it takes several, and a whole window without a success.
+    const fn is_rejected(&self) -> bool {
+        self.rejected_at_us > self.accepted_at_us
+            || (self.forbidden_in_a_row >= CallResults::ERRORS_KEPT
+                && self.forbidden_at_us > self.accepted_at_us + CallResults::WINDOW_MS * 1_000)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -167,9 +179,8 @@ mod tests {
     #[test]
     fn a_single_403_rejects_no_credential() {
         let mut calls = CallResults::default();
-        calls.credential(0).forbidden_at_us = HOUR_US;
         let verdicts = [(); 3].map(|()| {
-            calls.note_error(CallError { at_us: HOUR_US, status: Some(403), code: String::new() });
+            calls.credential(0).note_forbidden(HOUR_US);
             calls.rejected_credential()
         });
         assert_eq!(verdicts, [None, None, Some(1)]);

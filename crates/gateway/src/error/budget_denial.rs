@@ -169,6 +169,7 @@ pub(super) fn denial_text(denial: &Denial) -> String {
     format!("the {kind} of {subject} {state}: the request {verb} {need} of {limit}{short}{doubt}{jobs}{hint}")
 }
 
-const LARGE_BOUND_HINT: &str = "; media and hosted tools reserve the model's whole context window, unless an \
+const LARGE_BOUND_HINT: &str = "; ask for fewer output tokens, shorten the prompt or raise the limit; \
+    media and hosted tools reserve the model's whole context window, unless an \
     operator sets the model's media_tokens_max or the key's bounds.hosted_tool_result_tokens; text reserves a token \
     for each byte, unless the model has a tokenizer";

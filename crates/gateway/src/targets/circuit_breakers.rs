@@ -216,7 +216,7 @@ fn count_failure(sent: &SentTo, cause: Cause, attempt: &AttemptSummary, now: Mon
     if cause == Cause::CredentialsRefused {
         latest.credential(position_of(sent)).rejected_at_us = at_us;
     } else if cause == Cause::NotPermitted {
-        latest.credential(position_of(sent)).forbidden_at_us = at_us;
+        latest.credential(position_of(sent)).note_forbidden(at_us);
     }
 }
 

@@ -25,11 +25,13 @@ const NO_CREDENTIAL: &str =
 const CHECK_URL: &str = "Check the base URL, which often ends in /v1.";
 
 /// The vendors that may list their models for any credential.
-const PUBLIC_LISTS: [&str; 9] = [
+const PUBLIC_LISTS: [&str; 11] = [
     "deepinfra",
     "huggingface",
+    "llama-cpp",
     "novita",
     "nvidia",
+    "ollama",
     "openrouter",
     "ovhcloud",
     "requesty",
@@ -145,10 +147,14 @@ async fn read_list(response: UpstreamResponse, spec: &ProviderSpec) -> ProviderT
     };
     let plural = if models.len() == 1 { "" } else { "s" };
     let mut message = format!("The provider responded and lists {} model{plural}.", models.len());
-    if PUBLIC_LISTS.contains(&vendor_name(spec)) {
+    let is_unchecked = PUBLIC_LISTS.contains(&vendor_name(spec)) && spec.credentials().next().is_some();
+    if is_unchecked {
         message += " This vendor may not check the credential until the first request.";
     }
-    ProviderTest { ok: Some(true), message, status, latency_ms: None, models }
+    if vendor_name(spec).starts_with("azure") {
+        message += " A model works only if you have deployed it under that name.";
+    }
+    ProviderTest { ok: (!is_unchecked).then_some(true), message, status, latency_ms: None, models }
 }
 
 /// Reads any dialect's list, without the names that a model could not have.

@@ -16,12 +16,17 @@ use std::sync::Arc;
 const KEYS_PER_TEAM: usize = 2_000;
 const RECORDS: u64 = 10_000_000;
 const REPEATS: usize = 5;
-const CALLS: [&str; 24] = [
+const CALLS: [&str; 36] = [
     "/cluster",
     "/keys?limit=100",
     "/keys?limit=100&search=app-1999",
     "/budgets?limit=100",
     "/budgets?limit=100&search=KEY",
+    "/keys?limit=10&team=team-7",
+    "/keys?limit=100&search=client",
+    "/budgets?subject=team:team-7",
+    "/budgets?search=key:KEY/model:",
+    "/health?by=provider",
     "/usage?limit=100",
     "/audit?limit=100",
     "/requests?limit=40",
@@ -41,6 +46,13 @@ const CALLS: [&str; 24] = [
     "/spend?from=30d&group_by=key&limit=25&user=user-7",
     "/spend?from=30d&key=KEY",
     "/spend?from=30d&group_by=key&limit=25",
+    "/spend?from=30d&team=team-7",
+    "/spend?from=30d&group_by=team&limit=25&compare=true",
+    "/spend?from=30d&group_by=key&limit=25&compare=true",
+    "/spend?from=30d&group_by=team&interval=day&team=team-1,team-2,team-3,team-4,team-5",
+    "/spend?from=30d&group_by=team&limit=25&compare=true&time_zone=America/New_York",
+    "/spend?from=30d&interval=day&time_zone=America/New_York",
+    "/spend?from=30d&group_by=key&interval=day&key=KEY&time_zone=America/New_York",
 ];
 
 pub(super) async fn measure(binary: &Path) -> Result<String> {

@@ -127,7 +127,7 @@ export async function openEditor(editor) {
     attempt(async (body) => {
       const saved = await save((method, path, body) => call(method, path, body, reason), body, stored);
       dialog.close();
-      toast(`${title}: done`);
+      toast("Saved");
       Promise.resolve(done(saved)).catch((error) => toast(error.message));
     });
   const runTest = (/** @type {(body: Json) => Promise<Child>} */ run) =>

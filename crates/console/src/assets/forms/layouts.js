@@ -70,7 +70,7 @@ const tenant = () => ({
 export const LAYOUTS = {
   organisation: tenant,
   team: tenant,
-  user: tenant,
+  user: () => ({ ...tenant(), allowed_models: { ...MODELS, unset: "All that their team may use" } }),
 
   provider: () => ({
     vendor: {
@@ -95,9 +95,15 @@ export const LAYOUTS = {
       isRare: true,
       hint: "Use a cloud identity in place of an API key.",
     },
-    dialect: { label: "API format", isRare: true },
+    dialect: { label: "API format", choices: { openai: "OpenAI" }, isRare: true },
     headers: { input: "secret", isRare: true },
-    when_client_leaves: { isRare: true, hint: "Reading on gets the usage of a stream whose client has disconnected." },
+    when_client_leaves: {
+      label: "After a client disconnects",
+      choices: { read_on_ms: "Keep reading" },
+      fields: { read_on_ms: { label: "For" } },
+      isRare: true,
+      hint: "Reading on gets the usage of a stream whose client has disconnected.",
+    },
     health_check: { isRare: true, hint: "Each node calls the provider regularly, and avoids it while it fails." },
   }),
 
@@ -121,7 +127,7 @@ export const LAYOUTS = {
     name: { hint: "Clients send this as the model's name." },
     targets: {
       isOrdered: true,
-      hint: "If a target fails, the next one is its fallback.",
+      hint: "If a target is down, overloaded or rejects its key, the next one is its fallback.",
       item: { label: "Target", fields: { model: { from: "/models", hint: "" } } },
     },
     strategy: { choices: STRATEGIES, hint: "" },

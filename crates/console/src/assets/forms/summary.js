@@ -75,7 +75,11 @@ function isDefault({ slot, value }) {
  * @type {(shape: Shape, layout: Layout, object: Json) => Record<string, string>}
  */
 export function describe(shape, layout, object) {
-  const isCommon = (/** @type {Slot} */ slot) => slot.applies && !slot.layout.isRare && !slot.parent?.parent;
+  const isCommon = (/** @type {Slot} */ slot) =>
+    slot.applies &&
+    !slot.layout.isRare &&
+    !slot.parent?.layout.isRare &&
+    (!slot.parent?.parent || slot.value !== undefined);
   const shown = [...linesByPath(shape, layout, object).values()].filter(
     (line) => isCommon(line.slot) || !isDefault(line),
   );

@@ -7,7 +7,7 @@ import { h } from "../dom.js";
 import { amount, cli, limitText, percent, time } from "../format.js";
 import { go, href } from "../location.js";
 import { badge, card, copyable, heading, link, live, partial, stat, table } from "../widgets.js";
-import { accumulates, editBudget, spentOf, subjectOf } from "./budgets.js";
+import { accumulates, editBudget, increaseText, spentOf, subjectOf } from "./budgets.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
@@ -54,7 +54,7 @@ export async function budget({ id }) {
     budget.window_end &&
       `It resets on ${time(budget.window_end)} your time, by the calendar of ${budget.time_zone ?? "UTC"}.`,
     budget.bucket && "This rate limit refills continuously.",
-    increase && ` It includes an increase of ${amount(unit, increase.amount)} until ${time(increase.until)}.`,
+    increase && ` ${increaseText(budget)}`,
   ];
   // For the budget of a tenant above them, the user sees only their own part of the spend.
   const seesAll = can("read_cluster") || budget.editable || budget.subject === session.caller.scope;

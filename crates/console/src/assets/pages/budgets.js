@@ -37,6 +37,10 @@ export const spentOf = (budget) => Number(budget.spent ?? budget.used);
 export const usageMeter = (budget) =>
   meter([[spentOf(budget), colour(spentOf(budget) / budget.limit >= 0.9 ? 3 : 0)]], Number(budget.limit));
 
+/** @type {(budget: Json) => string} */
+export const increaseText = ({ unit, increase }) =>
+  `Includes an increase of ${amount(unit, increase.amount)} until ${time(increase.until)}.`;
+
 /** @returns {(Column | false)[]} */
 const columns = () => [
   ["Applies to", subjectOf],
@@ -45,7 +49,7 @@ const columns = () => [
     (row) =>
       isSoft(row)
         ? [limitText(row), " ", badge("only_alerts"), row.warning && h("p.warn", row.warning)]
-        : link(limitText(row), href("budgets", row.id)),
+        : [link(limitText(row), href("budgets", row.id)), row.increase && h("div", h("small", increaseText(row)))],
   ],
   ["Used", (row) => accumulates(row) && usageMeter(row), "wide"],
   [
@@ -55,7 +59,7 @@ const columns = () => [
   ],
   [
     "Remaining",
-    (row) => accumulates(row) && amount(row.unit, row.remaining ?? Math.max(row.limit - row.used, 0)),
+    (row) => (accumulates(row) || row.bucket) && amount(row.unit, row.remaining ?? Math.max(row.limit - row.used, 0)),
     "right",
   ],
   ["Resets", (row) => time(row.window_end), "right"],
@@ -142,7 +146,16 @@ export const newBudget = (subject, style) =>
 /** @type {(budget: Json) => import("../forms/slot.js").Layout} */
 const amountField = (budget) => ({
   isRequired: true,
-  hint: `It is now ${limitText(budget)}. What has been spent stays.${budget.increase ? " A new limit ends the increase." : ""}`,
+  hint: [
+    `It is now ${limitText(budget)}.`,
+    budget.increase && `${increaseText(budget)} A new limit ends that.`,
+    accumulates(budget) &&
+      !isSoft(budget) &&
+      spentOf(budget) > 0 &&
+      `A limit below the ${amount(budget.unit, spentOf(budget))} already spent refuses requests at once.`,
+  ]
+    .filter(Boolean)
+    .join(" "),
   // People repeat the unit and the period, which cannot change.
   onChange(draft) {
     const own = budget.bucket ?? budget.window;

@@ -3,12 +3,20 @@
 import { call, get, items, path } from "../api.js";
 import { action, inform } from "../change.js";
 import { h } from "../dom.js";
-import { cli, count, duration, fullTime, percent, words } from "../format.js";
+import { cli, count, duration, fullTime, percent, subjectName, words } from "../format.js";
 import { queryString } from "../location.js";
 import { badge, card, copyable, facts, heading, live, stat, table } from "../widgets.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
+
+/** @type {Record<string, string>} */
+const EFFECTS = {
+  Drain:
+    "The node finishes its requests and takes no new ones, so that you can stop it safely. Undrain returns it to service.",
+  Replace: "A new node with this name will take its place.",
+  Remove: "The node leaves the cluster for good.",
+};
 
 /** @type {import("../location.js").Page} */
 export async function cluster() {
@@ -31,7 +39,11 @@ export async function cluster() {
     "primary",
   );
   return [
-    heading("Cluster", "Every node serves requests. The voters agree on keys, routes and budgets.", addNode),
+    heading(
+      "Cluster",
+      "Every node serves requests. The voters agree on keys, routes and budgets, and learners follow them.",
+      addNode,
+    ),
     await live(1000, state),
   ];
 }
@@ -90,7 +102,7 @@ async function state() {
         [
           ["Time", (event) => fullTime(event.at)],
           ["Event", (event) => event.what, "wrap"],
-          ["By", (event) => event.by],
+          ["By", (event) => subjectName(event.by.replace(/^key /, "key:"))],
           ["Reason", (event) => event.reason, "wrap"],
         ],
         events,
@@ -165,7 +177,7 @@ function planned(verb, node, [target, body], command) {
     return {
       title: `${verb}: ${node.name}`,
       verb: "Apply this plan",
-      intro: [summary, h("ul.field", checks)],
+      intro: [EFFECTS[verb] && h("p", EFFECTS[verb]), summary, h("ul.field", checks)],
       isRefused: plan.is_refused,
       request: () => [
         "POST",

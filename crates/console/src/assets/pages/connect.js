@@ -90,7 +90,12 @@ async function offersOf(provider) {
     items("/models", { search: provider.name }),
   ]);
   const isFree = vendors.some(({ name, self_hosted }) => name === provider.vendor && self_hosted);
-  const offers = new Map([...test.models].map((model) => [model.id, { ...model, isFree, isServed: true }]));
+  // Ollama also sells hosted models, for which the server requires a price.
+  const isSold = (/** @type {string} */ id) =>
+    provider.vendor === "ollama" && (provider.base_url.includes("ollama.com") || /[:-]cloud$/.test(id));
+  const offers = new Map(
+    [...test.models].map((model) => [model.id, { ...model, isFree: isFree && !isSold(model.id), isServed: true }]),
+  );
   for (const model of isFree ? [] : catalogue)
     offers.set(model.id, { ...offers.get(model.id), ...model, isListed: true, hasContext: model.context_tokens });
   for (const model of added) if (model.provider === provider.name) offers.delete(model.upstream_model);
@@ -121,6 +126,7 @@ function offerRow(model) {
     update(details, isChosen && questions);
   };
   const notes = [
+    model.isServed ? "Listed by the provider" : "From the catalogue",
     model.deprecated && "Deprecated",
     model.isFree ? "Free" : priceText(model),
     model.context_tokens && `${count(model.context_tokens)} tokens`,

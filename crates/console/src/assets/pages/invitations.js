@@ -23,7 +23,10 @@ export const invite = (team) =>
       initial: { team, role: "member" },
       layout: {
         fields: {
-          user: { label: "Email address", hint: "It becomes their user name. You get a link to send them." },
+          user: {
+            label: "Email address",
+            hint: "It becomes their user name. You get a link to send them, which replaces any earlier one.",
+          },
           team: { isHidden: true },
           role: { choices: ROLES, only: Object.keys(ROLES), hint: "" },
           expires_in_ms: { label: "The link works for", unset: "7 days", hint: "" },
@@ -74,7 +77,7 @@ export async function join({ query: { token = "" } }) {
       card("Your login key", [
         h(
           "p",
-          "Keep it in your password manager, because it is shown only now. It logs you in next time, and cannot call models.",
+          "Keep it in your password manager, because it is shown only now. It logs you in again for as long as your inviter has access, and cannot call models.",
         ),
         copyable(secret),
       ]),

@@ -39,7 +39,7 @@ const SETTINGS = shapeOf({
 
 /**
  * It outlives a visit to another page, such as an answer's record. Each route has its own conversation.
- * @type {{settings: Json, conversations: Map<string, Conversation>, temporaryKey?: Json, running?: AbortController}}
+ * @type {{settings: Json, conversations: Map<string, Conversation>, routes?: string, temporaryKey?: Json, running?: AbortController}}
  */
 const state = { settings: {}, conversations: new Map() };
 
@@ -78,7 +78,7 @@ async function settingsForm(routes) {
   /** @type {Record<string, import("../forms/slot.js").Layout>} */
   const fields = {
     route: { choices, hint: choices ? "" : `Such as ${routes.slice(0, 8).join(", ")}.` },
-    other: { label: "Compare with", choices, unset: "No other route" },
+    other: { label: "Compare with", choices, unset: "No other route", hint: "Other routes begin a new conversation." },
     system: { label: "System message", input: "lines" },
     template: {
       label: "Prompt template",
@@ -86,7 +86,7 @@ async function settingsForm(routes) {
       onChange: (settings) => delete settings.version,
     },
     version: { label: "Template version", unset: "The one that clients get", when },
-    variables: can("read_cluster") ? { when } : { isRare: true },
+    variables: can("read_cluster") ? { when, item: { unset: "Empty" } } : { isRare: true },
     temperature: { unset: "The model's default" },
     max_tokens: { label: "Output limit in tokens", unset: "The model's default" },
     key: {
@@ -117,7 +117,7 @@ export async function playground({ query }) {
       card("", h("p.empty", "There is no model to ask yet. ", link("Get started", href("start")))),
     ];
   const { settings } = state;
-  Object.assign(settings, { route: query.route ?? settings.route ?? routes[0], key: session.clientKey });
+  settings.route = query.route ?? settings.route ?? routes[0];
   if (query.template) {
     Object.assign(settings, { template: query.template, version: query.version });
     await loadVariables();
@@ -125,7 +125,9 @@ export async function playground({ query }) {
   history.replaceState(null, "", href("playground"));
   const [options, columns] = [await settingsForm(routes), h("div.columns.narrow")];
   const drawColumns = () => {
-    session.clientKey = settings.key ?? "";
+    // A comparison is fair only if both routes have had the same questions.
+    if (state.routes !== `${chosenRoutes()}`) state.conversations.clear();
+    state.routes = `${chosenRoutes()}`;
     if (columns.dataset.routes !== `${chosenRoutes()}`)
       update(
         columns,
@@ -249,6 +251,9 @@ async function figuresOf(headers, timing) {
     ...timing,
     record && `${count(record.input_tokens)} tokens in, ${count(record.output_tokens)} out`,
     headers["x-quorate-cache"]?.endsWith("hit") ? "from the cache" : headers["x-quorate-model"],
+    ...[...(record?.guardrails ?? [])]
+      .filter(({ found }) => found?.length)
+      .map(({ name, stage, result }) => `${stage} ${result} by ${name}`),
   ];
   return [parts.filter(Boolean).join(" · "), record && [" · ", link("Details", href("requests", id))]];
 }

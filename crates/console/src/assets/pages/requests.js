@@ -114,6 +114,9 @@ const reason = ({ failure, error }) => sentence(failure?.summary ?? error.replac
 /** @type {(request: Json, target: string) => HTMLElement} */
 function whyItFailed(request, target) {
   const { limit, model, provider_code, has_provider_message } = request.failure ?? {};
+  const isTooLarge = request.error === "request_exceeds_budget";
+  const isFinal =
+    request.error === "provider_error" && [400, 404, 422].includes(request.status) && request.attempts.length === 1;
   const subject = limit?.subject.replace(/(?<=^key:)\d+/, () => request.key_label ?? request.key);
   const render = (/** @type {Json} */ { failure }) =>
     h("pre", { tabindex: -1 }, failure.provider_message ?? "It has expired.");
@@ -130,7 +133,13 @@ function whyItFailed(request, target) {
     h("p.lead", reason(request)),
     facts({
       Limit: limit && link(`${subjectName(subject)}: ${limit.text}`, href("budgets", limit.budget)),
-      "It resets": fullTime(limit?.resets_at),
+      "It resets": !isTooLarge && fullTime(limit?.resets_at),
+      "What helps":
+        isTooLarge &&
+        "A request reserves the most that it can cost. Send a lower max_tokens or a shorter prompt, or raise the limit.",
+      Fallback:
+        isFinal &&
+        "This status usually means an error in the request, for which the gateway tries no other target. The provider's retry settings can change that.",
       "Requested model": model && h("code", model),
       Provider: objectLink("provider", request.provider),
       "Provider's code": provider_code && h("code", provider_code),

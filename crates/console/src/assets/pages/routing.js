@@ -1,6 +1,6 @@
 // Routes, models and providers, with their health on all nodes.
 
-import { can, get, items, path } from "../api.js";
+import { can, get, items, mayUse, path } from "../api.js";
 import { changeButton } from "../change.js";
 import { h } from "../dom.js";
 import { count, duration, exactDuration, percent, time, words } from "../format.js";
@@ -63,7 +63,16 @@ function columns(kind, { of }) {
     ],
     provider: [...status, ["Vendor", (provider) => provider.vendor], ["Address", (provider) => provider.base_url]],
   };
-  return [[words(kind), (row) => objectLink(kind, row.name)], ...byKind[kind]];
+  return [
+    [
+      words(kind),
+      (row) => [
+        objectLink(kind, row.name),
+        kind === "route" && !mayUse(row.name) && [" ", badge("not_allowed_for_you")],
+      ],
+    ],
+    ...byKind[kind],
+  ];
 }
 
 /** @type {(style?: string) => Child} */

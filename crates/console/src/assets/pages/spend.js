@@ -139,7 +139,12 @@ async function chart({ items, from, to, group_by: [group_by] }, filter, metric) 
       0,
     ),
   );
-  if (items.length > top.length) series.push({ name: "Other", colour: colour(SERIES_MAX), values: rest });
+  if (items.length > top.length)
+    series.push({
+      name: [...items].some((row) => row[group_by] && row.requests && !top.includes(row)) ? "Other" : `No ${group_by}`,
+      colour: colour(SERIES_MAX),
+      values: rest,
+    });
   const label = `By ${interval} (${filter.time_zone})`;
   const tick = timeFormat({
     month: "short",

@@ -61,9 +61,22 @@ async function members(team) {
     get("/users", { team, limit: ROWS_MAX }),
     can("write_tenants") ? items("/invitations", { team }) : [],
   ]);
+  const [keys, accounts] = await Promise.all([
+    Promise.all(
+      ["member", "team_admin"].map((role) => items("/keys", { team, search: `${role} active user:`, limit: 1000 })),
+    ),
+    Promise.all([...users.items].map(({ name }) => items("/accounts", { search: name, limit: ROWS_MAX }))),
+  ]);
+  const login = (/** @type {Json} */ { name, disabled }) => {
+    const account = accounts.flat().find(({ user }) => user === name);
+    if (disabled || account?.active === false) return badge("disabled");
+    const key = keys.flat().findLast(({ owner, role }) => owner.user === name && role !== "client");
+    return key ? badge(key.role, "good") : account?.issuer ? badge("single_sign-on", "good") : badge("has_not_joined");
+  };
+  const columns = tenantColumns("user").with(1, ["Login", login]);
   return card(
     "Members",
-    [table(tenantColumns("user"), users.items, "It has no members yet."), openInvitations(invitations)],
+    [table(columns, users.items, "It has no members yet."), openInvitations(invitations)],
     users.next_cursor && link("All its members", href("teams", "", { tab: "users", team })),
     invite(team),
   );
