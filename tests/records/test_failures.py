@@ -6,6 +6,7 @@ import time
 from datetime import datetime
 from types import SimpleNamespace
 
+import httpx
 import pytest
 from record_queries import HTTP, MESSAGES, bearer, chat, pick, post, query, record_of, records, request_id
 
@@ -137,6 +138,15 @@ def test_a_message_is_masked_bounded_and_audited(cluster, target):
     assert [entry["action"] for entry in reads] == ["read bodies"]
     viewer = Admin(cluster.nodes[0].admin_url, cluster.admin.key(role="viewer")["secret"])
     assert viewer.http.get(f"/requests/{request_id(response)}?bodies=true").status_code == 403
+
+
+def test_speech_that_breaks_off_is_explained(cluster, target, key):
+    it = target(head(200, "audio/mpeg", length=1_000) + b"\xff\xf3")
+    body = {"model": it.name, "input": "hello", "voice": "alloy"}
+    with pytest.raises(httpx.TransportError):
+        HTTP.post(f"{cluster.nodes[0].client_url}/v1/audio/speech", json=body, headers=bearer(key))
+    (record,) = eventually(lambda: cluster.admin.items(f"/requests?route={it.name}"))
+    assert record["error"] == "incomplete_audio" and "audio ended" in record["failure"]["summary"]
 
 
 def test_zero_retention_drops_the_message(cluster, target):

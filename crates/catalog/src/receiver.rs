@@ -1,6 +1,6 @@
 //! An alert receiver: a webhook, a Slack channel or a list of email addresses.
 
-use crate::{Catalog, Credential, Object, ObjectId, Text};
+use crate::{Credential, Object, ObjectId, Text};
 use quorate_domain::{ALERT_KINDS, Name};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -89,21 +89,6 @@ pub enum SmtpSecurity {
     Tls,
     /// Nothing is encrypted, not even the password.
     None,
-}
-
-impl Catalog {
-    /// Returns a receiver's own mail server, or else the cluster's.
-    ///
-    /// # Errors
-    /// There is neither.
-    pub fn mail_server<'a>(&'a self, receiver: &'a ReceiverSpec) -> Result<&'a Smtp, &'static str> {
-        let others = self.receivers.values().map(|it| &it.spec);
-        let shared = others.filter(|it| it.team.is_none() && it.name != receiver.name);
-        [receiver].into_iter().chain(shared).find_map(|it| it.smtp.as_ref()).ok_or(
-            "smtp: the cluster has no mail server: give one here, or ask an admin for an email receiver of \
-             the cluster that has one",
-        )
-    }
 }
 
 impl ReceiverSpec {

@@ -1,6 +1,6 @@
 //! Checks the rules that tie an alert receiver to its team and to the cluster's mail server.
 
-use crate::{Catalog, ObjectId, ReceiverKind, ReceiverSpec, Rejection, TeamSpec};
+use crate::{Catalog, ObjectId, ReceiverKind, ReceiverSpec, Rejection, Smtp, TeamSpec};
 use quorate_domain::Name;
 
 const PER_TEAM_MAX: usize = 10;
@@ -10,6 +10,19 @@ const TOTAL_MAX: usize = 500;
 const PER_ORGANISATION_MAX: usize = 200;
 
 impl Catalog {
+    /// Returns a receiver's own mail server, or else the cluster's.
+    ///
+    /// # Errors
+    /// There is neither.
+    pub fn mail_server<'a>(&'a self, receiver: &'a ReceiverSpec) -> Result<&'a Smtp, &'static str> {
+        let others = self.receivers.values().map(|it| &it.spec);
+        let shared = others.filter(|it| it.team.is_none() && it.name != receiver.name);
+        [receiver].into_iter().chain(shared).find_map(|it| it.smtp.as_ref()).ok_or(
+            "smtp: the cluster has no mail server: give one here, or ask an admin for an email receiver of \
+             the cluster that has one",
+        )
+    }
+
     /// Returns a team's receivers.
     pub fn receivers_of<'a>(&'a self, team: &'a Name) -> impl Iterator<Item = &'a ReceiverSpec> {
         self.receivers.values().map(|it| &it.spec).filter(move |it| it.team.as_ref() == Some(team))

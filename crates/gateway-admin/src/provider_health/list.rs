@@ -81,7 +81,7 @@ fn state(Observed { calls, routing_states }: &Observed, of_provider: &Observed) 
         Some(state) if routing_states.len() == 1 => state,
         _ if calls.is_failing() => "failing",
         _ if is_degraded => "degraded",
-        _ if calls.succeeded_at_us == 0 && !calls.counts.has_responses() => "unused",
+        _ if calls.succeeded_at_us == 0 && calls.counts.requests == 0 => "unused",
         _ => "healthy",
     }
 }
