@@ -99,7 +99,7 @@ class Console:
         }""",
             f"#/{place}",
         )
-        self.page.wait_for_selector("main h1")
+        self.page.wait_for_selector("main:not(:has(.chart:empty)) h1")
 
     @property
     def front(self):

@@ -100,7 +100,7 @@ export const LAYOUTS = {
     when_client_leaves: {
       label: "After a client disconnects",
       choices: { read_on_ms: "Keep reading" },
-      fields: { read_on_ms: { label: "For" } },
+      fields: { read_on_ms: { label: "Keep reading for" } },
       isRare: true,
       hint: "Reading on gets the usage of a stream whose client has disconnected.",
     },

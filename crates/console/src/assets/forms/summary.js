@@ -1,6 +1,6 @@
 // Describes an object, or the difference between two, in the words of its form.
 
-import { exactDuration, fullTime } from "../format.js";
+import { exactDollars, exactDuration, fullTime } from "../format.js";
 import { isEmpty, Slot } from "./slot.js";
 
 /** @import { Json } from "../api.js" */
@@ -18,6 +18,9 @@ function textOf(slot, value) {
       : value.toLocaleString("en", { maximumFractionDigits: 9, useGrouping: slot.key !== "port" });
   if (slot.layout.input === "secret" && !/^\$\{/.test(value))
     return /^\*\*\*\d*$/.test(value) ? "Stored secret" : "New secret";
+  // The other prices are factors.
+  if (/^price\.(?!regions|service_tiers|.*above)/.test(slot.path) && Number(value) >= 0)
+    return exactDollars(value) + (slot.path.includes("per_") ? "" : " per million tokens");
   if (slot.layout.input === "date" && /T/.test(value)) return fullTime(value);
   return typeof value === "string" ? slot.choiceName(value) : JSON.stringify(value);
 }
@@ -67,7 +70,7 @@ function isDefault({ slot, value }) {
   if (slot.parent?.shape.type === "map") return false;
   // In a list that may be unset, such as the allowed models, no entry is a restriction.
   const isRestriction = value !== null && (slot.shape.isNullable || slot.layout.unset);
-  return isSame(slot.value, slot.default) || (isEmpty(value) && !isRestriction && !slot.default);
+  return isSame(slot.value ?? slot.default, slot.default) || (isEmpty(value) && !isRestriction && !slot.default);
 }
 
 /**
@@ -95,7 +98,7 @@ export function differences(shape, layout, before, after) {
   );
   return [...new Map([...old, ...current])].flatMap(([path, line]) => {
     const [from, to] = [old.get(path), current.get(path)];
-    const isUnchanged = from && to ? isSame(from.value, to.value) : isDefault(line) || line.slot.value === undefined;
+    const isUnchanged = from && to ? isSame(from.value, to.value) : isDefault(line);
     return isUnchanged ? [] : { label: line.label, from: from?.text, to: to?.text };
   });
 }

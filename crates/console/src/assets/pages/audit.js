@@ -17,7 +17,7 @@ export async function audit() {
           "Action",
           (row) => badge(row.action, ["delete", "revoke", "deactivate"].includes(row.action) ? "bad" : "accent"),
         ],
-        ["Object", (row) => row.object_label ?? row.object],
+        ["Object", (row) => (row.object_label ?? row.object).replace(/^login \d+$/, "login")],
         ["Details", details, "wrap"],
       ],
       "Nothing has been changed yet.",

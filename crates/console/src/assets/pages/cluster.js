@@ -3,12 +3,15 @@
 import { call, get, items, path } from "../api.js";
 import { action, inform } from "../change.js";
 import { h } from "../dom.js";
-import { cli, count, duration, fullTime, percent, subjectName, words } from "../format.js";
+import { cli, count, duration, fullTime, percent, words } from "../format.js";
 import { queryString } from "../location.js";
-import { badge, card, copyable, facts, heading, live, stat, table } from "../widgets.js";
+import { badge, card, copyable, facts, filterText, heading, live, stat, table } from "../widgets.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
+
+/** The names of the events' actors, which for keys take a call each. */
+const actors = new Map();
 
 /** @type {Record<string, string>} */
 const EFFECTS = {
@@ -66,6 +69,9 @@ async function state() {
     items("/nodes"),
     items("/cluster/events", { limit: 10 }),
   ]);
+  for (const { by } of events) {
+    if (!actors.has(by)) actors.set(by, /^key \d+$/.test(by) ? await filterText("key", by.slice(4)) : by);
+  }
   const voters = nodes.filter((node) => node.role !== "learner");
   const quorum = Math.floor(voters.length / 2) + 1;
   const zones = [...new Set(nodes.map((node) => node.zone))];
@@ -102,7 +108,7 @@ async function state() {
         [
           ["Time", (event) => fullTime(event.at)],
           ["Event", (event) => event.what, "wrap"],
-          ["By", (event) => subjectName(event.by.replace(/^key /, "key:"))],
+          ["By", (event) => actors.get(event.by)],
           ["Reason", (event) => event.reason, "wrap"],
         ],
         events,

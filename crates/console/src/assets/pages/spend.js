@@ -2,7 +2,7 @@
 
 import { get } from "../api.js";
 import { bars, colour, meter } from "../charts.js";
-import { h } from "../dom.js";
+import { h, update } from "../dom.js";
 import { count, dollars, groupName, percent, sentence, timeFormat, words } from "../format.js";
 import { href, refined } from "../location.js";
 import { periodFilter } from "../period.js";
@@ -72,6 +72,12 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
     }).click();
     URL.revokeObjectURL(url);
   };
+  // Days in a time zone are summed from hours, so the chart can take longer than the rest.
+  const overTime = total.requests > 0 && h("div", card("Loading the chart…", h("div.chart")));
+  if (overTime)
+    chart(report, selection, metric)
+      .catch(failure)
+      .then((drawn) => update(overTime, drawn));
   const compared = (/** @type {string} */ name, /** @type {typeof count} */ format) =>
     Number(previous.total[name])
       ? `${change(total[name], previous.total[name])} from ${format(previous.total[name])} in the period before`
@@ -104,7 +110,7 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
       stat("Per request", dollars(total.cost_usd / (total.requests || 1))),
       stat("Saved by the cache", dollars(total.saved_usd)),
     ),
-    total.requests > 0 && (await chart(report, selection, metric).catch(failure)),
+    overTime,
     card("", [rows, pager(report)]),
   ];
 }
