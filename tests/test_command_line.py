@@ -154,6 +154,6 @@ def test_a_push_keeps_what_its_flags_do_not_change(cluster):
 
 def test_a_single_node_is_no_warning(cluster):
     status = eventually(lambda: (ended := quorate(cluster, "cluster", "status")).returncode == 0 and ended)
-    assert (status.stdout.splitlines()[0], status.stderr) == ("HEALTHY  a single node is serving", "")
+    assert status.stdout.startswith("HEALTHY  1/1 ") and status.stderr == ""
     findings = json.loads(quorate(cluster, "doctor", "-o", "json").stdout)
     assert [it["state"] for it in findings if it["check"] == "tolerance"] == ["ok"]

@@ -181,8 +181,7 @@ impl ClusterView {
         });
         let is_single =
             self.verdict == Verdict::Healthy && matches!(&self.nodes[..], [it] if it["state"] == "serving");
-        let sentence = if is_single { "a single node is serving" } else { &self.sentence };
-        output.sentence(&format!("{word}  {sentence}"), &whole);
+        output.sentence(&format!("{word}  {}", self.sentence), &whole);
         output.rows(&whole["nodes"], COLUMNS);
         let notes = self.notes.iter().filter(|note| !(is_single && *note == NO_TOLERANCE));
         notes.for_each(|note| tell(&format!("NOTE {note}")));
