@@ -3,8 +3,8 @@
 use crate::permission::Permission;
 use crate::rights::{Denied, Rights};
 use quorate_catalog::{
-    AccessChange, AllowedModels, ApiKey, Catalog, Change, Invitation, KeySpec, Owner, ReceiverSpec, Role,
-    TeamSpec, UserSpec,
+    AccessChange, AllowedModels, ApiKey, Catalog, Change, Invitation, KeySpec, McpAccess, Owner,
+    ReceiverSpec, Role, TeamSpec, UserSpec,
 };
 use quorate_domain::{AddressRange, KeyId, Name, Subject};
 use std::collections::BTreeSet;
@@ -25,7 +25,7 @@ impl Rights {
             Change::UpdateKey { id, spec, .. } => {
                 let old = self.managed_key(catalog, *id)?;
                 self.ensure(spec.owner == old.spec.owner, "may not change a key's owner")?;
-                self.check_restricted(spec, &old.spec, true)
+                self.check_restricted(catalog, spec, &old.spec, true)
             }
             Change::RotateKey { id, .. } => {
                 // The caller learns the new secret.
@@ -69,6 +69,9 @@ impl Rights {
             | Change::DeleteOrganisation { .. }
             | Change::PutGuardrail { .. }
             | Change::DeleteGuardrail { .. }
+            | Change::PutMcpServer { .. }
+            | Change::DeleteMcpServer { .. }
+            | Change::EditMcpServer { .. }
             | Change::EditPrompt { .. }
             | Change::DeletePrompt { .. } => self.require(Permission::Configure),
         }
@@ -173,11 +176,17 @@ impl Rights {
             is_tied,
             format_args!("may create a key with the role {role} only for the caller's own user"),
         )?;
-        self.check_restricted(spec, &self.ceiling, !is_client)
+        self.check_restricted(catalog, spec, &self.ceiling, !is_client)
     }
 
     /// Checks that `spec` is at least as restricted as `ceiling`.
-    fn check_restricted(&self, spec: &KeySpec, ceiling: &KeySpec, must_expire: bool) -> Result<(), Denied> {
+    fn check_restricted(
+        &self,
+        catalog: &Catalog,
+        spec: &KeySpec,
+        ceiling: &KeySpec,
+        must_expire: bool,
+    ) -> Result<(), Denied> {
         // Without `..`, so that a new field does not compile until it has a rule here.
         let KeySpec {
             label: _,
@@ -199,6 +208,7 @@ impl Rights {
             record_bodies,
             guardrails,
             read_bodies,
+            mcp,
         } = spec;
         let has_models = match allowed_models {
             AllowedModels::All => ceiling.allowed_models == AllowedModels::All,
@@ -214,6 +224,7 @@ impl Rights {
         let rules = [
             ("allowed_models", has_models),
             ("allowed_addresses", has_addresses),
+            ("mcp", narrows_mcp(catalog, &spec.owner, ceiling.mcp.as_ref(), mcp.as_ref())),
             (
                 "expires_at",
                 !must_expire || ceiling.expires_at.is_none_or(|end| expires_at.is_some_and(|at| at <= end)),
@@ -253,6 +264,11 @@ impl Rights {
         self.check_models(
             old.and_then(|old| old.spec.allowed_models.as_ref()),
             team.allowed_models.as_ref(),
+        )?;
+        let old_mcp = old.and_then(|old| old.spec.mcp.as_ref());
+        self.ensure(
+            narrows_mcp(catalog, &place, old_mcp, team.mcp.as_ref()),
+            "may not loosen a tenant's mcp",
         )?;
         self.ensure(old.and_then(|old| old.spec.markup) == team.markup, "may not change a mark-up")?;
         self.ensure(
@@ -336,4 +352,10 @@ pub(crate) const fn rank(role: Role) -> u8 {
         Role::Operator => 5,
         Role::Admin => 6,
     }
+}
+
+/// Returns whether a list allows no more than the one that it replaces, or else than the owner's tenants do.
+fn narrows_mcp(catalog: &Catalog, owner: &Owner, old: Option<&McpAccess>, new: Option<&McpAccess>) -> bool {
+    let ceiling = || old.cloned().unwrap_or_else(|| McpAccess::common(catalog.tenants_of(owner).mcp_lists()));
+    new.map_or(old.is_none(), |new| ceiling().covers(new))
 }

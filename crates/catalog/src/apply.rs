@@ -5,6 +5,7 @@
 
 mod account_and_login_changes;
 mod cascade_to_keys_and_budgets;
+mod mcp_edits;
 mod track_tenants_moved_between_orgs;
 
 pub use track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers};
@@ -13,7 +14,7 @@ use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
 use crate::organisation_team_and_user_specs::check_markup;
 use crate::{
     AccessChange, ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec,
-    KeyState, NewKey, Object, ObjectId, Outcome, Pepper, PromptEdit, PromptSpec, Rejection, Role,
+    KeyState, McpEdit, NewKey, Object, ObjectId, Outcome, Pepper, PromptEdit, PromptSpec, Rejection, Role,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Span, Subject};
 use std::sync::Arc;
@@ -95,6 +96,7 @@ impl Catalog {
             undo_log: Vec::new(),
             purged: Vec::new(),
             access: Vec::new(),
+            mcp_edits: Vec::new(),
             placements,
         };
         match transaction.run(changes) {
@@ -120,6 +122,8 @@ struct Transaction<'a> {
     purged: Vec<Option<ObjectId>>,
     /// The changes to the access tables, which also take effect in [`Self::commit`].
     access: Vec<AccessChange>,
+    /// The same for the pins and grants of MCP servers.
+    mcp_edits: Vec<(Name, McpEdit)>,
     placements: Placements,
 }
 
@@ -133,10 +137,15 @@ impl Transaction<'_> {
         self.undo_log.iter().try_for_each(|before| self.catalog.check_changed(before))
     }
 
-    fn commit(self) -> Revision {
-        if !self.undo_log.is_empty() || !self.purged.is_empty() || !self.access.is_empty() {
+    fn commit(mut self) -> Revision {
+        if !self.undo_log.is_empty()
+            || !self.purged.is_empty()
+            || !self.access.is_empty()
+            || !self.mcp_edits.is_empty()
+        {
             self.catalog.revision = self.revision;
         }
+        self.commit_mcp_edits();
         self.access.into_iter().for_each(|change| self.catalog.write_access(change, self.at));
         let content = &mut self.catalog.content;
         for target in self.purged {
@@ -185,6 +194,9 @@ impl Transaction<'_> {
             Change::DeleteGuardrail { expected, name } => self.delete::<crate::GuardrailSpec>(expected, name),
             Change::PutReceiver { expected, spec } => self.put(expected, spec),
             Change::DeleteReceiver { expected, name } => self.delete::<crate::ReceiverSpec>(expected, name),
+            Change::PutMcpServer { expected, spec } => self.put(expected, spec),
+            Change::DeleteMcpServer { expected, name } => self.delete::<crate::McpServerSpec>(expected, name),
+            Change::EditMcpServer { name, edit } => self.edit_mcp(name, edit),
             Change::EditPrompt { expected, name, edit } => self.edit_prompt(expected, name, edit),
             Change::DeletePrompt { expected, name } => self.delete::<PromptSpec>(expected, name),
             Change::PurgeCache { target } => self.purge(target),

@@ -18,9 +18,9 @@ pub(crate) mod seal_provider_object_ids;
 use crate::tables::keys_by_id_and_user::KeyTable;
 use crate::versioned_object::Table;
 use crate::{
-    AccessTables, ApiKey, ContentTables, Digest, Guardrail, Model, ModelSpec, Organisation, OrganisationSpec,
-    Pepper, Prompt, Provider, ProviderSpec, Receiver, ReceiverSpec, Route, RouteSpec, Team, TeamSpec,
-    TenancyTables, User, UserSpec,
+    AccessTables, ApiKey, ContentTables, Digest, Guardrail, McpServer, McpTables, Model, ModelSpec,
+    Organisation, OrganisationSpec, Pepper, Prompt, Provider, ProviderSpec, Receiver, ReceiverSpec, Route,
+    RouteSpec, Team, TeamSpec, TenancyTables, User, UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Secret};
 use serde::{Deserialize, Serialize};
@@ -47,6 +47,8 @@ pub struct Catalog {
     pub(crate) tenancy: Option<TenancyTables>,
     #[serde(skip)]
     pub(crate) receivers: Table<ReceiverSpec>,
+    #[serde(skip)]
+    pub(crate) mcp: McpTables,
 }
 
 /// The identity and the secret that a cluster was created with.
@@ -209,6 +211,24 @@ impl Catalog {
     #[must_use]
     pub fn with_receivers(self, receivers: BTreeMap<Name, Arc<Receiver>>) -> Self {
         Self { receivers, ..self }
+    }
+
+    /// Returns all MCP servers, by name.
+    #[must_use]
+    pub const fn mcp_servers(&self) -> &BTreeMap<Name, Arc<McpServer>> {
+        &self.mcp.servers
+    }
+
+    /// Returns the tables of MCP.
+    #[must_use]
+    pub const fn mcp(&self) -> &McpTables {
+        &self.mcp
+    }
+
+    /// Completes a catalogue that was read from a snapshot.
+    #[must_use]
+    pub fn with_mcp_tables(self, mcp: McpTables) -> Self {
+        Self { mcp, ..self }
     }
 
     /// Returns the tables that the catalogue's own serialised form leaves out.

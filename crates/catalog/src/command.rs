@@ -6,8 +6,9 @@ pub(crate) mod expected_revision;
 
 use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_TENANCY};
 use crate::{
-    AccessChange, ApiKeyText, Digest, Expected, GuardrailSpec, KeySpec, ModelSpec, NewKey, ObjectId,
-    OrganisationSpec, Pepper, PromptEdit, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
+    AccessChange, ApiKeyText, Digest, Expected, GuardrailSpec, KeySpec, McpEdit, McpServerSpec, ModelSpec,
+    NewKey, ObjectId, OrganisationSpec, Pepper, PromptEdit, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec,
+    UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, Name, NodeId, Secret, Span};
 use serde::{Deserialize, Serialize};
@@ -237,6 +238,29 @@ pub enum Change {
         /// The object's name.
         name: Name,
     },
+    /// Writes an MCP server. A secret of `***` keeps the one that is stored.
+    PutMcpServer {
+        /// The revision that the change requires.
+        expected: Expected,
+        /// The new settings.
+        #[serde(with = "crate::stored::json")]
+        spec: McpServerSpec,
+    },
+    /// Deletes an MCP server that no key or tenant names, with its pins and grants.
+    DeleteMcpServer {
+        /// The revision that the change requires.
+        expected: Expected,
+        /// The object's name.
+        name: Name,
+    },
+    /// Changes the pins or grants of an MCP server.
+    EditMcpServer {
+        /// The object's name.
+        name: Name,
+        /// The change.
+        #[serde(with = "crate::stored::json")]
+        edit: McpEdit,
+    },
 }
 
 impl Command {
@@ -276,7 +300,11 @@ impl Change {
             Self::PutTeam { spec, .. } => spec.level(),
             Self::PutUser { spec, .. } => spec.level(),
             Self::Access(change) => change.level(),
-            Self::PutReceiver { .. } | Self::DeleteReceiver { .. } => LEVEL_TENANCY,
+            Self::PutReceiver { .. }
+            | Self::DeleteReceiver { .. }
+            | Self::PutMcpServer { .. }
+            | Self::DeleteMcpServer { .. }
+            | Self::EditMcpServer { .. } => LEVEL_TENANCY,
             Self::PutGuardrail { .. }
             | Self::DeleteGuardrail { .. }
             | Self::EditPrompt { .. }
@@ -318,6 +346,9 @@ impl fmt::Display for Change {
             Self::DeleteGuardrail { name, .. } => write!(f, "delete guardrail {name}"),
             Self::PutReceiver { spec, .. } => write!(f, "put receiver {}", spec.name),
             Self::DeleteReceiver { name, .. } => write!(f, "delete receiver {name}"),
+            Self::PutMcpServer { spec, .. } => write!(f, "put mcp-server {}", spec.name),
+            Self::DeleteMcpServer { name, .. } => write!(f, "delete mcp-server {name}"),
+            Self::EditMcpServer { name, edit } => write!(f, "{} mcp-server {name}", edit.action()),
             Self::EditPrompt { name, .. } => write!(f, "edit prompt {name}"),
             Self::DeletePrompt { name, .. } => write!(f, "delete prompt {name}"),
             Self::PurgeCache { target: Some(target) } => write!(f, "purge the cache of {target}"),

@@ -4,7 +4,7 @@
 //! base64. The nonce is an HMAC of the value, so writing the same value again changes nothing. This reveals
 //! only which values are equal.
 
-use crate::{Catalog, Change, Credential, ProviderSpec, Reference};
+use crate::{Catalog, Change, Credential, McpEdit, ProviderSpec, Reference};
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use quorate_domain::{Name, Secret};
@@ -56,16 +56,20 @@ impl EncryptionKey {
         ];
         let bytes =
             forms.into_iter().flatten().find(|bytes| bytes.len() == 32).ok_or(KeyringError::Malformed)?;
+        Ok(Self::derive(&bytes))
+    }
+
+    fn derive(bytes: &[u8]) -> Self {
         let derive =
-            |purpose: &str| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &bytes), purpose.as_bytes());
+            |purpose: &str| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, bytes), purpose.as_bytes());
         let id: String =
             derive("quorate key id").as_ref()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
         let cipher = UnboundKey::new(&AES_256_GCM, derive("quorate credentials").as_ref());
-        Ok(Self {
+        Self {
             id: Name::parse(&id).expect("hex digits are a name"),
             cipher: LessSafeKey::new(cipher.expect("SHA-256 gives 32 bytes")),
             nonces: hmac::Key::new(hmac::HMAC_SHA256, derive("quorate nonces").as_ref()),
-        })
+        }
     }
 
     /// Returns the key's public id.
@@ -74,26 +78,60 @@ impl EncryptionKey {
         &self.id
     }
 
-    fn encrypt(&self, value: &Secret<String>) -> Credential {
-        let mut data = value.expose().as_bytes().to_vec();
-        let nonce =
-            *hmac::sign(&self.nonces, &data).as_ref().first_chunk().expect("SHA-256 is longer than a nonce");
-        let sealed = self.cipher.seal_in_place_append_tag(
-            Nonce::assume_unique_for_key(nonce),
-            Aad::empty(),
-            &mut data,
+    /// Encrypts a value into URL-safe text, which opens only with the same `context`.
+    #[must_use]
+    pub fn seal(&self, context: &str, value: &[u8]) -> String {
+        let digest = hmac::sign(
+            &self.nonces,
+            &[&(context.len() as u64).to_be_bytes(), context.as_bytes(), value].concat(),
         );
-        sealed.expect("a credential is far below the cipher's limit");
-        let data = BASE64_STANDARD.encode([&nonce, &data[..]].concat());
+        BASE64_URL_SAFE_NO_PAD.encode(self.seal_bytes(&digest, context, value))
+    }
+
+    /// Reverses [`Self::seal`]. Returns `None` for another key, another context or a changed text.
+    #[must_use]
+    pub fn open(&self, context: &str, text: &str) -> Option<Vec<u8>> {
+        self.open_bytes(context, BASE64_URL_SAFE_NO_PAD.decode(text).ok()?)
+    }
+
+    /// Encrypts a credential.
+    #[must_use]
+    pub fn encrypt(&self, value: &Secret<String>) -> Credential {
+        let value = value.expose().as_bytes();
+        let data = BASE64_STANDARD.encode(self.seal_bytes(&hmac::sign(&self.nonces, value), "", value));
         Credential::Reference(Reference::Encrypted { key: self.id.clone(), data })
     }
 
     fn decrypt(&self, data: &str) -> Option<Secret<String>> {
-        let mut data = BASE64_STANDARD.decode(data).ok()?;
+        String::from_utf8(self.open_bytes("", BASE64_STANDARD.decode(data).ok()?)?).ok().map(Secret::new)
+    }
+
+    fn seal_bytes(&self, digest: &hmac::Tag, context: &str, value: &[u8]) -> Vec<u8> {
+        let (nonce, mut data) =
+            (*digest.as_ref().first_chunk().expect("SHA-256 is longer than a nonce"), value.to_vec());
+        let sealed = self.cipher.seal_in_place_append_tag(
+            Nonce::assume_unique_for_key(nonce),
+            Aad::from(context),
+            &mut data,
+        );
+        sealed.expect("a value is far below the cipher's limit");
+        [&nonce, &data[..]].concat()
+    }
+
+    fn open_bytes(&self, context: &str, mut data: Vec<u8>) -> Option<Vec<u8>> {
         let (nonce, sealed) = data.split_first_chunk_mut::<NONCE_LEN>()?;
         let value =
-            self.cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), sealed).ok()?;
-        Some(Secret::new(str::from_utf8(value).ok()?.to_owned()))
+            self.cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::from(context), sealed);
+        Some(value.ok()?.to_vec())
+    }
+}
+
+impl Catalog {
+    /// Returns the key with which every node seals the state that it hands to clients, or `None` before the cluster
+    /// is founded.
+    #[must_use]
+    pub fn sealing_key(&self) -> Option<EncryptionKey> {
+        self.foundation.as_ref().map(|it| EncryptionKey::derive(&it.pepper.mac(b"sealed state", &[])))
     }
 }
 
@@ -130,7 +168,7 @@ impl Keyring {
         changes.iter_mut().try_for_each(|change| self.encrypt_change(change, key))
     }
 
-    /// Encrypts the credentials of the provider or receiver that a change writes.
+    /// Encrypts the credentials of the object that a change writes.
     ///
     /// # Errors
     /// As for [`Keyring::encrypt`].
@@ -139,6 +177,10 @@ impl Keyring {
             self.encrypt(spec, with)
         } else if let Change::PutReceiver { spec, .. } = change {
             self.encrypt_all(spec.credentials_mut().map(|(_, it)| it), with)
+        } else if let Change::PutMcpServer { spec, .. } = change {
+            self.encrypt_all(spec.credentials_mut().map(|(_, it)| it), with)
+        } else if let Change::EditMcpServer { edit: McpEdit::SetDataKey { data_key, .. }, .. } = change {
+            self.encrypt_all(std::iter::once(data_key), with)
         } else {
             Ok(())
         }

@@ -17,6 +17,7 @@ mod credential_encryption;
 mod deprecated_rust_aliases;
 mod guardrail;
 mod key;
+mod mcp;
 mod model;
 mod organisation_team_and_user_specs;
 mod price;
@@ -57,6 +58,11 @@ pub use key::peppered_digest::{Digest, Pepper};
 pub use key::request_cost_bound_settings::{Allowance, BoundPolicy, UnknownFields};
 pub use key::role::Role;
 pub use key::secret_text_format::{ApiKeyText, MalformedKey};
+pub use mcp::access_list::{McpAccess, ServerAccess};
+pub use mcp::pins_and_grants::{
+    McpEdit, McpTables, OAuthGrant, OAuthGrants, ToolDefinition, ToolDefinitions, ToolPins,
+};
+pub use mcp::server::{McpOAuth, McpServer, McpServerSpec, McpTimeouts, OAuthGrantType};
 pub use model::ability::Ability;
 pub use model::price_list_entry::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
 pub use model::{MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer};

@@ -1,6 +1,6 @@
 //! Tenants: organisations, their teams, and users.
 
-use crate::{Multiplier, Object, ObjectId, Owner, Rejection, Role, Text, guardrail};
+use crate::{McpAccess, Multiplier, Object, ObjectId, Owner, Rejection, Role, Text, guardrail};
 use quorate_domain::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -81,6 +81,10 @@ tenant_spec! {
         /// count the cost. Only an admin can change it. See `docs/charging.md#discounts-and-mark-ups`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         markup: Option<Multiplier>,
+        /// The only MCP servers and tools that its keys may use, as `SERVER` or `SERVER/TOOL`. Keys without a
+        /// list of their own get all of these. See `docs/mcp.md#access`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        mcp: Option<McpAccess>,
     }
 }
 
@@ -102,6 +106,10 @@ tenant_spec! {
         /// count the cost. Only an admin can change it. See `docs/charging.md#discounts-and-mark-ups`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         markup: Option<Multiplier>,
+        /// The only MCP servers and tools that its keys may use, as `SERVER` or `SERVER/TOOL`. Keys without a
+        /// list of their own get all of these. See `docs/mcp.md#access`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        mcp: Option<McpAccess>,
     }
 }
 
@@ -124,14 +132,19 @@ tenant_spec! {
 
 impl OrganisationSpec {
     pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
-        guardrail::references(&self.guardrails).chain(self.routes())
+        guardrail::references(&self.guardrails)
+            .chain(self.routes())
+            .chain(McpAccess::references(self.mcp.as_ref()))
     }
 }
 
 impl TeamSpec {
     pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
         let organisation = self.organisation.iter().cloned().map(ObjectId::Organisation);
-        organisation.chain(guardrail::references(&self.guardrails)).chain(self.routes())
+        organisation
+            .chain(guardrail::references(&self.guardrails))
+            .chain(self.routes())
+            .chain(McpAccess::references(self.mcp.as_ref()))
     }
 }
 

@@ -51,6 +51,8 @@ pub enum ObjectId {
     Login(KeyId),
     /// An alert receiver.
     Receiver(Name),
+    /// An MCP server.
+    McpServer(Name),
 }
 
 impl fmt::Display for ObjectId {
@@ -66,6 +68,7 @@ impl fmt::Display for ObjectId {
             Self::Guardrail(name) => write!(f, "guardrail {name}"),
             Self::Prompt(name) => write!(f, "prompt {name}"),
             Self::Receiver(name) => write!(f, "receiver {name}"),
+            Self::McpServer(name) => write!(f, "mcp-server {name}"),
             Self::Group(id) => write!(f, "group {id}"),
             Self::Login(id) => write!(f, "login {id}"),
         }

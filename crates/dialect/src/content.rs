@@ -20,6 +20,8 @@ pub use canonical_hash::canonical_hash;
 pub use embedding_inputs::{EmbeddingInputs, Embeddings};
 pub use question_and_answer::{Question, answer_text};
 pub use request_editor::{Author, RequestEditor};
-pub use rewrite_body::{NotJson, has_token_input, rewrite_request, rewrite_response, wants_raw_output};
+pub use rewrite_body::{
+    NotJson, has_token_input, rewrite_request, rewrite_response, rewrite_value, wants_raw_output,
+};
 pub use rewrite_stream::StreamRewriter;
 pub use text_filter_trait::{Filter, WholeTexts};

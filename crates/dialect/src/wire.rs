@@ -6,6 +6,7 @@ pub(crate) mod aws_event_stream;
 pub mod byte_masks;
 pub(crate) mod chunk_buffer;
 pub(crate) mod editable_json;
+mod event_reader;
 mod field_lookup;
 pub(crate) mod google_field_names;
 pub(crate) mod json_scan;
@@ -23,6 +24,7 @@ pub(crate) mod typed_fields;
 pub(crate) mod upstream_body;
 pub(crate) mod walk_json_schema;
 
+pub use event_reader::{EventReader, ServerEvent};
 pub use field_lookup::BodyFields;
 pub use json_scan::json_body::JsonBody;
 pub use multipart::{Form, FormFile};

@@ -1,7 +1,7 @@
 //! The names of the kinds of alerts, which rules fire and receivers select.
 
 /// Every kind of alert.
-pub const ALERT_KINDS: [&str; 13] = [
+pub const ALERT_KINDS: [&str; 14] = [
     "budget_threshold",
     "budget_forecast",
     "spend_anomaly",
@@ -9,6 +9,7 @@ pub const ALERT_KINDS: [&str; 13] = [
     "bill_check_failed",
     "provider_outage",
     "credentials_rejected",
+    "mcp_tool_changed",
     "node_unreachable",
     "disk_filling",
     "replicas_differ",

@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::num::NonZeroU8;
 use std::str::FromStr;
+use std::sync::Arc;
 
 /// The one whose spending a budget limits. Written `key:17`, `user:ann`, `team:search`, `org:acme`,
 /// `key:17/model:gpt-4o`, `tag:batch`, `end-user:acme/u-1`, `end-user:acme/*`, `end-user:acme/u-1/model:gpt-4o`,
-/// `provider:openai`, `model:gpt-4o-eu`, `credential:openai/2`.
+/// `provider:openai`, `model:gpt-4o-eu`, `credential:openai/2`, `mcp:github`, `mcp:github/search`.
 ///
 /// The order of variants is a stored format: add at the end, never reorder.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -39,6 +40,8 @@ pub enum Subject {
     Credential(Name, NonZeroU8),
     /// One end user of an organisation through one route, by the route's name. Needs cluster level 4.
     EndUserModel(Name, EndUserId, Name),
+    /// Every tool call at an MCP server, or every call of one of its tools. Needs cluster level 4.
+    Mcp(Name, Option<Arc<str>>),
 }
 
 /// Between a key or an end user and the route it is limited on.
@@ -50,7 +53,8 @@ pub enum ParseSubjectError {
     /// The part before the colon is not a kind of subject.
     #[error(
         "{0:?} is not a subject: write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, \
-         end-user:ORG/ID, end-user:ORG/ID/model:ROUTE, end-user:ORG/*, provider:NAME, model:NAME or credential:PROVIDER/NUMBER"
+         end-user:ORG/ID, end-user:ORG/ID/model:ROUTE, end-user:ORG/*, provider:NAME, model:NAME, \
+         mcp:SERVER, mcp:SERVER/TOOL or credential:PROVIDER/NUMBER"
     )]
     UnknownKind(String),
     /// The part after the colon is not a name.
@@ -84,6 +88,7 @@ impl Subject {
             | Self::EndUserDefault(_)
             | Self::Provider(_)
             | Self::Model(_)
+            | Self::Mcp(..)
             | Self::Credential(..) => self.to_string(),
         }
     }
@@ -102,6 +107,8 @@ impl fmt::Display for Subject {
             Self::Provider(name) => write!(f, "provider:{name}"),
             Self::Model(name) => write!(f, "model:{name}"),
             Self::Credential(provider, number) => write!(f, "credential:{provider}/{number}"),
+            Self::Mcp(server, None) => write!(f, "mcp:{server}"),
+            Self::Mcp(server, Some(tool)) => write!(f, "mcp:{server}/{tool}"),
             Self::KeyModel(id, route) => write!(f, "key:{id}{ON_ROUTE}{route}"),
             Self::EndUserModel(organisation, id, route) => {
                 write!(f, "end-user:{organisation}/{}{ON_ROUTE}{route}", id.as_str())
@@ -127,11 +134,25 @@ impl FromStr for Subject {
                 let (provider, number) = rest.rsplit_once('/').ok_or_else(unknown)?;
                 Ok(Self::Credential(Name::parse(provider)?, number.parse().map_err(|_| unknown())?))
             }
+            "mcp" => match rest.split_once('/') {
+                None => Ok(Self::Mcp(Name::parse(rest)?, None)),
+                Some((server, tool)) if is_tool_name(tool) => {
+                    Ok(Self::Mcp(Name::parse(server)?, Some(tool.into())))
+                }
+                Some(_) => Err(unknown()),
+            },
             "end-user" | "end_user" => of_end_user(rest.split_once('/').ok_or_else(unknown)?),
             "key" => of_key(rest).unwrap_or_else(|| Err(unknown())),
             _ => Err(unknown()),
         }
     }
+}
+
+/// A pattern or a stray space would give a budget that limits nothing.
+fn is_tool_name(text: &str) -> bool {
+    (1..=256).contains(&text.len())
+        && text.trim() == text
+        && !text.contains(|it: char| it.is_control() || it == '*')
 }
 
 /// A key, or a key on a route; `None` if there is no key's id.

@@ -2,8 +2,8 @@
 
 use quorate_audit::Change as Described;
 use quorate_catalog::{
-    AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, NewKey, Object, PromptEdit, PromptSpec,
-    ProviderSpec, ReceiverSpec,
+    AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, McpEdit, McpServerSpec, NewKey, Object,
+    PromptEdit, PromptSpec, ProviderSpec, ReceiverSpec,
 };
 use quorate_domain::{Name, Revision};
 use serde::Serialize;
@@ -140,6 +140,9 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Descr
         Change::DeleteGuardrail { name, .. } => of("guardrail", catalog.guardrails(), name, None),
         Change::PutReceiver { spec, .. } => receiver(catalog, &spec.name, Some(spec)),
         Change::DeleteReceiver { name, .. } => receiver(catalog, name, None),
+        Change::PutMcpServer { spec, .. } => mcp_server(catalog, &spec.name, Some(spec)),
+        Change::DeleteMcpServer { name, .. } => mcp_server(catalog, name, None),
+        Change::EditMcpServer { name, edit } => Some(mcp_edit(name, edit)),
         Change::EditPrompt { name, edit, .. } => prompt(catalog, name, Some(edit)),
         Change::DeletePrompt { name, .. } => prompt(catalog, name, None),
         Change::Access(change) => access(catalog, change),
@@ -234,6 +237,24 @@ fn receiver(catalog: &Catalog, name: &Name, new: Option<&ReceiverSpec>) -> Optio
     masked_difference(format!("receiver {name}"), [old, new.as_ref()], ReceiverSpec::masked)
 }
 
+fn mcp_server(catalog: &Catalog, name: &Name, new: Option<&McpServerSpec>) -> Option<Described> {
+    let old = catalog.mcp_servers().get(name).map(|old| &old.spec);
+    let new = new.map(|new| new.clone().unmasked(old).unwrap_or_else(|_| new.clone()));
+    masked_difference(format!("mcp-server {name}"), [old, new.as_ref()], McpServerSpec::masked)
+}
+
+fn mcp_edit(name: &Name, edit: &McpEdit) -> Described {
+    let details = match edit {
+        McpEdit::ObserveTools(tools) => json!({ "tools": tools.keys().collect::<Vec<_>>() }),
+        McpEdit::ApproveTools(digests) => json!({ "tools": digests }),
+        McpEdit::PutGrant { key, .. } | McpEdit::ClaimRefresh(key, _) | McpEdit::DeleteGrant(key, _) => {
+            json!({ "key": key })
+        }
+        McpEdit::SetDataKey { .. } => Value::Null,
+    };
+    action(edit.action(), format!("mcp-server {name}"), &details)
+}
+
 /// Shows the masked fields of an old and a new version, but compares their real values.
 fn masked_difference<S: Serialize>(
     object: String,
@@ -275,6 +296,8 @@ pub(crate) fn pin_to_current(catalog: &Catalog, change: &mut Change) -> bool {
         Change::DeleteGuardrail { expected, name } => (expected, revision(catalog.guardrails(), name)),
         Change::PutReceiver { expected, spec } => (expected, revision(catalog.receivers(), &spec.name)),
         Change::DeleteReceiver { expected, name } => (expected, revision(catalog.receivers(), name)),
+        Change::PutMcpServer { expected, spec } => (expected, revision(catalog.mcp_servers(), &spec.name)),
+        Change::DeleteMcpServer { expected, name } => (expected, revision(catalog.mcp_servers(), name)),
         Change::EditPrompt { expected, name, .. } | Change::DeletePrompt { expected, name } => {
             (expected, revision(catalog.prompts(), name))
         }
@@ -282,6 +305,7 @@ pub(crate) fn pin_to_current(catalog: &Catalog, change: &mut Change) -> bool {
         | Change::RotateKey { .. }
         | Change::RevokeKey { .. }
         | Change::Access(_)
+        | Change::EditMcpServer { .. }
         | Change::PurgeCache { .. } => {
             return true;
         }

@@ -7,6 +7,7 @@ pub(crate) mod key_crud;
 pub(crate) mod key_json;
 pub(crate) mod key_request_bodies;
 mod list_filters;
+pub(crate) mod mcp_tools;
 pub(crate) mod price_updates;
 mod prompt_diff;
 pub(crate) mod prompts;

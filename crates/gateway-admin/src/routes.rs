@@ -11,6 +11,7 @@ use crate::bills::list_and_check as bills;
 use crate::budgets::parse_definition::{BudgetInput, BudgetUpdate};
 use crate::budgets::{crud as budgets, expire_session, explain_balance, increase, resolve_in_doubt};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
+use crate::catalog::mcp_tools;
 use crate::catalog::resolve_provider_definition::ProviderInput;
 use crate::catalog::{
     crud, encryption, key_crud as keys, price_updates, prompts, purge_cache, test_provider, vendors,
@@ -35,8 +36,8 @@ use axum::routing::{self, MethodRouter};
 use http::header::CONTENT_TYPE;
 use quorate_access::Permission;
 use quorate_catalog::{
-    GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec,
-    UserSpec,
+    GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec,
+    RouteSpec, TeamSpec, UserSpec,
 };
 use schemars::SchemaGenerator;
 use serde_json::Value;
@@ -337,6 +338,26 @@ pub(crate) static ROUTES: &[Row] = routes! {
         crud::set::<GuardrailSpec>, [Conditional] GuardrailSpec => 200 Guardrail;
     Configure     delete "/guardrails/{*name}", "Delete a guardrail":
         crud::remove::<GuardrailSpec>, [Conditional] () => 204 ();
+    ReadCluster   get    "/mcp-servers", "List MCP servers":
+        crud::list::<McpServerSpec>, [Paged] () => 200 List<McpServer>;
+    Configure     post   "/mcp-servers", "Create an MCP server":
+        crud::create::<McpServerSpec>, [] McpServerSpec => 201 McpServer;
+    ReadCluster   get    "/mcp-servers/{name}", "Show an MCP server":
+        crud::show::<McpServerSpec>, [Read] () => 200 McpServer;
+    /// `***` keeps a secret. A change of `url`, or of `oauth` other than its secret, ends the users' logins.
+    Configure     put    "/mcp-servers/{name}", "Write an MCP server":
+        crud::set::<McpServerSpec>, [Conditional] McpServerSpec => 200 McpServer;
+    Configure     delete "/mcp-servers/{name}", "Delete an MCP server":
+        crud::remove::<McpServerSpec>, [Conditional] () => 204 ();
+    /// The node asks the server now, so this also tests the connection.
+    ReadCluster   get    "/mcp-servers/{name}/tools", "List a server's tools":
+        mcp_tools::list, [] () => 200 mcp_tools::McpTools;
+    Configure     post   "/mcp-servers/{name}/approve", "Approve new or changed tools":
+        mcp_tools::approve, [] mcp_tools::McpApproval => 204 ();
+    Configure     get    "/mcp-servers/{name}/logins", "List users' logins at a server":
+        mcp_tools::list_logins, [] () => 200 mcp_tools::McpLogins;
+    Configure     post   "/mcp-servers/{name}/logout", "Delete a user's login at a server":
+        mcp_tools::log_out, [] mcp_tools::McpLogout => 204 ();
     /// A key's `secret` is the key itself. `spent` maps subjects or hashes to the dollars that their budgets
     /// have used at least. `keep_existing` is for a repeated import. Returns `changes` and `warnings`.
     Configure     post   "/apply", "Write many objects at once":

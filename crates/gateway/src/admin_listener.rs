@@ -12,7 +12,7 @@ use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
-use quorate_catalog::ProviderSpec;
+use quorate_catalog::{ProviderSpec, ToolDefinitions};
 use quorate_domain::Clock;
 use quorate_domain::Name;
 use quorate_gateway_admin::{Admin, CallResults, ModelHealth, Probes, ProviderTest, RequestPath};
@@ -76,6 +76,20 @@ impl RequestPath for Proxy {
 
     fn provider_problem(&self, provider: &Name) -> Option<String> {
         self.check_provider(provider)
+    }
+
+    fn mcp_server_problem(&self, server: &Name) -> Option<String> {
+        self.mcp_connection(server)?.problem()
+    }
+
+    fn mcp_tools(&self, server: &Name) -> Option<BoxFuture<'static, Result<ToolDefinitions, String>>> {
+        let connection = self.mcp_connection(server)?;
+        Some(Box::pin(async move {
+            connection
+                .definitions()
+                .await
+                .map_err(|error| connection.problem().unwrap_or_else(|| error.to_string()))
+        }))
     }
 
     fn call_results(&self, model: &Name) -> Option<CallResults> {

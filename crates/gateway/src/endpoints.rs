@@ -6,6 +6,7 @@ mod direct_call;
 mod feedback;
 mod gemini;
 mod list_models;
+mod mcp;
 mod model_lists_and_unknown_urls;
 mod own_key;
 mod passthrough;
@@ -47,6 +48,7 @@ pub(crate) fn router() -> Router<Arc<Services>> {
         .route("/v1/realtime", get(realtime::open))
         .route("/passthrough/{provider}/{*path}", any(passthrough::forward))
         .merge(stored_objects::routes())
+        .merge(mcp::routes())
         .fallback(async |State(services): State<Arc<Services>>, request| {
             model_lists_and_unknown_urls::reject(
                 &services,

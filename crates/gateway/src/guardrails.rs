@@ -4,6 +4,6 @@ mod call_service;
 mod compiled;
 mod select_for_request;
 
-pub(crate) use call_service::{Document, External, blocked};
+pub(crate) use call_service::{Document, External, blocked, service_caller};
 pub(crate) use compiled::Detectors;
-pub(crate) use select_for_request::{attached, refuse_unscreened, requested_in_header};
+pub(crate) use select_for_request::{attached, attached_with, refuse_unscreened, requested_in_header};

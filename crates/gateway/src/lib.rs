@@ -10,6 +10,7 @@
 //! | `endpoints` | One handler per client route |
 //! | `pipeline` | The stages of a request, in order |
 //! | `receive_provider_hints` | Applies what other nodes learned about providers |
+//! | `mcp_servers` | Connections, credentials and lists of MCP servers |
 //! | `billing` | Bounds, reserves and settles the cost of an attempt |
 //! | `guardrails` | Compiles guardrails, and calls the external ones |
 //! | `targets` | Models, providers and their health |
@@ -28,6 +29,7 @@ mod endpoints;
 mod error;
 mod fair_cpu_scheduling;
 mod guardrails;
+mod mcp_servers;
 mod memory_budget;
 mod node_context;
 mod pipeline;
@@ -45,7 +47,8 @@ pub use admin_listener::Operations;
 /// The router of a listener, so that its owner need not depend on axum.
 pub use axum::Router;
 pub use drain::CUT_LIMIT;
-pub use error::{ContentError, Denial, ErrorCode, NotExecuted, RequestError, Retry, Source};
+pub use error::{ContentError, Denial, ErrorCode, McpError, NotExecuted, RequestError, Retry, Source};
+pub use mcp_servers::McpSettings;
 pub use memory_budget::memory_needed_for;
 pub use proxy_lifecycle::{Parts, Proxy};
 pub use quorate_gateway_admin as admin;

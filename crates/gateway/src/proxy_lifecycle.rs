@@ -1,6 +1,7 @@
 //! The request path as its node sees it: construction, the router, background tasks and draining.
 
 use crate::billing::jobs::JobPoller;
+use crate::mcp_servers::{Connection, McpSettings};
 use crate::node_context::{NodeContext, Recording};
 use crate::pipeline::Services;
 use crate::request_caps_and_timeouts::{JobLimits, Limits};
@@ -86,6 +87,15 @@ impl Proxy {
     /// Accepts JWTs in place of keys from now on. Only the first call has an effect.
     pub fn accept_tokens(&self, tokens: ClientTokens) {
         self.services.node.client_tokens.get_or_init(|| tokens);
+    }
+
+    /// Replaces the default settings for MCP. Only a call before the first request has an effect.
+    pub fn configure_mcp(&self, settings: McpSettings) {
+        self.services.mcp.shared.settings.get_or_init(|| settings);
+    }
+
+    pub(crate) fn mcp_connection(&self, server: &Name) -> Option<Arc<Connection>> {
+        self.services.mcp.connection(server.as_str())
     }
 
     /// Shows key holders their spend from now on. Only the first call has an effect.

@@ -14,7 +14,7 @@ mod recent_calls;
 pub(crate) use attempt_target::{CredentialChoice, SentTo, Target};
 pub(crate) use circuit_breakers::TargetHealth;
 pub(crate) use complete_model_from_catalogue::Models;
-pub(crate) use provider_connections::Providers;
+pub(crate) use provider_connections::{Providers, tls_files};
 pub(crate) use reasoning_affinity::ReasoningOrigins;
 
 use crate::node_context::NodeContext;
@@ -39,7 +39,7 @@ pub(crate) struct Targets {
 }
 
 impl Targets {
-    pub(crate) fn new(node: &Arc<NodeContext>, upstream: quorate_upstream::Upstream) -> Self {
+    pub(crate) fn new(node: &Arc<NodeContext>, upstream: Arc<quorate_upstream::Upstream>) -> Self {
         Self {
             models: Models::new(node),
             providers: Providers::new(node, upstream),

@@ -92,6 +92,12 @@ impl ClientTokens {
         self.issuer.verify(token, &self.audience).await.map(drop)
     }
 
+    /// Returns the URL of the issuer.
+    #[must_use]
+    pub fn issuer(&self) -> &str {
+        &self.issuer.settings.issuer
+    }
+
     fn verify(&self, token: &str, now: LogTime) -> Result<Arc<Verified>, SsoError> {
         let published = self.issuer.published.load();
         let published = published.as_ref().ok_or(SsoError::UnknownKey)?;

@@ -8,7 +8,7 @@
 //! | Prepare a provider | `provider_cache`, `prepared_provider`, `provider_settings` |
 //! | Authenticate | `prepare_credential_headers`, `resolve_credential_references`, `credential_id`, `cloud_auth` (clouds) |
 //! | Connect | `http_client_cache`, `connection_pool`, `address_filter`, `egress_proxy`, `tls_config` |
-//! | Send | `send_attempt`, `pre_send_check`, `header_forwarding`, `share_request_body`, `websocket` |
+//! | Send | `send_attempt`, `pre_send_check`, `header_forwarding`, `share_request_body`, `websocket`, `plain_endpoint` |
 //! | Receive, or fail | `response_reader`, `attempt_deadlines`, `error`, `error_chain` |
 
 mod address_filter;
@@ -22,6 +22,7 @@ mod error;
 mod error_chain;
 mod header_forwarding;
 mod http_client_cache;
+mod plain_endpoint;
 mod pre_send_check;
 mod prepare_credential_headers;
 mod prepared_provider;
@@ -43,6 +44,7 @@ pub use deprecated_rust_aliases::{Hearing, Naming, Permit, Refusal, Reply, Sayin
 pub use egress_proxy::Egress;
 pub use error::{AttemptError, ProviderUnusable, Sent, TransportError};
 pub use header_forwarding::{forwardable, forwardable_to_others};
+pub use plain_endpoint::{Endpoint, EndpointBody, EndpointError};
 pub use pre_send_check::{PreSendCheck, Unconditional};
 pub use prepared_provider::Provider;
 pub use provider_cache::Upstream;

@@ -3,12 +3,16 @@
 use crate::cloud_auth::{AuthContext, S3Credentials, S3Identity};
 use crate::error::TransportError;
 use crate::http_client_cache::HttpClientCache;
-use crate::{Credentials, HttpVersion, PoolSettings, Provider, ProviderSetup, ProviderUnusable};
+use crate::{
+    Credentials, Endpoint, EndpointError, HttpVersion, PoolSettings, Provider, ProviderSetup,
+    ProviderUnusable, TlsFiles,
+};
 use parking_lot::RwLock;
 use quorate_domain::{Clock, Name, Revision};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// A node's prepared providers and their connections.
 pub struct Upstream {
@@ -48,6 +52,25 @@ impl Upstream {
     #[must_use]
     pub fn s3_credentials(&self, name: &Name, identity: S3Identity) -> S3Credentials {
         S3Credentials::spawn(name, identity, &self.context)
+    }
+
+    /// Prepares requests to one URL. No connection is opened yet.
+    ///
+    /// # Errors
+    /// The address is invalid or forbidden, or a TLS file is unusable.
+    pub fn endpoint(
+        &self,
+        url: &str,
+        connect_timeout: Duration,
+        tls: &TlsFiles,
+    ) -> Result<Endpoint, EndpointError> {
+        Endpoint::new(url, (self.pool, connect_timeout), tls, &self.context.clock)
+    }
+
+    /// Returns the resolver of this node's credential references.
+    #[must_use]
+    pub fn credentials(&self) -> &Credentials {
+        &self.context.credentials
     }
 
     /// Returns the prepared provider. It is prepared again if `revision` has changed, if it was invalidated,

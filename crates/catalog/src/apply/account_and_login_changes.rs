@@ -100,7 +100,10 @@ impl Transaction<'_> {
         let providers = self.catalog.providers.iter().filter(|(_, it)| !it.spec.is_encrypted_with(key));
         let receivers = (self.catalog.receivers.iter())
             .filter(|(_, it)| it.spec.credentials().any(|(_, value)| is_plain(value)));
+        let servers = (self.catalog.mcp.servers.iter())
+            .filter(|(name, it)| it.spec.credentials().chain(self.data_key_of(name)).any(is_plain));
         let mut objects = (providers.map(|(name, _)| ObjectId::Provider(name.clone())))
+            .chain(servers.map(|(name, _)| ObjectId::McpServer(name.clone())))
             .chain(receivers.map(|(name, _)| ObjectId::Receiver(name.clone())));
         objects.next().map_or(Ok(()), |object| {
             let problem = format!("its credentials must be encrypted with key {key}; try again");

@@ -100,6 +100,7 @@ impl Catalog {
             Subject::Tag(_) => true,
             Subject::Provider(name) => self.providers.contains_key(name),
             Subject::Credential(provider, _) => self.subjects_of_provider(provider).contains(subject),
+            Subject::Mcp(server, _) => self.mcp.servers.contains_key(server),
             Subject::Model(name) => self.models.contains_key(name),
             Subject::KeyModel(id, route) => self.keys.contains_key(id) && self.routes.contains_key(route),
         }

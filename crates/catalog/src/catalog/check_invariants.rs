@@ -63,6 +63,7 @@ impl Catalog {
             .chain(revisions_in(self.guardrails()))
             .chain(revisions_in(self.prompts()))
             .chain(revisions_in(&self.receivers))
+            .chain(revisions_in(&self.mcp.servers))
     }
 
     /// Returns the table key of an object that is not stored under its own name or id.
@@ -74,6 +75,7 @@ impl Catalog {
             .chain(self.teams.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.users.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.guardrails().iter().map(|(name, o)| (name, &o.spec.name)))
+            .chain(self.mcp.servers.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.receivers.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.prompts().iter().map(|(name, o)| (name, &o.spec.name)));
         let named = names.find(|(entry, own)| entry != own).map(|(entry, _)| entry.to_string());

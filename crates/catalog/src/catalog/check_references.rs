@@ -4,8 +4,8 @@
 use super::generic_table_and_undo::{Spec, UndoRecord};
 use crate::versioned_object::Table;
 use crate::{
-    ApiKey, Catalog, GuardrailSpec, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Owner, ReceiverSpec,
-    Rejection, RouteSpec, TeamSpec, UserSpec,
+    ApiKey, Catalog, GuardrailSpec, KeySpec, McpServerSpec, ModelSpec, ObjectId, OrganisationSpec, Owner,
+    ReceiverSpec, Rejection, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{KeyId, Name};
 
@@ -58,6 +58,7 @@ impl Catalog {
             | UndoRecord::Route(..)
             | UndoRecord::Guardrail(..)
             | UndoRecord::Prompt(..)
+            | UndoRecord::McpServer(..)
             | UndoRecord::Organisation(..) => Ok(()),
         }
     }
@@ -105,6 +106,7 @@ impl Catalog {
             ObjectId::Key(id) => self.keys.contains_key(id),
             ObjectId::Guardrail(name) => self.guardrails().contains_key(name),
             ObjectId::Receiver(name) => self.receivers.contains_key(name),
+            ObjectId::McpServer(name) => self.mcp.servers.contains_key(name),
             ObjectId::Prompt(name) => self.prompts().contains_key(name),
             ObjectId::Group(id) => self.access.groups.contains_key(id),
             ObjectId::Login(id) => self.access.logins.contains_key(id),
@@ -121,6 +123,7 @@ impl Catalog {
             }
             ObjectId::Guardrail(name) => references_in(self.guardrails(), name, GuardrailSpec::references),
             ObjectId::Receiver(name) => references_in(&self.receivers, name, ReceiverSpec::references),
+            ObjectId::McpServer(name) => references_in(&self.mcp.servers, name, McpServerSpec::references),
             ObjectId::Model(name) => references_in(&self.models, name, ModelSpec::references),
             ObjectId::Route(name) => references_in(&self.routes, name, RouteSpec::references),
             ObjectId::Team(name) => references_in(&self.teams, name, TeamSpec::references),
@@ -172,6 +175,7 @@ impl Catalog {
             .chain(referrers_in(&self.organisations, id, OrganisationSpec::references))
             .chain(referrers_in(self.guardrails(), id, GuardrailSpec::references))
             .chain(referrers_in(&self.receivers, id, ReceiverSpec::references))
+            .chain(referrers_in(&self.mcp.servers, id, McpServerSpec::references))
     }
 
     /// Checks that all owners of a user or key lead to the same organisation (invariant C2).
@@ -185,6 +189,7 @@ impl Catalog {
             | ObjectId::Organisation(_)
             | ObjectId::Guardrail(_)
             | ObjectId::Receiver(_)
+            | ObjectId::McpServer(_)
             | ObjectId::Prompt(_)
             | ObjectId::Group(_)
             | ObjectId::Login(_)

@@ -3,8 +3,8 @@
 
 use crate::versioned_object::Table;
 use crate::{
-    ApiKey, Catalog, GuardrailSpec, ModelSpec, Object, ObjectId, OrganisationSpec, Owner, PromptSpec,
-    ProviderSpec, ReceiverSpec, Rejection, RouteSpec, TeamSpec, UserSpec,
+    ApiKey, Catalog, GuardrailSpec, McpServerSpec, ModelSpec, Object, ObjectId, OrganisationSpec, Owner,
+    PromptSpec, ProviderSpec, ReceiverSpec, Rejection, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{KeyId, Name, Subject};
 use std::collections::BTreeMap;
@@ -51,6 +51,7 @@ pub(crate) enum UndoRecord {
     Guardrail(Name, Option<Arc<Object<GuardrailSpec>>>),
     Prompt(Name, Option<Arc<Object<PromptSpec>>>),
     Receiver(Name, Option<Arc<Object<ReceiverSpec>>>),
+    McpServer(Name, Option<Arc<Object<McpServerSpec>>>),
 }
 
 impl UndoRecord {
@@ -66,6 +67,7 @@ impl UndoRecord {
             Self::Key(id, _) => ObjectId::Key(*id),
             Self::Guardrail(name, _) => ObjectId::Guardrail(name.clone()),
             Self::Receiver(name, _) => ObjectId::Receiver(name.clone()),
+            Self::McpServer(name, _) => ObjectId::McpServer(name.clone()),
             Self::Prompt(name, _) => ObjectId::Prompt(name.clone()),
         }
     }
@@ -82,6 +84,7 @@ impl UndoRecord {
             Self::Key(id, key) => drop(catalog.keys.put(id, key)),
             Self::Guardrail(name, object) => restore_entry(&mut catalog.content.guardrails, name, object),
             Self::Receiver(name, object) => restore_entry(&mut catalog.receivers, name, object),
+            Self::McpServer(name, object) => restore_entry(&mut catalog.mcp.servers, name, object),
             Self::Prompt(name, object) => restore_entry(&mut catalog.content.prompts, name, object),
         }
     }
@@ -195,5 +198,16 @@ spec!(
     fn continues(&self, before: &Self) -> bool {
         // A receiver hears of no alert from before its creation, which may be an earlier team's.
         self.team == before.team
+    }
+);
+spec!(
+    McpServerSpec,
+    McpServer,
+    mcp.servers,
+    fn merge_previous(self, before: Option<&Self>) -> Result<Self, Rejection> {
+        let object = Self::id(self.name.clone());
+        self.check()
+            .and_then(|()| self.unmasked(before))
+            .map_err(|problem| Rejection::Invalid { object, problem })
     }
 );

@@ -1,6 +1,6 @@
 //! Resolves an owner to its organisation, team and user, and reads the limits that they set for its keys.
 
-use crate::{ApiKey, Catalog, Object, Organisation, Owner, Team, User};
+use crate::{ApiKey, Catalog, McpAccess, Object, Organisation, Owner, Team, User};
 use quorate_domain::{Name, Subject};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,7 +45,11 @@ impl Catalog {
             Subject::Key(id) | Subject::KeyModel(id, _) => {
                 self.keys.get(id).map(|key| key.spec.owner.clone())
             }
-            Subject::Tag(_) | Subject::Provider(_) | Subject::Model(_) | Subject::Credential(..) => None,
+            Subject::Tag(_)
+            | Subject::Provider(_)
+            | Subject::Model(_)
+            | Subject::Credential(..)
+            | Subject::Mcp(..) => None,
         }
     }
 
@@ -62,6 +66,12 @@ impl Catalog {
     pub fn allows_route(&self, key: &ApiKey, route: &str) -> bool {
         key.spec.allowed_models.contains(route)
             && self.tenants_of(&key.spec.owner).model_lists().all(|routes| routes.contains(route))
+    }
+
+    /// Returns the MCP servers and tools that a key may use.
+    #[must_use]
+    pub fn mcp_access(&self, key: &ApiKey) -> McpAccess {
+        McpAccess::common(key.spec.mcp.iter().chain(self.tenants_of(&key.spec.owner).mcp_lists()))
     }
 
     /// Returns an owner with the team and organisation that it inherits filled in.
@@ -118,6 +128,12 @@ impl<'a> Tenants<'a> {
             self.user.and_then(|it| it.spec.allowed_models.as_ref()),
         ];
         lists.into_iter().flatten()
+    }
+
+    /// Returns the `mcp` of each tenant that has one.
+    pub fn mcp_lists(self) -> impl Iterator<Item = &'a McpAccess> {
+        let team = self.team.into_iter().flat_map(|it| &it.spec.mcp);
+        team.chain(self.organisation.into_iter().flat_map(|it| &it.spec.mcp))
     }
 
     /// Returns the guardrails of the team and of the organisation. Names may repeat.

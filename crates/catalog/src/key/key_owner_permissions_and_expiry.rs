@@ -1,6 +1,6 @@
 //! API keys: their owners, permissions and lifetimes.
 
-use crate::{BoundPolicy, Creator, Digest, ObjectId, Role, Text, guardrail};
+use crate::{BoundPolicy, Creator, Digest, McpAccess, ObjectId, Role, Text, guardrail};
 use quorate_domain::{AddressRange, KeyId, LogTime, Name, Revision, Tags};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,9 @@ pub struct KeySpec {
     /// The scoped key or the person that created it. An update of the key keeps this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_by: Option<Box<Creator>>,
+    /// The MCP servers and tools that the key may use, within its tenants' lists. `None` takes those lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mcp: Option<McpAccess>,
 }
 
 /// Whether a request must name its end user.
@@ -288,7 +291,12 @@ impl KeySpec {
     pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
         let routes = self.allowed_models.listed().cloned().map(ObjectId::Route);
         let providers = self.passthrough.iter().cloned().map(ObjectId::Provider);
-        self.owner.references().chain(routes).chain(providers).chain(guardrail::references(&self.guardrails))
+        self.owner
+            .references()
+            .chain(routes)
+            .chain(providers)
+            .chain(guardrail::references(&self.guardrails))
+            .chain(McpAccess::references(self.mcp.as_ref()))
     }
 }
 

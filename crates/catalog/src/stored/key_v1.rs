@@ -71,10 +71,11 @@ impl Layout for KeySpec {
             disabled_by: None,
             allowed_addresses: BTreeSet::new(),
             created_by: None,
+            mcp: None,
         })
     }
 
     fn needs_tenancy(&self) -> bool {
-        !self.allowed_addresses.is_empty() || self.created_by.is_some()
+        !self.allowed_addresses.is_empty() || self.created_by.is_some() || self.mcp.is_some()
     }
 }

@@ -4,9 +4,9 @@ use super::{Layout, stored_spec};
 use crate::{OrganisationSpec, TeamSpec, Text, UserSpec};
 use quorate_domain::Name;
 
-/// Declares a layout by the fields that follow the name, in their stored order, and any own field of level 4.
+/// Declares a layout by the fields that follow the name, in their stored order, and any own fields of level 4.
 macro_rules! tenant_layout {
-    ($spec:ty { $($field:ident: $type:ty),+ } $(, $level_4_field:ident)?) => {
+    ($spec:ty { $($field:ident: $type:ty),+ } $(, $level_4_field:ident)*) => {
         stored_spec!($spec);
 
         impl Layout for $spec {
@@ -26,12 +26,12 @@ macro_rules! tenant_layout {
             }
 
             fn needs_tenancy(&self) -> bool {
-                self.has_tenancy_fields() $(|| self.$level_4_field.is_some())?
+                self.has_tenancy_fields() $(|| self.$level_4_field.is_some())*
             }
         }
     };
 }
 
-tenant_layout!(OrganisationSpec { description: Option<Text> }, markup);
-tenant_layout!(TeamSpec { organisation: Option<Name>, description: Option<Text> }, markup);
+tenant_layout!(OrganisationSpec { description: Option<Text> }, markup, mcp);
+tenant_layout!(TeamSpec { organisation: Option<Name>, description: Option<Text> }, markup, mcp);
 tenant_layout!(UserSpec { organisation: Option<Name>, team: Option<Name>, description: Option<Text> });

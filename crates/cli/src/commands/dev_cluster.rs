@@ -44,12 +44,13 @@ pub(crate) struct Dev {
 }
 
 /// The tables of a configuration file that the admin API applies.
-const OBJECTS: [&str; 9] = [
+const OBJECTS: [&str; 10] = [
     "providers",
     "models",
     "routes",
     "guardrails",
     "prompts",
+    "mcp_servers",
     "organisations",
     "teams",
     "users",

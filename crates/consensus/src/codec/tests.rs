@@ -11,6 +11,7 @@ mod guardrail_and_prompt_samples;
 mod idempotency_samples;
 mod job_samples;
 mod ledger_samples;
+mod mcp_samples;
 mod membership_samples;
 mod receiver_samples;
 mod second_decoder_with_variant_coverage;
@@ -86,6 +87,7 @@ fn commands(samples: &mut Samples) {
         audit_samples::commands(),
         alert_samples::commands(),
         receiver_samples::commands(),
+        mcp_samples::commands(),
         guardrail_and_prompt_samples::commands(),
         access_samples::commands(),
         bulk_import_samples::commands(),
@@ -130,6 +132,7 @@ fn frozen_samples_round_trip_and_cover_every_variant() {
     audit_samples::check(&mut samples);
     alert_samples::check(&mut samples);
     receiver_samples::check(&mut samples);
+    mcp_samples::check(&mut samples);
     guardrail_and_prompt_samples::check(&mut samples);
     access_samples::check(&mut samples);
     tenancy_samples::check(&mut samples);

@@ -14,7 +14,7 @@ use parking_lot::{Mutex, RwLock};
 use quorate_alerts::{Alerts, Conditions};
 use quorate_audit::{AuditLog, Note};
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
-use quorate_catalog::{AccessTables, Catalog, Receiver, TenancyTables};
+use quorate_catalog::{AccessTables, Catalog, McpTables, Receiver, TenancyTables};
 use quorate_domain::{LogTime, Name};
 use quorate_idempotency::Records;
 use quorate_ledger::{Ledger, Violation};
@@ -90,6 +90,10 @@ struct StoredTenancy(#[serde(with = "quorate_catalog::stored::json")] TenancyTab
 /// The alert receivers, also as JSON.
 #[derive(Serialize, Deserialize)]
 struct StoredReceivers(#[serde(with = "quorate_catalog::stored::json")] BTreeMap<Name, Arc<Receiver>>);
+
+/// The MCP servers with their pins and grants, also as JSON.
+#[derive(Serialize, Deserialize)]
+struct StoredMcp(#[serde(with = "quorate_catalog::stored::json")] McpTables);
 
 impl State {
     /// Applies a batch, and returns the outcomes in the order of the proposals. It cannot fail and is
@@ -397,6 +401,9 @@ impl SnapshotState {
         if !catalog.receivers().is_empty() {
             sections.put("receivers", &StoredReceivers(catalog.receivers().clone()));
         }
+        if !catalog.mcp_servers().is_empty() {
+            sections.put("mcp", &StoredMcp(catalog.mcp().clone()));
+        }
         if !ledger.increases().is_empty() {
             sections.put("increases", ledger.increases());
         }
@@ -438,6 +445,7 @@ impl SnapshotState {
             catalog: sections
                 .require::<Catalog>("catalog")?
                 .with_receivers(sections.take("receivers")?.map(|StoredReceivers(it)| it).unwrap_or_default())
+                .with_mcp_tables(sections.take("mcp")?.map(|StoredMcp(it)| it).unwrap_or_default())
                 .with_content_tables(sections.take("content")?.unwrap_or_default())
                 .with_access_tables(sections.take("access")?.unwrap_or_default())
                 .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),

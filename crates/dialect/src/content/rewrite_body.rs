@@ -31,6 +31,16 @@ pub fn rewrite_response(body: &Bytes, filter: &mut impl Filter) -> Result<Bytes,
     Ok(apply_edits(body, edits))
 }
 
+/// Filters every value within any JSON, as in a tool's arguments.
+///
+/// # Errors
+/// The body is not JSON.
+pub fn rewrite_value(body: &Bytes, filter: &mut impl Filter) -> Result<Bytes, NotJson> {
+    let (text, mut out) = (str::from_utf8(body).map_err(|_| NotJson)?, String::with_capacity(body.len()));
+    JsonText::of_value().push(filter, text, true, &mut out);
+    Ok(out.into())
+}
+
 /// Filters one complete field of `body`. Returns `None` if that changes nothing.
 pub(super) fn edit(
     body: &[u8],

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 /// The event that ends a stream in OpenAI's format.
 pub const DONE: &[u8] = b"data: [DONE]\n\n";
 
-const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
+pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 
 /// A scanner that finds event boundaries in a stream that arrives in arbitrary chunks. Lines end with LF,
 /// CRLF or CR.
@@ -146,7 +146,7 @@ pub(crate) fn is_comment(block: &[u8]) -> bool {
 }
 
 /// Returns the value of `line` if its field is `name`, without the optional space after the colon.
-fn field<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
+pub(super) fn field<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     let rest = line.strip_prefix(name)?;
     if rest.is_empty() {
         return Some(rest);

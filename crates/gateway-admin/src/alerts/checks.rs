@@ -6,6 +6,7 @@ use super::soft_budget_window::WindowedBudget;
 use super::soft_budgets;
 use super::spend_totals::{daily_spend, soft_budget_spend};
 use crate::budgets::{enum_names, window_settings};
+use crate::catalog::mcp_tools;
 use crate::error::AdminError;
 use crate::state::Admin;
 use quorate_alerts::{BudgetUsage, Finding, Incident, Observer, Rules};
@@ -50,6 +51,7 @@ impl Admin {
             findings_of(cluster_incidents(rules, &status, &replica.membership().read(), uptime, wall));
         let (rejected, mut undecided) = rejected_credentials::incidents(self).await?;
         findings.extend(findings_of(rejected));
+        findings.extend(findings_of(mcp_tools::incidents(&replica.catalog().read())));
         for budget in budgets_to_check(rules, &**replica) {
             let subject = budget.1.subject.clone();
             findings.extend(budget_findings(rules, &**replica, &subject, hard_usage(budget), now));

@@ -27,6 +27,8 @@ pub(super) fn selector(subject: &Subject) -> Option<(Vec<Field>, Values)> {
         Subject::Tag(name) => one(Field::Tag, name),
         Subject::Provider(name) => one(Field::Provider, name),
         Subject::Model(name) => one(Field::Model, name),
+        Subject::Mcp(_, None) => one(Field::Provider, subject),
+        Subject::Mcp(_, Some(_)) => one(Field::Model, subject),
         Subject::KeyModel(id, route) => Some((vec![Field::Key, Field::Route], vec![text(id), text(route)])),
         Subject::EndUser(..)
         | Subject::EndUserModel(..)

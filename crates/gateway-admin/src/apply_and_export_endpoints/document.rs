@@ -5,8 +5,8 @@ use crate::budgets::parse_definition::{AmountInput, BudgetInput};
 use crate::error::AdminError;
 use crate::request::body::{JsonBody, deserialize};
 use quorate_catalog::{
-    Change, Expected, GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec,
-    RouteSpec, TeamSpec, UserSpec,
+    Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec,
+    ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -42,6 +42,9 @@ pub struct Document {
     /// Alert receivers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub receivers: Vec<ReceiverSpec>,
+    /// MCP servers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mcp_servers: Vec<McpServerSpec>,
 }
 
 impl Document {
@@ -66,6 +69,7 @@ impl Document {
             .chain(teams)
             .chain(users)
             .chain(content)
+            .chain(self.mcp_servers.into_iter().map(|spec| Change::PutMcpServer { expected, spec }))
             .chain(self.receivers.into_iter().map(|spec| Change::PutReceiver { expected, spec }))
             .collect()
     }

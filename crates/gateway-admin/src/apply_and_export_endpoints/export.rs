@@ -13,8 +13,8 @@ use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_catalog::{
-    ApiKey, Catalog, GuardrailSpec, KeySpec, OrganisationSpec, PromptSpec, RouteSpec, TeamSpec, UserSpec,
-    Weights,
+    ApiKey, Catalog, GuardrailSpec, KeySpec, McpServerSpec, OrganisationSpec, PromptSpec, RouteSpec,
+    TeamSpec, UserSpec, Weights,
 };
 use quorate_domain::{BudgetId, Subject};
 use quorate_gateway_replica::Replica;
@@ -47,6 +47,9 @@ fn document(replica: &dyn Replica) -> Value {
     }
     let read_provider = |value| from_value(value).ok().map(|ResolvedProvider(spec)| spec);
     let models = catalog.models().values().map(|it| quorate_prices::write_model(&it.spec));
+    let read_server = |value| from_value::<McpServerSpec>(value).ok();
+    let servers: Vec<_> =
+        catalog.mcp_servers().values().map(|it| shortest(json!(it.spec.masked()), &read_server)).collect();
     let receivers: Vec<_> = catalog.receivers().values().map(|it| it.spec.masked()).collect();
     json!({
         "providers": catalog.providers().values().map(|it| shortest(json!(it.spec.masked()), &read_provider)).collect::<Value>(),
@@ -57,7 +60,8 @@ fn document(replica: &dyn Replica) -> Value {
         "organisations": table::<OrganisationSpec>(&catalog),
         "teams": table::<TeamSpec>(&catalog),
         "users": table::<UserSpec>(&catalog),
-        // The last release, which may read this document, does not know the table.
+        // The last release, which may read this document, does not know these two tables.
+        "mcp_servers": Some(servers).filter(|it| !it.is_empty()),
         "receivers": Some(receivers).filter(|it| !it.is_empty()),
         "keys": keys.into_values().map(|(it, budgets)| key(it, budgets)).collect::<Value>(),
         "budgets": budgets,

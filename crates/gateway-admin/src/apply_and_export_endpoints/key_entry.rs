@@ -3,8 +3,8 @@
 use crate::budgets::parse_definition::NewBudget;
 use crate::catalog::key_request_bodies::parse_expiry;
 use quorate_catalog::{
-    AllowedModels, BoundPolicy, Catalog, Digest, EndUserPolicy, KeySpec, MalformedKey, OnRevocation, Owner,
-    Role, Text, WithoutQuorum,
+    AllowedModels, BoundPolicy, Catalog, Digest, EndUserPolicy, KeySpec, MalformedKey, McpAccess,
+    OnRevocation, Owner, Role, Text, WithoutQuorum,
 };
 use quorate_domain::{AddressRange, KeyId, Name, Subject, Tags};
 use quorate_ledger::BudgetSpec;
@@ -70,6 +70,9 @@ pub struct KeyEntry {
     /// The only client addresses and ranges from which the key works. An empty list allows all addresses. See
     /// `docs/tenants.md#limit-a-key-to-addresses`.
     pub allowed_addresses: Vec<AddressRange>,
+    /// The only MCP servers and tools that the key may use, as `SERVER` or `SERVER/TOOL`. By default it gets those
+    /// of its team and organisation. See `docs/mcp.md#access`.
+    pub mcp: Option<McpAccess>,
     /// The key's own limits. Each is a text such as `"$50/month"`, or a table like those of `[[budgets]]`
     /// without `subject` and `end_users_max`.
     pub budgets: Vec<NewBudget>,
@@ -141,6 +144,7 @@ impl KeyEntry {
             read_bodies: false,
             disabled_by: (self.disabled == Some(true)).then_some(Role::Admin),
             allowed_addresses: self.allowed_addresses.iter().copied().collect(),
+            mcp: self.mcp.clone(),
             created_by: None,
         })
     }

@@ -7,8 +7,8 @@ use crate::error::AdminError;
 use crate::raft_commit::disables_tenant;
 use quorate_catalog::{
     AccessChange, Actor, ApiKey, ApiKeyText, Apply, BudgetTransfers, Catalog, Change, Command, Expected,
-    GuardrailSpec, KeySpec, ModelSpec, NewKey, ObjectId, OrganisationSpec, Outcome, ProviderSpec,
-    ReceiverSpec, Rejection, Role, RouteSpec, TeamSpec, UserSpec,
+    GuardrailSpec, KeySpec, McpServerSpec, ModelSpec, NewKey, ObjectId, OrganisationSpec, Outcome,
+    ProviderSpec, ReceiverSpec, Rejection, Role, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{KeyId, LogTime, NodeId, Subject};
 use quorate_ledger::BudgetSpec;
@@ -226,6 +226,7 @@ fn deletions(catalog: &Catalog) -> Vec<Change> {
         all::<UserSpec>,
         all::<TeamSpec>,
         all::<OrganisationSpec>,
+        all::<McpServerSpec>,
         all::<RouteSpec>,
         all::<ModelSpec>,
         all::<GuardrailSpec>,

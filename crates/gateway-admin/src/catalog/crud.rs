@@ -1,5 +1,5 @@
 //! The list, create, show, update and delete handlers shared by providers, models, routes, organisations,
-//! teams, users, guardrails and receivers.
+//! teams, users, guardrails, MCP servers and receivers.
 
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
@@ -19,8 +19,8 @@ use axum::response::IntoResponse;
 use http::{HeaderValue, StatusCode};
 use quorate_access::Scope;
 use quorate_catalog::{
-    Catalog, Change, Expected, GuardrailSpec, ModelSpec, Object, OrganisationSpec, ProviderSpec,
-    ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
+    Catalog, Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, Object, OrganisationSpec,
+    ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{LogTime, Name, Subject};
 use serde::Serialize;
@@ -142,6 +142,17 @@ resource!(
 );
 resource!(GuardrailSpec, "guardrail", guardrails, PutGuardrail, DeleteGuardrail, JsonBody::read);
 resource!(
+    McpServerSpec,
+    "mcp-server",
+    mcp_servers,
+    PutMcpServer,
+    DeleteMcpServer,
+    |body: JsonBody| body.read().and_then(|spec: Self| spec.check().map(|()| spec).map_err(AdminError::Body)),
+    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
+        json_response::to_json(&self.masked())
+    }
+);
+resource!(
     ReceiverSpec,
     "receiver",
     receivers,
@@ -256,7 +267,9 @@ async fn await_limits(
     let has_limits = {
         let catalog = admin.replica()?.catalog().read();
         let tenants = catalog.tenants_of(&catalog.owner_of(&tenant).unwrap_or_default());
-        tenants.disabled().is_some() || tenants.model_lists().next().is_some()
+        tenants.disabled().is_some()
+            || tenants.model_lists().next().is_some()
+            || !catalog.mcp_servers().is_empty()
     };
     if !has_limits {
         return Ok(None);
@@ -273,8 +286,11 @@ async fn await_limits(
 
 /// A header, so that the body can still be written back as it is.
 fn warning<R: Resource>(admin: &Admin, name: &Name) -> Option<[(&'static str, HeaderValue); 1]> {
-    let problem =
-        admin.request_path.get().filter(|_| R::KIND == ProviderSpec::KIND)?.provider_problem(name)?;
+    let problem = match (R::KIND, admin.request_path.get()?) {
+        (ProviderSpec::KIND, path) => path.provider_problem(name)?,
+        (McpServerSpec::KIND, path) => path.mcp_server_problem(name)?,
+        _ => return None,
+    };
     Some([("x-quorate-warning", problem.try_into().ok()?)])
 }
 

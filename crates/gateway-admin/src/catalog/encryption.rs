@@ -11,7 +11,9 @@ use axum::Json;
 use axum::extract::State;
 use futures_util::future::join_all;
 use quorate_catalog::stored::LEVEL_JSON;
-use quorate_catalog::{AccessChange, Catalog, Change, Expected, ProviderSpec, ReceiverSpec};
+use quorate_catalog::{
+    AccessChange, Catalog, Change, Expected, McpEdit, McpServerSpec, ProviderSpec, ReceiverSpec,
+};
 use quorate_domain::NodeId;
 use quorate_gateway_replica::Replica;
 use schemars::JsonSchema;
@@ -70,7 +72,15 @@ fn rewrites(catalog: &Catalog) -> Vec<Change> {
     fn all<R: Resource>(catalog: &Catalog) -> impl Iterator<Item = Change> {
         R::table(catalog).values().map(|it| R::put(Expected::Revision(it.revision), it.spec.clone()))
     }
-    all::<ProviderSpec>(catalog).chain(all::<ReceiverSpec>(catalog)).collect()
+    let data_keys = catalog.mcp().grants.iter().map(|(name, it)| Change::EditMcpServer {
+        name: name.clone(),
+        edit: McpEdit::SetDataKey { previous: Some(it.data_key.clone()), data_key: it.data_key.clone() },
+    });
+    all::<ProviderSpec>(catalog)
+        .chain(all::<ReceiverSpec>(catalog))
+        .chain(all::<McpServerSpec>(catalog))
+        .chain(data_keys)
+        .collect()
 }
 
 /// Returns the id of the key in use, and the number of credentials that the catalogue holds.
@@ -78,6 +88,7 @@ pub(crate) fn summary(catalog: &Catalog) -> Value {
     let credentials = catalog.providers().values().flat_map(|provider| provider.spec.credentials());
     let of_receivers = catalog.receivers().values().flat_map(|receiver| receiver.spec.credentials());
     let credentials = credentials.chain(of_receivers.map(|(_, credential)| credential));
+    let credentials = credentials.chain(catalog.mcp_servers().values().flat_map(|it| it.spec.credentials()));
     json!({ "key": catalog.access().encryption_key, "stored_credentials": credentials.filter(|it| it.is_in_catalog()).count() })
 }
 

@@ -7,7 +7,7 @@ use quorate_domain::{LogTime, Name};
 use serde_json::{Map, Value, json};
 
 /// The restrictions that a new key takes from its creator's, unless the request gives them.
-const INHERITED: [&str; 11] = [
+const INHERITED: [&str; 12] = [
     "owner",
     "allowed_models",
     "allowed_addresses",
@@ -19,6 +19,7 @@ const INHERITED: [&str; 11] = [
     "bounds",
     "record_bodies",
     "guardrails",
+    "mcp",
 ];
 
 /// The fields of a rendered key that an update cannot change.

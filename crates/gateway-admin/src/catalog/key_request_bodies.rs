@@ -3,7 +3,8 @@
 use crate::budgets::parse_definition::NewBudget;
 use crate::error::AdminError;
 use quorate_catalog::{
-    AllowedModels, BoundPolicy, EndUserPolicy, KeySpec, OnRevocation, Owner, Role, Text, WithoutQuorum,
+    AllowedModels, BoundPolicy, EndUserPolicy, KeySpec, McpAccess, OnRevocation, Owner, Role, Text,
+    WithoutQuorum,
 };
 use quorate_domain::{AddressRange, LogTime, Name, Span, Tags};
 use quorate_input::time;
@@ -36,6 +37,9 @@ pub(crate) struct KeyInput {
     read_bodies: bool,
     /// The client addresses from which the key works. If there are none, it works from all.
     allowed_addresses: BTreeSet<AddressRange>,
+    /// The only MCP servers and tools that the key may use, as `SERVER` or `SERVER/TOOL`. By default it gets those
+    /// of its team and organisation. See `docs/mcp.md#access`.
+    mcp: Option<McpAccess>,
     /// Ignored, so that a key which was read can be written back.
     #[serde(rename = "created_by")]
     _created_by: Option<String>,
@@ -67,6 +71,9 @@ pub(crate) struct NewKeyInput {
     guardrails: BTreeSet<Name>,
     read_bodies: bool,
     allowed_addresses: BTreeSet<AddressRange>,
+    /// The only MCP servers and tools that the key may use, as `SERVER` or `SERVER/TOOL`. By default it gets those
+    /// of its team and organisation. See `docs/mcp.md#access`.
+    mcp: Option<McpAccess>,
     /// The key's own budgets. They are stored first, so that the key is never usable without them.
     budgets: Vec<NewBudget>,
 }
@@ -137,6 +144,7 @@ impl KeyInput {
             read_bodies: self.read_bodies,
             disabled_by: None,
             allowed_addresses: self.allowed_addresses,
+            mcp: self.mcp,
             created_by: None,
         })
     }
@@ -165,6 +173,7 @@ impl NewKeyInput {
             guardrails: self.guardrails,
             read_bodies: self.read_bodies,
             allowed_addresses: self.allowed_addresses,
+            mcp: self.mcp,
             ..KeyInput::default()
         };
         (role, input, budgets)

@@ -54,8 +54,12 @@ pub(super) async fn complete_and_commit(
 /// Compiles the guardrails among the changes, encrypts credentials, completes the models, and adds those that routes imply.
 pub(crate) async fn complete(admin: &Admin, changes: Vec<Change>) -> Result<Vec<Change>, AdminError> {
     let mut changes = validate_guardrails(changes).await?;
-    if changes.iter().any(|change| matches!(change, Change::PutProvider { .. } | Change::PutReceiver { .. }))
-    {
+    if changes.iter().any(|change| {
+        matches!(
+            change,
+            Change::PutProvider { .. } | Change::PutReceiver { .. } | Change::PutMcpServer { .. }
+        )
+    }) {
         admin.catch_up().await?;
         admin.security.keyring.encrypt_changes(&admin.replica()?.catalog().read(), &mut changes)?;
     }

@@ -4,7 +4,7 @@ use super::call_results::CallResults;
 use super::provider_test::ProviderTest;
 use axum::extract::Request;
 use axum::response::Response;
-use quorate_catalog::ProviderSpec;
+use quorate_catalog::{ProviderSpec, ToolDefinitions};
 use quorate_domain::Name;
 use quorate_gateway_replica::BoxFuture;
 use schemars::JsonSchema;
@@ -49,6 +49,16 @@ pub trait RequestPath: Send + Sync + 'static {
 
     /// Asks a provider, which need not be stored, for its models. Returns `None` if this node cannot.
     fn test_provider<'a>(&'a self, _spec: &'a ProviderSpec) -> Option<BoxFuture<'a, ProviderTest>> {
+        None
+    }
+
+    /// Returns why this node cannot use an MCP server, such as a missing variable. It sends nothing.
+    fn mcp_server_problem(&self, _server: &Name) -> Option<String> {
+        None
+    }
+
+    /// Asks an MCP server for its tools.
+    fn mcp_tools(&self, _server: &Name) -> Option<BoxFuture<'static, Result<ToolDefinitions, String>>> {
         None
     }
 }

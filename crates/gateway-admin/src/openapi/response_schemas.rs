@@ -6,8 +6,8 @@ use crate::catalog::key_request_bodies::{AllowedModelsInput, KeyInput};
 use crate::catalog::resolve_provider_definition::ProviderInput;
 use crate::node_traits::alert_sender::{FileReceiver, TestDelivery};
 use quorate_catalog::{
-    Dialect, GuardrailSpec, ModelSpec, OrganisationSpec, Owner, PromptMessage, ReceiverSpec, Role, RouteSpec,
-    TeamSpec, UserSpec, Weights,
+    Dialect, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, Owner, PromptMessage, ReceiverSpec,
+    Role, RouteSpec, TeamSpec, UserSpec, Weights,
 };
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
@@ -51,6 +51,7 @@ objects! {
     Model: ModelSpec + Versioned { ; catalogue completed: Map<String, Value> }
     Route: RouteSpec + Versioned {}
     Guardrail: GuardrailSpec + Versioned {}
+    McpServer: McpServerSpec + Versioned {}
     Organisation: OrganisationSpec + Versioned {}
     Team: TeamSpec + Versioned {}
     User: UserSpec + Versioned {}

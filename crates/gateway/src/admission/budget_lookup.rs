@@ -2,10 +2,11 @@
 
 use super::authenticate_key::{Coverage, Keys};
 use super::provision_end_user::EndUsers;
-use crate::error::RequestError;
+use crate::error::{McpError, RequestError, excerpt};
 use crate::node_context::NodeContext;
-use crate::request::Payer;
+use crate::request::{Payer, ToolCall};
 use quorate_catalog::{ApiKey, Attribution, EndUser, EndUserPolicy};
+use quorate_domain::{Subject, Unit};
 use quorate_wallet::Charge;
 use std::sync::Arc;
 
@@ -66,15 +67,38 @@ impl Admission {
         Err(RequestError::QuotaUnavailable)
     }
 
+    /// Returns the budgets of a tool call: the caller's budgets of dollars, and the limits of the server and the tool.
+    pub(crate) async fn tool_budgets(
+        &self,
+        key: &ApiKey,
+        attribution: &Attribution,
+        ToolCall { server, tool, is_free }: &ToolCall,
+    ) -> Result<Vec<Charge>, RequestError> {
+        let mut budgets = self.budgets(key, attribution).await?;
+        if !self.node.catalog().mcp_access(key).of(server.as_str()).is_some_and(|it| it.allows(tool)) {
+            return Err(McpError::NotAllowed(excerpt(&format!("{server}/{tool}"))).into());
+        }
+        budgets.retain(|charge| charge.unit == Unit::NanoUsd);
+        let own = [Some(Arc::clone(tool)), None].map(|tool| Subject::Mcp(server.clone(), tool));
+        budgets.extend(self.node.funds.budgets_of(&own).unwrap_or_default());
+        budgets.retain(|charge| charge.unit != Unit::Tokens && (charge.unit != Unit::NanoUsd || !is_free));
+        // A call holds none of the caller's money while it queues for the server.
+        budgets.sort_by_key(|charge| (charge.unit != Unit::Permits, charge.unit == Unit::NanoUsd));
+        Ok(budgets)
+    }
+
     /// Repeats admission after a wait, and updates the payer to the current key and budgets.
     ///
     /// # Errors
     /// A new request for `model` would be rejected now.
     pub async fn readmit(&self, payer: &mut Payer, model: &str) -> Result<BudgetSet, RequestError> {
         let key = self.keys.authenticate(payer.headers.expose())?;
-        self.keys.route(&key, model)?;
-        let budgets =
-            if payer.is_shadow { Vec::new() } else { self.budgets(&key, &payer.attribution).await? };
+        let budgets = if let Some(call) = &payer.tool_call {
+            Box::pin(self.tool_budgets(&key, &payer.attribution, call)).await?
+        } else {
+            self.keys.route(&key, model)?;
+            if payer.is_shadow { Vec::new() } else { self.budgets(&key, &payer.attribution).await? }
+        };
         let change = if budgets == payer.budgets { BudgetSet::Unchanged } else { BudgetSet::Changed };
         (payer.key, payer.budgets) = (key, budgets);
         Ok(change)

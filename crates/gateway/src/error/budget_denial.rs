@@ -112,6 +112,7 @@ impl Denial {
             | Subject::EndUser(..)
             | Subject::EndUserModel(..)
             | Subject::EndUserDefault(_)
+            | Subject::Mcp(..)
             // A request that finds these spent fails over to another target, and is not rejected.
             | Subject::Provider(_)
             | Subject::Model(_) | Subject::Credential(..) => ErrorCode::BudgetExhausted,

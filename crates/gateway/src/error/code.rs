@@ -115,6 +115,20 @@ pub enum ErrorCode {
     NotCached,
     /// The key's requests hold its share of the node's memory.
     Overloaded,
+    /// The MCP message breaks the protocol.
+    McpInvalidMessage,
+    /// The key or the origin may not use the MCP server or tool.
+    McpNotAllowed,
+    /// The tool's definition awaits approval.
+    McpToolNotApproved,
+    /// The MCP session is unknown or has expired.
+    McpSessionNotFound,
+    /// The MCP server needs the caller's own identity.
+    McpLoginRequired,
+    /// The MCP server gave no usable response.
+    McpServerFailed,
+    /// The MCP server reported an error. Only records have this code.
+    McpToolError,
 }
 
 impl ErrorCode {
@@ -178,6 +192,13 @@ impl ErrorCode {
             Self::InvalidPromptVariable => "invalid_prompt_variable",
             Self::NotCached => "not_cached",
             Self::Overloaded => "overloaded",
+            Self::McpInvalidMessage => "mcp_invalid_message",
+            Self::McpNotAllowed => "mcp_not_allowed",
+            Self::McpToolNotApproved => "mcp_tool_not_approved",
+            Self::McpSessionNotFound => "mcp_session_not_found",
+            Self::McpLoginRequired => "mcp_login_required",
+            Self::McpServerFailed => "mcp_server_failed",
+            Self::McpToolError => "mcp_tool_error",
         }
     }
 }

@@ -85,6 +85,7 @@ impl RequestError {
             Self::NotFresh => unavailable(Code::NotFresh),
             Self::NotExecuted(reason) => reason.classify(),
             Self::Content(reason) => reason.classify(),
+            Self::Mcp(reason) => reason.classify(),
         }
     }
 
@@ -154,6 +155,7 @@ impl RequestError {
             | Self::Overloaded
             | Self::CutOff
             | Self::NotFresh
+            | Self::Mcp(_)
             | Self::NotExecuted(_) => ErrorBody::new(kind, self.to_string()).with_code(code.as_str()),
         }
     }
@@ -216,6 +218,7 @@ impl RequestError {
             | Self::DeadlineExceeded
             | Self::CredentialsExhausted
             | Self::Content(_)
+            | Self::Mcp(_)
             | Self::ProviderBadAnswer(_) => None,
         }
     }

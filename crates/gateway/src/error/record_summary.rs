@@ -1,6 +1,7 @@
 //! Describes an error for the request's record, which must hold no prompt text.
 
 use super::content::ContentError;
+use super::mcp::McpError;
 use super::request_error::RequestError;
 use quorate_dialect::wire::InvalidRequest;
 
@@ -9,6 +10,10 @@ impl RequestError {
     pub(crate) fn summary(&self) -> String {
         if let Self::Denied(denial) = self {
             denial.summary()
+        } else if let Self::Mcp(McpError::LoginRequired { server, link, .. }) = self
+            && !link.is_empty()
+        {
+            format!("the user has not logged in at the MCP server {server}")
         } else if let Self::ModelNotFound(model) = self {
             format!("the model {model:?} does not exist")
         } else if let Self::Invalid(InvalidRequest::NotJson { .. }) = self {

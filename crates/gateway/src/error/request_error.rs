@@ -3,11 +3,13 @@
 use super::budget_denial::{Denial, denial_text};
 use super::content::ContentError;
 use super::idempotency::NotExecuted;
+use super::mcp::McpError;
 use http::HeaderName;
 use quorate_dialect::Untranslatable;
 use quorate_dialect::chat::Unbounded;
 use quorate_dialect::wire::InvalidRequest;
 use quorate_domain::Name;
+use quorate_mcp::RpcError;
 use std::time::Duration;
 
 /// The reason why a request failed.
@@ -215,6 +217,15 @@ pub enum RequestError {
     /// A guardrail, a prompt template or the cache fails the request.
     #[error(transparent)]
     Content(#[from] ContentError),
+    /// An MCP request has failed.
+    #[error(transparent)]
+    Mcp(#[from] McpError),
+}
+
+impl From<RpcError> for RequestError {
+    fn from(error: RpcError) -> Self {
+        McpError::Invalid(Box::new(error)).into()
+    }
 }
 
 impl RequestError {

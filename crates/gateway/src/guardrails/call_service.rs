@@ -2,12 +2,13 @@
 
 use crate::error::{ContentError, RequestError};
 use crate::node_context::NodeContext;
+use crate::request::Exchange;
 use crate::targets::Providers;
 use bytes::Bytes;
 use http::{HeaderMap, Method, StatusCode};
-use quorate_catalog::{Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
+use quorate_catalog::{ApiKey, EndUser, Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
 use quorate_dialect::content::{
-    Filter, NotJson, StreamRewriter, WholeTexts, rewrite_request, rewrite_response,
+    Filter, NotJson, StreamRewriter, WholeTexts, rewrite_request, rewrite_response, rewrite_value,
 };
 use quorate_dialect::{ClientApi, Operation, UpstreamBody};
 use quorate_guardrails::service::{self, Caller, Decision, Direction, Verdict};
@@ -27,6 +28,8 @@ pub(crate) enum Document {
     Request,
     Response,
     Stream(ClientApi),
+    /// Any JSON, all of which is content.
+    Value,
 }
 
 /// The external guardrails of one direction of one request.
@@ -57,6 +60,7 @@ impl Document {
         match self {
             Self::Request => Ok(rewrite_request(body, filter)),
             Self::Response => rewrite_response(body, filter),
+            Self::Value => rewrite_value(body, filter),
             Self::Stream(api) => {
                 let mut rewriter = StreamRewriter::new(api);
                 Ok([rewriter.feed(filter, body), rewriter.close(filter)].concat().into())
@@ -207,4 +211,25 @@ pub(crate) fn blocked(finding: &Finding, direction: Direction, reason: Option<&s
         reason,
     }
     .into()
+}
+
+/// Describes a request to guardrail services.
+pub(crate) fn service_caller(
+    node: &NodeContext,
+    exchange: &Exchange,
+    key: &ApiKey,
+    (route, end_user): (&str, &EndUser),
+) -> Caller {
+    let catalog = node.catalog();
+    let (team, organisation) = catalog.team_and_organisation(key);
+    Caller {
+        request_id: exchange.label.request().to_owned(),
+        route: route.to_owned(),
+        key: key.id.get(),
+        key_label: key.spec.label.as_ref().map(ToString::to_string),
+        user: key.spec.owner.user.as_ref().map(ToString::to_string),
+        team: team.map(ToString::to_string),
+        organisation: organisation.map(ToString::to_string),
+        end_user: if let EndUser::Is(id) = end_user { Some(id.as_str().to_owned()) } else { None },
+    }
 }

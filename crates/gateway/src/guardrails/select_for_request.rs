@@ -3,6 +3,7 @@
 use crate::error::{ContentError, RequestError, excerpt};
 use http::{HeaderMap, HeaderName};
 use quorate_catalog::{ApiKey, Catalog, Guardrail, RouteSpec};
+use quorate_domain::Name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -28,10 +29,21 @@ pub(crate) fn attached<'a>(
     routes: impl IntoIterator<Item = &'a RouteSpec>,
     requested: &[String],
 ) -> Result<Vec<Arc<Guardrail>>, RequestError> {
-    let of_routes = routes.into_iter().flat_map(|route| &route.guardrails);
+    attached_with(catalog, key, routes.into_iter().flat_map(|route| &route.guardrails), requested)
+}
+
+/// Does the same with the guardrails of any destination.
+pub(crate) fn attached_with<'a>(
+    catalog: &'a Catalog,
+    key: &'a ApiKey,
+    of_destination: impl IntoIterator<Item = &'a Name>,
+    requested: &[String],
+) -> Result<Vec<Arc<Guardrail>>, RequestError> {
     // One that is missing was detached and deleted since the key or the route was read.
-    let required =
-        catalog.guardrails_of(key).chain(of_routes).filter_map(|it| catalog.guardrails().get_key_value(it));
+    let required = catalog
+        .guardrails_of(key)
+        .chain(of_destination)
+        .filter_map(|it| catalog.guardrails().get_key_value(it));
     let mut all: BTreeMap<_, _> = required.collect();
     for name in requested {
         let found = catalog.guardrails().get_key_value(name.as_str());

@@ -5,11 +5,13 @@
 use super::parse::replace_body;
 use super::services::Services;
 use crate::error::RequestError;
-use crate::guardrails::{Document, External, attached, blocked, refuse_unscreened, requested_in_header};
+use crate::guardrails::{
+    Document, External, attached, blocked, refuse_unscreened, requested_in_header, service_caller,
+};
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Endpoint, Exchange, Kind};
 use http::HeaderMap;
-use quorate_catalog::{ApiKey, EndUser, Guardrail, GuardrailAction, RouteSpec};
+use quorate_catalog::{ApiKey, Guardrail, GuardrailAction, RouteSpec};
 use quorate_dialect::content::{has_token_input, rewrite_request, wants_raw_output};
 use quorate_dialect::wire::BodyFields;
 use quorate_dialect::{ClientApi, Operation};
@@ -161,19 +163,7 @@ async fn screen_input(
 }
 
 fn caller(node: &NodeContext, exchange: &Exchange, request: &Admitted) -> Caller {
-    let (catalog, key) = (node.catalog(), &request.payer.key);
-    let (team, organisation) = catalog.team_and_organisation(key);
-    let end_user = &request.payer.attribution.end_user;
-    Caller {
-        request_id: exchange.label.request().to_owned(),
-        route: request.model().to_owned(),
-        key: key.id.get(),
-        key_label: key.spec.label.as_ref().map(ToString::to_string),
-        user: key.spec.owner.user.as_ref().map(ToString::to_string),
-        team: team.map(ToString::to_string),
-        organisation: organisation.map(ToString::to_string),
-        end_user: if let EndUser::Is(id) = end_user { Some(id.as_str().to_owned()) } else { None },
-    }
+    service_caller(node, exchange, &request.payer.key, (request.model(), &request.payer.attribution.end_user))
 }
 
 impl OutputGuardrails {

@@ -6,6 +6,7 @@ use crate::admission::Admission;
 use crate::billing::jobs::Jobs;
 use crate::billing::{Estimates, Reserver, Settler};
 use crate::guardrails::Detectors;
+use crate::mcp_servers::McpServers;
 use crate::node_context::NodeContext;
 use crate::request_caps_and_timeouts::Limits;
 use crate::targets::Targets;
@@ -22,6 +23,7 @@ pub(crate) struct Services {
     pub(crate) shows_details: bool,
     pub(crate) admission: Arc<Admission>,
     pub(crate) targets: Targets,
+    pub(crate) mcp: McpServers,
     pub(crate) estimates: Arc<Estimates>,
     pub(crate) reserver: Reserver,
     pub(crate) settler: Settler,
@@ -41,7 +43,9 @@ impl Services {
         shows_details: bool,
     ) -> Self {
         let (admission, estimates) = (Arc::new(Admission::new(&node)), Arc::default());
+        let upstream = Arc::new(upstream);
         Self {
+            mcp: McpServers::new(&admission.keys, &upstream),
             targets: Targets::new(&node, upstream),
             reserver: Reserver::new(&node, &admission, &estimates),
             settler: Settler::new(&node, &estimates),

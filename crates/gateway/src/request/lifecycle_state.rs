@@ -7,6 +7,7 @@ use super::failed_attempt::FailedAttempt;
 use super::guardrail_prompt_cache_outcomes::ContentNotes;
 use super::id_and_log_label::{Label, RequestId};
 use super::key_owners::KeyOwners;
+use super::mcp_target::McpNotes;
 use super::provider_fault::ProviderFault;
 use super::trace_context::{self, TRACEPARENT, Trace};
 use crate::error::RequestError;
@@ -31,6 +32,8 @@ pub(crate) enum Kind {
     Realtime,
     /// A call to one provider without routing: stored objects and passthrough.
     Direct,
+    /// A message to MCP servers.
+    Mcp,
     /// A response that involves no provider: model lists, 404 and 405. A closed node still serves these, and
     /// request metrics leave them out.
     Local,
@@ -57,6 +60,7 @@ pub(crate) struct Exchange {
     pub(crate) prefers_zero_retention: bool,
     pub(crate) labels: Option<Box<ClientLabels>>,
     pub(crate) content: Option<Box<ContentNotes>>,
+    pub(crate) mcp: Option<Box<McpNotes>>,
     pub(crate) trace: Option<Trace>,
     /// Identifies the captured bodies, if there are any.
     pub(crate) bodies_id: Option<u64>,
@@ -105,6 +109,7 @@ impl Exchange {
             prefers_zero_retention: false,
             labels: None,
             content: None,
+            mcp: None,
             trace: recording
                 .and_then(|it| Trace::of(headers, it.sampled_share, trace_context::seed(boot, number))),
             bodies_id: None,
@@ -148,6 +153,10 @@ impl Exchange {
 
     pub(crate) fn notes(&mut self) -> &mut ContentNotes {
         self.content.get_or_insert_default()
+    }
+
+    pub(crate) fn mcp_notes(&mut self) -> &mut McpNotes {
+        self.mcp.get_or_insert_default()
     }
 
     pub(crate) fn set_key(&mut self, key: &Arc<ApiKey>, catalog: &Catalog) {

@@ -1,6 +1,7 @@
 //! The key and the budgets that pay for a request.
 
 use super::concurrency_permits::Permits;
+use super::mcp_target::ToolCall;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Attribution};
 use quorate_domain::{BudgetId, Secret, Unit};
@@ -26,6 +27,8 @@ pub struct Payer {
     pub is_shadow: bool,
     /// Whether the semantic cache makes the request for the client, so that no request limit counts it.
     pub(crate) is_for_cache: bool,
+    /// Set if it pays for a tool instead of a model.
+    pub(crate) tool_call: Option<Box<ToolCall>>,
     /// The budgets that need nothing more: they have counted an earlier part of the request, or it is a cache hit.
     counted: Vec<BudgetId>,
 }
@@ -34,7 +37,15 @@ impl Payer {
     /// Creates the payer of a request that holds no permits yet.
     #[must_use]
     pub fn new(headers: HeaderMap, key: Arc<ApiKey>, attribution: Attribution, budgets: Vec<Charge>) -> Self {
-        let headers = Arc::new(Secret::new(headers));
+        Self::sharing(Arc::new(Secret::new(headers)), key, attribution, budgets)
+    }
+
+    pub(crate) fn sharing(
+        headers: Arc<Secret<HeaderMap>>,
+        key: Arc<ApiKey>,
+        attribution: Attribution,
+        budgets: Vec<Charge>,
+    ) -> Self {
         Self {
             headers,
             key,
@@ -43,6 +54,7 @@ impl Payer {
             permits: Permits::default(),
             is_shadow: false,
             is_for_cache: false,
+            tool_call: None,
             counted: Vec::new(),
         }
     }

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 const X_GOOG_API_KEY: HeaderName = HeaderName::from_static("x-goog-api-key");
 /// Every route of the client port begins with one of these.
-const ROOTS: [&str; 3] = ["/v1/", "/v1beta/", "/passthrough/"];
+const ROOTS: [&str; 5] = ["/v1/", "/v1beta/", "/passthrough/", "/mcp", "/.well-known/"];
 /// Of our own keys, and of imported ones.
 const API_KEY_PREFIXES: [&[u8]; 2] = [b"qk_", b"sk-"];
 

@@ -2,22 +2,22 @@
 
 use super::circuit_breakers::TargetHealth;
 use crate::node_context::NodeContext;
-use quorate_catalog::{CredentialPool, Provider as ProviderConfig, ProviderSpec};
+use quorate_catalog::{CredentialPool, Provider as ProviderConfig, ProviderSpec, ProviderTls};
 use quorate_domain::{Name, Secret};
 use quorate_upstream::{
     Auth, AwsRole, CredentialNamer, HttpVersion, Provider, ProviderSettings, ProviderSetup, ProviderUnusable,
-    Timeouts, Upstream,
+    Timeouts, TlsFiles, Upstream,
 };
 use std::sync::Arc;
 
 /// This node's connections to providers.
 pub(crate) struct Providers {
     node: Arc<NodeContext>,
-    upstream: Upstream,
+    upstream: Arc<Upstream>,
 }
 
 impl Providers {
-    pub(super) fn new(node: &Arc<NodeContext>, upstream: Upstream) -> Self {
+    pub(super) fn new(node: &Arc<NodeContext>, upstream: Arc<Upstream>) -> Self {
         Self { node: Arc::clone(node), upstream }
     }
 
@@ -48,13 +48,10 @@ impl Providers {
 
     fn setup(&self, spec: &ProviderSpec) -> ProviderSetup {
         let key = self.node.catalog().credential_key().unwrap_or(Secret::new([0; 16]));
-        let tls = spec.tls.clone().unwrap_or_default();
-        let [authorities, certificate, private_key] =
-            [tls.ca_file, tls.certificate_file, tls.key_file].map(|path| path.map(String::from));
         ProviderSetup {
             settings: settings(spec, CredentialNamer { key, node: self.node.replica.boot().get() }),
             http: if spec.http1_only { HttpVersion::Http1 } else { HttpVersion::Negotiated },
-            tls: quorate_upstream::TlsFiles { authorities, certificate, private_key },
+            tls: tls_files(spec.tls.as_deref()),
         }
     }
 
@@ -87,6 +84,13 @@ impl Providers {
         }
         states
     }
+}
+
+pub(crate) fn tls_files(tls: Option<&ProviderTls>) -> TlsFiles {
+    let ProviderTls { ca_file, certificate_file, key_file } = tls.cloned().unwrap_or_default();
+    let [authorities, certificate, private_key] =
+        [ca_file, certificate_file, key_file].map(|path| path.map(String::from));
+    TlsFiles { authorities, certificate, private_key }
 }
 
 fn settings(spec: &ProviderSpec, naming: CredentialNamer) -> ProviderSettings {

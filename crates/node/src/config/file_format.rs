@@ -11,8 +11,8 @@ use crate::config::egress_proxy_section::EgressTable;
 use crate::config::records_and_exporters_sections::{ExporterTable, RecordsTable};
 use crate::config::tls_secrets_sso_sections::{SecretsTable, SsoTable, TlsTable};
 use quorate_catalog::{
-    BaseUrl, GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec, RouteSpec,
-    TeamSpec, UserSpec,
+    BaseUrl, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec,
+    ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
 use quorate_domain::{AddressRange, Name};
@@ -43,6 +43,8 @@ pub struct Config {
     pub records: RecordsTable,
     /// The external systems that receive this node's request records.
     pub exporters: Vec<ExporterTable>,
+    /// Who may connect to `/mcp`.
+    pub mcp: McpTable,
     /// The rules and receivers of alerts.
     pub alerts: AlertsTable,
     /// The vendors' bills that are compared with the spend.
@@ -84,6 +86,8 @@ pub struct Config {
     pub prompts: Vec<PromptDraft>,
     /// The alert receivers that the cluster begins with. See `docs/alerts.md`.
     pub receivers: Vec<ReceiverSpec>,
+    /// The MCP servers that the cluster begins with. See `docs/mcp.md`.
+    pub mcp_servers: Vec<McpServerSpec>,
     /// The virtual keys for clients that the cluster begins with. See `docs/budgets.md`, and `docs/bounds.md`
     /// for the settings under `bounds`.
     pub keys: Vec<KeyEntry>,
@@ -387,4 +391,14 @@ impl Default for Limits {
             idempotency_records_max: 200_000,
         }
     }
+}
+
+/// The settings of the MCP endpoints. See `docs/mcp.md`.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct McpTable {
+    /// The browser origins that may call `/mcp`, if `node.cors_origins` allows them too. By default none may.
+    pub origins: Vec<String>,
+    /// The scopes that clients request when they log in at `sso.issuer`.
+    pub scopes: Vec<String>,
 }

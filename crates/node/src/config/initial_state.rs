@@ -180,6 +180,10 @@ fn changes(config: Config) -> impl Iterator<Item = LocatedChange> {
     receivers.sort_by_key(|(_, it)| matches!(it, Change::PutReceiver { spec, .. } if spec.smtp.is_none()));
     with_paths("providers", config.providers, |spec| Change::PutProvider { expected: Any, spec })
         .chain(with_paths("guardrails", config.guardrails, |spec| PutGuardrail { expected: Any, spec }))
+        .chain(with_paths("mcp_servers", config.mcp_servers, |spec| Change::PutMcpServer {
+            expected: Any,
+            spec,
+        }))
         .chain(with_paths("models", config.models, |spec| Change::PutModel { expected: Any, spec }))
         .chain(routes)
         .chain(with_paths("organisations", config.organisations, |spec| PutOrganisation {
@@ -263,6 +267,9 @@ fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
         Change::PutGuardrail { spec, .. } => {
             (ObjectId::Guardrail(spec.name.clone()), catalog.guardrails().contains_key(&spec.name))
         }
+        Change::PutMcpServer { spec, .. } => {
+            (ObjectId::McpServer(spec.name.clone()), catalog.mcp_servers().contains_key(&spec.name))
+        }
         Change::PutReceiver { spec, .. } => {
             (ObjectId::Receiver(spec.name.clone()), catalog.receivers().contains_key(&spec.name))
         }
@@ -279,6 +286,8 @@ fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
         | Change::DeleteGuardrail { .. }
         | Change::DeletePrompt { .. }
         | Change::DeleteReceiver { .. }
+        | Change::DeleteMcpServer { .. }
+        | Change::EditMcpServer { .. }
         | Change::Access(_)
         | Change::PurgeCache { .. }
         | Change::UpdateKey { .. }

@@ -8,12 +8,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The tables that hold objects of the cluster. All other tables hold settings of one node.
-pub const OBJECT_TABLES: [&str; 11] = [
+pub const OBJECT_TABLES: [&str; 12] = [
     "providers",
     "models",
     "routes",
     "guardrails",
     "prompts",
+    "mcp_servers",
     "organisations",
     "teams",
     "users",

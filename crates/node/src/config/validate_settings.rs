@@ -60,6 +60,10 @@ pub struct Settings {
     pub private_providers: PrivateAddresses,
     /// The origins whose web pages may call the client port.
     pub cors_origins: CorsOrigins,
+    /// The browser origins that may call `/mcp`.
+    pub mcp_origins: CorsOrigins,
+    /// The scopes that MCP clients request.
+    pub mcp_scopes: Vec<String>,
     /// Whether the client port also has LiteLLM's management API and cost headers.
     pub litellm_api: bool,
     /// The rules for trusting headers that proxies add.
@@ -152,6 +156,10 @@ impl Settings {
                 true => PrivateAddresses::Allowed,
                 false => PrivateAddresses::Refused,
             },
+            mcp_origins: problems
+                .take("mcp.origins", CorsOrigins::parse(&config.mcp.origins))
+                .unwrap_or(CorsOrigins::Any),
+            mcp_scopes: config.mcp.scopes.clone(),
             cors_origins: problems
                 .take("node.cors_origins", CorsOrigins::parse(&config.node.cors_origins))
                 .unwrap_or(CorsOrigins::Any),

@@ -24,7 +24,9 @@ use quorate_consensus::{Journal, Replica, Runner};
 use quorate_domain::{Clock, ClusterId};
 use quorate_gateway::admin::Admin;
 use quorate_gateway::replica::Replica as GatewayReplica;
-use quorate_gateway::{CUT_LIMIT, Funds, Limits, Metrics, Operations, Proxy, server, time_zones};
+use quorate_gateway::{
+    CUT_LIMIT, Funds, Limits, McpSettings, Metrics, Operations, Proxy, server, time_zones,
+};
 use quorate_identity::{ClientTokens, Issuer};
 use quorate_upstream::{Credentials, PoolSettings, Upstream};
 use std::sync::Arc;
@@ -95,6 +97,16 @@ impl Node {
         listener: server::Listener,
         proxy: &Arc<Proxy>,
     ) -> Tasks {
+        proxy.configure_mcp(McpSettings {
+            origins: match &self.settings.mcp_origins {
+                server::CorsOrigins::Any => vec!["*".to_owned()],
+                server::CorsOrigins::Only(origins) => origins.to_vec(),
+            },
+            scopes: self.settings.mcp_scopes.clone(),
+            client_url: self.settings.client_url.clone(),
+            is_tls: listener.tls.is_some(),
+            keyring: self.settings.security.keyring.clone(),
+        });
         let (origins, grace) = (self.settings.cors_origins.clone(), self.settings.drain + CUT_LIMIT);
         let server =
             server::serve_clients(listener, self.client_routes(proxy), origins, client.stop(), grace);

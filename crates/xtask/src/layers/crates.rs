@@ -30,6 +30,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("tokenizer", &["domain"]),
     ("dialect", &["domain"]),
     ("guardrails", &["domain", "catalog", "dialect"]),
+    ("mcp", &["domain", "catalog"]),
     ("cache", &["domain", "catalog"]),
     ("upstream", &["domain", "input", "dialect"]),
     ("records", &["domain"]),
@@ -60,6 +61,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "guardrails",
             "records",
             "jobs",
+            "mcp",
             "gateway-replica",
             "gateway-funds",
         ],
@@ -83,6 +85,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "upstream",
             "records",
             "jobs",
+            "mcp",
             "gateway-replica",
             "gateway-funds",
             "gateway-admin",
@@ -195,6 +198,7 @@ const PURE: &[&str] = &[
     "tokenizer",
     "dialect",
     "guardrails",
+    "mcp",
 ];
 
 /// External crates that a [`PURE`] crate must not use.

@@ -39,6 +39,7 @@ const GATEWAY: &[&str] = &[
     "endpoints",
     "pipeline",
     "receive_provider_hints",
+    "mcp_servers",
     "billing",
     "guardrails",
     "targets",

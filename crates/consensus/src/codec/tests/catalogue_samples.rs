@@ -266,6 +266,7 @@ pub(super) fn key_spec() -> KeySpec {
         read_bodies: false,
         disabled_by: None,
         allowed_addresses: BTreeSet::new(),
+        mcp: None,
         created_by: None,
         label: text("ci"),
         owner: Owner {

@@ -1,7 +1,7 @@
 //! Turns a finished exchange into its record.
 
 use crate::node_context::NodeContext;
-use crate::request::{AttemptSummary, Charged, ClientLabels, Exchange, KeyOwners, Kind, Trace};
+use crate::request::{AttemptSummary, Charged, ClientLabels, Exchange, KeyOwners, Kind, McpNotes, Trace};
 use quorate_catalog::{ApiKey, Attribution, EndUser, StoredObjectRef};
 use quorate_dialect::chat::Generation;
 use quorate_dialect::{ClientApi, Operation};
@@ -33,6 +33,7 @@ pub(super) struct FinishedRequest {
     ended_at: LogTime,
     elapsed: Duration,
     labels: Option<Box<ClientLabels>>,
+    mcp: Option<Box<McpNotes>>,
     trace: Option<Trace>,
     bodies_id: Option<u64>,
     response_id: Option<String>,
@@ -87,6 +88,7 @@ impl FinishedRequest {
             elapsed: exchange.elapsed(),
             labels: exchange.labels.take().filter(|_| !exchange.is_shadow),
             trace: exchange.trace,
+            mcp: exchange.mcp.take(),
             bodies_id: exchange.bodies_id.filter(|_| !exchange.is_child),
             response_id: exchange.response_id.take(),
             generation: exchange.generation.take(),
@@ -100,7 +102,10 @@ impl FinishedRequest {
     }
 
     pub(super) fn into_record(self) -> RequestRecord {
-        let attempts: Vec<_> = (0..self.attempts.len()).map(|index| self.attempt(index)).collect();
+        let attempts: Vec<_> = match &self.mcp {
+            None => (0..self.attempts.len()).map(|index| self.attempt(index)).collect(),
+            Some(notes) => self.mcp_attempt(notes).into_iter().collect(),
+        };
         let streamed = self.attempts.last().filter(|last| self.is_stream && last.error.is_none());
         let (trace, labels) = (self.trace.as_ref(), self.labels.map(|labels| *labels).unwrap_or_default());
         let request_id = str::from_utf8(&self.request_id).unwrap_or_default();
@@ -135,6 +140,10 @@ impl FinishedRequest {
             charges: self.charges.iter().copied().map(charge).collect(),
             ..RequestRecord::default()
         };
+        if let Some(notes) = &self.mcp {
+            (record.api, record.operation) = ("mcp".into(), notes.method.unwrap_or("mcp").into());
+            (record.provider, record.model) = (record.route.clone(), tool_name(self.route.as_ref(), notes));
+        }
         if let Some(failure) = self.failure {
             record.failure = *failure;
         }
@@ -150,6 +159,25 @@ impl FinishedRequest {
         );
         self.owner.into_iter().for_each(|owner| owner.add_to(&mut record));
         record
+    }
+
+    /// An MCP server takes the place of a provider, and its tool that of a model.
+    fn mcp_attempt(&self, notes: &McpNotes) -> Option<Attempt> {
+        let (server, sent) = self.route.as_ref().zip(notes.attempt.as_ref())?;
+        Some(Attempt {
+            provider: server.into(),
+            vendor: None,
+            route: Some(server.into()),
+            model: tool_name(Some(server), notes),
+            upstream_model: notes.tool.clone().map(Text::Shared),
+            price_revision: Some(sent.revision.get()),
+            status: sent.status.map(u64::from),
+            error: self.error.map(Text::from),
+            start_us: micros(sent.start),
+            duration_us: micros(self.elapsed.saturating_sub(sent.start)),
+            span_id: self.trace.and_then(|trace| trace.attempt_span(self.number, 0)).map(span_id),
+            usage: self.charged.to_record(),
+        })
     }
 
     fn attempt(&self, index: usize) -> Attempt {
@@ -200,6 +228,12 @@ impl Owner {
     }
 }
 
+/// Returns `mcp:SERVER/TOOL`, as budgets name it.
+fn tool_name(server: Option<&Name>, notes: &McpNotes) -> Option<Text> {
+    let tool = notes.tool.as_ref().filter(|_| !notes.is_tool_doubtful)?;
+    Some(Text::copy(&[server?.as_str(), "/", tool].concat()))
+}
+
 const fn charge(ReceiptLine { budget, window, amount, is_assumed }: ReceiptLine) -> BudgetCharge {
     BudgetCharge {
         budget: budget.get(),
@@ -237,6 +271,7 @@ const fn operation(kind: Kind) -> &'static str {
         Kind::TokenCount => "count_tokens",
         Kind::Realtime => "realtime",
         Kind::Direct => "direct",
+        Kind::Mcp => "mcp",
         Kind::Local => "other",
     }
 }

@@ -1,4 +1,4 @@
-//! The metrics of the cache and of guardrails.
+//! The metrics of the cache, of guardrails and of MCP.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -20,6 +20,7 @@ pub(crate) struct ContentMetrics {
     cache_peer_failures: Counter,
     semantic_failures: Counter,
     guardrail_results: Family<[(&'static str, String); 3], Counter>,
+    mcp_servers_left_out: Family<[(&'static str, String); 1], Counter>,
 }
 
 impl ContentMetrics {
@@ -40,6 +41,7 @@ impl ContentMetrics {
         registry.register("cache_peer_failures", "Calls to the owner of a cache entry that failed or timed out", self.cache_peer_failures.clone());
         registry.register("cache_semantic_failures", "Embedding and judge requests of the semantic cache that failed", self.semantic_failures.clone());
         registry.register("guardrail_results", "Findings of guardrails. The stage is input or output, and the result is observed, blocked, masked, pseudonymized or failed", self.guardrail_results.clone());
+        registry.register("mcp_servers_left_out", "Requests to /mcp that went without a server because it failed or was slow", self.mcp_servers_left_out.clone());
     }
 
     pub(crate) fn cache_request(&self, result: &'static str, saved_nano_usd: u64) {
@@ -49,6 +51,10 @@ impl ContentMetrics {
 
     pub(crate) fn cache_check(&self, result: &'static str) {
         self.cache_checks.get_or_create(&[("result", result)]).inc();
+    }
+
+    pub(crate) fn mcp_server_left_out(&self, server: &str) {
+        self.mcp_servers_left_out.get_or_create(&[("server", server.to_owned())]).inc();
     }
 
     pub(crate) fn semantic_failure(&self) {

@@ -1,0 +1,175 @@
+//! The tools of an MCP server with their pins, and its users' logins.
+
+use crate::auth::caller::Administrator;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathName;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use http::StatusCode;
+use quorate_alerts::Incident;
+use quorate_catalog::{Catalog, Change, McpEdit, McpServer, Text, ToolDefinition};
+use quorate_domain::{KeyId, Name, UnitPrice};
+use quorate_mcp::{ItemKind, names};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The tools of a server.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct McpTools {
+    items: Vec<McpTool>,
+    /// Why the server could not be asked. The items are then the pinned ones.
+    error: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct McpTool {
+    name: String,
+    /// Its name at `/mcp`.
+    merged_name: String,
+    /// `unpinned`, `approved`, `new` or `changed`. Clients do not see the last two.
+    state: &'static str,
+    price: Option<UnitPrice>,
+    /// Identifies this version, for its approval.
+    digest: String,
+    #[schemars(with = "serde_json::Value")]
+    definition: Option<Box<RawValue>>,
+    /// The version that a changed tool would replace.
+    #[schemars(with = "serde_json::Value")]
+    approved_definition: Option<Box<RawValue>>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct McpApproval {
+    /// The digest of each tool's reviewed version, by the tool's name.
+    tools: BTreeMap<String, String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct McpLogins {
+    items: Vec<McpLogin>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct McpLogin {
+    key: u64,
+    key_label: Option<Text>,
+    user: Option<Name>,
+    /// The time of the login, or of the last refresh.
+    #[schemars(with = "String")]
+    updated_at: serde_json::Value,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct McpLogout {
+    /// The id of the key whose tokens are deleted.
+    key: u64,
+}
+
+pub(crate) async fn list(
+    State(admin): State<Arc<Admin>>,
+    _: Administrator,
+    PathName(name): PathName,
+) -> Result<Json<McpTools>, AdminError> {
+    let server = find(&admin, &name).await?;
+    let listing = admin.request_path.get().and_then(|path| path.mcp_tools(&name));
+    let listed = listing.ok_or(AdminError::NotInitialised)?.await;
+    let pins = admin.replica()?.catalog().read().mcp().pins.get(&name).cloned().unwrap_or_default();
+    let error = listed.as_ref().err().cloned();
+    let mut tools = listed.unwrap_or_else(|_| pins.approved.clone());
+    tools.extend(pins.pending.clone());
+    let raw = |it: &ToolDefinition| RawValue::from_string(it.json.clone()).ok();
+    let items = tools.into_iter().map(|(tool, definition)| {
+        let approved = pins.approved.get(&tool);
+        McpTool {
+            merged_name: names::merged(name.as_str(), ItemKind::Tool, &tool),
+            state: match approved {
+                _ if !server.spec.pin_tools => "unpinned",
+                Some(approved) if *approved == definition => "approved",
+                Some(_) => "changed",
+                None => "new",
+            },
+            price: server.spec.prices.get(&*tool).copied().or(server.spec.price),
+            approved_definition: approved.filter(|it| **it != definition).and_then(raw),
+            definition: raw(&definition),
+            digest: definition.digest,
+            name: tool,
+        }
+    });
+    Ok(Json(McpTools { items: items.collect(), error }))
+}
+
+pub(crate) async fn approve(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    PathName(name): PathName,
+    body: JsonBody,
+) -> Result<StatusCode, AdminError> {
+    let edit = McpEdit::ApproveTools(body.read::<McpApproval>()?.tools);
+    admin
+        .commit_catalog(&caller, vec![Change::EditMcpServer { name, edit }])
+        .await
+        .map(|_| StatusCode::NO_CONTENT)
+}
+
+pub(crate) async fn list_logins(
+    State(admin): State<Arc<Admin>>,
+    _: Administrator,
+    PathName(name): PathName,
+) -> Result<Json<McpLogins>, AdminError> {
+    find(&admin, &name).await?;
+    let catalog = admin.replica()?.catalog().read();
+    let items =
+        catalog.mcp().grants.get(&name).into_iter().flat_map(|it| &it.by_key).filter_map(|(id, grant)| {
+            let (key, updated_at) = (&catalog.keys().get(id)?.spec, json_response::time(grant.updated_at));
+            Some(McpLogin {
+                key: id.get(),
+                key_label: key.label.clone(),
+                user: key.owner.user.clone(),
+                updated_at,
+            })
+        });
+    Ok(Json(McpLogins { items: items.collect() }))
+}
+
+pub(crate) async fn log_out(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    PathName(name): PathName,
+    body: JsonBody,
+) -> Result<StatusCode, AdminError> {
+    let key = KeyId::new(body.read::<McpLogout>()?.key);
+    find(&admin, &name).await?;
+    if admin.replica()?.catalog().read().mcp().grant(&name, key).is_none() {
+        return Err(AdminError::Missing(format!("login of key {key} at {name}")));
+    }
+    let edit = McpEdit::DeleteGrant(key, None);
+    admin
+        .commit_catalog(&caller, vec![Change::EditMcpServer { name, edit }])
+        .await
+        .map(|_| StatusCode::NO_CONTENT)
+}
+
+async fn find(admin: &Admin, name: &Name) -> Result<Arc<McpServer>, AdminError> {
+    admin.catch_up().await?;
+    let server = admin.replica()?.catalog().read().mcp_servers().get(name).cloned();
+    server.ok_or_else(|| AdminError::Missing(format!("mcp-server {name}")))
+}
+
+/// Returns an incident for each server with tools that await approval. It quotes nothing that the server wrote.
+pub(crate) fn incidents(catalog: &Catalog) -> Vec<Incident> {
+    let waiting = catalog.mcp().pins.iter().filter(|(_, pins)| !pins.pending.is_empty());
+    let incidents = waiting.map(|(server, _)| Incident {
+        kind: "mcp_tool_changed",
+        subject: format!("mcp:{server}"),
+        message: format!("MCP server {server} has new or changed tools, which are hidden: review them with `quorate mcp tools {server}`"),
+    });
+    incidents.collect()
+}

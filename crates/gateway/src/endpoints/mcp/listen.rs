@@ -1,0 +1,110 @@
+//! The streams that wait for notifications: a session's GET, and `subscriptions/listen`.
+//!
+//! The client's stream ends with the first of its servers' streams. The client then opens a new one.
+
+use super::context::{Context, Member};
+use super::fan_out::{ask_all, sort_out};
+use super::progress::{Progress, Reply};
+use super::relay::Relay;
+use crate::error::{McpError, RequestError};
+use crate::mcp_servers::Responses;
+use futures_util::future::select_all;
+use http::{HeaderMap, Method, StatusCode};
+use quorate_mcp::headers::LAST_EVENT_ID;
+use quorate_mcp::{Mode, ServerMessage, names, subscriptions};
+
+type Source<'a> = (Relay<'a>, Responses);
+
+pub(super) async fn serve(context: &Context, progress: &mut Progress) -> Result<Reply, RequestError> {
+    let results = ask_all(context, |member| open(context, member)).await;
+    let mut sources: Vec<_> = sort_out(context, progress, results)?.0.into_iter().flatten().collect();
+    let is_single = !context.is_merged() && context.is_stateless;
+    if let Some((mut relay, refusal)) = sources.pop_if(|(_, it)| is_single && !it.is_stream()) {
+        return Box::pin(relay.forward(progress, refusal)).await;
+    }
+    sources.retain(|(_, responses)| responses.is_stream());
+    sources.shrink_to_fit();
+    if sources.is_empty() && !context.is_stateless {
+        return Ok(Reply::empty(StatusCode::METHOD_NOT_ALLOWED));
+    }
+    // The request's own claim covers one server's connection.
+    let mut memory = Vec::new();
+    for _ in 1..sources.len() {
+        memory.push_mut(context.services.node.memory.claim(context.caller.key.id)).cover(0)?;
+    }
+    progress.start_stream(context);
+    let acknowledgement =
+        context.message.as_ref().filter(|_| context.is_merged()).map(subscriptions::acknowledgement);
+    // Otherwise this is a comment, which makes proxies pass the head on.
+    progress.send(&acknowledgement.unwrap_or_default().into()).await;
+    forward(context, progress, sources).await.map(|()| Reply::empty(StatusCode::OK))
+}
+
+/// Returns `None` if the request needs no stream of this server.
+async fn open<'a>(context: &'a Context, member: &'a Member) -> Result<Option<Source<'a>>, RequestError> {
+    let (Some(link), mut headers) = (context.joined(member), HeaderMap::new()) else { return Ok(None) };
+    if let Some(last) = resumes_after(context) {
+        let (server, id) =
+            if context.is_merged() { names::untag(last).unwrap_or_default() } else { (member.name(), last) };
+        if server != member.name() || !link.mode.has_state() {
+            return Ok(None);
+        }
+        headers.extend(id.try_into().map(|id| (LAST_EVENT_ID, id)));
+    }
+    let responses = match (&context.message, &link.mode) {
+        (Some(request), mode) => {
+            link.post(&subscriptions::for_server(request, &context.view(member, mode)), headers, None).await
+        }
+        (None, Mode::Bridged) => link.post(&subscriptions::for_session(), headers, None).await,
+        (None, mode) if mode.has_state() => link.send(&Method::GET, None, headers, None).await,
+        // A stream without a session could carry what the server says to other keys.
+        (None, _) => return Ok(None),
+    };
+    match responses {
+        // A server without a route for GET answers 404 too. A lost session shows at the next request.
+        Err(RequestError::Mcp(McpError::SessionGone(_))) if context.is_merged() => Ok(None),
+        // The server has not noticed yet that its previous stream is gone. A 405 would stop the client's retries.
+        Ok(it) if it.status == StatusCode::CONFLICT || it.status.is_server_error() => {
+            Err(link.unexpected(it.status))
+        }
+        responses => Ok(Some((Relay::new(context, member, link)?, responses?))),
+    }
+}
+
+fn resumes_after(context: &Context) -> Option<&str> {
+    context.headers().get(LAST_EVENT_ID).filter(|_| !context.is_stateless)?.to_str().ok()
+}
+
+async fn forward(
+    context: &Context,
+    progress: &mut Progress,
+    mut sources: Vec<Source<'_>>,
+) -> Result<(), RequestError> {
+    // One position cannot resume the streams of several servers.
+    let is_mixed = context.is_merged() && resumes_after(context).is_none();
+    while !sources.is_empty() {
+        let mut reads = Vec::with_capacity(sources.len());
+        for (_, responses) in &mut sources {
+            reads.push(Box::pin(responses.next()));
+        }
+        let (next, index) = tokio::select! {
+            (next, index, _) = select_all(reads) => (next, index),
+            () = progress.keep_alive(context) => return Ok(()),
+        };
+        let (Some((mut event, message)), (relay, _)) = (next?, &mut sources[index]) else { return Ok(()) };
+        if message.as_ref().is_some_and(ServerMessage::is_response)
+            && (is_mixed || relay.link.mode == Mode::Bridged)
+        {
+            // The server has ended its subscription on purpose, and would do so again.
+            sources.remove(index);
+            continue;
+        }
+        event.id.take_if(|_| is_mixed);
+        let event = Box::pin(relay.adapt(progress, event, message.as_ref())).await?;
+        progress.send(&event).await;
+        // A busy server must not starve the others.
+        sources.rotate_left(index + 1);
+    }
+    progress.keep_alive(context).await;
+    Ok(())
+}

@@ -1,0 +1,146 @@
+//! The routes for OAuth: the metadata for clients, and the pages with which a user logs in at a server.
+
+use super::context::Context;
+use super::error_response::METADATA_PATH;
+use crate::admission::Coverage;
+use crate::error::RequestError;
+use crate::mcp_servers::Callback;
+use crate::pipeline::{Accepted, Services, accept, finish};
+use crate::request::Kind;
+use axum::Json;
+use axum::extract::{Query, Request, State};
+use axum::response::{Html, IntoResponse, Response};
+use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, COOKIE, REFERRER_POLICY, SET_COOKIE};
+use http::request::Parts;
+use http::{Method, StatusCode};
+use quorate_catalog::McpEdit;
+use quorate_dialect::ClientApi;
+use serde_json::json;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Names the company's issuer (RFC 9728). It answers for any server's name, so it reveals none.
+pub(super) async fn metadata(
+    State(services): State<Arc<Services>>,
+    head: Parts,
+) -> Result<Response, RequestError> {
+    let (tokens, settings) =
+        (services.node.client_tokens.get().ok_or(RequestError::UnknownUrl)?, services.mcp.shared.settings());
+    let resource = settings.base_url(&head) + head.uri.path().trim_start_matches(METADATA_PATH);
+    let mut metadata = json!({ "resource": resource, "authorization_servers": [tokens.issuer()], "bearer_methods_supported": ["header"] });
+    if !settings.scopes.is_empty() {
+        metadata["scopes_supported"] = json!(settings.scopes);
+    }
+    Ok(Json(metadata).into_response())
+}
+
+/// `POST /mcp/NAME/login` returns a link for the caller's key, and `DELETE` removes that key's grant.
+pub(super) async fn manage(State(services): State<Arc<Services>>, head: Parts, request: Request) -> Response {
+    let base_url = services.mcp.shared.settings().base_url(&head);
+    let Accepted { mut exchange, responder, request } =
+        accept(&services.node, Kind::Local, ClientApi::OpenAi, request);
+    let result = async {
+        let mut context = Context::admit(&services, &mut exchange, request?, &base_url).await?;
+        context.find_members()?;
+        let key =
+            services.admission.keys.recheck(&context.caller.key, context.headers(), Coverage::Unlimited)?.id;
+        let connection = &context
+            .members
+            .first()
+            .filter(|_| !context.is_merged())
+            .ok_or(RequestError::UnknownUrl)?
+            .connection;
+        connection.catch_up().await?;
+        let has_grant = connection.stored_grant(key).is_some();
+        if context.method == Method::POST {
+            return Ok(Json(
+                json!({ "url": connection.login_link(&context.caller)?, "logged_in": has_grant }),
+            )
+            .into_response());
+        } else if has_grant {
+            connection.commit(McpEdit::DeleteGrant(key, None), Some(format!("key:{key}"))).await?;
+        }
+        Ok::<_, RequestError>(StatusCode::NO_CONTENT.into_response())
+    };
+    let outcome = result.await.into();
+    responder.respond(finish(exchange, outcome)).await
+}
+
+/// Shows whose key is about to get access. Without this page, a forwarded link could take over an account.
+pub(super) async fn begin(
+    State(services): State<Arc<Services>>,
+    Query(query): Query<HashMap<String, String>>,
+    head: Parts,
+) -> Response {
+    let base_url = services.mcp.shared.settings().base_url(&head);
+    let started =
+        match Box::pin(services.mcp.begin_login(query.get("ticket").map_or("", |it| it), &base_url)).await {
+            Ok(started) => started,
+            Err(error) => return failure(&error),
+        };
+    let (server, key) = (&started.server, &started.key);
+    let user = key.spec.owner.user.as_ref().map(ToString::to_string).unwrap_or_default();
+    let label = key.spec.label.as_ref().map_or_else(|| key.id.to_string(), ToString::to_string);
+    let [user, label, url] = [user, label, started.authorization_url].map(|it| escape(&it));
+    let content = format!(
+        "<p>The key <b>{label}</b> of <b>{user}</b> will be able to act as you at {server}.</p>\
+         <p>Continue only if this is your own key, and your own agent gave you the link.</p>\
+         <p><a href=\"{url}\">Continue to the login</a></p>"
+    );
+    let secure = if base_url.starts_with("https:") { "; Secure" } else { "" };
+    let cookie = format!(
+        "{}{}; Path=/; Max-Age=900; HttpOnly; SameSite=Lax{secure}",
+        cookie_prefix(&started.state),
+        started.cookie
+    );
+    ([(SET_COOKIE, cookie)], page(StatusCode::OK, &format!("Connect {server}"), &content)).into_response()
+}
+
+pub(super) async fn complete(
+    State(services): State<Arc<Services>>,
+    Query(callback): Query<Callback>,
+    head: Parts,
+) -> Response {
+    let prefix = cookie_prefix(&callback.state);
+    let cookie = (head.headers.get_all(COOKIE).iter())
+        .find_map(|all| all.to_str().ok()?.split(';').find_map(|it| it.trim().strip_prefix(&prefix)));
+    match Box::pin(services.mcp.complete_login(&callback, cookie.unwrap_or_default())).await {
+        Ok(server) => {
+            let page = page(
+                StatusCode::OK,
+                &format!("{server} is connected"),
+                "<p>Close this page, and reconnect your agent.</p>",
+            );
+            ([(SET_COOKIE, format!("{prefix}; Path=/; Max-Age=0"))], page).into_response()
+        }
+        Err(error) => failure(&error),
+    }
+}
+
+/// Each login has its own cookie, since a user may open the links of several servers at once.
+fn cookie_prefix(state: &str) -> String {
+    format!("quorate_mcp_{state:.8}=")
+}
+
+fn failure(error: &RequestError) -> Response {
+    page(
+        error.classify().0,
+        "The login failed",
+        &format!("<p>The reason: {}.</p>", escape(&error.to_string())),
+    )
+}
+
+fn page(status: StatusCode, title: &str, content: &str) -> Response {
+    let policy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
+    let headers =
+        [(CONTENT_SECURITY_POLICY, policy), (CACHE_CONTROL, "no-store"), (REFERRER_POLICY, "no-referrer")];
+    let html = format!(
+        "<!doctype html><html lang=\"en\"><meta name=\"viewport\" content=\"width=device-width\"><title>{title}</title>\
+         <main style=\"font: 1rem/1.5 system-ui; max-width: 34rem; margin: 4rem auto\"><h1>{title}</h1>{content}</main>"
+    );
+    (status, headers, Html(html)).into_response()
+}
+
+fn escape(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
+}

@@ -1,0 +1,108 @@
+//! Runs guardrails on MCP messages. What goes to a server is input, and what comes from it is output.
+
+use super::context::Context;
+use crate::error::{ContentError, RequestError};
+use crate::guardrails::{Document, External, attached_with, blocked, requested_in_header, service_caller};
+use crate::mcp_servers::Connection;
+use crate::request::Exchange;
+use bytes::Bytes;
+use quorate_catalog::{EndUser, Guardrail};
+use quorate_guardrails::service::Direction;
+use quorate_guardrails::{Placeholders, Restorer, Screen};
+use quorate_mcp::ScreenedParts;
+use std::sync::Arc;
+
+/// The guardrails of one request to one server.
+pub(super) struct Guardrails {
+    all: Vec<Arc<Guardrail>>,
+    /// The values that the server got as placeholders.
+    placeholders: Placeholders,
+}
+
+impl Guardrails {
+    pub(super) fn of(context: &Context, connection: &Connection) -> Result<Self, RequestError> {
+        let (catalog, requested) = (context.services.node.catalog(), requested_in_header(context.headers()));
+        let all = attached_with(&catalog, &context.caller.key, &connection.spec().guardrails, &requested)?;
+        let placeholders =
+            if all.is_empty() { Placeholders::default() } else { Placeholders::for_request(&context.body) };
+        Ok(Self { all, placeholders })
+    }
+
+    /// Returns the message as its receiver may have it.
+    pub(super) async fn screen(
+        &mut self,
+        context: &Context,
+        exchange: &mut Exchange,
+        direction: Direction,
+        message: Bytes,
+    ) -> Result<Bytes, RequestError> {
+        let Some((first, parts)) =
+            self.all.first().and_then(|it| Some((it.spec.name.clone(), ScreenedParts::of(&message)?)))
+        else {
+            return Ok(message);
+        };
+        let screened = Box::pin(self.screen_array(context, exchange, direction, parts.to_array())).await?;
+        let is_output = direction == Direction::Output;
+        parts
+            .replace(&screened)
+            .ok_or_else(|| ContentError::Unavailable { guardrail: first, is_output }.into())
+    }
+
+    async fn screen_array(
+        &mut self,
+        context: &Context,
+        exchange: &mut Exchange,
+        direction: Direction,
+        array: Bytes,
+    ) -> Result<Bytes, RequestError> {
+        let (services, node, is_input) =
+            (&context.services, &context.services.node, direction == Direction::Input);
+        let chosen: Vec<_> = self
+            .all
+            .iter()
+            .filter(|it| if is_input { it.spec.screens_input() } else { it.spec.screens_output() })
+            .collect();
+        let placeholders =
+            if is_input { std::mem::take(&mut self.placeholders) } else { Placeholders::default() };
+        let mut screen = Screen::new(services.detectors.rules(node, chosen.iter().copied())?, placeholders);
+        let external = External::among(chosen.into_iter(), direction, || {
+            let end_user = exchange.attribution.as_ref().map_or(&EndUser::Unsaid, |it| &it.end_user);
+            service_caller(
+                node,
+                exchange,
+                &context.caller.key,
+                (exchange.label.route().unwrap_or("mcp"), end_user),
+            )
+        });
+        let rewritten = Document::Value.rewrite(&array, &mut screen).unwrap_or_default();
+        let array = if screen.has_replaced() { rewritten } else { array };
+        let result = match (screen.findings.block(), external) {
+            (Some(finding), _) => Err(blocked(finding, direction, None)),
+            (None, Some(external)) => {
+                external
+                    .screen((node, &services.targets.providers), (Document::Value, array), &mut screen)
+                    .await
+            }
+            (None, None) => Ok(array),
+        };
+        for finding in &screen.findings.0 {
+            let notes = exchange.notes();
+            let noted = if is_input { &mut notes.input_findings } else { &mut notes.output_findings };
+            let labels = finding.labels.iter().map(|it| Some(it.as_str())).chain([None]);
+            labels.for_each(|label| noted.note(&finding.guardrail, finding.effect, label));
+        }
+        if is_input {
+            self.placeholders = screen.placeholders;
+        }
+        result
+    }
+
+    /// Puts the client's own values back into a screened message from the server.
+    pub(super) fn restore(&self, message: Bytes) -> Bytes {
+        let parts = (!self.placeholders.is_empty()).then(|| ScreenedParts::of(&message)).flatten();
+        let restored = parts.and_then(|it| {
+            it.replace(&Document::Value.rewrite(&it.to_array(), &mut Restorer(&self.placeholders)).ok()?)
+        });
+        restored.unwrap_or(message)
+    }
+}

@@ -1,0 +1,138 @@
+//! Sends one caller's messages to one server. It repeats a message only if the server has rejected its token.
+
+use super::connection::{Caller, Connection};
+use super::responses::Responses;
+use crate::admission::{Coverage, SendGuard};
+use crate::error::{McpError, RequestError};
+use crate::request::X_REQUEST_ID;
+use bytes::Bytes;
+use http::{HeaderMap, Method, StatusCode};
+use quorate_mcp::{Message, Mode, ServerMessage, headers};
+use quorate_upstream::{PreSendCheck, Unconditional};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// A caller's use of a server.
+pub(crate) struct Link<'a> {
+    pub(crate) connection: &'a Arc<Connection>,
+    /// `None` if the gateway asks for an administrator.
+    pub(crate) caller: Option<&'a Caller>,
+    pub(crate) mode: Mode,
+}
+
+/// Rechecks the caller's key just before a message is sent, and tracks whether the server may have acted on it.
+pub(crate) struct Delivery {
+    guard: Arc<SendGuard>,
+    is_rejected: AtomicBool,
+}
+
+impl Delivery {
+    pub(crate) const fn new(guard: Arc<SendGuard>) -> Self {
+        Self { guard, is_rejected: AtomicBool::new(false) }
+    }
+
+    /// Prevents an unsent message from being sent, and returns whether the server may have acted.
+    pub(crate) fn may_have_run(&self) -> bool {
+        !self.guard.try_cancel() && !self.is_rejected.load(Ordering::Relaxed)
+    }
+}
+
+impl Link<'_> {
+    /// Sends a request, and returns its response.
+    pub(crate) async fn request(&self, message: &Message) -> Result<ServerMessage, RequestError> {
+        self.post(message, HeaderMap::new(), None).await?.response().await
+    }
+
+    /// Sends a message. The result is a success, or a JSON-RPC error that the client can get as it is.
+    pub(crate) async fn post(
+        &self,
+        message: &Message,
+        extra: HeaderMap,
+        delivery: Option<&Delivery>,
+    ) -> Result<Responses, RequestError> {
+        let bridged = (self.mode == Mode::Bridged).then(|| message.to_stateless());
+        let responses =
+            self.send(&Method::POST, Some(bridged.as_ref().unwrap_or(message)), extra, delivery).await?;
+        let is_own_error =
+            || ServerMessage::parse(&responses.unread).is_some_and(|it| !it.is_transport_error());
+        match responses.status.as_u16() {
+            200..300 => Ok(responses),
+            400 | 404 if is_own_error() => Ok(responses),
+            400 if matches!(self.mode, Mode::Stateless | Mode::Session(_, None)) && message.is_request() => {
+                Err(McpError::NeedsSession(self.connection.spec().name.clone()).into())
+            }
+            _ => Err(self.unexpected(responses.status)),
+        }
+    }
+
+    pub(crate) fn unexpected(&self, status: StatusCode) -> RequestError {
+        self.connection.failure(match status.as_u16() {
+            300..400 => {
+                format!("answered {status}; its url must be the final one, and may need a final slash")
+            }
+            404 | 405 => format!("answered {status}; its url must be a Streamable HTTP endpoint"),
+            429 => "is at its rate limit; retry later".to_owned(),
+            _ => format!("answered {status}"),
+        })
+    }
+
+    /// Sends an HTTP request. The result has any status but those of a rejected credential or session.
+    pub(crate) async fn send(
+        &self,
+        method: &Method,
+        message: Option<&Message>,
+        extra: HeaderMap,
+        delivery: Option<&Delivery>,
+    ) -> Result<Responses, RequestError> {
+        let (connection, body) = (self.connection, message.map(|it| it.body.clone()).unwrap_or_default());
+        let mut headers = connection.transport()?.headers.clone();
+        headers.extend(extra);
+        headers.extend(self.caller.map(|it| (X_REQUEST_ID, it.request_id.clone())));
+        headers::add(&mut headers, &self.mode, message);
+        let own = self.caller.filter(|_| delivery.is_none()).map(|it| {
+            Delivery::new(SendGuard::with_coverage(
+                &connection.shared.keys,
+                &it.headers,
+                &it.key,
+                Coverage::Unlimited,
+            ))
+        });
+        let mut rejected = None;
+        loop {
+            let token = connection.authorize(self.caller, &mut headers, rejected.as_ref()).await?;
+            let responses = self.send_once(method, &headers, &body, delivery.or(own.as_ref())).await?;
+            match responses.status.as_u16() {
+                401 if token.is_some() && rejected.is_none() => rejected = token,
+                401 | 403 => return Err(connection.rejection(self.caller, responses.status)),
+                status @ 400..
+                    if self.mode.has_state() && ServerMessage::is_session_gone(status, &responses.unread) =>
+                {
+                    return Err(McpError::SessionGone(Some(connection.spec().name.clone())).into());
+                }
+                _ => return Ok(responses),
+            }
+        }
+    }
+
+    async fn send_once(
+        &self,
+        method: &Method,
+        headers: &HeaderMap,
+        body: &Bytes,
+        delivery: Option<&Delivery>,
+    ) -> Result<Responses, RequestError> {
+        let note = |is_rejected| delivery.inspect(|it| it.is_rejected.store(is_rejected, Ordering::Relaxed));
+        let check =
+            delivery.map_or_else(|| Arc::new(Unconditional) as Arc<dyn PreSendCheck>, |it| it.guard.clone());
+        let transport = self.connection.transport()?;
+        note(false);
+        let response = transport.endpoint.send(method, headers, body, check).await.map_err(|cause| {
+            let problem = if cause.may_have_arrived { "closed the connection" } else { "cannot be reached" };
+            let withheld = note(!cause.may_have_arrived).and_then(|it| it.guard.rejection());
+            withheld.unwrap_or_else(|| self.connection.failure_with_cause(problem, &cause))
+        })?;
+        // A proxy sends 408 or 499 while the server may still be working.
+        note(matches!(response.status().as_u16(), 300..=407 | 409..=498));
+        Responses::read(self.connection, self.caller.map(|it| it.key.id), response).await
+    }
+}

@@ -1,0 +1,136 @@
+//! Reads a server's lists, caches what calls need of its tools, and compares them with their pins.
+
+use super::connection::Connection;
+use super::link::Link;
+use crate::error::RequestError;
+use quorate_catalog::{McpEdit, ToolDefinitions, ToolPins};
+use quorate_mcp::lists::{List, ListKind};
+use quorate_mcp::{Message, Tool, handshake};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a call relies on an earlier list. A changed tool can be called for this long, unless a client lists it.
+const CACHE_TIME: Duration = Duration::from_secs(30);
+const CACHED_TOOLS_MAX: usize = 100_000;
+/// A server whose definitions vary must not cause a log entry with every list.
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+/// One log entry holds the definitions.
+const PINNED_BYTES_MAX: usize = 1 << 20;
+
+impl Link<'_> {
+    /// Reads all pages of a list, on the occasion of a client's request.
+    pub(crate) async fn list(&self, kind: ListKind, cause: &Message) -> Result<List, RequestError> {
+        let list = self.read_pages(kind, cause).await?;
+        if kind == ListKind::TOOLS && self.connection.spec().pin_tools {
+            self.inspect_tools(&list).await?;
+        } else if let (ListKind::TOOLS, Some(caller)) = (kind, self.caller) {
+            self.connection.tools.lock().remove(&caller.key.id);
+        }
+        Ok(list)
+    }
+
+    async fn read_pages(&self, kind: ListKind, cause: &Message) -> Result<List, RequestError> {
+        let (node, mut list) = (&self.connection.shared.node, List::new(kind));
+        let mut memory = self.caller.map(|it| node.memory.claim(it.key.id));
+        // The id must differ from the client's own, and from those of other nodes in the same session.
+        let id = || format!("quorate-{}-{}", node.replica.boot().get(), node.next_request_number());
+        while let Some(request) = list.next_request(cause, &id()) {
+            list.add_page(&self.request(&request).await?)
+                .map_err(|problem| self.connection.failure(problem))?;
+            memory.iter_mut().try_for_each(|memory| memory.cover(list.bytes()))?;
+        }
+        Ok(list)
+    }
+
+    /// Finds a tool in the caller's recent list, or else in a new one.
+    pub(crate) async fn find_tool(
+        &self,
+        cause: &Message,
+        is_wanted: impl Fn(&Tool) -> bool,
+    ) -> Result<Option<Tool>, RequestError> {
+        let find = |tools: Arc<[Tool]>| tools.iter().find(|it| is_wanted(it)).cloned();
+        let cached = self.caller.and_then(|it| self.connection.tools.lock().get(&it.key.id).cloned());
+        let cached = cached.filter(|(at, _)| self.connection.shared.node.now().since(*at) < CACHE_TIME);
+        // Another node may have seen a change.
+        let is_settled = |tool: &Tool| {
+            self.connection.pins().is_none_or(|it| {
+                it.approves(&tool.name, &tool.digest) && !it.pending.contains_key(&tool.name)
+            })
+        };
+        if let Some(tool) = cached.and_then(|(_, tools)| find(tools)).filter(is_settled) {
+            return Ok(Some(tool));
+        }
+        Box::pin(async { self.inspect_tools(&self.read_pages(ListKind::TOOLS, cause).await?).await })
+            .await
+            .map(find)
+    }
+
+    async fn inspect_tools(&self, list: &List) -> Result<Arc<[Tool]>, RequestError> {
+        let (tools, definitions) = read_tools(list);
+        self.connection.report(definitions, self.caller.is_none()).await?;
+        let (tools, now) = (Arc::<[Tool]>::from(tools), self.connection.shared.node.now());
+        let mut cache = self.connection.tools.lock();
+        cache.retain(|_, (at, _)| now.since(*at) < CACHE_TIME);
+        if cache.len() * tools.len() < CACHED_TOOLS_MAX {
+            cache.extend(self.caller.map(|it| (it.key.id, (now, Arc::clone(&tools)))));
+        }
+        Ok(tools)
+    }
+}
+
+impl Connection {
+    /// Returns the pins, if the server has `pin_tools`. Before its first list, they approve nothing.
+    pub(crate) fn pins(&self) -> Option<Arc<ToolPins>> {
+        self.spec().pin_tools.then(|| self.stored_pins().unwrap_or_default())
+    }
+
+    fn stored_pins(&self) -> Option<Arc<ToolPins>> {
+        self.shared.node.catalog().mcp().pins.get(&self.spec().name).cloned()
+    }
+
+    /// Lists the tools with the gateway's own credentials, for an administrator.
+    pub(crate) async fn definitions(self: &Arc<Self>) -> Result<ToolDefinitions, RequestError> {
+        let listing = async {
+            let request = handshake::own_initialize();
+            let link = Link::open(self, None, &request).await?;
+            let list = link.list(ListKind::TOOLS, &request).await;
+            link.close().await;
+            Ok(read_tools(&list?).1)
+        };
+        self.within(self.spec().timeouts.list, Box::pin(listing)).await
+    }
+
+    /// Pins a server's first list, and stores later differences for approval.
+    async fn report(&self, mut tools: ToolDefinitions, is_urgent: bool) -> Result<(), RequestError> {
+        if !self.spec().pin_tools {
+            return Ok(());
+        }
+        if tools.values().map(|it| it.json.len()).sum::<usize>() > PINNED_BYTES_MAX {
+            return Err(self.failure("has more than 1 MiB of definitions, which is too much to pin"));
+        }
+        let node = &self.shared.node;
+        let Some(pins) = self.stored_pins() else {
+            return self
+                .commit(McpEdit::ObserveTools(tools), Some(format!("node:{}", node.replica.node())))
+                .await
+                .map(drop);
+        };
+        tools.retain(|name, it| !pins.approves(name, &it.digest));
+        let is_due = |last: &Option<_>| {
+            is_urgent
+                || pins.pending.is_empty()
+                || last.is_none_or(|at| node.now().since(at) > REPORT_INTERVAL)
+        };
+        if tools != pins.pending && is_due(&self.reported_at.lock()) {
+            *self.reported_at.lock() = Some(node.now());
+            // The tools are hidden whether or not the report is stored, and a later list repeats it.
+            drop(self.commit(McpEdit::ObserveTools(tools), None).await);
+        }
+        Ok(())
+    }
+}
+
+fn read_tools(list: &List) -> (Vec<Tool>, ToolDefinitions) {
+    let tools = list.entries.iter().filter_map(|json| Tool::parse(json));
+    tools.map(|(tool, definition)| (tool.clone(), (tool.name, definition))).unzip()
+}

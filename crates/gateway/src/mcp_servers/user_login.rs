@@ -1,0 +1,191 @@
+//! A user's login at a server's issuer. Its state is sealed in the link and in a cookie, so each step may reach
+//! another node.
+
+use super::connection::{Caller, Connection, McpServers};
+use super::user_grants::{Grant, random_hex};
+use crate::error::{McpError, RequestError};
+use quorate_catalog::ApiKey;
+use quorate_domain::{KeyId, LogTime, Name, Revision, Span};
+use quorate_mcp::oauth::{self, Client};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+pub(crate) const LOGIN_PATH: &str = "/mcp-login";
+pub(crate) const CALLBACK_PATH: &str = "/mcp-login/callback";
+const LINK_LIFE: Span = Span::from_millis(15 * 60_000);
+const LINK_CONTEXT: &str = "mcp login link";
+const INVALID: RequestError = RequestError::Unsupported(
+    "this login has expired, was used already or began in another browser; get a new link from your agent",
+);
+
+/// The permission to store one grant. It ends when the server, the key or the key's grant changes.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Ticket {
+    server: (Name, Revision),
+    key: (KeyId, Revision),
+    grant: Option<Revision>,
+    until: LogTime,
+}
+
+/// What the browser keeps while the user is at the issuer.
+#[derive(Serialize, Deserialize)]
+struct Pending {
+    ticket: Ticket,
+    client: Client,
+    verifier: String,
+    redirect_url: String,
+    issuer: Option<String>,
+    needs_issuer: bool,
+}
+
+/// A login that has begun.
+pub(crate) struct Started {
+    pub(crate) server: Name,
+    pub(crate) key: Arc<ApiKey>,
+    pub(crate) authorization_url: String,
+    pub(crate) state: String,
+    /// Proves that the browser which returns has seen whose key it connects.
+    pub(crate) cookie: String,
+}
+
+/// The query with which the issuer sends the user back.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Callback {
+    pub(crate) state: String,
+    code: String,
+    iss: Option<String>,
+    error: Option<String>,
+}
+
+impl Connection {
+    /// Returns the link at which the caller logs in.
+    pub(crate) fn login_link(&self, caller: &Caller) -> Result<String, RequestError> {
+        if !self.spec().has_user_logins() {
+            return Err(RequestError::Unsupported("this MCP server takes no logins of users"));
+        }
+        if caller.key.spec.owner.user.is_none() {
+            return Err(self.needs("a personal login, and this key belongs to no user"));
+        }
+        self.cluster_key()?;
+        let ticket = self.ticket(&caller.key, self.shared.node.clock.wall().plus(LINK_LIFE));
+        Ok(format!("{}{LOGIN_PATH}?ticket={}", caller.base_url, self.seal(LINK_CONTEXT, &ticket)?))
+    }
+
+    pub(super) fn login_required(&self, caller: &Caller) -> RequestError {
+        let (server, needs) =
+            (self.spec().name.clone(), "a login. Ask the user to open this link, and then to reconnect: ");
+        self.login_link(caller)
+            .map_or_else(|error| error, |link| McpError::LoginRequired { server, needs, link }.into())
+    }
+
+    fn ticket(&self, key: &ApiKey, until: LogTime) -> Ticket {
+        let (server, grant) = ((self.spec().name.clone(), self.server.revision), self.stored_grant(key.id));
+        Ticket { server, key: (key.id, key.revision), grant: grant.map(|it| it.revision), until }
+    }
+
+    fn seal(&self, context: &str, state: &impl Serialize) -> Result<String, RequestError> {
+        Ok(self
+            .shared
+            .sealer()?
+            .seal(context, &serde_json::to_vec(state).expect("the state has only text for keys")))
+    }
+}
+
+impl McpServers {
+    /// Prepares the visit to the issuer for the ticket of a link.
+    pub(crate) async fn begin_login(&self, ticket: &str, base_url: &str) -> Result<Started, RequestError> {
+        let ticket: Ticket = self.open(LINK_CONTEXT, ticket)?;
+        let (connection, key) = self.redeem(&ticket).await?;
+        let settings = connection.spec().oauth.as_ref().ok_or(INVALID)?;
+        let (issuer, redirect_url) =
+            (connection.issuer(settings).await?, format!("{base_url}{CALLBACK_PATH}"));
+        let page = issuer
+            .authorization_endpoint
+            .as_ref()
+            .ok_or_else(|| connection.failure("has an issuer without a login page"))?;
+        let mut client = Connection::client(settings, &issuer);
+        if settings.client_id.is_none() {
+            client = connection.register(client, &issuer, &redirect_url).await?;
+        }
+        let (state, verifier, scope) = (random_hex()?, random_hex()?, issuer.scopes.join(" "));
+        let query = oauth::form(&[
+            ("response_type", "code"),
+            ("client_id", &client.id),
+            ("redirect_uri", &redirect_url),
+            ("scope", &scope),
+            // OpenID Connect grants offline access only with this.
+            ("prompt", if scope.contains("offline_access") { "consent" } else { "" }),
+            ("state", &state),
+            ("code_challenge", &oauth::code_challenge(&verifier)),
+            ("code_challenge_method", "S256"),
+            (&client.target.0, &client.target.1),
+        ]);
+        let authorization_url = format!("{page}{}{query}", if page.contains('?') { '&' } else { '?' });
+        let (needs_issuer, issuer) = (issuer.authorization_response_iss_parameter_supported, issuer.issuer);
+        let pending = Pending { ticket, client, verifier, redirect_url, issuer, needs_issuer };
+        let cookie = connection.seal(&cookie_context(&state), &pending)?;
+        Ok(Started { server: pending.ticket.server.0, key, authorization_url, state, cookie })
+    }
+
+    /// Exchanges the issuer's code for tokens and stores them. Returns the server's name.
+    pub(crate) async fn complete_login(
+        &self,
+        callback: &Callback,
+        cookie: &str,
+    ) -> Result<Name, RequestError> {
+        let Pending { ticket, client, verifier, redirect_url, issuer, needs_issuer } =
+            self.open(&cookie_context(&callback.state), cookie)?;
+        let (connection, key) = self.redeem(&ticket).await?;
+        // RFC 9207: a code must not go to another issuer than the one that made it.
+        if issuer.is_some() && (needs_issuer || callback.iss.is_some()) && callback.iss != issuer {
+            return Err(connection.failure("has another issuer than the one that answered"));
+        }
+        if let Some(error) = &callback.error {
+            return Err(connection
+                .failure(format!("was not connected: {}", oauth::error_code(error).unwrap_or("refused"))));
+        }
+        let fields = [
+            ("grant_type", "authorization_code"),
+            ("code", &callback.code),
+            ("redirect_uri", &redirect_url),
+            ("code_verifier", &verifier),
+        ];
+        let tokens = connection.request_tokens(&client, &fields).await?.ok_or(INVALID)?;
+        connection.ensure_data_key().await?;
+        // The key may have been rotated during the exchange.
+        self.redeem(&ticket).await?;
+        let edit = connection.put_grant(key.id, ticket.grant, &Grant { client, tokens })?;
+        connection
+            .commit(edit, Some(format!("key:{}", key.id)))
+            .await?
+            .then_some(ticket.server.0)
+            .ok_or(INVALID)
+    }
+
+    fn open<T: DeserializeOwned>(&self, context: &str, sealed: &str) -> Result<T, RequestError> {
+        self.shared
+            .sealer()?
+            .open(context, sealed)
+            .and_then(|json| serde_json::from_slice(&json).ok())
+            .ok_or(INVALID)
+    }
+
+    /// Returns a ticket's server and key, if the ticket is still valid.
+    async fn redeem(&self, ticket: &Ticket) -> Result<(Arc<Connection>, Arc<ApiKey>), RequestError> {
+        let (node, current) =
+            (&self.shared.node, || self.connection(ticket.server.0.as_str()).ok_or(INVALID));
+        current()?.catch_up().await?;
+        let (connection, now) = (current()?, node.clock.wall());
+        let key = node.catalog().key(ticket.key.0).ok_or(INVALID)?;
+        let is_usable = node.catalog().check_usable(&key, now).is_ok();
+        (is_usable && now < ticket.until && connection.ticket(&key, ticket.until) == *ticket)
+            .then_some((connection, key))
+            .ok_or(INVALID)
+    }
+}
+
+fn cookie_context(state: &str) -> String {
+    format!("mcp login state {state}")
+}

@@ -1,0 +1,76 @@
+//! A message from a server, decoded just enough to tell how a request has ended.
+
+use crate::json::Object;
+use bytes::Bytes;
+
+/// One valid JSON-RPC message from a server.
+#[derive(Clone, Debug)]
+pub struct ServerMessage {
+    /// The whole message.
+    pub body: Bytes,
+    /// What it means for the request.
+    pub kind: ServerMessageKind,
+    pub(crate) has_cache_scope: bool,
+}
+
+/// The meaning of a [`ServerMessage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServerMessageKind {
+    /// A notification, or a request to the client. The response is still to come.
+    Interim,
+    /// A successful result.
+    Complete,
+    /// The result of a tool that has failed.
+    ToolError,
+    /// The client must repeat its request with answers.
+    InputRequired,
+    /// A JSON-RPC error with this code.
+    Error(i64),
+}
+
+impl ServerMessage {
+    /// Returns `None` unless the body is one message that every client reads alike.
+    #[must_use]
+    pub fn parse(body: &Bytes) -> Option<Self> {
+        let envelope = Object::parse(str::from_utf8(body).ok()?)
+            .filter(|it| it.is_unambiguous(&["params", "result"]))?;
+        let result = envelope.get("result").map_or(Some(Object::default()), Object::parse)?;
+        let kind = match (envelope.get("method"), envelope.get("result"), envelope.get("error")) {
+            _ if !result.is_unambiguous(&["tools"]) => return None,
+            (Some(_), None, None) => ServerMessageKind::Interim,
+            (None, Some(_), None) if result.text("resultType").as_deref() == Some("input_required") => {
+                ServerMessageKind::InputRequired
+            }
+            (None, Some(_), None) if result.get("isError") == Some("true") => ServerMessageKind::ToolError,
+            (None, Some(_), None) => ServerMessageKind::Complete,
+            (None, None, Some(_)) => {
+                ServerMessageKind::Error(envelope.object("error").get("code")?.parse().ok()?)
+            }
+            _ => return None,
+        };
+        Some(Self { body: body.clone(), kind, has_cache_scope: result.get("cacheScope").is_some() })
+    }
+
+    /// Returns whether it ends a request.
+    #[must_use]
+    pub fn is_response(&self) -> bool {
+        self.kind != ServerMessageKind::Interim
+    }
+
+    /// Returns whether it is an error that belongs to no request.
+    #[must_use]
+    pub fn is_transport_error(&self) -> bool {
+        // The official Python SDK makes up this id.
+        self.is_response() && matches!(Object::of(&self.body).get("id"), None | Some("\"server-error\""))
+    }
+
+    /// Returns whether an error response says that the server has no such session. The specification asks for
+    /// 404, but the examples of the official SDKs send 400.
+    #[must_use]
+    pub fn is_session_gone(status: u16, body: &Bytes) -> bool {
+        let text = String::from_utf8_lossy(body).to_lowercase();
+        let is_about_session = ["session id", "not initialized"].iter().any(|it| text.contains(it));
+        let is_generic = |it: Self| it.is_transport_error() || it.kind == ServerMessageKind::Error(-32_000);
+        status == 404 || (status == 400 && is_about_session && Self::parse(body).is_none_or(is_generic))
+    }
+}
