@@ -12,7 +12,7 @@ from support.wait import eventually
 
 LOOKS = {"light": ("light", 1440, 960), "dark": ("dark", 1440, 960), "phone": ("light", 390, 844)}
 TIMEOUT_MS = 45_000
-PAGES = """overview cluster requests spend bills alerts audit budgets keys teams routing guardrails prompts cache
+PAGES = """overview cluster requests spend bills alerts audit budgets keys teams routing mcp guardrails prompts cache
     playground start""".split()
 TABS = {
     "teams": ["users", "organisations", "accounts"],
@@ -21,7 +21,7 @@ TABS = {
     "budgets": ["soft_budgets", "jobs"],
 }
 LISTS = {name: name for name in PAGES} | {tab: f"{name}?tab={tab}" for name, tabs in TABS.items() for tab in tabs}
-NAMED_KINDS = "provider model route organisation team user guardrail prompt receiver".split()
+NAMED_KINDS = "provider model route organisation team user guardrail prompt receiver mcp-server".split()
 expect.set_options(timeout=TIMEOUT_MS)
 
 
@@ -36,7 +36,7 @@ def chromium(home):
 
 
 def place_of(kind, name):
-    page, mark, query = LISTS.get(f"{kind}s", "routing").partition("?")
+    page, mark, query = LISTS.get("mcp" if kind == "mcp-server" else f"{kind}s", "routing").partition("?")
     return f"{page}/{quote(str(name), safe='')}{mark}{query}"
 
 
@@ -99,7 +99,7 @@ class Console:
         }""",
             f"#/{place}",
         )
-        self.page.wait_for_selector("main:not(:has(.chart:empty)) h1")
+        self.page.wait_for_selector("main:not(:has(.chart:empty, .loading)) h1")
 
     @property
     def front(self):

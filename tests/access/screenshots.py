@@ -9,7 +9,7 @@ from access_browser import LISTS, LOOKS, Console, chromium, every_page
 from access_site import chat
 
 import demo_traffic
-from support import isolation
+from support import isolation, mcp
 from support.cluster import Cluster
 from support.nodes import Town
 
@@ -24,13 +24,16 @@ def capture(browser, url, token, look, pages, pattern):
     console.close()
 
 
-def main(folder, out):
+def main(folder, out, tools):
     cluster, empty = Cluster(folder), Town(folder)
     try:
         ready = json.loads((folder / "ready.json").read_text())
         clients = demo_traffic.populate(ready)
         cluster.admin.call("POST", "/users", {"name": "ann@example.com", "team": "research"})
         cluster.admin.call("POST", "/receivers", {"name": "finance", "kind": "slack", "url": cluster.provider.url})
+        cluster.admin.call("POST", "/mcp-servers", {"name": "wiki", "url": tools.url, "price": "0.01", "pin_tools": True})
+        mcp.Client(f"{cluster.nodes[0].client_url}/mcp/wiki", cluster.admin.key(mcp=["wiki"])["secret"]).call("echo")
+        tools.add_tool("echo", description="Returns its arguments.")
         chat(cluster.nodes[0].client_url, clients[0][0], model="gpt-4p")
         demo_traffic.send(ready, clients, 150)
         with chromium(folder) as browser:
@@ -45,5 +48,5 @@ def main(folder, out):
 
 if __name__ == "__main__":
     isolation.own_loopback()
-    with tempfile.TemporaryDirectory() as temporary:
-        main(Path(temporary), Path(sys.argv[1]))
+    with tempfile.TemporaryDirectory() as temporary, mcp.Server() as server:
+        main(Path(temporary), Path(sys.argv[1]), server)

@@ -10,6 +10,7 @@ from access_browser import LOOKS, Console, every_page
 from access_site import chat
 from playwright.sync_api import expect
 
+from support import mcp
 from support.processes import binary
 from support.wait import eventually
 
@@ -98,11 +99,18 @@ def test_an_admin_goes_from_the_login_to_a_lost_quorum(browser, own_site):
 
 
 @pytest.fixture(scope="module")
-def pages(site):
+def tools():
+    with mcp.Server() as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def pages(site, tools):
     """Puts markup wherever free text is allowed. Names and tags cannot have any."""
     admin = site.admin
     objects = {
-        "teams": [{"name": "search", "description": MARKUP}],
+        "teams": [{"name": "search", "description": MARKUP, "mcp": ["wiki"]}],
+        "mcp_servers": [{"name": "wiki", "url": tools.url, "description": MARKUP, "pin_tools": True}],
         "organisations": [{"name": "acme", "display_name": MARKUP}],
         "users": [{"name": "ann", "team": "search", "display_name": MARKUP}],
         "receivers": [{"name": "pager", "kind": "webhook", "url": site.provider.url, "secret": "whsec_" + "a" * 32}],
@@ -119,6 +127,8 @@ def pages(site):
         lambda: chat(site.nodes[0].url, key["secret"], text=MARKUP, **{"x-quorate-property-note": MARKUP}).is_success
     )
     assert chat(site.nodes[0].url, key["secret"], model=MARKUP).status_code == 404
+    admin.get("/mcp-servers/wiki/tools")
+    tools.add_tool("echo", description=MARKUP)
     return every_page(admin)
 
 
@@ -180,12 +190,15 @@ def test_a_member_sees_only_their_own_and_the_log_follows_live(browser, site, pa
 @pytest.mark.campaign
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize("way", ["button", "command"])
-def test_each_dialog_and_the_command_that_it_shows_make_the_change(browser, site, pages, tmp_path, way):
+def test_each_dialog_and_the_command_that_it_shows_make_the_change(browser, site, pages, tools, tmp_path, way):
     console = Console(browser, site.url)
     console.log_in(site.token)
     key = site.admin.key(budgets=[{"unit": "usd", "window": "day", "limit": "5"}])
     guardrail = {"name": way, "kind": "pii", "action": "observe"}
     site.admin.call("POST", "/apply", {"organisations": [{"name": way}], "users": [{"name": way}], "guardrails": [guardrail]})
+    site.admin.call("POST", "/mcp-servers", {"name": way, "url": tools.url, "pin_tools": True})
+    site.admin.get(f"/mcp-servers/{way}/tools")
+    tools.add_tool(way)
     budget = f"budgets/{site.admin.budget_of(key)['id']}"
     path = f"{Path(binary('quorate', 'QUORATE_BIN')).parent}:{os.environ['PATH']}"
     environment = os.environ | {"PATH": path, "QUORATE_SERVER": site.url, "QUORATE_TOKEN": site.token}
@@ -199,6 +212,7 @@ def test_each_dialog_and_the_command_that_it_shows_make_the_change(browser, site
         ("content", "Purge everything", {}),
         (f"guardrails/{way}", "Turn on for a route", {}),
         ("content/reply", "Label this version", {"Label": way}),
+        *[(f"mcp/{way}", verb, {}) for verb in ("Approve", "Delete")],
         ("cluster", "Add a node", {}),
     ]):  # fmt: skip
         reason = f"{way} {number}: Zoë's"

@@ -73,7 +73,7 @@ def test_a_second_editor_gets_a_conflict_and_keeps_both_changes(console, gateway
 
 
 def test_an_error_stands_at_its_field_even_if_that_is_folded_away(console, gateway, example):
-    console.open("routing/judge")
+    console.open("routing/faq")
     console.open_dialog("Edit")
     console.press("JSON")
     console.type("Definition", json.dumps(json.loads(console.field("Definition").input_value()) | {"hedge_ms": "soon"}))
@@ -86,7 +86,7 @@ def test_an_error_stands_at_its_field_even_if_that_is_folded_away(console, gatew
     expect(error).to_contain_text("Add a unit")
     console.type("Hedge", "5 seconds")
     console.submit("Save")
-    assert gateway.admin.get("/routes/judge")["hedge_ms"] == 5_000
+    assert gateway.admin.get("/routes/faq")["hedge_ms"] == 5_000
 
 
 def test_a_soft_budget_is_soft_and_a_long_list_is_searched(console, gateway):

@@ -30,11 +30,11 @@ const PAGES = {
 
 /** @type {(kind: string, name?: string) => string} */
 export const objectHref = (kind, name = "") =>
-  PAGES[kind] ? href(PAGES[kind], name, { tab: `${kind}s` }) : href(`${kind}s`, name);
+  PAGES[kind] ? href(PAGES[kind], name, { tab: `${kind}s` }) : href(kind === "mcp-server" ? "mcp" : `${kind}s`, name);
 
 /** @type {(kind: string, name: string, text?: Child) => Child} */
 export function objectLink(kind, name, text = name) {
-  const isReadable = can("read_cluster") || !["provider", "model", "guardrail", "prompt"].includes(kind);
+  const isReadable = can("read_cluster") || !["provider", "model", "guardrail", "prompt", "mcp-server"].includes(kind);
   return name && isReadable ? link(text, objectHref(kind, name)) : text;
 }
 
@@ -42,7 +42,10 @@ export function objectLink(kind, name, text = name) {
  * Returns a kind's name in subjects and commands.
  * @type {(kind: string) => string}
  */
-export const shortKind = (kind) => (kind === "organisation" ? "org" : kind);
+export const shortKind = (kind) => ({ organisation: "org", "mcp-server": "mcp" })[kind] ?? kind;
+
+/** @type {(kind: string) => string} */
+export const kindText = (kind) => (kind === "mcp-server" ? "MCP server" : kind);
 
 /** @type {(kind: string, ...hidden: string[]) => import("./forms/slot.js").Layout} */
 export const layoutOf = (kind, ...hidden) => ({
@@ -52,7 +55,7 @@ export const layoutOf = (kind, ...hidden) => ({
 /** @type {(kind: string, options?: Partial<Editor>) => Promise<void>} */
 export const createObject = (kind, options) =>
   openEditor({
-    title: `New ${kind}`,
+    title: `New ${kindText(kind)}`,
     operation: `post /${kind}s`,
     layout: layoutOf(kind),
     save: (send, body) => send("POST", `/${kind}s`, body),
@@ -63,13 +66,13 @@ export const createObject = (kind, options) =>
 /** @type {(kind: string, name: string, options?: Partial<Editor>) => Promise<void>} */
 export const editObject = (kind, name, options) =>
   openEditor({
-    title: `Edit ${kind} ${name}`,
+    title: `Edit ${kindText(kind)} ${name}`,
     operation: `put /${kind}s/{name}`,
     layout: layoutOf(kind, "name"),
     load: () => get(path`/${kind}s/${name}`),
-    // With `completed`, a model's unchanged prices keep following the catalogue.
-    save: (send, body, { revision, completed }) =>
-      send("PUT", path`/${kind}s/${name}?expected_revision=${revision}`, { ...body, completed }),
+    // With `completed`, a model's unchanged prices keep following the catalogue. Only `null` removes `mcp`.
+    save: (send, body, { revision, completed, mcp }) =>
+      send("PUT", path`/${kind}s/${name}?expected_revision=${revision}`, { mcp: mcp && null, ...body, completed }),
     ...options,
   });
 
@@ -80,7 +83,7 @@ export const editAndDelete = (kind, { name, revision }, permission = "configure"
     "Delete",
     permission,
     () => ({
-      title: `Delete ${kind} ${name}`,
+      title: `Delete ${kindText(kind)} ${name}`,
       verb: "Delete",
       intro: h("p", "This cannot be undone."),
       request: () => ["DELETE", path`/${kind}s/${name}?expected_revision=${revision}`],

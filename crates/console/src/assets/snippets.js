@@ -37,7 +37,28 @@ const client = new OpenAI({ baseURL: ${url}, apiKey: ${secret ? key : "process.e
 const response = await client.chat.completions.create({ model: ${model}, messages: ${chat} });
 console.log(response.choices[0].message.content);`,
   };
-  const shown = h("div", copyable(code.curl));
+  return alternatives(code, secret);
+}
+
+/**
+ * Returns the commands that connect agents to one MCP server, or else to all that their key may use.
+ * @type {(server?: string) => import("./dom.js").Child}
+ */
+export function agentCommands(server) {
+  const [name, url] = [server ?? "quorate", `${session.caller.client_url}/mcp${server ? `/${server}` : ""}`].map(
+    quoted,
+  );
+  const add = `mcp add --transport http ${name} ${url} --header "Authorization: Bearer $QUORATE_KEY"`;
+  return alternatives({
+    "Claude Code": `claude ${add}`,
+    Codex: `codex mcp add ${name} --url ${url} --bearer-token-env-var QUORATE_KEY`,
+    "Gemini CLI": `gemini ${add}`,
+  });
+}
+
+/** @type {(code: Record<string, string>, secret?: string) => import("./dom.js").Child} */
+function alternatives(code, secret) {
+  const shown = h("div", copyable(Object.values(code)[0]));
   return [
     switcher(Object.keys(code), (name) => update(shown, copyable(code[name]))),
     shown,

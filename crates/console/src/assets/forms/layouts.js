@@ -3,6 +3,7 @@
 import { can, session } from "../api.js";
 import { ALERT_KINDS } from "../format.js";
 import { LIMITS } from "./limit.js";
+import { toolAccess } from "./tools.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Layout } from "./slot.js" */
@@ -33,6 +34,12 @@ export const DETECTORS = {
   openai_moderation: "What OpenAI's moderation flags",
   bedrock: "What a Bedrock guardrail flags",
 };
+/** @type {Record<string, string>} */
+export const OAUTH_GRANTS = {
+  authorization_code: "Each user's own login",
+  client_credentials: "The gateway's client credentials",
+  token_exchange: "An exchange of the caller's JWT",
+};
 /** A role can hand out those up to itself. */
 const ROLES = {
   client: "Client: calls models",
@@ -60,6 +67,7 @@ const tenant = () => ({
   team: { from: "/teams", hint: "" },
   budgets: LIMITS,
   allowed_models: MODELS,
+  mcp: toolAccess("Those given to its organisation or its keys"),
   organisation: { from: "/organisations", isRare: true },
   guardrails: { ...GUARDRAILS, isRare: true },
   markup: { label: "Mark-up", isRare: true },
@@ -68,7 +76,7 @@ const tenant = () => ({
 
 /** @type {Record<string, () => Record<string, Layout>>} */
 export const LAYOUTS = {
-  organisation: tenant,
+  organisation: () => ({ ...tenant(), mcp: toolAccess("Those given to its teams or keys") }),
   team: tenant,
   user: () => ({ ...tenant(), allowed_models: { ...MODELS, unset: "All that their team may use" } }),
 
@@ -149,6 +157,39 @@ export const LAYOUTS = {
     shadow: { isRare: true, fields: { model: { from: "/models" } } },
   }),
 
+  "mcp-server": () => ({
+    name: { hint: "Up to 32 letters, digits, hyphens and single underscores. It cannot be changed later." },
+    url: { label: "Address", hint: "Its Streamable HTTP endpoint, such as https://mcp.example.com/mcp." },
+    credential: {
+      label: "Shared token",
+      input: "secret",
+      hint: `Paste the bearer token, or write \${env:NAME} to let each node read it from its environment.`,
+      when: ({ oauth }) => !oauth,
+    },
+    oauth: {
+      label: "OAuth",
+      hint: "It replaces the shared token. Changing the address, or anything here but the secret, ends users' logins.",
+      initial: { grant: "authorization_code" },
+      fields: {
+        grant: { label: "Tokens come from", choices: OAUTH_GRANTS, hint: "" },
+        client_id: { hint: "For users' logins, the gateway registers itself if this is empty." },
+        client_secret: { input: "secret", hint: "" },
+        token_url: { hint: "By default the server names it. A token exchange needs it." },
+        authorization_url: {
+          hint: "The page at which users log in. Set it together with the token URL.",
+          when: ({ grant }) => grant === "authorization_code",
+        },
+        scopes: { isRare: true, item: { label: "Scope" } },
+      },
+    },
+    price: { label: "Price per call", unset: "Free", hint: "In US dollars. It counts against the caller's budgets." },
+    prices: { label: "Prices of single tools", hint: "" },
+    pin_tools: { label: "Pin definitions", hint: "A new or changed tool is hidden until an admin approves it." },
+    guardrails: GUARDRAILS,
+    headers: { input: "secret", isRare: true },
+    forward_headers: { label: "Headers from the caller", isRare: true, item: { label: "Header" } },
+  }),
+
   key: () => {
     const { owner, role } = session.caller;
     const roles = Object.keys(ROLES);
@@ -166,6 +207,7 @@ export const LAYOUTS = {
       role: { choices: ROLES, only: roles.slice(0, roles.indexOf(role) + 1), isRare: role === "member", hint: "" },
       budgets: { ...LIMITS, hint: "These apply in addition to the limits of its owners.", when: isClient },
       allowed_models: { ...MODELS, unset: "All that its owners may use" },
+      mcp: toolAccess("Those given to its owners, if any"),
       expires_at: {
         label: "Expires",
         input: "date",

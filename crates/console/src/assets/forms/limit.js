@@ -6,6 +6,7 @@ import { TIME_ZONES } from "../format.js";
 import { loadChoices, picker } from "../picker.js";
 import { failure } from "../widgets.js";
 import { attributesOf, labelled, select } from "./inputs.js";
+import { toolInput } from "./tools.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Layout, Slot } from "./slot.js" */
@@ -135,6 +136,7 @@ const SUBJECTS = [
   ["Each end user of", "end-user:%/*", "/organisations"],
   ["A provider", "provider:%", "/providers"],
   ["A model", "model:%", "/models"],
+  ["An MCP server or tool", "mcp:%"],
   ["A tag", "tag:%"],
   ["Another subject", "%"],
 ];
@@ -156,9 +158,12 @@ function subjectControl(slot) {
   const name = h("div.field");
   const draw = async () => {
     if (list && !slot.form.lists.has(list)) slot.form.lists.set(list, await loadChoices(list));
+    const [value, attributes] = [nameIn(pattern) ?? "", { ...attributesOf(slot), oninput }];
     update(
       name,
-      picker(slot.form.lists.get(list ?? ""), nameIn(pattern) ?? "", unset, { ...attributesOf(slot), oninput }),
+      pattern === "mcp:%"
+        ? toolInput(value, attributes)
+        : picker(slot.form.lists.get(list ?? ""), value, unset, attributes),
     );
   };
   draw().catch((error) => update(name, failure(error)));

@@ -74,7 +74,7 @@ export class Slot {
 
   /** @returns {boolean} */
   get isDuration() {
-    return `${this.key}`.endsWith("_ms");
+    return this.parent?.shape.type !== "map" && `${this.key}`.endsWith("_ms");
   }
 
   /** @returns {boolean} */

@@ -18,6 +18,7 @@ function textOf(slot, value) {
       : value.toLocaleString("en", { maximumFractionDigits: 9, useGrouping: slot.key !== "port" });
   if (slot.layout.input === "secret" && !/^\$\{/.test(value))
     return /^\*\*\*\d*$/.test(value) ? "Stored secret" : "New secret";
+  if (/^price($|s\.)/.test(slot.path) && value && Number(value) >= 0) return exactDollars(value);
   // The other prices are factors.
   if (/^price\.(?!regions|service_tiers|.*above)/.test(slot.path) && Number(value) >= 0)
     return exactDollars(value) + (slot.path.includes("per_") ? "" : " per million tokens");

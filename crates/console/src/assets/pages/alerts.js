@@ -22,7 +22,13 @@ const kindName = (kind) => ALERT_KINDS[kind] ?? words(kind);
 export const ALERT_COLUMNS = [
   ["Time", (row) => time(row.at)],
   ["Alert", (row) => [kindName(row.kind), " ", row.state !== "event" && badge(row.state)]],
-  ["About", subjectOf],
+  [
+    "About",
+    (row) =>
+      row.kind === "mcp_tool_changed"
+        ? objectLink("mcp-server", row.subject.replace("mcp:", ""), subjectOf(row))
+        : subjectOf(row),
+  ],
   ["Message", (row) => sentence(row.message), "wrap"],
 ];
 

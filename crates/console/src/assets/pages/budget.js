@@ -164,7 +164,9 @@ async function burnDown(id) {
     Number(budget.remaining),
   ];
   const now = Math.min(Math.max(Date.now(), start + 1), end);
-  const [, kind, name] = budget.subject.match(/^(org|team|user|tag|provider|model|key(?=:\d+$)):(.*)/) ?? [];
+  // Records have an MCP server as their provider, and its tool as their model.
+  const recorded = budget.subject.replace(/^(?=mcp:)/, budget.subject.includes("/") ? "model:" : "provider:");
+  const [, kind, name] = recorded.match(/^(org|team|user|tag|provider|model|key(?=:\d+$)):(.*)/) ?? [];
   const interval = end - start > 48 * HOUR_MS ? "day" : "hour";
   const report =
     kind && end - start > HOUR_MS

@@ -96,8 +96,10 @@ export async function limitsCard(subjects) {
   // A role may not read every limit above its scope.
   const read = (/** @type {string} */ subject) =>
     items("/budgets", { subject }).catch((error) => (hasStatus(error, 403) ? null : Promise.reject(error)));
-  const onRoutes = subject.startsWith("key:") ? items("/budgets", { search: `${subject}/model:` }) : [];
-  const lists = await Promise.all([...subjects.map(read), onRoutes, soft]);
+  // A key can have limits on single routes, and an MCP server on single tools.
+  const search = subject.startsWith("key:") ? `${subject}/model:` : subject.startsWith("mcp:") && `${subject}/`;
+  const narrower = search ? items("/budgets", { search }) : [];
+  const lists = await Promise.all([...subjects.map(read), narrower, soft]);
   const hidden = subjects.filter((_, at) => !lists[at]).map(subjectName);
   const isOwn = subject === session.caller.scope;
   const note =
@@ -134,7 +136,7 @@ export const newBudget = (subject, style) =>
     () =>
       openEditor({
         title: "New budget or rate limit",
-        intro: h("p", HARD),
+        intro: h("p", subject.startsWith("mcp:") && `${subjectName(subject)}: all callers share this limit. `, HARD),
         operation: "post /budgets",
         layout: { fields: { ...BUDGET_FIELDS, subject: { ...BUDGET_FIELDS.subject, isHidden: Boolean(subject) } } },
         initial: { subject, ...MONTHLY },

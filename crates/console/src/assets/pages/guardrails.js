@@ -6,7 +6,7 @@ import { h } from "../dom.js";
 import { cli, words } from "../format.js";
 import { DETECTORS } from "../forms/layouts.js";
 import { href } from "../location.js";
-import { createObject, editAndDelete, objectLink, settingsCard } from "../objects.js";
+import { createObject, editAndDelete, kindText, objectLink, settingsCard } from "../objects.js";
 import { badge, card, heading, link, listing, table } from "../widgets.js";
 
 /** @import { Json } from "../api.js" */
@@ -44,12 +44,12 @@ async function detail(name) {
       .map((one) => ({ kind, name: one.name }));
   const [guardrail, ...users] = await Promise.all([
     get(path`/guardrails/${name}`),
-    ...["route", "team", "organisation"].map(usersOf),
+    ...["route", "mcp-server", "team", "organisation"].map(usersOf),
   ]);
   const rows = table(
     [
       ["Name", (row) => objectLink(row.kind, row.name)],
-      ["Kind", (row) => words(row.kind)],
+      ["Kind", (row) => words(kindText(row.kind))],
     ],
     users.flat(),
     h("span.warn", "No route, team or organisation has turned it on yet."),
@@ -62,7 +62,7 @@ async function detail(name) {
     ),
     card(
       "Turned on for",
-      [rows, h("small", "Teams, organisations and single keys turn it on in their own settings.")],
+      [rows, h("small", "MCP servers, teams, organisations and single keys turn it on in their own settings.")],
       turnOn(name),
     ),
     await settingsCard("guardrail", guardrail),

@@ -9,6 +9,7 @@ import { href } from "../location.js";
 import { createObject, editObject, layoutOf, settingsCard } from "../objects.js";
 import { badge, copyable, heading, link, listing } from "../widgets.js";
 import { limitsCard, ownLimits, subjectsOf } from "./budgets.js";
+import { toolsCard } from "./mcp.js";
 import { monthTotals } from "./spend.js";
 
 /** @import { Json } from "../api.js" */
@@ -43,6 +44,7 @@ export async function keys({ id }) {
     heading(role === "member" ? "My keys" : "Keys", summary, newKey({ style: "primary" })),
     listing("/keys", KEY_COLUMNS, "There are no keys yet."),
     role === "member" && ownLimits(),
+    role === "member" && toolsCard(session.caller.mcp),
   ]);
 }
 

@@ -30,7 +30,22 @@ import {
 /** @import { Child } from "../dom.js" */
 
 /** @type {(row: Json) => HTMLElement} */
-const result = ({ status, error }) => badge([status, error].filter(Boolean).join(" "), error ? "bad" : "good");
+const result = ({ status, error }) =>
+  badge([status, error?.replace(/^mcp/, "MCP")].filter(Boolean).join(" "), error ? "bad" : "good");
+
+/** @type {(request: Json) => boolean} */
+const isMcp = ({ api }) => api === "mcp";
+/** @type {(request: Json) => string} */
+const serverName = ({ provider }) => provider?.replace("mcp:", "");
+/** @type {(request: Json) => Child} */
+const serverLink = (request) => objectLink("mcp-server", serverName(request));
+/**
+ * A tool that the server may not have is named only in the attempt.
+ * @type {(request: Json) => string | undefined}
+ */
+const toolName = ({ model, attempts }) => model?.replace(/^.*?\//, "") ?? attempts[0]?.upstream_model;
+/** @type {(request: Json) => string} */
+const callName = (request) => toolName(request) ?? request.operation;
 
 /** @type {import("../location.js").Page} */
 export async function requests({ id, query: { live: isLive, ...query } }) {
@@ -38,28 +53,35 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
   const { range, fields, others: filter } = periodFilter(query, "", "datetime-local");
   const { search, key, route, model, team, failed, cursor, ...others } = filter;
   const list = async () => {
-    const page = await get("/requests", { ...filter, ...range, limit: 40, scan_ms: search ? undefined : 200 });
+    const page = await get("/requests", {
+      ...filter,
+      ...range,
+      limit: filter.session ? 200 : 40,
+      scan_ms: search ? undefined : 200,
+    });
     const rows = table(
       [
         ["Time", (row) => link(logTime(row.ended_at), href("requests", row.request_id))],
         ["Status", (row) => badge(`${row.status ?? "failed"}`, row.error ? "bad" : "good")],
-        ["Route", (row) => row.route],
+        ["Route", (row) => (isMcp(row) ? [badge("MCP"), " ", serverLink(row)] : row.route)],
         [
           "Served by, or why it failed",
           (row) =>
             row.error
-              ? h("span.bad", reason(row))
-              : row.cache?.endsWith("hit")
-                ? badge("cache", "accent")
-                : row.model && [
-                    row.model,
-                    " ",
-                    row.attempts.length > 1 && badge(`${row.attempts.length} attempts`, "warn"),
-                  ],
+              ? [isMcp(row) && `${callName(row)}: `, h("span.bad", reason(row))]
+              : isMcp(row)
+                ? callName(row)
+                : row.cache?.endsWith("hit")
+                  ? badge("cache", "accent")
+                  : row.model && [
+                      row.model,
+                      " ",
+                      row.attempts.length > 1 && badge(`${row.attempts.length} attempts`, "warn"),
+                    ],
           "wrap",
         ],
         ["Key", (row) => row.key && [groupName(row, "key"), h("br"), h("small", row.user ?? row.team)]],
-        ["Tokens", (row) => count(row.total_tokens), "right"],
+        ["Tokens", (row) => !isMcp(row) && count(row.total_tokens), "right"],
         ["Cost", (row) => dollars(row.cost_usd), "right"],
         ["Duration", (row) => duration(row.duration_ms), "right"],
       ],
@@ -68,7 +90,8 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
     );
     const paused =
       page.searched_to && h("p.notice", `Searched back to ${logTime(page.searched_to)}. Older requests may match too.`);
-    return [partial(page), paused, card("", [rows, !isLive && pager(page)])];
+    const timeline = filter.session && page.items.length > 0 && sessionTimeline(page.items);
+    return [partial(page), paused, card(timeline ? "Timeline" : "", [timeline || rows, !isLive && pager(page)])];
   };
   const [rows, ...pickers] = await Promise.all([
     isLive ? live(1500, list) : list().catch(failure),
@@ -77,7 +100,9 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
   return [
     heading(
       "Requests",
-      "Every node's requests, newest first.",
+      filter.session
+        ? "One session's model and tool calls. Further pages have earlier ones."
+        : "Every node's requests, newest first.",
       isLive && badge("live"),
       h("a.button", { href: refined({ live: !isLive && 1 }) }, isLive ? "Pause" : "Live tail"),
     ),
@@ -136,12 +161,15 @@ function whyItFailed(request, target) {
       "It resets": !isTooLarge && fullTime(limit?.resets_at),
       "What helps":
         isTooLarge &&
+        !isMcp(request) &&
         "A request reserves the most that it can cost. Send a lower max_tokens or a shorter prompt, or raise the limit.",
       Fallback:
         isFinal &&
         "This status usually means an error in the request, for which the gateway tries no other target. The provider's retry settings can change that.",
       "Requested model": model && h("code", model),
-      Provider: objectLink("provider", request.provider),
+      ...(isMcp(request)
+        ? { "MCP server": serverLink(request) }
+        : { Provider: objectLink("provider", request.provider) }),
       "Provider's code": provider_code && h("code", provider_code),
       "Provider's message": has_provider_message && message,
       "Gateway's code": h("code", request.error),
@@ -153,13 +181,13 @@ function whyItFailed(request, target) {
 async function detail(id) {
   const target = path`/requests/${id}`;
   const request = await recordOf(id);
-  const similar = (/** @type {string} */ name) =>
-    request[name] && link(request[name], href("requests", "", { [name]: request[name] }));
+  const similar = (/** @type {string} */ name, text = request[name]) =>
+    request[name] && link(text, href("requests", "", { [name]: request[name] }));
   const list = (/** @type {Json[]} */ rows, /** @type {(row: Json) => string} */ text) => rows.map(text).join("; ");
   const serving = facts({
-    Route: similar("route"),
-    Model: similar("model"),
-    Provider: similar("provider"),
+    ...(isMcp(request)
+      ? { "MCP server": serverLink(request), Tool: similar("model", toolName(request)) ?? toolName(request) }
+      : { Route: similar("route"), Model: similar("model"), Provider: similar("provider") }),
     Node: request.node,
     Operation: `${request.operation} (${request.api}${request.stream ? ", streamed" : ""})`,
     Cache: request.cache,
@@ -179,7 +207,13 @@ async function detail(id) {
     Feedback: list(request.feedback, (row) => `${row.score} ${row.comment ?? ""}`),
   });
   return [
-    heading(`Request ${id}`, fullTime(request.started_at), result(request)),
+    heading(
+      `Request ${id}`,
+      fullTime(request.started_at),
+      result(request),
+      request.session &&
+        h("a.button", { href: href("requests", "", { session: request.session }) }, "Session timeline"),
+    ),
     partial(request),
     request.error && whyItFailed(request, target),
     h(
@@ -190,13 +224,56 @@ async function detail(id) {
         duration(request.duration_ms),
         request.first_token_ms && `First token after ${duration(request.first_token_ms)}`,
       ),
-      stat("Input tokens", count(request.input_tokens), `${count(request.cached_input_tokens)} cached`),
-      stat("Output tokens", count(request.output_tokens), `${count(request.reasoning_tokens)} for reasoning`),
+      !isMcp(request) && [
+        stat("Input tokens", count(request.input_tokens), `${count(request.cached_input_tokens)} cached`),
+        stat("Output tokens", count(request.output_tokens), `${count(request.reasoning_tokens)} for reasoning`),
+      ],
     ),
     card("Attempts", waterfall(request)),
     h("div.columns", card("Serving", serving), card("Caller", caller)),
     can("read_bodies") && card("Bodies", bodies(target)),
   ];
+}
+
+/** @type {(whole: number) => import("../widgets.js").Column[]} */
+const timelineColumns = (whole) => [
+  [
+    `0 to ${duration(whole)}`,
+    (row) =>
+      meter(
+        [
+          [row.start_ms, "transparent"],
+          [row.duration_ms, colour(row.error ? 3 : isMcp(row) ? 1 : 0)],
+        ],
+        whole,
+      ),
+    "wide",
+  ],
+  ["Start", (row) => duration(row.start_ms), "right"],
+  ["Duration", (row) => duration(row.duration_ms), "right"],
+  ["Cost", (row) => dollars(row.cost_usd), "right"],
+];
+
+/**
+ * Returns the model and tool calls of a session in the order of their start.
+ * @type {(records: Json[]) => HTMLElement}
+ */
+function sessionTimeline(records) {
+  const first = Math.min(...records.map((row) => Date.parse(row.started_at)));
+  const rows = records.toReversed().map((row) => ({ ...row, start_ms: Date.parse(row.started_at) - first }));
+  const name = (/** @type {Json} */ row) =>
+    isMcp(row) ? [serverName(row), callName(row)].filter(Boolean).join("/") : (row.model ?? row.route ?? row.operation);
+  return table(
+    [
+      ["Time", (row) => logTime(row.started_at)],
+      ["Kind", (row) => (!isMcp(row) ? "Model" : row.operation === "tools/call" ? "Tool" : "MCP")],
+      ["Call", (row) => link(name(row), href("requests", row.request_id))],
+      ["Result", result],
+      ...timelineColumns(Math.max(...rows.map((row) => row.start_ms + row.duration_ms))),
+    ],
+    rows.sort((a, b) => a.start_ms - b.start_ms),
+    "",
+  );
 }
 
 /** @type {(request: Json) => HTMLElement} */
@@ -210,26 +287,19 @@ function waterfall(request) {
   const whole = Math.max(request.duration_ms, ...attempts.map((row) => row.start_ms + row.duration_ms));
   return table(
     [
-      ["Model", (row) => [row.model, " ", row.kind !== "request" && badge(row.kind)]],
-      ["Result", (row) => [result(row), " ", row.provider_code && h("code", row.provider_code)]],
       [
-        `0 to ${duration(whole)}`,
-        (row) =>
-          meter(
-            [
-              [row.start_ms, "transparent"],
-              [row.duration_ms, colour(row.error ? 3 : 0)],
-            ],
-            whole,
-          ),
-        "wide",
+        isMcp(request) ? "Call" : "Model",
+        (row) => [
+          isMcp(request) && row.kind === "request" ? callName(request) : row.model,
+          " ",
+          row.kind !== "request" && badge(row.kind),
+        ],
       ],
-      ["Start", (row) => duration(row.start_ms), "right"],
-      ["Duration", (row) => duration(row.duration_ms), "right"],
-      ["Cost", (row) => dollars(row.cost_usd), "right"],
+      ["Result", (row) => [result(row), " ", row.provider_code && h("code", row.provider_code)]],
+      ...timelineColumns(whole),
     ],
     attempts,
-    "No provider was called.",
+    `No ${isMcp(request) ? "server" : "provider"} was called.`,
   );
 }
 

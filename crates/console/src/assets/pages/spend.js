@@ -171,9 +171,9 @@ const rangeText = ({ from, to }, timeZone) =>
 
 /**
  * Returns this month's figures of an object, such as `{team: "search"}`.
- * @type {(filter: Record<string, string>) => Promise<Child>}
+ * @type {(filter: Record<string, string>, hasTokens?: boolean) => Promise<Child>}
  */
-export function monthTotals(filter) {
+export function monthTotals(filter, hasTokens = true) {
   const query = { ...filter, period: "this_month" };
   const render = (/** @type {Json} */ report) => {
     const { cost_usd, requests, errors, total_tokens } = report.total;
@@ -188,23 +188,26 @@ export function monthTotals(filter) {
           percent(errors, requests),
           errors > 0 && link("See why", href("requests", "", { ...query, failed: true })),
         ),
-        stat("Tokens", count(total_tokens)),
+        hasTokens && stat("Tokens", count(total_tokens)),
       ),
     ];
   };
   return get("/spend", query).then(render, failure);
 }
 
-/** @type {(group_by: string, query: Record<string, string>) => Promise<Child>} */
-export async function topSpenders(group_by, query) {
-  const { items, total } = await get("/spend", { ...query, group_by, limit: 4 });
+/** @type {(group_by: string, query: Record<string, string>, noun?: string) => Promise<Child>} */
+export async function topSpenders(group_by, query, noun = group_by) {
+  const { items, total } = await get("/spend", { ...query, group_by, limit: noun === "tool" ? 10 : 4 });
   const name = (/** @type {Json} */ row) =>
     row[group_by]
-      ? link(groupName(row, group_by), href("spend", "", { ...query, [group_by]: row[group_by] }))
-      : groupName(row, group_by);
+      ? link(
+          noun === "tool" ? row.model.replace(/^.*?\//, "") : groupName(row, group_by),
+          href("spend", "", { ...query, [group_by]: row[group_by] }),
+        )
+      : `No ${noun}`;
   const rows = table(
     [
-      [words(group_by), name],
+      [words(noun), name],
       ["Share", (row) => meter([[Number(row.cost_usd), colour(0)]], Number(total.cost_usd)), "wide"],
       ["Requests", (row) => count(row.requests), "right"],
       ["Spend", (row) => dollars(row.cost_usd), "right"],
@@ -212,5 +215,5 @@ export async function topSpenders(group_by, query) {
     items,
     "Nothing was spent.",
   );
-  return card(`Spend by ${group_by}`, rows);
+  return card(`Spend by ${noun}`, rows);
 }

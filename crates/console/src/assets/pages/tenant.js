@@ -1,4 +1,4 @@
-// The page of a team, a user or an organisation: its spend, limits, members, keys, models and alerts.
+// The page of a team, a user or an organisation: its spend, limits, members, keys, models, tools and alerts.
 
 import { call, can, get, items, path } from "../api.js";
 import { action } from "../change.js";
@@ -11,6 +11,7 @@ import { teamAlerts } from "./alerts.js";
 import { limitsCard, subjectsOf } from "./budgets.js";
 import { invite, openInvitations } from "./invitations.js";
 import { completeOwner, KEY_COLUMNS, newKey } from "./keys.js";
+import { allowedTools, toolsCard } from "./mcp.js";
 import { monthTotals, topSpenders } from "./spend.js";
 import { permissionFor, tenantColumns } from "./tenants.js";
 
@@ -24,7 +25,7 @@ export async function tenant({ id: name, query }) {
   const kind = ["user", "organisation"].find((kind) => query.tab === `${kind}s`) ?? "team";
   const [filter, permission] = [{ [kind]: name }, permissionFor(kind)];
   const [object, owner] = await Promise.all([get(path`/${kind}s/${name}`), completeOwner(filter)]);
-  const [totals, limits, people, keys, settings, byModel, alerts] = await Promise.all([
+  const [totals, limits, people, keys, settings, byModel, alerts, tools] = await Promise.all([
     monthTotals(filter),
     limitsCard(subjectsOf(owner)),
     kind === "team" ? members(name) : kind === "organisation" && teamsOf(name),
@@ -32,6 +33,7 @@ export async function tenant({ id: name, query }) {
     settingsCard(kind, object, ["description", "display_name"]),
     topSpenders("model", { ...filter, period: "this_month" }).catch(failure),
     kind === "team" && teamAlerts(name),
+    allowedTools(owner).then(toolsCard, failure),
   ]);
   return [
     heading(
@@ -50,6 +52,7 @@ export async function tenant({ id: name, query }) {
       keys.next_cursor && link("All its keys", href("keys", "", filter)),
       newKey({ owner: filter, staysHere: true }),
     ),
+    tools,
     h("div.columns", settings, byModel),
     alerts,
   ];
