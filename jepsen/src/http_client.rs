@@ -75,9 +75,11 @@ impl Reply {
         serde_json::from_slice(&self.body).unwrap_or_default()
     }
 
-    /// Returns the body's `error.code`.
+    /// Returns the gateway's error code, also from a JSON-RPC error or a refused tool call.
     pub(crate) fn code(&self) -> Option<String> {
-        Some(self.json().pointer("/error/code")?.as_str()?.to_owned())
+        let (body, paths) =
+            (self.json(), ["/error/code", "/error/data/code", "/result/_meta/quorate~1error/code"]);
+        paths.into_iter().find_map(|path| Some(body.pointer(path)?.as_str()?.to_owned()))
     }
 
     /// Returns the JSON body of a successful response.

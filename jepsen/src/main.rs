@@ -19,6 +19,7 @@ mod history_recorder;
 mod hosts;
 mod http_client;
 mod nemeses;
+mod prices;
 mod report;
 mod run_clock;
 mod run_options;

@@ -3,6 +3,7 @@
 mod job_creation;
 mod job_line_planning;
 mod strict_mode;
+mod tool_calls;
 
 use crate::apis::anthropic::{self, MessagesRequest};
 use crate::apis::bedrock::{self, ConverseRequest};
@@ -171,6 +172,7 @@ async fn route(
             call.count_tokens(body).unwrap_or_else(|error| anthropic::convert_error(&error))
         }
         ("POST", "/v1/embeddings") => call.embeddings(body).await.unwrap_or_else(|error| *error),
+        ("POST", "/mcp") => call.call_tool(body).await.unwrap_or_else(|error| *error),
         ("GET", "/v1/models") => models(&call.behaviour),
         ("GET", "/v1/realtime") => match call.admit(&realtime::model(&head.uri), &[]) {
             Ok(_) => realtime::begin(head, upgrade, call.in_flight, session),

@@ -6,6 +6,7 @@ use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_payload_types::{Balance, Unit};
 use crate::history::pair_invocations_with_completions::Outcome;
+use crate::prices;
 use std::collections::BTreeSet;
 
 /// The fewest requests that a watermark covers beyond those in flight or queued.
@@ -67,13 +68,21 @@ pub(super) fn conservation(run: &IndexedHistory<'_>) -> Option<Finding> {
 /// Other checkers trust the ledger's overrun, so it must be verified here. Only `open` keys can overspend,
 /// and no workload uses one.
 fn unexplained_excess(run: &IndexedHistory<'_>, name: &str, balance: &Balance) -> Option<String> {
+    let unit = run.budgets[name].spec.unit;
+    let per_token = if unit == Unit::Usd { prices::OUTPUT_TOKEN } else { 1 };
     let reported_beyond = |(request, need): (&ClientRequest, u64)| {
         let met = run.faults.iter().filter(|fault| fault.overlaps(request.op.began, request.op.ended()));
         let claimed = met.map(FaultInterval::tokens_claimed).max().unwrap_or_default();
-        request.bills.iter().map(|bill| bill.tokens.max(claimed).saturating_sub(need)).sum::<u64>()
+        request
+            .bills
+            .iter()
+            .map(|bill| bill.amount(unit).max(claimed * per_token).saturating_sub(need))
+            .sum::<u64>()
     };
-    let unit = run.budgets[name].spec.unit;
-    let most = if unit == Unit::Tokens { run.limited_by(name).map(reported_beyond).sum() } else { 0 };
+    let most = match unit {
+        Unit::Tokens | Unit::Usd => run.limited_by(name).map(reported_beyond).sum(),
+        Unit::Requests | Unit::Permits => 0,
+    };
     if balance.overrun > most {
         return Some(format!(
             "{} counted as overrun, but providers reported at most {most}",

@@ -132,13 +132,19 @@ impl IndexedHistory<'_> {
         match (budget.spec.unit, budget.spec.span) {
             // A crashed node's permits return when it restarts.
             (Unit::Permits, _) => over,
-            (Unit::Tokens | Unit::Requests, Span::Lifetime) if budget.final_balance().is_some() => over,
-            (Unit::Tokens | Unit::Requests, Span::Lifetime) => u64::MAX,
+            (Unit::Tokens | Unit::Requests | Unit::Usd, Span::Lifetime)
+                if budget.final_balance().is_some() =>
+            {
+                over
+            }
+            (Unit::Tokens | Unit::Requests | Unit::Usd, Span::Lifetime) => u64::MAX,
             // Nothing carries over into the next window.
-            (Unit::Tokens | Unit::Requests, Span::WindowMs(length)) => self.window_ends(length, over),
+            (Unit::Tokens | Unit::Requests | Unit::Usd, Span::WindowMs(length)) => {
+                self.window_ends(length, over)
+            }
             // A dead session's grant counts as spent one refill period later, and takes another period to
             // leak out.
-            (Unit::Tokens | Unit::Requests, Span::BucketMs(refill)) => {
+            (Unit::Tokens | Unit::Requests | Unit::Usd, Span::BucketMs(refill)) => {
                 let error = self.expectations.clock_error_ms;
                 over.saturating_add((2 * refill).saturating_add(error).saturating_mul(MILLISECOND))
             }

@@ -7,6 +7,7 @@ use crate::history::event_payload_types::{
     Balance, BillEntry, Budget, Effect, Fault, Limit, Plan, Request, Response, Span, Unit,
 };
 use crate::history::{Event, Kind, Process};
+use crate::prices;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ pub(super) struct TestHistory {
     pub(super) key: &'static str,
     pub(super) idempotency: Option<&'static str>,
     pub(super) covered: bool,
+    pub(super) calls_tool: bool,
     pub(super) part_of: Option<&'static str>,
     limits: BTreeMap<String, u64>,
     pub(super) expectations: Expectations,
@@ -35,6 +37,7 @@ impl TestHistory {
             key: "k",
             idempotency: None,
             covered: false,
+            calls_tool: false,
             part_of: None,
             limits: BTreeMap::new(),
             expectations,
@@ -155,16 +158,18 @@ impl TestHistory {
             idempotency: self.idempotency.map(str::to_owned),
             covered: self.covered,
             leaves: false,
+            calls_tool: self.calls_tool,
         };
         self.op("request", when, request, (kind, Response { id: id.to_owned(), ..response }));
     }
 
     pub(super) fn bill(&mut self, id: &str, when: Range<u64>, tokens: u64) {
+        let nano_usd = if self.calls_tool { prices::TOOL_CALL } else { prices::of_tokens(tokens, 0) };
         let (from, to) = (when.start * MILLISECOND, Some(when.end * MILLISECOND));
         self.record(
             "provider",
             "bill",
-            BillEntry { id: id.to_owned(), tokens, from, to, outcome: "finished".to_owned() },
+            BillEntry { id: id.to_owned(), tokens, nano_usd, from, to, outcome: "finished".to_owned() },
         );
     }
 

@@ -228,6 +228,17 @@ mod tests {
     }
 
     #[test]
+    fn tool_calls_and_chat_requests_share_a_dollar_budget() {
+        let mut history = TestHistory::with_budget("a", Unit::Usd, Span::Lifetime, 1_000_000);
+        history.served("chat", 0..10, &[("a", 600_000)], 450);
+        history.calls_tool = true;
+        history.served("first", 20..30, &[("a", 500_000)], 0);
+        check(&history, &expect!["Valid: 1 budgets held; a reached 95.00 %"]);
+        history.served("second", 40..50, &[("a", 500_000)], 0);
+        check(&history, &expect!["Invalid: G1: 1450000 of a billed by 0.041 s, but only 1000000 allowed"]);
+    }
+
+    #[test]
     fn a_raise_counts_from_its_invocation() {
         let raised = |when| {
             let mut history = spent(Span::Lifetime, Unit::Tokens, &[(0, 60), (50, 60)]);

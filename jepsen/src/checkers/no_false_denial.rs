@@ -161,7 +161,8 @@ impl<'c> MaxUsage<'c> {
 /// A request that its only budget denied never held any of that budget. If every request needs one unit, it
 /// also cannot have blocked a smaller request in the queue.
 fn reserved_nothing(run: &IndexedHistory<'_>, budget: &BudgetHistory, request: &ClientRequest) -> bool {
-    let is_alone = request.op.input.needs.len() == 1 && budget.spec.unit != Unit::Tokens;
+    let is_alone =
+        request.op.input.needs.len() == 1 && matches!(budget.spec.unit, Unit::Requests | Unit::Permits);
     is_alone && request.denied().is_some() && !run.met_fault(request, request.op.ended())
 }
 
@@ -170,9 +171,9 @@ fn freed_at(run: &IndexedHistory<'_>, budget: &BudgetHistory, request: &ClientRe
     let error = run.expectations.clock_error_ms * MILLISECOND;
     match (budget.spec.unit, budget.spec.span) {
         (Unit::Permits, _) => spent,
-        (Unit::Tokens | Unit::Requests, Span::Lifetime) => u64::MAX,
-        (Unit::Tokens | Unit::Requests, Span::WindowMs(length)) => run.window_ends(length, spent),
-        (Unit::Tokens | Unit::Requests, Span::BucketMs(refill)) => run
+        (Unit::Tokens | Unit::Requests | Unit::Usd, Span::Lifetime) => u64::MAX,
+        (Unit::Tokens | Unit::Requests | Unit::Usd, Span::WindowMs(length)) => run.window_ends(length, spent),
+        (Unit::Tokens | Unit::Requests | Unit::Usd, Span::BucketMs(refill)) => run
             .reported(request, spent)
             .saturating_add(refill.saturating_mul(MILLISECOND))
             .saturating_add(error),

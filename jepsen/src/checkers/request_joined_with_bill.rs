@@ -39,6 +39,7 @@ impl BillEntry {
         match unit {
             Unit::Tokens => self.tokens,
             Unit::Requests => 1,
+            Unit::Usd => self.nano_usd,
             Unit::Permits => 0,
         }
     }

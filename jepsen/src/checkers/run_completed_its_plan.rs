@@ -6,7 +6,7 @@ use super::indexed_history::{BudgetHistory, IndexedHistory};
 use super::key_revocation::may_be_revoked;
 use super::request_joined_with_bill::ClientRequest;
 use super::{Check, Finding, faults_of};
-use crate::history::event_payload_types::Span;
+use crate::history::event_payload_types::{Span, Unit};
 use crate::history::pair_invocations_with_completions::{Operation, Outcome};
 use std::collections::BTreeSet;
 
@@ -37,12 +37,17 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let few = (n_answered < run.expectations.requests_min && !run.requests.is_empty())
         .then(|| format!("only {n_answered} requests were answered"));
     let gaps = failures.chain(skipped).chain(idle).chain(unbilled).chain(few);
-    let gaps: Vec<String> = gaps.chain(open_windows(run)).chain(never_done(run)).collect();
+    let gaps: Vec<String> =
+        gaps.chain(open_windows(run)).chain(never_done(run)).chain(without_tool_calls(run)).collect();
     let rejected = run.requests.iter().find(|request| is_rejected_and_billed(run, request));
+    let repeated = run.requests.iter().find(|request| request.op.input.calls_tool && request.bills.len() > 1);
     let finding = if let Some(unsent) = unsent.into_iter().next() {
         Finding::invalid(Check::Coverage, unsent, run.unsent.iter().map(|(index, _)| *index).collect())
     } else if let Some(request) = rejected {
         let text = format!("{} was rejected but billed", request.op.input.id);
+        Finding::invalid(Check::Coverage, text, vec![request.op.index])
+    } else if let Some(request) = repeated {
+        let text = format!("the tool call {} was repeated", request.op.input.id);
         Finding::invalid(Check::Coverage, text, vec![request.op.index])
     } else if n_operations == 0 && gaps.is_empty() {
         Finding::unknown(Check::Coverage, "no operations ran".to_owned())
@@ -77,6 +82,15 @@ fn never_done(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
         ("revoke", always_fails(&run.revocations)),
     ];
     failing.into_iter().filter(|(_, fails)| *fails).map(|(f, _)| format!("no {f} succeeded"))
+}
+
+/// Lists the dollar budgets that paid for no successful tool call.
+fn without_tool_calls(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
+    let has_call =
+        |name: &str| run.limited_by(name).any(|(it, _)| it.op.input.calls_tool && it.op.done().is_some());
+    let unused =
+        run.budgets.iter().filter(move |(name, budget)| budget.spec.unit == Unit::Usd && !has_call(name));
+    unused.map(|(name, _)| format!("no tool call succeeded on {name}"))
 }
 
 /// Lists the windowed budgets that were not used in at least two windows, so that their reset was not
@@ -149,7 +163,7 @@ mod tests {
     use super::super::history_builder_for_tests::{TestHistory, planned, serve_at};
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_payload_types::{Effect, Response, Skipped, Unit};
+    use crate::history::event_payload_types::{Effect, Response, Skipped};
     use expect_test::{Expect, expect};
 
     #[test]
@@ -288,5 +302,18 @@ mod tests {
         };
         expect!["Unknown: a was used in fewer than two windows"].assert_eq(&used(&[10, 900]));
         expect!["Valid: 0 faults during 2 operations"].assert_eq(&used(&[900, 1_010]));
+    }
+
+    #[test]
+    fn a_dollar_budget_needs_a_tool_call_and_none_may_be_repeated() {
+        let mut history = TestHistory::with_budget("a", Unit::Usd, Span::Lifetime, 1_000_000);
+        history.served("chat", 0..10, &[("a", 9_000)], 5);
+        history.calls_tool = true;
+        history.lost("lost", 0..10, &[("a", 500_000)]);
+        assert_eq!(history.result(Check::Coverage), "Unknown: no tool call succeeded on a");
+        history.served("t1", 20..30, &[("a", 500_000)], 0);
+        assert_eq!(history.result(Check::Coverage), "Valid: 0 faults during 3 operations");
+        history.bill("t1", 25..29, 0);
+        assert_eq!(history.result(Check::Coverage), "Invalid: the tool call t1 was repeated");
     }
 }

@@ -47,6 +47,8 @@ pub(crate) struct Budget {
 pub(crate) enum Unit {
     Tokens,
     Requests,
+    /// Billionths of a dollar.
+    Usd,
     /// Concurrent requests.
     Permits,
 }
@@ -69,7 +71,7 @@ pub(crate) struct Limit {
     pub(crate) limit: u64,
 }
 
-/// The value of a `request` invocation, which sends one chat request.
+/// The value of a `request` invocation, which sends one chat request or tool call.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Request {
     /// The `x-request-id`, which also appears on the bill. It is unique even among requests with one
@@ -90,13 +92,16 @@ pub(crate) struct Request {
     /// Whether the client may hang up before the response is complete.
     #[serde(default)]
     pub(crate) leaves: bool,
+    /// Whether it is a call of an MCP tool.
+    #[serde(default)]
+    pub(crate) calls_tool: bool,
 }
 
 /// The value of a `request` completion.
 ///
 /// - `ok`: the client received the model's complete response.
 /// - `fail`: the client could not connect, or the gateway rejected the request with 401, 403, 409, 429 or
-///   certain 503 errors.
+///   certain 503 errors, or a budget denied a tool call.
 /// - `info`: anything else, because the request may have been billed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Response {
@@ -116,7 +121,7 @@ pub(crate) struct Response {
 }
 
 /// The error codes with which a budget denies a request.
-const DENIALS: [&str; 7] = [
+pub(crate) const DENIALS: [&str; 7] = [
     "budget_held",
     "budget_in_doubt",
     "credit_balance_exhausted",
@@ -152,6 +157,9 @@ pub(crate) struct BillEntry {
     pub(crate) id: String,
     /// The sum of prompt and completion tokens.
     pub(crate) tokens: u64,
+    /// The price of the tokens or of the tool call.
+    #[serde(default)]
+    pub(crate) nano_usd: u64,
     /// The arrival time on the history's clock. It is rounded up, so the request had certainly arrived by
     /// then.
     pub(crate) from: u64,

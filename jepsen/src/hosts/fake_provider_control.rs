@@ -6,6 +6,7 @@ use crate::history::Kind;
 use crate::history::event_payload_types::BillEntry;
 use crate::history_recorder::{Actor, Recorder};
 use crate::http_client::{Http, eventually, request};
+use crate::prices;
 use crate::run_clock::Clock;
 use anyhow::{Context, Result};
 use hyper::Method;
@@ -32,6 +33,8 @@ pub(crate) struct Provider {
 #[derive(Deserialize)]
 struct Entry {
     request_id: String,
+    /// The model or tool.
+    model: String,
     prompt_tokens: u64,
     completion_tokens: u64,
     outcome: String,
@@ -101,7 +104,7 @@ impl Provider {
         Ok(lines.map(|entry| entry.prompt_tokens + entry.completion_tokens).sum())
     }
 
-    /// Records the bill entry of every chat request in the history.
+    /// Records the bill entry of every chat request and tool call in the history.
     ///
     /// # Errors
     /// Fails if the bill cannot be read or recorded.
@@ -131,6 +134,11 @@ impl Entry {
         BillEntry {
             id: self.request_id,
             tokens: self.prompt_tokens + self.completion_tokens,
+            nano_usd: if self.model == prices::TOOL {
+                prices::TOOL_CALL
+            } else {
+                prices::of_tokens(self.prompt_tokens, self.completion_tokens)
+            },
             from: clock.at(self.started_at + 1),
             to: self.ended_at.map(|ended| clock.at(ended)),
             outcome: self.outcome,

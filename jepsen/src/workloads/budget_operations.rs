@@ -5,6 +5,7 @@ use crate::admin_client::{Admin, outcome};
 use crate::history::Kind;
 use crate::history::event_payload_types::{Budget, Limit, Span, Unit};
 use crate::history_recorder::{Actor, Recorder};
+use crate::prices::{format_dollars, parse_dollars};
 use anyhow::Result;
 use hyper::Method;
 use serde_json::{Value, json};
@@ -28,7 +29,8 @@ pub(super) async fn create_budget(
 ) -> Result<CreatedBudget> {
     let actor = Actor::other("run");
     recorder.record(&actor, Kind::Invoke, "budget", &spec)?;
-    let mut fields = json!({"subject": subject, "unit": spec.unit, "limit": spec.limit});
+    let mut fields =
+        json!({"subject": subject, "unit": spec.unit, "limit": amount_json(spec.unit, spec.limit)});
     match spec.span {
         Span::Lifetime => {}
         Span::WindowMs(_) => fields["window"] = json!("minute"),
@@ -50,6 +52,22 @@ pub(super) fn lifetime(budget: &str, unit: Unit, limit: u64, part_of: Option<&st
     }
 }
 
+fn amount_json(unit: Unit, amount: u64) -> Value {
+    if unit == Unit::Usd { format_dollars(amount).into() } else { amount.into() }
+}
+
+/// Converts the dollars of a response, which are decimal strings, to the history's whole numbers.
+fn with_numeric_amounts(value: Value) -> Value {
+    match value {
+        Value::String(text) => parse_dollars(&text).map_or(Value::String(text), Value::from),
+        Value::Array(items) => items.into_iter().map(with_numeric_amounts).collect(),
+        Value::Object(fields) => {
+            fields.into_iter().map(|(name, it)| (name, with_numeric_amounts(it))).collect()
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => value,
+    }
+}
+
 impl Client {
     /// Changes a budget's limit through `node`.
     ///
@@ -62,7 +80,8 @@ impl Client {
         limit: u64,
     ) -> Result<Kind> {
         let input = Limit { budget: budget.spec.budget.clone(), limit };
-        let (path, body) = (format!("/budgets/{}", budget.id), json!({"limit": limit}));
+        let (path, body) =
+            (format!("/budgets/{}", budget.id), json!({"limit": amount_json(budget.spec.unit, limit)}));
         let (admin, output) = (self.env.admin.clone(), input.clone());
         self.perform("limit", node, input, async move {
             (outcome(&admin.send(node, Method::PUT, &path, Some(&body)).await), output)
@@ -73,7 +92,8 @@ impl Client {
     /// Returns a budget's spend as one node knows it locally. The read is not recorded.
     pub(super) async fn spent(&self, node: usize, budget: &CreatedBudget) -> Option<u64> {
         let path = format!("/budgets/{}?consistency=local", budget.id);
-        self.env.admin.send(node, Method::GET, &path, None).await.ok()?.json()["used"].as_u64()
+        with_numeric_amounts(self.env.admin.send(node, Method::GET, &path, None).await.ok()?.json())["used"]
+            .as_u64()
     }
 
     /// Reads a budget's balance and reconciliation from the first node that returns the balance.
@@ -121,7 +141,7 @@ impl Client {
                 balance["lines"] =
                     json!(reply.ok().filter(|reply| reply.status.is_success()).map(|reply| reply.json()));
             }
-            (Kind::Ok, balance)
+            (Kind::Ok, with_numeric_amounts(balance))
         })
         .await
     }

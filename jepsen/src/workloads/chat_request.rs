@@ -1,9 +1,10 @@
-//! Sends chat requests for the workloads, and classifies their outcomes as `ok`, `fail` or `info`.
+//! Sends chat requests and tool calls, and classifies their outcomes as `ok`, `fail` or `info`.
 
 use super::Client;
 use crate::history::Kind;
-use crate::history::event_payload_types::{Request, Response};
+use crate::history::event_payload_types::{DENIALS, Request, Response};
 use crate::http_client::{Reply, SendError, request};
+use crate::prices::{self, TOOL, format_dollars, parse_dollars};
 use crate::set_up_test_cluster::Environment;
 use anyhow::Result;
 use hyper::Method;
@@ -17,6 +18,7 @@ use std::time::Duration;
 
 /// The route that all workloads use.
 const ROUTE: &str = "chat";
+const MCP_REVISION: &str = "2026-07-28";
 /// The tokens that a model's default `prompt_overhead` adds for one message.
 const OVERHEAD: usize = 16;
 /// The client's timeout. It is longer than a node's wait for budgets and for a healthy provider.
@@ -48,11 +50,20 @@ pub(crate) struct RequestShape {
     pub(crate) timeout: Duration,
     /// Whether the response is streamed.
     pub(crate) streams: bool,
+    /// Whether the prompt goes to the MCP tool instead of the model.
+    pub(crate) calls_tool: bool,
 }
 
 impl Default for RequestShape {
     fn default() -> Self {
-        Self { prompt_bytes: 40, output_tokens_max: 50, takes_ms: 0, timeout: TIMEOUT, streams: false }
+        Self {
+            prompt_bytes: 40,
+            output_tokens_max: 50,
+            takes_ms: 0,
+            timeout: TIMEOUT,
+            streams: false,
+            calls_tool: false,
+        }
     }
 }
 
@@ -61,6 +72,14 @@ impl RequestShape {
         let slow = json!({"latency_ms": self.takes_ms});
         let slow = if self.takes_ms > 0 { format!("[[fake {slow}]]") } else { String::new() };
         let prompt = slow + &"x".repeat(self.prompt_bytes);
+        if self.calls_tool {
+            let meta = json!({
+                "io.modelcontextprotocol/protocolVersion": MCP_REVISION,
+                "io.modelcontextprotocol/clientCapabilities": {},
+            });
+            let params = json!({"name": TOOL, "arguments": {"text": prompt}, "_meta": meta});
+            return json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
+        }
         let messages = json!([{"role": "user", "content": prompt}]);
         json!({"model": ROUTE, "messages": messages, "max_tokens": self.output_tokens_max, "stream": self.streams})
     }
@@ -69,6 +88,12 @@ impl RequestShape {
     /// Any usage that the provider reports beyond this is overrun.
     pub(crate) fn tokens(self) -> u64 {
         (self.body().to_string().len() + OVERHEAD + self.output_tokens_max) as u64
+    }
+
+    /// Returns exactly the money that a node reserves.
+    pub(crate) fn nano_usd(self) -> u64 {
+        let output = self.output_tokens_max as u64;
+        if self.calls_tool { prices::TOOL_CALL } else { prices::of_tokens(self.tokens() - output, output) }
     }
 }
 
@@ -99,7 +124,9 @@ pub(crate) async fn create_route(env: &Environment) -> Result<()> {
     let timeouts =
         json!({"connect_ms": 1_000, "first_byte_ms": 5_000, "idle_ms": 5_000, "total_ms": ATTEMPT_MAX_MS});
     let url = format!("{}/v1", env.provider.url);
-    let price = json!({"input": "1", "output": "2"});
+    let [input, output] =
+        [prices::INPUT_TOKEN, prices::OUTPUT_TOKEN].map(|it| format_dollars(it * 1_000_000));
+    let price = json!({"input": input, "output": output});
     let objects = json!({
         "providers": [{"name": "fake", "base_url": url, "timeouts": timeouts}],
         "models": [{
@@ -110,6 +137,19 @@ pub(crate) async fn create_route(env: &Environment) -> Result<()> {
     });
     env.admin.create("/apply", &objects).await?;
     Ok(())
+}
+
+/// Makes the fake provider an MCP server, and returns a key that may use it.
+///
+/// # Errors
+/// Fails if the cluster rejects the server or the key.
+pub(crate) async fn create_mcp_server(env: &Environment) -> Result<Key> {
+    let server = json!({
+        "name": "fake", "url": format!("{}/mcp", env.provider.url), "price": format_dollars(prices::TOOL_CALL),
+        "timeouts": {"connect_ms": 1_000, "total_ms": ATTEMPT_MAX_MS},
+    });
+    env.admin.create("/apply", &json!({"mcp_servers": [server]})).await?;
+    create_key(env, "agent", json!({"mcp": ["fake"]})).await
 }
 
 /// Creates an API key. Its requests also spend the budgets of the owner in `fields`, if there is one.
@@ -147,12 +187,18 @@ impl Client {
     /// Fails if the request cannot be built or the history cannot be written.
     pub(crate) async fn chat(&mut self, node: usize, chat: ChatRequest<'_>) -> Result<Kind> {
         let id = self.fresh_name();
-        let url = format!("{}/v1/chat/completions", self.env.nodes[node].client_url);
+        let path = if chat.shape.calls_tool { "/mcp/fake" } else { "/v1/chat/completions" };
+        let url = format!("{}{path}", self.env.nodes[node].client_url);
         let mut request = request(Method::POST, &url, &chat.key.secret, Some(&chat.shape.body()))?;
         let headers = request.headers_mut();
         headers.insert("x-request-id", HeaderValue::from_str(&id)?);
         // Set the minimum to the maximum, so that the node never shortens the response to fit a budget.
         headers.insert("x-quorate-min-tokens", HeaderValue::from(chat.shape.output_tokens_max));
+        if chat.shape.calls_tool {
+            headers.insert("mcp-protocol-version", HeaderValue::from_static(MCP_REVISION));
+            headers.insert("mcp-method", HeaderValue::from_static("tools/call"));
+            headers.insert("mcp-name", HeaderValue::from_static(TOOL));
+        }
         if let Some(name) = &chat.idempotency {
             headers.insert("idempotency-key", HeaderValue::from_str(name)?);
             headers.insert("x-quorate-max-wait-ms", HeaderValue::from(JOIN_MS));
@@ -164,6 +210,7 @@ impl Client {
             idempotency: chat.idempotency,
             covered: chat.covered,
             leaves: chat.shape.timeout < TIMEOUT,
+            calls_tool: chat.shape.calls_tool,
         };
         let (env, timeout, leaves) = (Arc::clone(&self.env), chat.shape.timeout, input.leaves);
         self.perform("request", node, input, async move {
@@ -191,7 +238,9 @@ fn outcome(reply: &Result<Reply, SendError>) -> Kind {
     // sets it too.
     let is_charged = reply.headers.get("x-should-retry").is_some_and(|header| header == "false");
     match (reply.status.as_u16(), reply.code()) {
-        (200, _) if is_complete(reply) => Kind::Ok,
+        (200, None) if is_complete(reply) => Kind::Ok,
+        // A refused tool call has the status 200.
+        (200, Some(code)) if DENIALS.contains(&code.as_str()) => Kind::Fail,
         // After a 409, nothing was sent for this request, regardless of the first one with its idempotency
         // key.
         (401 | 403 | 409 | 429, _) => Kind::Fail,
@@ -218,11 +267,13 @@ fn parse_response(id: String, reply: &Result<Reply, SendError>) -> Response {
 
 /// Parses the amount that a denial's message attributes to dead or unresponsive nodes.
 fn in_doubt(body: &Value) -> u64 {
-    let message = body.pointer("/error/message").and_then(Value::as_str).unwrap_or_default();
+    let message = body.pointer("/error/message").or_else(|| body.pointer("/result/content/0/text"));
+    let message = message.and_then(Value::as_str).unwrap_or_default();
     // The second text is the previous release's wording.
     let texts = [" are held by dead or unresponsive nodes", " are with nodes that died"];
     let Some((before, _)) = texts.into_iter().find_map(|text| message.split_once(text)) else { return 0 };
-    before.rsplit(' ').next().and_then(|amount| amount.parse().ok()).unwrap_or_default()
+    let amount = before.rsplit(' ').next().unwrap_or_default();
+    amount.strip_prefix('$').map_or_else(|| amount.parse().ok(), parse_dollars).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -236,6 +287,7 @@ mod tests {
         if let Some(header) = retry {
             headers.insert("x-should-retry", HeaderValue::from_static(header));
         }
+        let code = (status != 200).then_some(code);
         let body = json!({"error": {"code": code, "message": "too little; 12 are held by dead or unresponsive nodes"}});
         let status = StatusCode::from_u16(status).expect("a status");
         Ok(Reply { status, headers, body: Bytes::from(body.to_string()) })
@@ -251,6 +303,18 @@ mod tests {
         assert_eq!(outcome(&reply(502, "provider_unreachable", None)), Kind::Info);
         assert_eq!(outcome(&Err(SendError::Unsent)), Kind::Fail);
         assert_eq!(outcome(&Err(SendError::Unknown)), Kind::Info);
+    }
+
+    #[test]
+    fn a_refused_tool_call_is_no_success() {
+        let refused = |code: &str| {
+            let content = json!([{"text": "too little; $0.0015 are held by dead or unresponsive nodes"}]);
+            let body = json!({"result": {"content": content, "_meta": {"quorate/error": {"code": code}}}});
+            reply(200, "", None).map(|reply| Reply { body: body.to_string().into(), ..reply })
+        };
+        assert_eq!(outcome(&refused("budget_held")), Kind::Fail);
+        assert_eq!(outcome(&refused("mcp_server_failed")), Kind::Info);
+        assert_eq!(parse_response("a".into(), &refused("budget_held")).in_doubt, 1_500_000);
     }
 
     #[test]

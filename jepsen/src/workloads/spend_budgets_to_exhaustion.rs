@@ -1,14 +1,16 @@
 //! The `quota` workload: clients spend budgets down to the last unit.
 //!
 //! The limits of two teams and their organisation are raised whenever they run low. Standalone keys with
-//! fixed limits are used one after the other.
+//! fixed limits are used one after the other. An agent's key spends one dollar budget, which is raised
+//! too, on chat requests and priced tool calls.
 
 use super::budget_operations::{CreatedBudget, create_budget, lifetime};
-use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
+use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_mcp_server, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::Kind;
 use crate::history::event_payload_types::Unit;
+use crate::prices;
 use crate::set_up_test_cluster::{Environment, Phase};
 use anyhow::Result;
 use rand::RngExt;
@@ -24,6 +26,10 @@ const TEAM_STEP: u64 = 12;
 const ORGANISATION_STEP: u64 = 18;
 /// The same step for the first team's token budget. Each request reserves a few hundred tokens.
 const TOKENS_STEP: u64 = 1_000;
+/// The same step for the agent's budget. A chat request reserves less than a tool call.
+const DOLLARS_STEP: u64 = 10 * prices::TOOL_CALL;
+/// The share of tool calls among the agent's requests.
+const TOOL_CALLS: f64 = 0.6;
 const RAISE_EVERY: Duration = Duration::from_secs(2);
 /// The lifetime limit of each standalone key, and the time for which each one is in use.
 const KEY_LIMIT: u64 = 15;
@@ -38,7 +44,7 @@ const HANG_UPS: f64 = 0.03;
 const STREAMS: f64 = 0.3;
 /// The average pause between two requests of one client.
 const PAUSE: Duration = Duration::from_millis(80);
-/// The number of the client that raises limits, which is the last one.
+/// The number of the client that raises limits. The clients after it use the agent's key.
 const RAISER: u64 = 8;
 
 /// The workload's state.
@@ -46,6 +52,8 @@ const RAISER: u64 = 8;
 pub(crate) struct Quota {
     teams: Vec<Key>,
     keys: Vec<Key>,
+    /// `None` if versions are mixed, because the older one may have no MCP.
+    agent: Option<Key>,
     raised: Vec<Raised>,
     fixed: Vec<CreatedBudget>,
     began: u64,
@@ -75,7 +83,7 @@ impl Workload for Quota {
         Check::Budgets,
         Check::Recovery,
     ];
-    const CLIENTS: u64 = RAISER + 1;
+    const CLIENTS: u64 = RAISER + 3;
 
     async fn prepare(env: &Environment) -> Result<Self> {
         create_route(env).await?;
@@ -95,6 +103,12 @@ impl Workload for Quota {
         }
         let tokens = lifetime("tokens", Unit::Tokens, TOKENS_STEP, None);
         raised.push(Raised::new(of("team:search".to_owned(), tokens).await?));
+        let mut agent = None;
+        if env.programs.next == env.programs.quorate {
+            let key = agent.insert(create_mcp_server(env).await?);
+            let dollars = lifetime("dollars", Unit::Usd, DOLLARS_STEP, None);
+            raised.push(Raised::new(of(format!("key:{}", key.id), dollars).await?));
+        }
 
         let (mut standalone, mut fixed) = (Vec::new(), Vec::new());
         for number in 0..KEYS {
@@ -105,7 +119,7 @@ impl Workload for Quota {
             standalone.push(key);
         }
         let began = env.recorder.clock().now();
-        Ok(Self { teams: keys, keys: standalone, raised, fixed, began })
+        Ok(Self { teams: keys, keys: standalone, agent, raised, fixed, began })
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
@@ -124,9 +138,13 @@ impl Workload for Quota {
             };
         }
         let turn = (client.env.recorder.clock().now() - self.began) / KEY_TIME_NS;
-        let (key, needs) = match client.number % 4 {
-            0 => (&self.keys[turn as usize % KEYS], vec![(format!("key-{}", turn as usize % KEYS), 1)]),
-            1 => (&self.teams[1], vec![("team:maps".to_owned(), 1), (ORGANISATION.to_owned(), 1)]),
+        let (key, needs) = match (&self.agent, client.number % 4) {
+            (Some(agent), _) if client.number > RAISER => {
+                shape.calls_tool = client.rng.random_bool(TOOL_CALLS);
+                (agent, vec![("dollars".to_owned(), shape.nano_usd())])
+            }
+            (_, 0) => (&self.keys[turn as usize % KEYS], vec![(format!("key-{}", turn as usize % KEYS), 1)]),
+            (_, 1) => (&self.teams[1], vec![("team:maps".to_owned(), 1), (ORGANISATION.to_owned(), 1)]),
             _ => {
                 let requests = [("team:search".to_owned(), 1), (ORGANISATION.to_owned(), 1)];
                 (&self.teams[0], [requests.into(), vec![("tokens".to_owned(), shape.tokens())]].concat())
