@@ -128,7 +128,9 @@ def fleet(reader):
             machine.process.kill()
 
 
-@runs("docs/cluster.md", 11)
+@runs("docs/operations/README.md", 1)
+@runs("docs/operations/lost-node.md", 1)
+@runs("docs/cluster.md", 9)
 @runs("docs/upgrade.md", 2)
 def test_a_cluster_is_founded_drained_upgraded_and_repaired(reader, fleet):
     # The nodes begin as the previous release, which knows two levels.
@@ -151,16 +153,19 @@ def test_a_cluster_is_founded_drained_upgraded_and_repaired(reader, fleet):
 
     reader.open("docs/cluster.md")
     old_id = fleet.id_of(second)
-    _, budget, session = fleet.lose_with_a_grant(second)
+    key, budget, session = fleet.lose_with_a_grant(second)
     reader.run("quorate node replace", typing=YES)
     second.take_command(reader)
     second.start()
     fleet.wait_until_healthy()
     assert fleet.id_of(second) != old_id
-    ids = {"(?<=explain )4|(?<=resolve )4": budget["id"], "(?<=expire )12|(?<=session )12": session}
+    reader.open("docs/operations/lost-node.md")
+    ids = {"(?<=key:)17": key["id"], "(?<=resolve )4": budget["id"], "(?<=expire )12|(?<=session )12": session}
     reader.run("quorate cluster expire", ids)
     fleet.assert_resolved(budget)
-    reader.run("confirm-off", {r"\b2\b": old_id}, typing=YES)
+    reader.sh(f"quorate node confirm-off {old_id}", typing=YES)
+    reader.open("docs/operations/README.md")
+    assert "disk died" in reader.run("quorate cluster status")
 
 
 @runs("docs/backup.md", 4)
@@ -193,39 +198,6 @@ def test_a_snapshot_is_restored_and_a_lost_quorum_is_recovered(reader, fleet):
     status = fleet.admin.status()
     assert (status["cluster"], len(status["members"])) == (cluster_id, 1)
     assert [chat(key, "chat").status_code for key in (before, after)] == [200, 200]
-
-
-@runs("docs/operations/README.md", 3)
-def test_health_is_checked_and_nodes_are_drained_and_restarted(reader, fleet):
-    *_, third = fleet.found("node")
-    reader.open("docs/operations/README.md")
-    reader.run("quorate cluster status")
-    reader.run("quorate node drain", typing=YES)
-    assert not is_ready(third.admin_url)
-    assert third.process.stop()
-    third.start()
-    fleet.wait_until_healthy()
-    reader.run("rolling-restart", typing=YES)
-    assert sorted(fleet.restarted) == ["node-1", "node-2", "node-3"]
-    fleet.wait_until_healthy()
-
-
-@runs("docs/operations/lost-node.md", 1)
-@runs("docs/operations/wiped-directory.md", 1)
-def test_a_node_without_its_disk_is_replaced_and_its_grant_is_released(reader, fleet):
-    _, second, _ = fleet.found("node")
-    old_id = fleet.id_of(second)
-    key, budget, session = fleet.lose_with_a_grant(second)
-    reader.open("docs/operations/wiped-directory.md")
-    reader.run("quorate node replace", typing=YES)
-    shutil.copy(reader.home / "join-token", second.token)
-    second.start()
-    fleet.wait_until_healthy()
-    assert fleet.id_of(second) != old_id
-    reader.open("docs/operations/lost-node.md")
-    ids = {"(?<=key:)17": key["id"], "(?<=resolve )4": budget["id"], "(?<=expire )12|(?<=session )12": session}
-    reader.run("quorate cluster expire", ids)
-    fleet.assert_resolved(budget)
 
 
 # What the page leaves to the company's PKI.

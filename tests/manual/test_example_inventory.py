@@ -24,7 +24,6 @@ RUN_ELSEWHERE = {
     "make jepsen": "campaign-jepsen",
     "make jepsen-planted": "campaign-jepsen",
     "make setup": "gate-binaries",
-    "make test": "test",
     "make test-end-to-end": "test",
     "make test-rust": "test",
     "make test-simulation": "test",

@@ -19,6 +19,7 @@ from manual_reader import (  # noqa: F401
     reader_fixture,
 )
 
+from support import mcp
 from support.mail import MailServer
 from support.certificates import issue
 from support.cost_apis import ADMIN_KEY, Vendors
@@ -247,6 +248,29 @@ def test_a_team_is_limited_and_offboarded(reader):
     assert [key["state"] for key in reader.admin().items("/keys") if key["label"] == "notebook"] == ["revoked"]
 
 
+@with_nodes
+@runs("docs/mcp.md", 4)
+def test_a_tool_is_priced_limited_and_called(reader):
+    reader.sh("export SEARCH_TOKEN=shared")
+    admin = reader.start_node()
+    with mcp.Server() as server:
+        server.add_tool("crawl")
+        output = reader.run("quorate mcp create", {"https://search.example.com/mcp": server.url})
+        assert "crawl" in output, output
+        (key,) = set(re.findall(r"qk_[\w-]{40,}", output))
+        # agents/test_agents_mcp.py and mcp_gateway/test_mcp_real_peers.py read and run these two blocks.
+        reader.take("claude mcp add")
+        reader.take("mcp-proxy")
+        reader.run("quorate budget create")
+        assert mcp.Client(f"{CLIENT_URL}/mcp", key).call("search__crawl")["content"][0]["text"] == "{}"
+        assert {it.headers["authorization"] for it in server.received} == {"Bearer shared"}
+    limits = {(budget["subject"], budget["unit"], budget["limit"]) for budget in admin.items("/budgets")}
+    assert {("mcp:search", "requests", 600), ("mcp:search/crawl", "permits", 4)} <= limits
+    (record,) = eventually(lambda: admin.items("/requests?api=mcp"), WAIT_S, "the call's record")
+    assert (record["operation"], record["model"]) == ("tools/call", "mcp:search/crawl")
+    assert Decimal(record["cost_usd"]) == Decimal("0.01")
+
+
 def issue_certificates(reader):
     authority = issue(reader.home / "ca")
     for name in ("server", "operator"):
@@ -287,12 +311,12 @@ def assert_part_of(documented, tested):
 
 @with_nodes
 @runs("docs/idempotency.md", 1)
-@runs("docs/clients.md", 9)
+@runs("docs/clients.md", 8)
 def test_clients_connect_and_agents_get_the_settings_that_their_tests_use(reader):
     reader.start_provider()
     reader.start_node()
     reader.run("quorate provider create anthropic")
-    (response,) = documents(reader.run("curl"))
+    response = chat(reader.variable("QUORATE_KEY"), "smart", max_tokens=1024).json()
     assert reader.python("import openai").count(response["choices"][0]["message"]["content"]) == 3
     assert len(reader.provider.entries("claude-opus-5-5")) == 4
 
@@ -418,19 +442,12 @@ def test_the_exporters_are_valid(reader):
     reader.validate(reader.take("[[exporters]]"))
 
 
-@runs("docs/providers.md", 3)
+@runs("docs/providers.md", 2)
 def test_the_providers_are_valid(reader):
-    for containing in ("groq", "auth = ", "credential = ["):
+    for containing in ("groq", "auth = "):
         reader.validate(reader.take(containing))
 
 
-@runs("docs/bounds.md", 1)
-def test_the_bounds_of_a_key_are_valid(reader):
-    reader.sh(f"export AGENTS_KEY=$({MINT})")
-    reader.validate(reader.take("[[keys]]"))
-
-
-@runs("docs/charging.md", 2)
+@runs("docs/charging.md", 1)
 def test_the_prices_are_valid(reader):
-    reader.validate(reader.take("[models.price]"))
     reader.validate(reader.take("passthrough = ["))

@@ -13,6 +13,7 @@ import references
 from manual_reader import chat
 
 from released import interface
+from support import mcp
 from support.admin import Admin
 from support.command import run
 from support.node_file import NodeFile
@@ -33,13 +34,14 @@ providers = [
   { name = "checked", base_url = "URL", credential = ["one", "two"], health_check = {} },
   { name = "signed", base_url = "URL", credential = "ID:SECRET", auth = { aws = { region = "eu-west-1" } } },
 ]
+mcp_servers = [{ name = "s", url = "URL" }]
 guardrails = [{ name = "g", kind = "words", action = "observe", words = ["hello"] }]
 routes = [
   { name = "r", targets = [{ model = "m" }], guardrails = ["g"] },
   { name = "cached", targets = [{ model = "m" }], cache = { ttl_ms = 1, semantic = { embedding_route = "r" } } },
 ]
 keys = [
-  { label = "a", secret = "${file:FOLDER/a}", bounds = { unknown_fields = "refuse" } },
+  { label = "a", secret = "${file:FOLDER/a}", mcp = ["s"], bounds = { unknown_fields = "refuse" } },
   { label = "b", secret = "${file:FOLDER/b}", bounds = { parallel_requests = 1 } },
 ]
 budgets = [
@@ -83,6 +85,8 @@ def node(tmp_path_factory):
         eventually(lambda: len(admin.items("/budgets")) == len(written["budgets"]), 60, "the budgets of the file")
         stream = chat((folder / "a").read_text(), "r", f"http://{file.client}", stream=True)
         assert stream.status_code == 200, stream.text
+        # The URL of `s` serves no MCP, so the list leaves it out and counts that.
+        mcp.Client(f"http://{file.client}/mcp", (folder / "a").read_text()).post("tools/list")
         yield SimpleNamespace(admin_url=url, admin=admin, written=written)
     finally:
         process.kill()
@@ -245,7 +249,7 @@ def shown_defaults(node):
     """Pairs of a key that the node's file leaves out and the value that the node shows for it."""
     for table, objects in node.written.items():
         identity = {"keys": "label", "budgets": "subject"}.get(table, "name")
-        items = {item[identity]: item for item in node.admin.items(f"/{table}")}
+        items = {item[identity]: item for item in node.admin.items("/" + table.replace("_", "-"))}
         for written in objects:
             given = flattened(table, {**written, "id": "derived from the secret"})
             shown = flattened(table, items[written[identity]])
