@@ -93,6 +93,12 @@ define make_conda
 $(call cached_tools,micromamba create --quiet --yes --prefix "$$tools" --override-channels --channel conda-forge --file $<)
 endef
 
+# The packages of a lock file of npm.
+define make_npm
+$(call cached_tools,mkdir "$$tools"; cp $< $(<D)/package.json "$$tools"; \
+  (cd "$$tools"; npm ci --no-audit --no-fund --ignore-scripts --loglevel=error))
+endef
+
 .venv/ready: tests/requirements.txt
 	@$(make_venv)
 
@@ -116,15 +122,17 @@ tests/js/node_modules/ready: tests/js/package-lock.json
 
 # The coding agents of tests/agents. Without Node.js their tests are skipped, but fail on the build machine.
 .npm-agents/ready: tests/agents/package-lock.json
-	@if command -v npm >/dev/null; then $(call cached_tools,mkdir "$$tools"; cp $< $(<D)/package.json "$$tools"; \
-	  (cd "$$tools"; npm ci --no-audit --no-fund --ignore-scripts --loglevel=error)); \
+	@if command -v npm >/dev/null; then $(make_npm); \
 	else echo "##### setup: no npm: NO CODING AGENT WILL BE TESTED #####"; fi
 
 # For tests/access: an identity provider with its Node.js, the console's linters, and two conformance testers.
 .npm-access/ready: tests/access/package-lock.json
-	@if command -v npm >/dev/null; then $(call cached_tools,mkdir "$$tools"; cp $< $(<D)/package.json "$$tools"; \
-	  (cd "$$tools"; npm ci --no-audit --no-fund --ignore-scripts --loglevel=error)); \
+	@if command -v npm >/dev/null; then $(make_npm); \
 	else echo "##### setup: no npm: THE CONSOLE AND SINGLE SIGN-ON WILL NOT BE TESTED #####"; fi
+
+.npm-mcp/ready: tests/mcp_gateway/package-lock.json
+	@if command -v npm >/dev/null; then $(make_npm); \
+	else echo "##### setup: no npm: THE MCP CONFORMANCE SUITE WILL NOT RUN #####"; fi
 
 .conda-access/ready: tests/access/conda.txt
 	@if command -v micromamba >/dev/null; then $(make_conda); \
@@ -215,7 +223,7 @@ PYTEST = .venv/bin/python -m pytest tests -n $(WORKERS) --dist loadfile --durati
 
 # What the Python tests need installed. Tools that only campaign tests need belong to `campaign-tools`.
 .PHONY: test-tools
-test-tools: .venv/ready tests/js/node_modules/ready .npm-agents/ready .npm-access/ready .conda-access/ready .venv-access/ready
+test-tools: .venv/ready tests/js/node_modules/ready .npm-agents/ready .npm-access/ready .npm-mcp/ready .conda-access/ready .venv-access/ready
 	@$(call install_missing,chromium)
 
 .PHONY: test-end-to-end

@@ -13,6 +13,7 @@ import pytest
 
 from support.admin import TIMEOUTS
 from support.doubt import dead_holding, holds_some, lose_journal
+from support.mcp import OLD, Client, Server, refusal_code
 from support.processes import free_ports
 from support.wait import eventually
 
@@ -332,6 +333,39 @@ def test_each_error_says_who_has_to_act_and_whether_to_try_again(world, provoke,
     answer = provoke(world)
     assert told(answer) == expected
     assert answer.headers.get("www-authenticate") == ("Bearer" if answer.status_code == 401 else None)
+
+
+# Only records have `mcp_tool_error`, which mcp_gateway/test_mcp_budgets.py provokes.
+@pytest.mark.parametrize(
+    "code, status, source",
+    [
+        ("mcp_invalid_message", 400, "caller"),
+        ("mcp_session_not_found", 404, "caller"),
+        ("mcp_not_allowed", 200, "caller"),
+        ("mcp_tool_not_approved", 200, "caller"),
+        ("mcp_login_required", 200, "caller"),
+        ("mcp_server_failed", 200, "provider"),
+    ],
+)
+def test_an_mcp_error_is_a_result_for_the_model_unless_the_client_has_to_act(world, code, status, source):
+    with Server() as server:
+        spec = {"name": code, "url": server.url, "pin_tools": code == "mcp_tool_not_approved"}
+        if code == "mcp_login_required":
+            spec["oauth"] = {"grant": "token_exchange", "client_id": "gateway", "token_url": server.url}
+        if code == "mcp_server_failed":
+            server.intercept = lambda exchange: exchange.reply(500)
+        world.admin.call("POST", "/mcp-servers", spec)
+        key = world.admin.key(mcp=[] if code == "mcp_not_allowed" else [code])
+        options = {
+            "mcp_invalid_message": {"headers": {"mcp-name": "another"}},
+            "mcp_session_not_found": {"revision": OLD, "headers": {"mcp-session-id": "unknown"}},
+        }
+        client = Client(f"{world.url}/mcp/{code}", key["secret"], **options.get(code, {}))
+        answer = client.post("tools/call", name="unlisted", arguments={})
+    headers = answer.headers
+    assert (answer.status_code, headers["x-quorate-error-source"], headers["x-should-retry"]) == (status, source, "false")
+    assert refusal_code(answer.json()["result"]) == code if status == 200 else answer.json()["error"]["message"]
+    eventually(lambda: world.admin.get(f"/requests/{headers['x-request-id']}")["error"] == code)
 
 
 def refused_by(node, key):

@@ -63,7 +63,8 @@ def refusal(response):
 class IdentityProvider:
     """`oidc-provider`. The test has its private keys, and so can also sign tokens that it would never issue."""
 
-    def __init__(self, folder, redirect_uri):
+    def __init__(self, folder, redirect_uri, **settings):
+        self.settings = settings
         self.folder, self.redirect_uri, (self.port,) = folder, redirect_uri, free_ports(1)
         self.url = f"http://localhost:{self.port}"
         self.keys = {
@@ -80,7 +81,7 @@ class IdentityProvider:
         ]
         keys = [{name: value for name, value in key.items() if value} for key in keys]
         settings = {"port": self.port, "keys": keys, "redirect_uri": self.redirect_uri, "client_secret": CLIENT_SECRET}
-        (self.folder / "idp.json").write_text(json.dumps(settings))
+        (self.folder / "idp.json").write_text(json.dumps(settings | self.settings))
         command = [ROOT / ".conda-access/bin/node", ROOT / "tests/access/identity_provider.js", "idp.json"]
         self.process = Process(command, self.folder / "idp.log", cwd=self.folder, env={})
 
@@ -100,17 +101,20 @@ class IdentityProvider:
 class Balancer(http.server.BaseHTTPRequestHandler):
     """Strips the prefix, and passes each request to the next of `server.targets`. It rewrites nothing else."""
 
+    prefix = PREFIX
+
     def forward(self):
-        if not self.path.startswith(f"{PREFIX}/"):
+        if not self.path.startswith(f"{self.prefix}/"):
             return self.send_error(404)
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         node = http.client.HTTPConnection(next(self.server.targets), timeout=60)
         with contextlib.closing(node), contextlib.suppress(ConnectionError):
-            node.request(self.command, self.path.removeprefix(PREFIX), body, dict(self.headers))
+            node.request(self.command, self.path.removeprefix(self.prefix), body, dict(self.headers))
             response = node.getresponse()
             self.send_response_only(response.status)
             for header in response.getheaders():
-                self.send_header(*header)
+                if header[0].lower() != "transfer-encoding":
+                    self.send_header(*header)
             self.end_headers()
             self.wfile.write(response.read())
 

@@ -10,6 +10,7 @@ from access_site import bearer, chat, refusal, unique
 
 from support.command import done, quorate, shown
 from support.mail import MailServer
+from support.mcp import Server
 from support.wait import eventually
 
 # Those with a scope belong to the tenants named `in`. The tenants named `out` are another organisation's.
@@ -45,6 +46,12 @@ BUDGET = {"unit": "usd", "window": "day", "limit": "5"}
 @pytest.fixture(scope="module")
 def mail():
     with MailServer() as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def mcp_server():
+    with Server() as server:
         yield server
 
 
@@ -121,7 +128,7 @@ def scoped_steps(admin, side):
         yield allowed, "DELETE", f"{path}/{name}", None
 
 
-def cluster_steps(admin):
+def cluster_steps(admin, mcp_server):
     """The same for what has no owner."""
     name, token = unique("new"), admin.call("POST", "/tokens", {})["id"]
     for method, path in (("GET", "/me"), ("POST", "/login/link"), ("DELETE", "/login")):
@@ -134,12 +141,20 @@ def cluster_steps(admin):
         ("receivers", CLUSTER, {"kind": "email", "to": ["ops@example.com"]}),
         ("organisations", CLUSTER, {}),
         ("prompts", CLUSTER, PROMPT),
+        ("mcp-servers", CLUSTER, {"url": mcp_server.url, "credential": "a", "price": "0.01", "pin_tools": True}),
     ):
         admin.call("POST", f"/{kind}", {"name": name, **spec})
         yield readers, "GET", f"/{kind}/{name}", None
         yield ADMIN, "PUT", f"/{kind}/{name}", spec
         yield ADMIN, "DELETE", f"/{kind}/{name}", None
         yield ADMIN, "POST", f"/{kind}", {"name": name, **spec}
+    server = f"/mcp-servers/{name}"
+    admin.get(f"{server}/tools")
+    mcp_server.add_tool("echo", description=name)
+    yield CLUSTER, "GET", "/mcp-servers", None
+    yield CLUSTER, "GET", f"{server}/tools", None
+    yield ADMIN, "POST", f"{server}/approve", {"tools": {"echo": admin.items(f"{server}/tools")[0]["digest"]}}
+    yield ADMIN, "GET", f"{server}/logins", None
     admin.call("PUT", f"/prompts/{name}", {"messages": [{"role": "system", "content": "Be brief."}]})
     yield CLUSTER, "GET", f"/prompts/{name}/versions/1", None
     yield CLUSTER, "GET", f"/prompts/{name}/diff/1/2", None
@@ -171,30 +186,31 @@ def cluster_steps(admin):
         path
     ) in "keys budgets usage soft-budgets organisations teams users accounts routes requests spend alerts jobs".split():
         yield READERS, "GET", f"/{path}", None
-    for (
-        path
-    ) in "providers models guardrails prompts vendors health audit cluster cluster/events machines nodes export".split():
+    for path in (
+        "providers models guardrails prompts vendors health audit cluster cluster/events machines nodes export".split()
+    ):
         yield CLUSTER, "GET", f"/{path}", None
     for path in "nodes/1 autopilot upgrade log tokens authority secrets".split():
         yield CLUSTER, "GET", f"/{path}", None
 
 
-# These would disturb the cluster, so an allowed caller gets only as far as this error.
+# These would disturb the cluster or need a login, so an allowed caller gets only as far as this error.
 REACHED = {
     "/sessions/{id}/expire": (OPERATORS, {"unknown": 1}, "400 invalid_body"),
     "/jobs/{id}/resolve": (OPERATORS, {"unknown": 1}, "400 invalid_body"),
     "/upgrade/finalize": (OPERATORS, {}, "400 invalid_body"),
     "/authority/rotate": (ADMIN, {"key": "alone"}, "400 invalid_body"),
     "/secrets/encrypt": (ADMIN, {}, "409 encryption_key_missing"),
+    "/mcp-servers/{name}/logout": (ADMIN, {"key": 1}, "404 not_found"),
 }
 
 
 @pytest.mark.parametrize("caller", CALLERS)
-def test_every_route_admits_exactly_the_roles_that_may_use_it(world, caller):
+def test_every_route_admits_exactly_the_roles_that_may_use_it(world, mcp_server, caller):
     client, forbidden = world.callers[caller], "403 not_admin" if caller == "client" else "403 forbidden"
     world.contract.succeeded.clear()
     walks = [(scoped_steps(world.admin, "in"), set()), (scoped_steps(world.admin, "out"), SCOPED)]
-    for steps, outsiders in [*walks, (cluster_steps(world.admin), set())]:
+    for steps, outsiders in [*walks, (cluster_steps(world.admin, mcp_server), set())]:
         for allowed, method, path, body in steps:
             response = client.request(method, path, json=body)
             assert response.is_success == (caller in allowed - outsiders), (method, path, response.text)
@@ -202,7 +218,8 @@ def test_every_route_admits_exactly_the_roles_that_may_use_it(world, caller):
             is_hidden = caller in allowed and path.startswith(("/requests", "/feedback"))
             assert response.is_success or refusal(response) == ("404 not_found" if is_hidden else forbidden), path
     for path, (allowed, body, error) in REACHED.items():
-        assert refusal(client.post(path.format(id=1), json=body)) == (error if caller in allowed else forbidden)
+        response = client.post(path.format(id=1, name="unknown"), json=body)
+        assert refusal(response) == (error if caller in allowed else forbidden)
     if caller == "admin":
         walked = world.contract.succeeded | {("POST", path) for path in REACHED}
         assert set(world.contract.operations) - walked == PUBLIC, "a route is missing from this walk"

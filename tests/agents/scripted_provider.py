@@ -41,11 +41,12 @@ class Usage:
 
 @dataclass
 class Step:
-    """A file for the agent to read, or else the final text."""
+    """A file for the agent to read, a tool of its MCP server `quorate` to call, or else the final text."""
 
     number: int
     file: str | None = None
     text: str | None = None
+    tool: str | None = None
 
 
 def prompt_tokens(body):
@@ -70,6 +71,9 @@ def messages_reply(request, step, usage):
     if step.file:
         block = {"type": "tool_use", "id": f"toolu_{step.number}", "name": "Read", "input": {}}
         delta = {"type": "input_json_delta", "partial_json": json.dumps({"file_path": step.file})}
+    elif step.tool:
+        block = {"type": "tool_use", "id": f"toolu_{step.number}", "name": f"mcp__quorate__{step.tool}", "input": {}}
+        delta = {"type": "input_json_delta", "partial_json": "{}"}
     else:
         block, delta = {"type": "text", "text": ""}, {"type": "text_delta", "text": step.text}
     counts = {
@@ -79,7 +83,7 @@ def messages_reply(request, step, usage):
         "output_tokens": 1,
     }
     message = {"id": f"msg_{step.number}", "type": "message", "role": "assistant", "model": request["model"]}
-    stop = {"stop_reason": "tool_use" if step.file else "end_turn", "stop_sequence": None}
+    stop = {"stop_reason": "end_turn" if step.text else "tool_use", "stop_sequence": None}
     return events(
         [
             {"type": "message_start", "message": {**message, "content": [], "usage": counts}},
@@ -93,9 +97,11 @@ def messages_reply(request, step, usage):
 
 
 def responses_reply(request, step, usage):
-    if step.file:
+    if not step.text:
         # Codex offers one tool that runs JavaScript, which calls the others.
-        if step.file.endswith(".png"):
+        if step.tool:
+            script = f"text(await tools.mcp__quorate__{step.tool}({{}}))"
+        elif step.file.endswith(".png"):
             script = f"image(await tools.view_image({json.dumps({'path': step.file})}))"
         else:
             script = f"text(await tools.exec_command({json.dumps({'cmd': f'cat {step.file}', 'login': False})}))"
@@ -103,7 +109,7 @@ def responses_reply(request, step, usage):
     else:
         content = [{"type": "output_text", "text": step.text, "annotations": []}]
         item = {"type": "message", "role": "assistant", "content": content}
-    item |= {"id": f"{'ctc' if step.file else 'msg'}_{step.number}", "status": "completed"}
+    item |= {"id": f"{'msg' if step.text else 'ctc'}_{step.number}", "status": "completed"}
     counts = {
         "input_tokens": usage.prompt,
         "input_tokens_details": {"cached_tokens": usage.cached_input},
@@ -124,7 +130,9 @@ def responses_reply(request, step, usage):
 
 def gemini_reply(step, usage):
     call = {"functionCall": {"name": "read_file", "args": {"file_path": step.file}}, "thoughtSignature": "c2lnbmVk"}
-    content = {"role": "model", "parts": [call if step.file else {"text": step.text}]}
+    if step.tool:
+        call["functionCall"] = {"name": f"mcp_quorate_{step.tool}", "args": {}}
+    content = {"role": "model", "parts": [{"text": step.text} if step.text else call]}
     counts = {
         "promptTokenCount": usage.prompt,
         "cachedContentTokenCount": usage.cached_input,

@@ -3,14 +3,18 @@
 import contextlib
 import itertools
 import json
+import os
 import socket
 import threading
 import uuid
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import httpx
+import pytest
 
+ROOT = Path(__file__).resolve().parents[2]
 OLD, NEW = "2025-11-25", "2026-07-28"
 META = "io.modelcontextprotocol/"
 
@@ -145,7 +149,9 @@ class Server(ThreadingHTTPServer):
         exchange.session = self.sessions.get(session)
         requested = exchange.headers.get("mcp-protocol-version")
         if (exchange.is_new and requested != NEW) or not (exchange.is_new or OLD in self.revisions):
-            raise RpcError(-32022, "unsupported revision", 400, data={"supported": self.revisions, "requested": requested})
+            raise RpcError(
+                -32022, "unsupported revision", 400, data={"supported": self.revisions, "requested": requested}
+            )
         if not exchange.is_new and method != "initialize" and exchange.session is None:
             exchange.message.pop("id", None)
             raise RpcError(-32000, "unknown session", 404 if session else 400)
@@ -178,13 +184,23 @@ class Client:
         self.urls = itertools.cycle([urls] if isinstance(urls, str) else urls)
         self.revision, self.ids = revision, itertools.count(1)
         accept = "application/json, text/event-stream"
-        self.headers = {"authorization": f"Bearer {key}", "accept": accept, "mcp-protocol-version": revision, **dict(headers)}
+        self.headers = {
+            "authorization": f"Bearer {key}",
+            "accept": accept,
+            "mcp-protocol-version": revision,
+            **dict(headers),
+        }
 
     def connect(self, name="test"):
         if self.revision != NEW:
-            response = self.post("initialize", protocolVersion=self.revision, capabilities={}, clientInfo={"name": name, "version": "1"})
+            response = self.post(
+                "initialize", protocolVersion=self.revision, capabilities={}, clientInfo={"name": name, "version": "1"}
+            )
             assert "mcp-session-id" in response.headers, response.text
-            self.headers["mcp-session-id"], self.initialized = response.headers["mcp-session-id"], response.json()["result"]
+            self.headers["mcp-session-id"], self.initialized = (
+                response.headers["mcp-session-id"],
+                response.json()["result"],
+            )
             assert self.post("notifications/initialized").status_code == 202
         return self
 
@@ -193,7 +209,11 @@ class Client:
         if not method.startswith("notifications/"):
             message["id"] = next(self.ids)
         if self.revision == NEW:
-            params["_meta"] = {META + "protocolVersion": NEW, META + "clientCapabilities": {}, **params.get("_meta", {})}
+            params["_meta"] = {
+                META + "protocolVersion": NEW,
+                META + "clientCapabilities": {},
+                **params.get("_meta", {}),
+            }
             name = params.get("name", params.get("uri"))
             headers = {"mcp-method": method, **({"mcp-name": name} if name else {}), **headers}
         return self.http.build_request("POST", next(self.urls), json=message, headers=headers)
@@ -219,3 +239,46 @@ class Client:
 def refusal_code(result):
     """The gateway's error code in the result of a call, if it refused the call."""
     return result.get("_meta", {}).get("quorate/error", {}).get("code")
+
+
+class Balancer(Server):
+    """Streams each request through the next node, or with `is_sticky` through the first one that is up."""
+
+    def __init__(self, urls, is_sticky=False):
+        self.urls, self.served_by = urls, set()
+        self.turns = itertools.repeat(0) if is_sticky else itertools.cycle(range(len(urls)))
+        self.edit_line = lambda line: line
+        super().__init__()
+
+    def answer(self, exchange):
+        def end_to_end(headers):
+            hop = ("connection", "content-length", "transfer-encoding", "accept-encoding", "date")
+            return {name: value for name, value in headers.items() if name.lower() not in hop}
+
+        request = {"headers": end_to_end(exchange.headers), "content": exchange.body}
+        for url in self.urls[next(self.turns) :]:
+            try:
+                with Client.http.stream(exchange.command, url + exchange.path, **request) as response:
+                    self.served_by.add(url)
+                    exchange.reply(response.status_code, headers=end_to_end(response.headers))
+                    for line in response.iter_lines():
+                        exchange.wfile.write(f"{self.edit_line(line)}\n".encode())
+            except httpx.ConnectError:
+                continue
+            except httpx.TransportError:
+                pass
+            return
+
+
+def manual_line(start):
+    (line,) = (it for it in (ROOT / "docs/mcp.md").read_text().splitlines() if it.startswith(start))
+    return line
+
+
+def npm_environment(config, home):
+    """The whole environment of the pinned npm programs. Skips unless they can reach nothing but the test."""
+    folders = [ROOT / ".npm-mcp/node_modules/.bin", ROOT / ".conda-access/bin"]
+    if not hasattr(config, "workerinput") or not all(folder.exists() for folder in folders):
+        reason = "this test needs `make test-tools`, and a network namespace: run pytest as root with -n 1"
+        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(reason)
+    return {"PATH": ":".join(map(str, folders)), "HOME": str(home)}

@@ -10,6 +10,7 @@ from urllib.parse import parse_qs
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ed25519
+from tenancy_model import TOOLS
 
 AUDIENCE = "https://llm.example.com"
 CLIENT_ID = "quorate"
@@ -100,7 +101,10 @@ class Issuer(Mock):
 
 
 class Provider(Mock):
-    """Answers chat requests with a fixed usage, and stores files in one account, which a test may empty."""
+    """Answers chat requests with a fixed usage, and stores files in one account, which a test may empty.
+
+    It is also an MCP server without sessions.
+    """
 
     def __init__(self):
         super().__init__()
@@ -113,6 +117,10 @@ class Provider(Mock):
                 usage = {"prompt_tokens": 4, "completion_tokens": 3, "total_tokens": 7}
                 reply = {"id": "1", "object": "chat.completion", "created": 1, "model": "model"}
                 return reply | {"choices": [choice], "usage": usage}
+            case "POST", ["mcp"]:
+                message, tools = json.loads(body), [{"name": name, "inputSchema": {}} for name in sorted(TOOLS)]
+                result = {"tools": tools} if message["method"] == "tools/list" else {"content": []}
+                return {"jsonrpc": "2.0", "id": message["id"], "result": result | {"resultType": "complete"}}
             case "POST", ["files"]:
                 name, content = re.search(rb'filename="(.*?)".*?\r\n\r\n(.*?)\r\n--', body, re.DOTALL).groups()
                 id = f"file-{next(self.numbers)}"

@@ -1,8 +1,8 @@
 """What each principal may see and do, according to the manual. It does no I/O, and shares no code with the product.
 
-The sources are docs/tenants.md, access.md, sso.md, budgets.md, records.md and client-apis.md. A tenant is a Python
-object, so a new tenant with an old name is another tenant. A step is a tuple of a method of `Model` and its arguments,
-such as `("move", "admin", "team:x", "org:b")`. The method returns the outcome that the product must give.
+The sources are docs/tenants.md, access.md, sso.md, budgets.md, records.md, mcp.md and client-apis.md. A tenant is a
+Python object, so a new tenant with an old name is another tenant. A step is a tuple of a method of `Model` and its
+arguments, such as `("move", "admin", "team:x", "org:b")`. The method returns the outcome that the product must give.
 """
 
 from dataclasses import dataclass
@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 ADMIN = "admin"
 ROUTES = frozenset({"fast", "smart"})
+TOOLS = frozenset({"read", "write"})
 RANKS = {"client": 0, "viewer": 1, "member": 1, "team_admin": 2, "org_admin": 3, "admin": 4}
 OK, FORBIDDEN, STILL_USED = "ok", "403 forbidden", "409 still_used"
 UNAUTHENTICATED, INVALID_KEY, LOGIN_REFUSED = "401 unauthenticated", "401 invalid_api_key", "401 login_refused"
@@ -56,6 +57,7 @@ class Tenant:
     # The rank of the role that disabled it.
     disabled_by: int | None = None
     models: frozenset = ROUTES
+    tools: frozenset | None = None
     is_deleted: bool = False
     has_logged_in: bool = False
 
@@ -87,6 +89,7 @@ class Principal:
     # The scoped role that made it, and so knows its secret.
     maker: "Principal | None" = None
     is_disabled: bool = False
+    tools: frozenset | None = None
     # Where it was when it was revoked, or when the login ended.
     ended_in: Place | None = None
 
@@ -122,8 +125,9 @@ class Budget:
 class Record(NamedTuple):
     id: str
     place: Place
-    # Only a chat request that was served has a cost and bodies.
+    # Only a chat request that was served has bodies.
     is_served_chat: bool
+    is_served_tool: bool
 
 
 class File(NamedTuple):
@@ -187,6 +191,10 @@ class Model:
 
     def routes(self, key):
         return ROUTES.intersection(*(tenant.models for tenant in key.place.tenants()))
+
+    def tools(self, key):
+        lists = [holder.tools for holder in (key, *key.place.tenants()) if holder.tools is not None]
+        return TOOLS.intersection(*lists) if lists else frozenset()
 
     def keys(self):
         return [principal for principal in self.principals.values() if principal.kind != "login"]
@@ -335,9 +343,9 @@ class Model:
             self.alerts.append(Alert(budget, budget.holder.place))
             self.reached.add("alert")
 
-    def note_call(self, key, is_served_chat=False):
+    def note_call(self, key, is_served_chat=False, is_served_tool=False):
         """Notes the record that a call to the client port leaves. `next_id` was its request id."""
-        self.records.append(Record(self.next_id(), key.place, is_served_chat))
+        self.records.append(Record(self.next_id(), key.place, is_served_chat, is_served_tool))
 
     def next_id(self):
         return f"r{len(self.records)}"
@@ -386,6 +394,14 @@ class Model:
         tenant, parent = self.tenant(subject), self.tenant(parent)
         need(tenant.parent is not parent)
         self.authorize_tenants(actor, tenant.parent, parent)
+        if (
+            actor != ADMIN
+            and tenant.parent.tools is not None
+            and all(it.tools is None for it in parent.place.tenants())
+        ):
+            refuse_unless(
+                not any(key.owner is tenant and key.tools and not key.ended_in for key in self.keys()), FORBIDDEN
+            )
         if tenant.place.org is not parent.place.org:
             for key in self.keys():
                 is_torn = key.team and not key.ended_in and (tenant is key.team) != (tenant in key.owner.place)
@@ -409,6 +425,21 @@ class Model:
 
     def allow(self, subject, routes):
         self.tenant(subject).models = frozenset(routes)
+
+    def allow_tools(self, actor, subject, tools):
+        """A scoped role only narrows a team's list, or else its organisation's."""
+        tenant = self.tenant(subject)
+        need(tenant.kind != "user")
+        self.authorize_tenants(actor, tenant.parent)
+        if actor != ADMIN:
+            ceiling = tenant.parent.tools if tenant.tools is None else tenant.tools
+            refuse_unless(set(tools) <= (ceiling or set()), FORBIDDEN)
+        tenant.tools = frozenset(tools)
+
+    def allow_key_tools(self, name, tools):
+        key = self.live_key(name)
+        need(key.kind == "key" and key.role == "client" and self.works(key))
+        key.tools = frozenset(tools)
 
     def offboard(self, actor, subject):
         tenant = self.tenant(subject)
@@ -512,6 +543,12 @@ class Model:
         refuse_unless(is_served, "429 spent")
         for budget in budgets:
             self.spend(budget)
+
+    def call_tool(self, name, tool):
+        """A budget of requests applies only to models."""
+        key = self.client(name)
+        self.note_call(key, is_served_tool=tool in self.tools(key))
+        refuse_unless(tool in self.tools(key), "mcp_not_allowed")
 
     def upload(self, name, file):
         key = self.client(name)

@@ -8,7 +8,7 @@ import contextlib
 import itertools
 import random
 
-from tenancy_model import ADMIN, OK, ROUTES, Inapplicable, Model, token_slot
+from tenancy_model import ADMIN, OK, ROUTES, TOOLS, Inapplicable, Model, token_slot
 
 ORGS, TEAMS, USERS = ("org:a", "org:b"), ("team:x", "team:y"), ("user:ann", "user:bob")
 GROUPS = [f"{role}@{team[5:]}" for team in TEAMS for role in ("member", "team_admin")]
@@ -93,6 +93,13 @@ class Generator:
     def work(self, client):
         self.do("request", client, self.pick(sorted(ROUTES)))
         self.do("upload", client, self.name("file"))
+        if client in self.model.principals and self.chance(0.3):
+            place = self.model.principals[client].place
+            self.change("allow_tools", self.pick(place.tenants()[:2]), self.tools())
+            self.do("call_tool", client, self.pick(sorted(TOOLS)))
+
+    def tools(self):
+        return tuple(sorted(self.random.sample(sorted(TOOLS), self.pick([0, 1, 1, 2, 2]))))
 
     def add_budget(self, subject):
         self.do("add_budget", subject, *self.pick([(1000, False), (1000, False), (1, False), (1, True), (1, True)]))
@@ -234,6 +241,16 @@ class Generator:
         self.use(tenant)
         self.pause(tenant)
 
+    def limit_tools(self):
+        tenant = self.ensure(self.pick(TEAMS + USERS))
+        client = self.key(tenant, "client")
+        for holder in self.random.choices(tenant.place.tenants(), k=2):
+            self.change("allow_tools", holder, self.tools())
+        if self.chance(0.6):
+            self.do("allow_key_tools", client, self.tools())
+        self.do("call_tool", client, self.pick(sorted(TOOLS)))
+        self.change("move", tenant, self.other_parent(tenant).subject)
+
     def single_step(self):
         with contextlib.suppress(Inapplicable):
             tenant, key = self.tenant(), self.pick(self.model.keys())
@@ -252,6 +269,7 @@ class Generator:
                 ("log_in", self.name("login"), user, self.pick(GROUPS)),
                 ("send_jwt", self.name("jwt"), user, self.pick(GROUPS)),
                 ("request", key.name, self.pick(sorted(ROUTES))),
+                ("call_tool", key.name, self.pick(sorted(TOOLS))),
                 ("upload", key.name, self.name("file")),
             ]
             self.random.shuffle(steps)
@@ -262,7 +280,7 @@ def generate(seed, length):
     """Returns at least `length` steps after the opening, and the situations that they reach."""
     generator = Generator(seed)
     plots = [generator.reuse_name] * 4 + [generator.move_with_data, generator.change_at_issuer] * 3
-    plots += [generator.stop_creator] * 2 + [generator.limit]
+    plots += [generator.stop_creator] * 2 + [generator.limit, generator.limit_tools]
     while len(generator.steps) < len(OPENING) + length:
         with contextlib.suppress(Inapplicable):
             generator.pick(plots)()

@@ -13,11 +13,13 @@ from tenancy_model import ADMIN, INVALID_KEY, OK, ROUTES, UNAUTHENTICATED, Model
 from tenancy_sequences import GROUPS, OPENING
 
 from support.gateway import started
+from support.mcp import META, NEW, refusal_code
 
 DEADLINE_S = 20
 PAUSE_S = 0.005
 # The provider reports 4 input tokens at $1 a million, and 3 output tokens at $2.
 CHAT_USD = Decimal("0.00001")
+TOOL_USD = Decimal("0.01")
 PATHS = {"org": "/organisations", "team": "/teams", "user": "/users"}
 FIELDS = {"org": "organisation", "team": "team", "user": "user"}
 SPENT = {"organization_spend_limit_exceeded", "project_spend_limit_exceeded", "credit_balance_exhausted"}
@@ -46,6 +48,14 @@ class Reply(NamedTuple):
     def json(self):
         assert self.status < 300, self
         return json.loads(self.body)
+
+
+class ToolReply(Reply):
+    @property
+    def outcome(self):
+        if self.status == 200:
+            return refusal_code(self.json()["result"]) or OK
+        return f"{self.status} {json.loads(self.body)['error']['data']['code']}"
 
 
 def poll(read, is_done):
@@ -81,6 +91,9 @@ class Node:
         gateway.admin.model("model", "mock")
         for route in sorted(ROUTES):
             gateway.admin.route(route, "model", record_bodies=True)
+        if level > 3:
+            server = {"url": f"{self.provider.url}/v1/mcp", "price": str(TOOL_USD), "timeouts": {"list_ms": 60_000}}
+            gateway.admin.call("PUT", "/mcp-servers/mock", server)
         self.token = gateway.token
         self.admin, self.client = (
             stack.enter_context(contextlib.closing(http.client.HTTPConnection(address, timeout=60)))
@@ -130,6 +143,12 @@ class Driver:
         headers |= {"x-request-id": self.prefix + id} if id else {}
         return self.send(self.node.client, secret, method, f"/v1{path}", body, headers)
 
+    def mcp(self, key, method, headers, **params):
+        params["_meta"] = {META + "protocolVersion": NEW, META + "clientCapabilities": {}}
+        body = {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}
+        headers = {"mcp-protocol-version": NEW, "mcp-method": method, **headers}
+        return self.send(self.node.client, self.secrets[key], "POST", "/mcp", body, headers)
+
     def name(self, subject):
         kind, name = subject.split(":")
         return self.key_ids[name] if kind == "key" else self.prefix + name + ("@example.com" if kind == "user" else "")
@@ -167,6 +186,13 @@ class Driver:
 
     def allow(self, subject, routes):
         return self.update(ADMIN, subject, allowed_models=list(routes))
+
+    def allow_tools(self, actor, subject, tools):
+        return self.update(actor, subject, mcp=[f"mock/{tool}" for tool in tools])
+
+    def allow_key_tools(self, name, tools):
+        body = {"owner": self.owner(self.model.principals[name].owner.subject), "mcp": [f"mock/{it}" for it in tools]}
+        return self.admin(ADMIN, "PUT", f"/keys/{self.key_ids[name]}", body)
 
     def offboard(self, actor, subject):
         return self.admin(actor, "POST", "/offboard", {"subject": self.subject(subject)})
@@ -227,6 +253,10 @@ class Driver:
         messages = [{"role": "user", "content": f"question {self.prefix}{self.request_id}"}]
         body = {"model": route, "max_tokens": 3, "messages": messages}
         return self.client(self.secrets[name], "POST", "/chat/completions", body, self.request_id)
+
+    def call_tool(self, name, tool):
+        headers = {"x-request-id": self.prefix + self.request_id, "mcp-name": f"mock__{tool}"}
+        return ToolReply(*self.mcp(name, "tools/call", headers, name=f"mock__{tool}"))
 
     def upload(self, name, file):
         part = "--part\r\nContent-Disposition: form-data; name="
@@ -292,6 +322,8 @@ class Run(Driver):
                 (principal, self.check_access),
                 (works, works and place, works and is_client and model.routes(principal)),
             )
+            if works and is_client:
+                yield (principal, self.check_tools), (place, model.tools(principal))
             if works and is_client and model.routes(principal):
                 yield (principal, self.check_files), (place, model.files_of(principal))
             elif works and not is_client:
@@ -369,6 +401,11 @@ class Run(Driver):
             self.compare("scope", principal.name, (principal.role, self.subject(principal.scope.subject)), seen)
         return reply.outcome == OK
 
+    def check_tools(self, key):
+        listed = self.mcp(key.name, "tools/list", {}).json()["result"]["tools"]
+        seen = [tool["name"].removeprefix("mock__") for tool in listed]
+        self.compare("tools", key.name, sorted(self.model.tools(key)), seen)
+
     def probe(self, key, path):
         reply = self.client(self.secrets[key.name], "GET", path, id=self.model.next_id())
         self.model.note_call(key)
@@ -420,7 +457,7 @@ class Run(Driver):
             return total["requests"], Decimal(total["cost_usd"])
 
         own = self.visible(reader, self.model.records)
-        expected = len(own), CHAT_USD * sum(record.is_served_chat for record in own)
+        expected = len(own), sum(CHAT_USD * it.is_served_chat + TOOL_USD * it.is_served_tool for it in own)
         # A report by key or team comes from the totals, and one by status from the records.
         groups = ["key", "team", "status"]
         for group in groups if self.is_thorough else self.random.sample(groups, 1):

@@ -14,7 +14,8 @@ from tenancy_model import ADMIN
 from tenancy_sequences import OPENING, generate
 from tenancy_steps import Disagreement, running_node
 
-GATE_SEEDS, GATE_LENGTH = range(200), 8
+# Few ranges this short reach every situation. After a change to the generator, search for another.
+GATE_SEEDS, GATE_LENGTH = range(1230, 1305), 8
 SEQUENCES_PER_NODE = 25
 # The gate's sequences must reach each of these at least `REACHED_MIN` times.
 SITUATIONS = [
@@ -43,6 +44,10 @@ SITUATIONS = [
     "move: 403 forbidden",
     "request: 403 model_not_allowed",
     "request: 429 spent",
+    "call_tool: ok",
+    "call_tool: mcp_not_allowed",
+    "allow_tools: 403 forbidden",
+    "allow_key_tools: ok",
 ]
 REACHED_MIN = 3
 
@@ -89,12 +94,14 @@ def test_the_sequences_reach_every_situation():
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("first", GATE_SEEDS[::SEQUENCES_PER_NODE])
 def test_the_node_agrees_with_the_model(tmp_path, first):
-    run_seeds(tmp_path, GATE_SEEDS[first : first + SEQUENCES_PER_NODE], GATE_LENGTH, is_thorough=False)
+    run_seeds(tmp_path, range(first, first + SEQUENCES_PER_NODE), GATE_LENGTH, is_thorough=False)
 
 
 @pytest.mark.campaign
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("count, length, is_thorough", [(500, 25, False), (50, GATE_LENGTH, True)])
+@pytest.mark.parametrize(
+    "count, length, is_thorough", [(500, 25, False), (125, GATE_LENGTH, False), (50, GATE_LENGTH, True)]
+)
 def test_the_node_agrees_with_the_model_on_longer_sequences_or_every_read(tmp_path, count, length, is_thorough):
     first = int(os.environ.get("CAMPAIGN_SEED", 1)) * 1_000
     run_seeds(tmp_path, range(first, first + count), length, is_thorough)

@@ -30,7 +30,8 @@ impl Rights {
             Change::RotateKey { id, .. } => {
                 // The caller learns the new secret.
                 let key = self.managed_key(catalog, *id)?;
-                self.check_new_key(catalog, key.role, &key.spec)
+                let mcp = key.spec.mcp.is_some().then(|| catalog.mcp_access(&key));
+                self.check_new_key(catalog, key.role, &KeySpec { mcp, ..key.spec.clone() })
             }
             Change::RevokeKey { id, .. } => self.managed_key(catalog, *id).map(drop),
             Change::PutTeam { spec, .. } => self.check_team(catalog, spec),
@@ -293,7 +294,26 @@ impl Rights {
         self.check_models(old.spec.allowed_models.as_ref(), user.allowed_models.as_ref())?;
         self.check_guardrails_stay(catalog, &user.name, &place)?;
         let left = catalog.tenants_of(&old.spec.parents()).team.filter(|_| old.spec.team != user.team);
+        if old.spec.team != user.team {
+            self.check_mcp_after_move(catalog, &user.name, &place)?;
+        }
         self.check_switch(left.and_then(|team| team.spec.disabling_role()), None)
+    }
+
+    /// Checks the keys that follow a user. Where no tenant has a list, a key's own list would grant access.
+    fn check_mcp_after_move(&self, catalog: &Catalog, user: &Name, home: &Owner) -> Result<(), Denied> {
+        let to = catalog.tenants_of(home);
+        let granted = McpAccess::common(to.mcp_lists());
+        let mut following =
+            catalog.keys_of_user(user).filter(|key| !key.is_revoked() && key.spec.owner.team.is_none());
+        let is_allowed = following.all(|key| {
+            let access = McpAccess::common(key.spec.mcp.iter().chain(to.mcp_lists()));
+            let leaves_list =
+                catalog.tenants_of(&key.spec.owner).team.is_some_and(|it| it.spec.mcp.is_some());
+            (!leaves_list && catalog.mcp_access(key).covers(&access))
+                || self.ceiling.mcp.iter().chain([&granted]).all(|list| list.covers(&access))
+        });
+        self.ensure(is_allowed, "may not loosen the mcp of a user's keys by moving the user")
     }
 
     fn check_guardrails_stay(&self, catalog: &Catalog, user: &Name, home: &Owner) -> Result<(), Denied> {

@@ -2,7 +2,7 @@
 
 use crate::permission::Permission;
 use crate::scope::Scope;
-use quorate_catalog::{AllowedModels, Catalog, KeySpec, Role};
+use quorate_catalog::{AllowedModels, Catalog, KeySpec, McpAccess, Role};
 use quorate_domain::{LogTime, Subject};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -110,6 +110,16 @@ impl Rights {
         catalog.tenants_of(self.scope.tenants()).model_lists().fold(own, |allowed, routes| {
             AllowedModels::Only(routes.iter().filter(|it| allowed.contains(it.as_str())).cloned().collect())
         })
+    }
+
+    /// Returns the MCP servers and tools that the caller's own key and the tenants of the scope allow.
+    #[must_use]
+    pub fn mcp_entries(&self, catalog: &Catalog) -> Vec<String> {
+        if self.role == Role::Admin {
+            return catalog.mcp_servers().keys().map(ToString::to_string).collect();
+        }
+        let of_tenants = catalog.tenants_of(self.scope.tenants()).mcp_lists();
+        McpAccess::common(self.ceiling.mcp.iter().chain(of_tenants)).into()
     }
 
     pub(crate) fn ensure(&self, is_allowed: bool, otherwise: impl fmt::Display) -> Result<(), Denied> {

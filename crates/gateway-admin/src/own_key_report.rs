@@ -30,7 +30,7 @@ impl KeyReports {
         self.records.get_or_init(|| records);
     }
 
-    /// Returns a key's settings, its models, every limit that applies to it, and its spend in this month.
+    /// Returns a key's settings, its models and tools, every limit that applies to it, and its spend in this month.
     pub async fn render(&self, replica: &dyn Replica, clock: &dyn Clock, key: &ApiKey) -> Value {
         let mut filter = Filter(vec![(Field::Key, vec![Text::copy(&key.id.to_string())])]);
         {
@@ -51,12 +51,12 @@ impl KeyReports {
         let is_allowed = |route: &&Name| catalog.allows_route(key, route.as_str());
         let models: Vec<_> = catalog.routes().keys().filter(is_allowed).cloned().collect();
         let owner = catalog.complete_owner(&key.spec.owner);
-        let claim = |route: &Name| Attribution {
-            route: route.clone(),
-            tags: key.spec.request_tags.clone(),
-            end_user: EndUser::Unsaid,
-        };
-        let subjects = models.iter().flat_map(|route| catalog.subjects_of(key, &claim(route)));
+        let claim =
+            |route| Attribution { route, tags: key.spec.request_tags.clone(), end_user: EndUser::Unsaid };
+        let mcp = catalog.mcp_access(key);
+        let servers = mcp.servers().filter_map(|(server, _)| Name::parse(&format!("mcp:{server}")).ok());
+        let routes = models.iter().cloned().chain(servers);
+        let subjects = routes.flat_map(|route| catalog.subjects_of(key, &claim(route)));
         let subjects: BTreeSet<_> = subjects.chain([Subject::Key(key.id)]).collect();
         drop(catalog);
         let ledger = replica.ledger().read();
@@ -70,6 +70,7 @@ impl KeyReports {
             "owner": owner,
             "expires_at": key.spec.expires_at.map(json_response::time),
             "models": models,
+            "mcp": mcp,
             "limits": reports.map(|report| holder_json(&report)).collect::<Value>(),
             "spend": spend,
         })

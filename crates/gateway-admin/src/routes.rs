@@ -88,8 +88,8 @@ pub(crate) static ROUTES: &[Row] = routes! {
         sso::begin, [] () => 303 ();
     Public        get    "/sso-callback", "Return from the identity provider":
         sso::callback, [Callback] () => 303 ();
-    /// `allowed_models` is what the caller's key and all its tenants allow. `client_url` is the address for
-    /// clients, without `/v1`.
+    /// `allowed_models` and `mcp` are what the caller's key and all its tenants allow. `client_url` is the address
+    /// for clients, without `/v1`.
     Identify      get    "/me", "Show the caller's rights":
         sessions::show_caller, [Read] () => 200 Caller;
     Public        get    "/openapi.json", "This document":
@@ -106,6 +106,7 @@ pub(crate) static ROUTES: &[Row] = routes! {
     ReadUsage     get    "/keys/{id}", "Show a key":
         keys::show, [Read] () => 200 Key;
     /// A key that was read can be written back as it is. Its `revision` must then still be current.
+    /// A body without `mcp` keeps that list, and `null` removes it.
     WriteKeys     put    "/keys/{id}", "Write a key's settings":
         keys::set, [Conditional] KeyInput => 200 Key;
     /// The old secret stays valid for `overlap_ms`, which is 0 by default and at most 90 days.

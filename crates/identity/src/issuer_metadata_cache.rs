@@ -38,7 +38,7 @@ pub(crate) struct Published {
 /// The discovery document. An issuer of workload tokens has no endpoints.
 #[derive(Deserialize)]
 pub(crate) struct Metadata {
-    issuer: String,
+    pub(crate) issuer: String,
     jwks_uri: String,
     pub(crate) authorization_endpoint: Option<String>,
     pub(crate) token_endpoint: Option<String>,

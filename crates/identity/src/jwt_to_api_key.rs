@@ -92,10 +92,10 @@ impl ClientTokens {
         self.issuer.verify(token, &self.audience).await.map(drop)
     }
 
-    /// Returns the URL of the issuer.
-    #[must_use]
-    pub fn issuer(&self) -> &str {
-        &self.issuer.settings.issuer
+    /// Returns the issuer's URL in its own spelling, since clients reject even a different final slash.
+    pub async fn issuer(&self) -> String {
+        let published = self.issuer.published().await;
+        published.as_ref().map_or(&self.issuer.settings.issuer, |it| &it.metadata.issuer).clone()
     }
 
     fn verify(&self, token: &str, now: LogTime) -> Result<Arc<Verified>, SsoError> {

@@ -6,6 +6,8 @@ use crate::{Message, SESSION_REVISIONS, STATELESS_REVISION, ServerMessage, Sessi
 use bytes::Bytes;
 use serde_json::json;
 
+const TASKS_EXTENSION: &str = "io.modelcontextprotocol/tasks";
+
 /// Returns the request with which the gateway opens a session of its own.
 #[must_use]
 pub fn own_initialize() -> Message {
@@ -57,6 +59,13 @@ pub fn merged(request: &Message, responses: &[(&str, Bytes)], left_out: &[LeftOu
         let own = envelope.object("result");
         instructions.extend(own.text("instructions").map(|it| format!("# Tools named {server}__*\n\n{it}")));
         let offered = own.object("capabilities");
+        // A task's id leads to its server, so everything but `tasks/list` works.
+        if offered.object("tasks").object("requests").object("tools").get("call").is_some() {
+            capabilities["tasks"] = json!({ "cancel": {}, "requests": { "tools": { "call": {} } } });
+        }
+        if offered.object("extensions").get(TASKS_EXTENSION).is_some() {
+            capabilities["extensions"] = json!({ TASKS_EXTENSION: {} });
+        }
         for name in ["prompts", "resources", "completions", "logging"]
             .into_iter()
             .filter(|it| offered.get(it).is_some())

@@ -8,6 +8,8 @@ use std::borrow::Cow;
 use std::fmt;
 
 const FIELDS_MAX: usize = 10_000;
+/// Up to this many names, comparing all pairs is faster than sorting.
+const FEW_FIELDS: usize = 8;
 
 /// An object's decoded names and undecoded values, in their order. No name occurs twice.
 #[derive(Clone, Debug, Default)]
@@ -35,8 +37,9 @@ pub(crate) fn items(json: &str) -> Option<Vec<&str>> {
 
 /// Returns whether a lenient parser could take one name for another. Go's ignores case, also that of `ſ` and the
 /// Kelvin sign, and some in C stop at a zero byte.
-pub(crate) fn resembles(name: &str, known: &str) -> bool {
-    if name.bytes().all(|byte| byte.is_ascii_graphic()) {
+#[must_use]
+pub fn resembles(name: &str, known: &str) -> bool {
+    if name.len() <= known.len() || name.bytes().all(|byte| byte.is_ascii_graphic()) {
         return name != known && name.eq_ignore_ascii_case(known);
     }
     name.split('\0').next().unwrap_or_default().to_uppercase().to_lowercase().eq_ignore_ascii_case(known)
@@ -54,6 +57,31 @@ impl<'a> Object<'a> {
 
     pub(crate) fn fields(&self) -> impl Iterator<Item = (&str, &str)> {
         self.fields.iter().map(|(name, value)| (&**name, &**value))
+    }
+
+    fn repeats_name(&self) -> bool {
+        let names = || self.fields().map(|(name, _)| name);
+        if self.fields.len() <= FEW_FIELDS {
+            return names().enumerate().any(|(index, name)| names().take(index).any(|it| it == name));
+        }
+        let mut sorted: Vec<_> = names().collect();
+        sorted.sort_unstable();
+        sorted.windows(2).any(|pair| pair[0] == pair[1])
+    }
+
+    fn to_json(&self) -> String {
+        let bytes: usize = self.fields().map(|(name, value)| name.len() + value.len() + 4).sum();
+        let mut json = String::with_capacity(bytes + 2);
+        json.push('{');
+        for (index, (name, value)) in self.fields.iter().enumerate() {
+            json.push_str(if index == 0 { "" } else { "," });
+            match name {
+                // A name with an escape is never borrowed.
+                Cow::Borrowed(name) => json.extend(["\"", *name, "\":", value]),
+                Cow::Owned(name) => json.extend([&*encode(name), ":", value]),
+            }
+        }
+        json + "}"
     }
 
     /// Returns whether every parser reads the same values under these names.
@@ -75,7 +103,7 @@ impl<'a> Object<'a> {
         self.get(name).and_then(Object::parse).unwrap_or_default()
     }
 
-    pub(crate) fn set(&mut self, name: &'a str, json: impl Into<Cow<'a, str>>) {
+    pub(crate) fn set(&mut self, name: &'static str, json: impl Into<Cow<'a, str>>) {
         self.is_changed = true;
         match self.fields.iter_mut().find(|(it, _)| it == name) {
             Some((_, value)) => *value = json.into(),
@@ -91,29 +119,28 @@ impl<'a> Object<'a> {
         self.retain(|it| it != name);
     }
 
-    pub(crate) fn edit_text(&mut self, name: &'a str, edit: impl FnOnce(&str) -> String) {
+    pub(crate) fn edit_text(&mut self, name: &'static str, edit: impl FnOnce(&str) -> String) {
         if let Some(text) = self.text(name).map(|it| edit(&it)) {
             self.set(name, encode(&text));
         }
     }
 
     /// Edits a nested object. An edit that sets a field creates the object if necessary.
-    pub(crate) fn edit(&mut self, name: &'a str, edit: impl FnOnce(&mut Object<'_>)) {
+    pub(crate) fn edit(&mut self, name: &'static str, edit: impl FnOnce(&mut Object<'_>)) {
         let mut nested = self.object(name);
         edit(&mut nested);
-        if let Some(json) = nested.is_changed.then(|| nested.to_string()) {
+        if let Some(json) = nested.is_changed.then(|| nested.to_json()) {
             self.set(name, json);
         }
     }
 
     /// Edits the objects of a nested array, and keeps those for which `edit` returns true.
-    pub(crate) fn edit_each(&mut self, name: &'a str, mut edit: impl FnMut(&mut Object<'_>) -> bool) {
+    pub(crate) fn edit_each(&mut self, name: &'static str, mut edit: impl FnMut(&mut Object<'_>) -> bool) {
         let Some(old) = self.get(name).and_then(items) else { return };
         let new: Vec<Cow<'_, str>> = (old.iter())
             .filter_map(|json| {
                 let mut item = Object::parse(json)?;
-                edit(&mut item)
-                    .then(|| if item.is_changed { item.to_string().into() } else { (*json).into() })
+                edit(&mut item).then(|| if item.is_changed { item.to_json().into() } else { (*json).into() })
             })
             .collect();
         if let Some(json) = (new != old).then(|| format!("[{}]", new.join(","))) {
@@ -126,16 +153,12 @@ impl<'a> Object<'a> {
 pub(crate) fn edited(message: &Bytes, edit: impl FnOnce(&mut Object<'_>)) -> Bytes {
     let mut envelope = Object::of(message);
     edit(&mut envelope);
-    if envelope.is_changed { envelope.to_string().into() } else { message.clone() }
+    if envelope.is_changed { envelope.to_json().into() } else { message.clone() }
 }
 
 impl fmt::Display for Object<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("{")?;
-        for (index, (name, value)) in self.fields().enumerate() {
-            write!(f, "{}{}:{value}", if index == 0 { "" } else { "," }, encode(name))?;
-        }
-        f.write_str("}")
+        f.write_str(&self.to_json())
     }
 }
 
@@ -159,12 +182,6 @@ impl<'de> Visitor<'de> for Object<'de> {
             }
             self.fields.push((name, value.get().into()));
         }
-        let mut names: Vec<_> = self.fields().map(|(name, _)| name).collect();
-        names.sort_unstable();
-        if names.windows(2).any(|pair| pair[0] == pair[1]) {
-            Err(A::Error::custom("a repeated field"))
-        } else {
-            Ok(self)
-        }
+        if self.repeats_name() { Err(A::Error::custom("a repeated field")) } else { Ok(self) }
     }
 }

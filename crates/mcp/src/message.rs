@@ -14,6 +14,7 @@ use std::fmt::Display;
 const META_REVISION: &str = "io.modelcontextprotocol/protocolVersion";
 const META_CAPABILITIES: &str = "io.modelcontextprotocol/clientCapabilities";
 const NAME_BYTES_MAX: usize = 8 << 10;
+const AGENT_SESSION_BYTES_MAX: usize = 256;
 const ENVELOPE_FIELDS: [&str; 5] = ["id", "method", "params", "result", "error"];
 const ROUTING_FIELDS: [&str; 6] = ["name", "uri", "taskId", "ref", "notifications", "_meta"];
 
@@ -57,6 +58,8 @@ pub struct Message {
     pub item: Option<Item>,
     /// The revision in `_meta`, which only stateless requests have.
     pub revision: Option<String>,
+    /// The id under which the agent also calls models. Codex sends one.
+    pub agent_session: Option<String>,
     pub(crate) has_capabilities: bool,
 }
 
@@ -119,13 +122,14 @@ impl Message {
             method: None,
             item: None,
             revision: None,
+            agent_session: None,
             has_capabilities: false,
         };
         let is_response = envelope.get("result").or(envelope.get("error")).is_some();
         match (envelope.get("method"), envelope.text("method").filter(|it| is_name(it))) {
             (None, _) if is_response => {}
             (_, Some(method)) if !is_response => {
-                message.read_request(&method, envelope.get("params").unwrap_or("{}"))?
+                message.read_request(&method, envelope.get("params").unwrap_or("{}"))?;
             }
             _ => return Err(invalid("a message needs exactly one of method, result and error")),
         }
@@ -155,6 +159,15 @@ impl Message {
         let meta = params.object("_meta");
         self.revision = meta.text(META_REVISION).map(Cow::into_owned);
         self.has_capabilities = meta.get(META_CAPABILITIES).is_some();
+        let agent_session =
+            meta.text("sessionId").filter(|it| it.len() <= AGENT_SESSION_BYTES_MAX && is_name(it));
+        self.agent_session = agent_session.map(Cow::into_owned);
+        if self.revision.is_some() && matches!(method, "resources/subscribe" | "resources/unsubscribe") {
+            return Err(RpcError::new(
+                RpcError::METHOD_NOT_FOUND,
+                "this revision has subscriptions/listen instead",
+            ));
+        }
         self.item = match known.and_then(|(_, kind)| *kind) {
             Some(_) if method == "completion/complete" => Some(completed_item(&params)?),
             Some(kind) => Some(item(&params, kind)?),

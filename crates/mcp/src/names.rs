@@ -1,6 +1,7 @@
 //! The names at the merged endpoint. Each starts with its server's, and depends on no other server.
 
 use crate::ItemKind;
+pub use crate::json::resembles;
 use crate::json::{decode, encode};
 use sha2::{Digest, Sha256};
 

@@ -5,13 +5,16 @@ use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use http::Uri;
 use quorate_domain::{LogTime, Secret, Span};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 const TOKEN_BYTES_MAX: usize = 8 << 10;
 /// A token is renewed this long before it expires, or halfway through a shorter life.
 const RENEWAL_MARGIN_MS: u64 = 60_000;
 const LIFE_MAX_S: u64 = 10 * 365 * 86_400;
+/// Without this pause, a failing issuer or a server that rejects every token would cause a renewal per request.
+const RENEWAL_PAUSE: Span = Span::from_millis(5_000);
+const OFFLINE_ACCESS: &str = "offline_access";
 
 /// What the gateway knows of an authorization server, in the terms of RFC 8414.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -23,6 +26,8 @@ pub struct Issuer {
     pub authorization_endpoint: Option<String>,
     pub registration_endpoint: Option<String>,
     pub token_endpoint_auth_methods_supported: Vec<String>,
+    pub code_challenge_methods_supported: Vec<String>,
+    pub scopes_supported: Vec<String>,
     pub authorization_response_iss_parameter_supported: bool,
     /// The scopes to request.
     #[serde(skip)]
@@ -57,15 +62,60 @@ pub struct Client {
     pub target: (String, String),
 }
 
-/// The tokens of one response. Grants store them.
+/// The tokens for one server, and the state of their renewal. Grants store them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Tokens {
     /// The token for the server.
     pub access: Secret<String>,
     /// The token that renews it.
     pub refresh: Option<Secret<String>>,
-    /// When to renew it.
-    pub renew_at: LogTime,
+    renew_at: LogTime,
+    expires_at: LogTime,
+    paused_until: LogTime,
+    /// Why the last renewal has failed.
+    problem: Option<String>,
+}
+
+impl Issuer {
+    /// Returns whether its metadata lists this way to authenticate a client.
+    #[must_use]
+    pub fn offers(&self, method: &str) -> bool {
+        self.token_endpoint_auth_methods_supported.iter().any(|it| it == method)
+    }
+
+    /// Adds the scope for refresh tokens, which servers do not list. Alone, it would replace the default scopes.
+    pub fn request_offline_access(&mut self) {
+        let is_offered = self.scopes_supported.iter().any(|it| it == OFFLINE_ACCESS);
+        if is_offered && !self.scopes.is_empty() && !self.requests_offline_access() {
+            self.scopes.push(OFFLINE_ACCESS.to_owned());
+        }
+    }
+
+    /// Returns whether the scopes to request include the one for refresh tokens.
+    #[must_use]
+    pub fn requests_offline_access(&self) -> bool {
+        self.scopes.iter().any(|it| it == OFFLINE_ACCESS)
+    }
+
+    /// Returns the request that registers the gateway (RFC 7591).
+    #[must_use]
+    pub fn registration(&self, redirect_url: &str) -> Value {
+        let method =
+            ["none", "client_secret_basic", "client_secret_post"].into_iter().find(|it| self.offers(it));
+        let is_local = redirect_url.parse::<Uri>().is_ok_and(|it| {
+            it.scheme_str() == Some("http") && matches!(it.host(), Some("localhost" | "127.0.0.1" | "[::1]"))
+        });
+        let mut request = json!({
+            "client_name": "Quorate", "application_type": if is_local { "native" } else { "web" },
+            "redirect_uris": [redirect_url], "token_endpoint_auth_method": method.unwrap_or("none"),
+            "grant_types": ["authorization_code", "refresh_token"], "response_types": ["code"],
+        });
+        // Some issuers grant only registered scopes, and others refuse to register those that they do not list.
+        if !self.scopes.is_empty() && self.scopes.iter().all(|it| self.scopes_supported.contains(it)) {
+            request["scope"] = self.scopes.join(" ").into();
+        }
+        request
+    }
 }
 
 impl ProtectedResource {
@@ -99,6 +149,13 @@ impl Client {
 }
 
 impl Tokens {
+    /// Returns the state before the first token.
+    #[must_use]
+    pub fn missing() -> Self {
+        let (access, past) = (Secret::new(String::new()), LogTime::default());
+        Self { access, refresh: None, renew_at: past, expires_at: past, paused_until: past, problem: None }
+    }
+
     /// Reads a token endpoint's response.
     #[must_use]
     pub fn read(response: &Value, now: LogTime) -> Option<Self> {
@@ -110,15 +167,43 @@ impl Tokens {
         // Some issuers send the number as text. Without any, the token is used until the server rejects it.
         let seconds =
             response["expires_in"].as_u64().or_else(|| response["expires_in"].as_str()?.parse().ok());
-        let life_ms = seconds.unwrap_or(LIFE_MAX_S).min(LIFE_MAX_S) * 1_000;
+        let life_ms = seconds.filter(|it| *it > 0).unwrap_or(LIFE_MAX_S).min(LIFE_MAX_S) * 1_000;
         let renew_at = now.plus(Span::from_millis(life_ms - RENEWAL_MARGIN_MS.min(life_ms / 2)));
-        Some(Self { access: token("access_token")?, refresh: token("refresh_token"), renew_at })
+        let (access, expires_at) = (token("access_token")?, now.plus(Span::from_millis(life_ms)));
+        Some(Self { access, refresh: token("refresh_token"), renew_at, expires_at, ..Self::missing() })
     }
 
-    /// Returns whether the access token is neither due for renewal nor the one that the server has rejected.
+    /// Returns whether the access token has neither expired nor been rejected by the server.
     #[must_use]
-    pub fn is_usable(&self, now: LogTime, rejected: Option<&Secret<String>>) -> bool {
-        now < self.renew_at && rejected != Some(&self.access)
+    pub fn is_valid(&self, now: LogTime, rejected: Option<&Secret<String>>) -> bool {
+        now < self.expires_at && rejected != Some(&self.access)
+    }
+
+    /// Returns whether to ask the issuer for new tokens now.
+    #[must_use]
+    pub fn is_due(&self, now: LogTime, rejected: Option<&Secret<String>>) -> bool {
+        self.paused_until <= now && (self.renew_at <= now || rejected == Some(&self.access))
+    }
+
+    /// Takes the result of a renewal. A failure keeps the old tokens.
+    pub fn renew(&mut self, result: Result<Self, String>, now: LogTime) {
+        let (was_rejected, pause_end) = (now < self.renew_at, now.plus(RENEWAL_PAUSE));
+        match result {
+            Ok(new) => {
+                let paused_until = if was_rejected { pause_end.min(new.renew_at) } else { new.paused_until };
+                *self = Self { refresh: new.refresh.or(self.refresh.take()), paused_until, ..new };
+            }
+            Err(problem) => (self.problem, self.paused_until) = (Some(problem), pause_end),
+        }
+    }
+
+    /// Returns the access token to send.
+    ///
+    /// # Errors
+    /// It is no longer valid, and its renewal has failed for this reason.
+    pub fn current(&self, now: LogTime, rejected: Option<&Secret<String>>) -> Result<Secret<String>, &str> {
+        let problem = self.problem.as_deref().filter(|_| !self.is_valid(now, rejected));
+        problem.map_or_else(|| Ok(self.access.clone()), Err)
     }
 }
 
@@ -142,10 +227,21 @@ pub fn error_code(error: &str) -> Option<&str> {
     Some(error).filter(|it| it.len() <= 40 && it.bytes().all(|it| it.is_ascii_lowercase() || it == b'_'))
 }
 
-/// Returns a quoted parameter of a `WWW-Authenticate` header.
+/// Returns a parameter of a `WWW-Authenticate` header.
 #[must_use]
 pub fn challenge_parameter<'a>(challenge: &'a str, name: &str) -> Option<&'a str> {
-    Some(challenge.split_once(&format!("{name}=\""))?.1.split_once('"')?.0)
+    let mut rest = challenge;
+    loop {
+        let (before, after) = rest.split_once('=')?;
+        let (value, next) = match after.trim_start().strip_prefix('"') {
+            Some(quoted) => quoted.split_once('"')?,
+            None => after.split_once([',', ' ']).unwrap_or((after, "")),
+        };
+        if before.trim_end().rsplit([',', ' ']).next()?.eq_ignore_ascii_case(name) {
+            return Some(value);
+        }
+        rest = next;
+    }
 }
 
 /// Returns the origin of an http or https URL, and its path without a final slash.

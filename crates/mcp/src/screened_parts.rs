@@ -39,17 +39,21 @@ impl<'a> ScreenedParts<'a> {
         if let Some(blocks) = items(json).filter(|_| depth < DEPTH_MAX) {
             return blocks.into_iter().for_each(|block| self.visit(block, depth + 1));
         }
-        // A form's answers are also called `content`, and their fields have any names.
         let is_block = |it: &Object<'_>| {
-            depth == 0 || ["text", "uri", "mimeType", "content"].iter().any(|name| it.get(name).is_some())
+            depth == 0
+                || ["text", "uri", "mimeType", "content", "resource"]
+                    .iter()
+                    .any(|name| it.get(name).is_some())
         };
         let Some(object) = Object::parse(json).filter(|it| depth < DEPTH_MAX && is_block(it)) else {
             return self.add(json);
         };
         let is_binary = matches!(object.text("type").as_deref(), Some("image" | "audio"));
         let exempt = if depth == 0 { EXEMPT } else { EXEMPT_IN_BLOCKS };
+        // A form's answers are also called `content`, and their fields have any names.
+        let is_form = object.get("action").is_some();
         for (name, value) in object.fields() {
-            if CONTAINERS.contains(&name) {
+            if CONTAINERS.contains(&name) && !is_form {
                 self.visit(value, depth + 1);
             } else if !(exempt.split(' ').any(|it| it == name) || (is_binary && name == "data")) {
                 self.add(value);

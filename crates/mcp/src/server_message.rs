@@ -11,6 +11,8 @@ pub struct ServerMessage {
     /// What it means for the request.
     pub kind: ServerMessageKind,
     pub(crate) has_cache_scope: bool,
+    /// Whether it is a result that names no item, as those of most tools are.
+    pub(crate) is_plain_result: bool,
 }
 
 /// The meaning of a [`ServerMessage`].
@@ -48,7 +50,18 @@ impl ServerMessage {
             }
             _ => return None,
         };
-        Some(Self { body: body.clone(), kind, has_cache_scope: result.get("cacheScope").is_some() })
+        let is_plain_result = envelope.get("result").is_some()
+            && result.fields().all(|(name, value)| match name {
+                "content" => !value.contains("\"uri\"") && !value.contains("\\u"),
+                "_meta" => !value.contains("\"taskId\""),
+                _ => matches!(name, "structuredContent" | "isError" | "resultType"),
+            });
+        Some(Self {
+            body: body.clone(),
+            kind,
+            is_plain_result,
+            has_cache_scope: result.get("cacheScope").is_some(),
+        })
     }
 
     /// Returns whether it ends a request.
@@ -71,6 +84,9 @@ impl ServerMessage {
         let text = String::from_utf8_lossy(body).to_lowercase();
         let is_about_session = ["session id", "not initialized"].iter().any(|it| text.contains(it));
         let is_generic = |it: Self| it.is_transport_error() || it.kind == ServerMessageKind::Error(-32_000);
-        status == 404 || (status == 400 && is_about_session && Self::parse(body).is_none_or(is_generic))
+        // Such an error may come from a tool that has run, and a client would repeat the call in a new session.
+        let is_about_request = |it: Self| !it.is_transport_error() && !text.contains("session");
+        (status == 404 && !Self::parse(body).is_some_and(is_about_request))
+            || (status == 400 && is_about_session && Self::parse(body).is_none_or(is_generic))
     }
 }

@@ -29,7 +29,8 @@ impl View<'_> {
     #[must_use]
     pub fn adapt(&self, message: &ServerMessage) -> Option<Bytes> {
         let hides = self.pins.is_some() || *self.access != ServerAccess::All;
-        if !(hides || self.is_merged || self.is_bridged || message.has_cache_scope) {
+        let has_names_to_adapt = (hides || self.is_merged) && !message.is_plain_result;
+        if !(has_names_to_adapt || self.is_bridged || message.has_cache_scope) {
             return Some(message.body.clone());
         }
         let mut is_visible = true;
@@ -56,7 +57,7 @@ impl View<'_> {
                 envelope.edit("params", |params| self.rename(params, "uri", ItemKind::Resource));
             }
             "notifications/cancelled" => envelope.edit("params", |params| self.tag_id(params, "requestId")),
-            _ => envelope.edit("params", |params| self.rename(params, "taskId", ItemKind::Task)),
+            _ => envelope.edit("params", |params| self.rename_tasks(params)),
         }
         self.tag_id(envelope, "id");
         true
@@ -79,8 +80,7 @@ impl View<'_> {
                     true
                 });
             }
-            self.rename(result, "taskId", ItemKind::Task);
-            result.edit("task", |task| self.rename(task, "taskId", ItemKind::Task));
+            self.rename_tasks(result);
         }
     }
 
@@ -97,6 +97,13 @@ impl View<'_> {
         }
         self.rename(entry, list.key, list.item);
         is_visible
+    }
+
+    fn rename_tasks(&self, object: &mut Object<'_>) {
+        let rename = |it: &mut Object<'_>| self.rename(it, "taskId", ItemKind::Task);
+        rename(object);
+        object.edit("task", rename);
+        object.edit("_meta", |meta| meta.edit("io.modelcontextprotocol/related-task", rename));
     }
 
     fn rename_resources(&self, block: &mut Object<'_>) {

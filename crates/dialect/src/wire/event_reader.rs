@@ -41,11 +41,14 @@ impl ServerEvent {
     fn read(block: &[u8]) -> Self {
         let block = block.strip_prefix(BYTE_ORDER_MARK).unwrap_or(block);
         let last = |name: &[u8]| str::from_utf8(lines(block).filter_map(|it| field(it, name)).last()?).ok();
+        // Clients ignore events of other types, such as pings.
+        let is_message = matches!(last(b"event"), None | Some("" | "message"));
         Self {
             id: last(b"id").map(str::to_owned),
             retry: last(b"retry").and_then(|it| it.parse().ok()),
             data: Event::read(block)
                 .data
+                .filter(|_| is_message)
                 .map(|it| Bytes::copy_from_slice(it.trim_ascii()))
                 .unwrap_or_default(),
         }
@@ -81,7 +84,8 @@ mod tests {
 
     #[test]
     fn events_do_not_depend_on_line_ends_or_chunks() {
-        let stream = "\u{feff}id: 7\nretry: 500\ndata:\n\n: hello\n\ndata: {\ndata: }\n\n";
+        let stream =
+            "\u{feff}id: 7\nretry: 500\ndata:\n\n: hello\n\nevent: ping\ndata: 1\n\ndata: {\ndata: }\n\n";
         for (line_end, size) in
             ["\n", "\r\n", "\r"].into_iter().flat_map(|it| (1..70).map(move |size| (it, size)))
         {

@@ -7,7 +7,7 @@ use crate::audit_entries::{difference, fields};
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::Listing;
 use crate::budgets::enum_names;
-use crate::budgets::parse_definition::AmountInput;
+use crate::budgets::parse_definition::{AmountInput, check_unit};
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
@@ -68,6 +68,7 @@ pub(crate) async fn set(
     let zone = input.time_zone.as_deref().map(str::trim).map(time_zones::named).transpose();
     let zone = zone.map_err(|error| AdminError::Body(format!("time_zone: {error}")))?;
     let budget = input.validate().map_err(AdminError::Body)?;
+    check_unit(&budget.subject, budget.unit).map_err(AdminError::Body)?;
     admin.records()?;
     admin.catch_up().await?;
     caller.check_below(&admin, &budget.subject)?;

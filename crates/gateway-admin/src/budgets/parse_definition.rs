@@ -238,6 +238,7 @@ fn build_spec(
     limit: &AmountInput,
     (rule, reserve): (Option<enum_names::AutoResolveRule>, Option<Reserve>),
 ) -> Result<BudgetSpec, String> {
+    check_unit(&subject, unit)?;
     let kind = window_input.kind()?;
     if unit == Unit::Permits && kind != Kind::Lifetime {
         return Err("window, bucket: not allowed for a concurrency limit; a permit is released when its \
@@ -247,6 +248,14 @@ fn build_spec(
     let auto_resolve = rule.map(AutoResolve::from).unwrap_or_default();
     let (limit, reserve) = (limit.amount(unit, "limit")?, reserve.unwrap_or_default());
     check_rules(BudgetSpec { subject, unit, kind, limit, auto_resolve, reserve })
+}
+
+/// Rejects a unit that the subject never spends.
+pub(crate) fn check_unit(subject: &Subject, unit: Unit) -> Result<(), String> {
+    if unit == Unit::Tokens && matches!(subject, Subject::Mcp(..)) {
+        return Err("unit: a tool call uses no tokens; limit its dollars or requests instead".to_owned());
+    }
+    Ok(())
 }
 
 /// Checks the limit, and that `auto_resolve` and `reserve` suit the budget.

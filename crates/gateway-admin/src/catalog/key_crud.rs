@@ -126,9 +126,20 @@ pub(crate) async fn set(
     mut body: JsonBody,
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
-    let read_at = take_read_only_fields(&admin, &caller, id, &mut body).await?;
+    let mut read_at = take_read_only_fields(&admin, &caller, id, &mut body).await?;
+    // An older client does not know `mcp`. Without its list, the key would get all that its tenants have.
+    let keeps_mcp = !body.has("mcp");
+    let mut spec = body.read::<KeyInput>()?.into_spec(admin.clock.wall())?;
+    if keeps_mcp {
+        admin.catch_up().await?;
+        if let Some(old) = admin.replica()?.catalog().read().key(id).filter(|it| it.spec.mcp.is_some()) {
+            spec.mcp.clone_from(&old.spec.mcp);
+            if read_at == Precondition::None {
+                read_at = Precondition::Revision(old.revision);
+            }
+        }
+    }
     let precondition = if precondition == Precondition::None { read_at } else { precondition };
-    let spec = body.read::<KeyInput>()?.into_spec(admin.clock.wall())?;
     admin
         .commit_catalog(&caller, vec![Change::UpdateKey { id, expected: precondition.into(), spec }])
         .await?;

@@ -103,6 +103,7 @@ pub(crate) async fn show_caller(
     let permissions: Vec<_> =
         Permission::ALL.into_iter().filter(|it| rights.has(*it)).map(Permission::name).collect();
     let allowed_models = rights.allowed_models(&replica.catalog().read());
+    let mcp = rights.mcp_entries(&replica.catalog().read());
     Ok(Json(json!({
         "actor": caller.principal.to_string(),
         "label": rights.ceiling.label,
@@ -112,6 +113,7 @@ pub(crate) async fn show_caller(
         "permissions": permissions,
         "roles": caller.roles,
         "allowed_models": allowed_models_json(&allowed_models),
+        "mcp": mcp,
         "client_url": admin.client_url.get().map(|url| url.for_request(&parts)),
         "expires_at": caller.login.as_ref().map(|(_, login)| login.expires_at).or(rights.ceiling.expires_at).map(json_response::time),
         "csrf_token": LOGIN.read(&admin, &parts).map(csrf_token),

@@ -86,7 +86,7 @@ objects! {
     }
     Caller {
         actor scope: String, label expires_at csrf_token: Text, role: Role, owner: Owner, permissions roles: Vec<String>,
-        node: u64, has_quorum: bool, allowed_models: AllowedModelsInput, client_url: Text
+        node: u64, has_quorum: bool, allowed_models: AllowedModelsInput, mcp: Vec<String>, client_url: Text
     }
     Invitation { id: u64, user team expires_at state: String, role: Role; token: String }
     AcceptedInvitation { user team secret: String, role: Role }

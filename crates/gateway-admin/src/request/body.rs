@@ -55,6 +55,11 @@ impl JsonBody {
         problems.first().map_or(Ok(value), |problem| Err(AdminError::Body(problem.to_string())))
     }
 
+    /// Returns whether it has a field, even if that is `null`.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
     /// Removes a field, and returns its value.
     pub(crate) fn take(&mut self, name: &str) -> Option<Value> {
         self.0.remove(name)

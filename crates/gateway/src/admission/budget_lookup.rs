@@ -81,7 +81,7 @@ impl Admission {
         budgets.retain(|charge| charge.unit == Unit::NanoUsd);
         let own = [Some(Arc::clone(tool)), None].map(|tool| Subject::Mcp(server.clone(), tool));
         budgets.extend(self.node.funds.budgets_of(&own).unwrap_or_default());
-        budgets.retain(|charge| charge.unit != Unit::Tokens && (charge.unit != Unit::NanoUsd || !is_free));
+        budgets.retain(|charge| charge.unit != Unit::NanoUsd || !is_free);
         // A call holds none of the caller's money while it queues for the server.
         budgets.sort_by_key(|charge| (charge.unit != Unit::Permits, charge.unit == Unit::NanoUsd));
         Ok(budgets)

@@ -165,6 +165,7 @@ impl BudgetQueue {
             held_by_jobs: found.current().held().get(),
             is_bucket: found.spec().kind.refill().is_some(),
             resets_in: shortage.refills_in.or_else(|| window_ends_in(&ledger, *budget)),
+            is_tool_call: false,
         })
     }
 

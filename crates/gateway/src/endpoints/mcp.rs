@@ -68,8 +68,8 @@ async fn serve(State(services): State<Arc<Services>>, request: Request) -> Respo
         };
     // A task of its own settles the call even if the client disconnects.
     let (client, response) = Client::new();
+    let mut progress = Box::new(Progress::new(exchange, client));
     detach(async move {
-        let mut progress = Progress::new(exchange, client);
         let result = match context.decode() {
             Ok(()) => tokio::select! {
                 biased;
@@ -78,7 +78,7 @@ async fn serve(State(services): State<Arc<Services>>, request: Request) -> Respo
             },
             Err(error) => Err(error),
         };
-        progress.finish(&context, result).await;
+        Box::pin(progress.finish(&context, result)).await;
     });
     responder.respond_when_ready(response).await
 }
@@ -91,7 +91,7 @@ async fn route_and_renew(context: &Context, progress: &mut Progress) -> Result<R
             Err(RequestError::Mcp(McpError::SessionGone(Some(server))))
                 if !renewed.contains(&server) && context.forget(&server) =>
             {
-                progress.settle(context).await;
+                Box::pin(progress.settle(context)).await;
                 renewed.push(server);
             }
             result => return result,

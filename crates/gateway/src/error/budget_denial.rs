@@ -34,6 +34,8 @@ pub struct Denial {
     pub is_bucket: bool,
     /// The time until the budget resets or has refilled enough; `None` if it never does.
     pub resets_in: Option<Span>,
+    /// Whether the request is an MCP tool call. A model reads that denial, and sees no headers.
+    pub is_tool_call: bool,
 }
 
 impl Denial {
@@ -100,6 +102,24 @@ impl Denial {
             .map_or_else(|| format!("${dollars}"), |(whole, cents)| format!("${whole}.{cents:0<2}"))
     }
 
+    /// Says what the caller can do.
+    fn hint(&self) -> String {
+        if !self.is_tool_call {
+            let is_bound = self.cause == Cause::TooBig && matches!(self.unit, Unit::Tokens | Unit::NanoUsd);
+            return if is_bound { LARGE_BOUND_HINT } else { "" }.to_owned();
+        }
+        match (self.cause, self.resets_in.map(wait_text)) {
+            (Cause::Spent | Cause::Held | Cause::InDoubt, Some(wait)) if self.is_bucket => {
+                format!("; retry in {wait}")
+            }
+            (Cause::Held, _) => "; retry in a few seconds".to_owned(),
+            (Cause::Spent | Cause::InDoubt, Some(wait)) => format!("; it resets in {wait}"),
+            (Cause::Spent | Cause::InDoubt, None) | (Cause::TooBig, _) => {
+                "; do not retry until an administrator has raised the limit".to_owned()
+            }
+        }
+    }
+
     pub(super) fn classify(&self) -> Classification {
         use ErrorKind::{InsufficientQuota, RateLimitExceeded};
         let spent = match self.subject {
@@ -164,10 +184,19 @@ pub(super) fn denial_text(denial: &Denial) -> String {
         Unit::Tokens | Unit::NanoUsd | Unit::Requests => "may cost",
         Unit::Permits => "needs",
     };
-    let is_bound = denial.cause == Cause::TooBig && matches!(unit, Unit::Tokens | Unit::NanoUsd);
-    let hint = if is_bound { LARGE_BOUND_HINT } else { "" };
+    let hint = denial.hint();
     let short = if denial.cause == Cause::TooBig { "" } else { ", which is more than is left" };
     format!("the {kind} of {subject} {state}: the request {verb} {need} of {limit}{short}{doubt}{jobs}{hint}")
+}
+
+/// Rounds up, so that a retry is not early.
+fn wait_text(wait: Span) -> String {
+    match wait.millis().div_ceil(1_000) {
+        ..=1 => "1 second".to_owned(),
+        seconds @ 2..=120 => format!("{seconds} seconds"),
+        seconds @ 121..=7_200 => format!("{} minutes", seconds.div_ceil(60)),
+        seconds => format!("{} hours", seconds.div_ceil(3_600)),
+    }
 }
 
 const LARGE_BOUND_HINT: &str = "; ask for fewer output tokens, shorten the prompt or raise the limit; \

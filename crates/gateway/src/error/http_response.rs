@@ -300,6 +300,7 @@ mod tests {
             held_by_jobs: 0,
             is_bucket: false,
             resets_in: resets_in.map(Span::from_millis),
+            is_tool_call: false,
         })
     }
 

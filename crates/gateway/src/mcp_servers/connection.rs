@@ -27,6 +27,8 @@ use std::time::Duration;
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a node reads the files with credentials and certificates again.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(300);
+/// A reload drops the pooled connections, so a caller with a bad token must not cause one with every request.
+const RELOAD_INTERVAL_MIN: Duration = Duration::from_secs(5);
 const FAILED_TOOLS_MAX: usize = 256;
 
 /// A node's settings for MCP.
@@ -203,7 +205,9 @@ impl Connection {
 
     /// Makes the next request read the credentials again, since their files may have been replaced.
     pub(super) fn reload_credentials(&self) {
-        *self.transport.lock() = None;
+        self.transport
+            .lock()
+            .take_if(|it| self.shared.node.now().since(it.created_at) >= RELOAD_INTERVAL_MIN);
     }
 
     /// Returns why this node cannot use the server, for an administrator. It sends nothing.

@@ -8,6 +8,7 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use quorate_catalog::{McpOAuth, OAuthGrantType};
 use quorate_domain::Secret;
 use quorate_identity::is_jwt;
+use quorate_mcp::oauth::Tokens;
 use std::sync::Arc;
 
 const CACHED_TOKENS_MAX: usize = 4_096;
@@ -67,19 +68,27 @@ impl Connection {
             }
             (_, None) => return Err(self.needs("a user's identity, so only clients can list its tools")),
         };
-        let slot = {
-            let mut cache = self.tokens.lock();
-            if cache.len() > CACHED_TOKENS_MAX {
-                cache.clear();
-            }
-            Arc::clone(cache.entry(subject.to_owned()).or_default())
-        };
         // Concurrent requests wait for one token.
-        let mut slot = slot.lock().await;
-        if let Some(tokens) = slot.as_ref().filter(|it| it.is_usable(self.shared.node.clock.wall(), rejected))
-        {
-            return Ok(tokens.access.clone());
+        let mut slot = self.token_slot(subject).lock_owned().await;
+        let (tokens, clock) = (slot.get_or_insert_with(Tokens::missing), &self.shared.node.clock);
+        if tokens.is_due(clock.wall(), rejected) {
+            let result = Box::pin(self.new_tokens(oauth, subject)).await;
+            tokens.renew(result.map_err(problem_of), clock.wall());
         }
+        tokens.current(clock.wall(), rejected).map_err(|problem| self.failure(problem))
+    }
+
+    /// Returns the cache entry of a subject. Its lock allows one renewal at a time on this node.
+    pub(super) fn token_slot(&self, subject: &str) -> Arc<tokio::sync::Mutex<Option<Tokens>>> {
+        let mut cache = self.tokens.lock();
+        if cache.len() > CACHED_TOKENS_MAX {
+            cache.clear();
+        }
+        Arc::clone(cache.entry(subject.to_owned()).or_default())
+    }
+
+    /// Exchanges a caller's JWT, or gets the gateway's own token if the subject is empty.
+    async fn new_tokens(&self, oauth: &McpOAuth, subject: &str) -> Result<Tokens, RequestError> {
         let issuer = self.issuer(oauth).await?;
         let (grant, subject_type) =
             if subject.is_empty() { ("client_credentials", "") } else { (TOKEN_EXCHANGE, ACCESS_TOKEN) };
@@ -92,10 +101,7 @@ impl Connection {
         ];
         let tokens = self.request_tokens(&Self::client(oauth, &issuer), &fields).await?;
         let tokens = tokens.filter(|it| it.access.expose() != subject);
-        Ok(slot
-            .insert(tokens.ok_or_else(|| self.failure("needs a token, which its issuer refused"))?)
-            .access
-            .clone())
+        tokens.ok_or_else(|| self.failure("needs a token, which its issuer refused"))
     }
 
     /// Returns the error for a 401 or 403. Passing that status on would make the client doubt its own key.
@@ -118,4 +124,9 @@ impl Connection {
     pub(super) fn needs(&self, needs: &'static str) -> RequestError {
         McpError::LoginRequired { server: self.spec().name.clone(), needs, link: String::new() }.into()
     }
+}
+
+/// Returns the text from which [`Connection::failure`] makes the error again.
+pub(super) fn problem_of(error: RequestError) -> String {
+    if let RequestError::Mcp(McpError::Server(_, problem)) = error { problem } else { error.to_string() }
 }

@@ -131,8 +131,8 @@ impl Link<'_> {
             let withheld = note(!cause.may_have_arrived).and_then(|it| it.guard.rejection());
             withheld.unwrap_or_else(|| self.connection.failure_with_cause(problem, &cause))
         })?;
-        // A proxy sends 408 or 499 while the server may still be working.
-        note(matches!(response.status().as_u16(), 300..=407 | 409..=498));
+        // A proxy sends 408 or 499 while the server may still be working, and 302 or 303 can point to a result.
+        note(matches!(response.status().as_u16(), 301 | 307..=407 | 409..=498));
         Responses::read(self.connection, self.caller.map(|it| it.key.id), response).await
     }
 }

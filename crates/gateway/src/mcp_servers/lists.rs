@@ -3,7 +3,7 @@
 use super::connection::Connection;
 use super::link::Link;
 use crate::error::RequestError;
-use quorate_catalog::{McpEdit, ToolDefinitions, ToolPins};
+use quorate_catalog::{McpEdit, OAuthGrantType, ToolDefinitions, ToolPins};
 use quorate_mcp::lists::{List, ListKind};
 use quorate_mcp::{Message, Tool, handshake};
 use std::sync::Arc;
@@ -105,7 +105,7 @@ impl Connection {
         if !self.spec().pin_tools {
             return Ok(());
         }
-        if tools.values().map(|it| it.json.len()).sum::<usize>() > PINNED_BYTES_MAX {
+        if !fits_log_entry(&tools) {
             return Err(self.failure("has more than 1 MiB of definitions, which is too much to pin"));
         }
         let node = &self.shared.node;
@@ -115,7 +115,11 @@ impl Connection {
                 .await
                 .map(drop);
         };
+        let mut unseen = pins.pending.clone();
+        unseen.retain(|name, _| self.lists_vary_by_caller() && !tools.contains_key(name));
         tools.retain(|name, it| !pins.approves(name, &it.digest));
+        unseen.extend(tools.clone());
+        let tools = Some(unseen).filter(fits_log_entry).unwrap_or(tools);
         let is_due = |last: &Option<_>| {
             is_urgent
                 || pins.pending.is_empty()
@@ -128,6 +132,16 @@ impl Connection {
         }
         Ok(())
     }
+
+    /// If the server knows who calls, a tool that one caller does not see may still await approval for another.
+    fn lists_vary_by_caller(&self) -> bool {
+        !self.spec().forward_headers.is_empty()
+            || self.spec().oauth.as_ref().is_some_and(|it| it.grant != OAuthGrantType::ClientCredentials)
+    }
+}
+
+fn fits_log_entry(tools: &ToolDefinitions) -> bool {
+    tools.values().map(|it| it.json.len()).sum::<usize>() <= PINNED_BYTES_MAX
 }
 
 fn read_tools(list: &List) -> (Vec<Tool>, ToolDefinitions) {

@@ -12,7 +12,7 @@ use quorate_mcp::handshake;
 use quorate_mcp::oauth::{self, Client, Issuer, ProtectedResource, Tokens};
 use quorate_upstream::{TlsFiles, Unconditional};
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +20,7 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(15);
 const RESPONSE_BYTES_MAX: usize = 256 << 10;
 const JSON: &str = "application/json";
+const FORM: &str = "application/x-www-form-urlencoded";
 
 impl Connection {
     /// Returns the configured endpoints, or else those that the server's metadata leads to.
@@ -34,26 +35,25 @@ impl Connection {
         };
         if !oauth.scopes.is_empty() {
             issuer.scopes = oauth.scopes.iter().map(ToString::to_string).collect();
+        } else if self.spec().has_user_logins() {
+            issuer.request_offline_access();
         }
         Ok(issuer)
     }
 
     async fn discover(&self) -> Result<Issuer, RequestError> {
-        let url = &self.spec().url;
-        let probe = String::from_utf8_lossy(&handshake::own_initialize().body).into_owned();
-        let refusal = self.call(url, Some((JSON, probe)), None).await?;
-        let challenge =
-            refusal.headers().get(WWW_AUTHENTICATE).and_then(|it| it.to_str().ok()).unwrap_or_default();
-        let named = oauth::challenge_parameter(challenge, "resource_metadata").map(|it| vec![it.to_owned()]);
-        let metadata: ProtectedResource =
-            self.first_document(named.unwrap_or_else(|| oauth::resource_metadata_urls(url))).await?;
-        let name = metadata.authorization_servers.first().filter(|_| metadata.describes(url));
-        let name = name
-            .ok_or_else(|| self.failure("has OAuth metadata for another resource, or without an issuer"))?;
-        let issuer: Issuer = self.first_document(oauth::issuer_metadata_urls(name)).await?;
+        let (url, challenge) = (&self.spec().url, &self.within(TIMEOUT, self.challenge()).await?);
         let is_secure = |endpoint: &String| {
             endpoint.starts_with("https://") || [endpoint, url].iter().all(|it| it.starts_with("http://"))
         };
+        let named =
+            oauth::challenge_parameter(challenge, "resource_metadata").map(str::to_owned).filter(is_secure);
+        let urls = named.map_or_else(|| oauth::resource_metadata_urls(url), |it| vec![it]);
+        let metadata: ProtectedResource = self.first_document(urls, "resource").await?;
+        let name = metadata.authorization_servers.first().filter(|_| metadata.describes(url));
+        let name = name
+            .ok_or_else(|| self.failure("has OAuth metadata for another resource, or without an issuer"))?;
+        let issuer: Issuer = self.first_document(oauth::issuer_metadata_urls(name), "issuer").await?;
         let endpoints = [name, &issuer.token_endpoint].into_iter().chain(&issuer.authorization_endpoint);
         if issuer.issuer.as_deref().map(|it| it.trim_end_matches('/')) != Some(name.trim_end_matches('/'))
             || !endpoints.chain(&issuer.registration_endpoint).all(is_secure)
@@ -62,16 +62,42 @@ impl Connection {
                 self.failure("names an issuer whose metadata has another name, or an endpoint without https")
             );
         }
+        if self.spec().has_user_logins()
+            && !issuer.code_challenge_methods_supported.iter().any(|it| it == "S256")
+        {
+            return Err(self.failure(
+                "names an issuer that does not announce PKCE; an operator can set oauth.token_url",
+            ));
+        }
         let scopes = oauth::challenge_parameter(challenge, "scope")
-            .map_or(metadata.scopes_supported, |it| vec![it.to_owned()]);
+            .map_or(metadata.scopes_supported, |it| it.split_whitespace().map(str::to_owned).collect());
         Ok(Issuer { scopes, resource: metadata.resource, ..issuer })
     }
 
-    async fn first_document<T: DeserializeOwned>(&self, urls: Vec<String>) -> Result<T, RequestError> {
+    /// Returns the server's `WWW-Authenticate` headers for a request without a token.
+    async fn challenge(&self) -> Result<String, RequestError> {
+        let (transport, probe) = (self.transport()?, handshake::own_initialize().body);
+        let sent =
+            transport.endpoint.send(&Method::POST, &transport.headers, &probe, Arc::new(Unconditional));
+        let response = sent.await.map_err(|cause| self.failure_with_cause("cannot be reached", &cause))?;
+        let challenges = response.headers().get_all(WWW_AUTHENTICATE).iter();
+        Ok(challenges.filter_map(|it| it.to_str().ok()).collect::<Vec<_>>().join(", "))
+    }
+
+    /// Returns the first document that has this field. Some hosts answer every path with 200.
+    async fn first_document<T: DeserializeOwned>(
+        &self,
+        urls: Vec<String>,
+        field: &str,
+    ) -> Result<T, RequestError> {
         for url in urls {
-            let response = self.call(&url, None, None).await?;
-            if let (true, Ok(document)) =
-                (response.status().is_success(), serde_json::from_value(response.into_body()))
+            let (head, mut body) = self.call(&url, None, None).await?.into_parts();
+            if let Some(fields) = body.as_object_mut() {
+                fields.retain(|_, it| !it.is_null());
+            }
+            if head.status.is_success()
+                && body[field].is_string()
+                && let Ok(document) = serde_json::from_value(body)
             {
                 return Ok(document);
             }
@@ -80,14 +106,13 @@ impl Connection {
     }
 
     pub(super) fn client(oauth: &McpOAuth, issuer: &Issuer) -> Client {
-        let offers = |method| issuer.token_endpoint_auth_methods_supported.iter().any(|it| it == method);
         let (parameter, value) =
             oauth.audience.as_ref().map_or(("resource", &*issuer.resource), |it| ("audience", it.as_str()));
         Client {
             token_url: issuer.token_endpoint.clone(),
             id: oauth.client_id.as_ref().map(ToString::to_string).unwrap_or_default(),
             registered_secret: None,
-            posts_secret: offers("client_secret_post") && !offers("client_secret_basic"),
+            posts_secret: issuer.offers("client_secret_post") && !issuer.offers("client_secret_basic"),
             target: (parameter.to_owned(), value.to_owned()),
         }
     }
@@ -104,16 +129,15 @@ impl Connection {
                 "has an issuer that did not register the gateway; an operator must set oauth.client_id",
             )
         };
-        let request = json!({
-            "client_name": "Quorate", "redirect_uris": [redirect_url], "token_endpoint_auth_method": "none",
-            "grant_types": ["authorization_code", "refresh_token"], "response_types": ["code"],
-        });
+        let request = issuer.registration(redirect_url);
         let url = issuer.registration_endpoint.as_ref().ok_or_else(refused)?;
         let response = self.call(url, Some((JSON, request.to_string())), None).await?.into_body();
+        let method =
+            [&response, &request].into_iter().find_map(|it| it["token_endpoint_auth_method"].as_str());
         Ok(Client {
             id: response["client_id"].as_str().ok_or_else(refused)?.to_owned(),
             registered_secret: response["client_secret"].as_str().map(|it| Secret::new(it.to_owned())),
-            posts_secret: response["token_endpoint_auth_method"] != "client_secret_basic",
+            posts_secret: method != Some("client_secret_basic"),
             ..client
         })
     }
@@ -124,21 +148,32 @@ impl Connection {
         client: &Client,
         fields: &[(&str, &str)],
     ) -> Result<Option<Tokens>, RequestError> {
-        let secret =
-            self.spec().oauth.as_ref().and_then(|it| Some(self.shared.resolve(it.client_secret.as_ref()?)));
+        let (url, settings) = (&client.token_url, self.spec().oauth.as_ref());
+        let secret = settings.and_then(|it| Some(self.shared.resolve(it.client_secret.as_ref()?)));
         let secret = secret
             .transpose()
             .map_err(|cause| self.failure_with_cause("cannot be used from this node", &cause))?;
-        let (authorization, form) = client.token_request(secret.as_ref(), fields);
-        let response = self
-            .call(&client.token_url, Some(("application/x-www-form-urlencoded", form)), authorization)
-            .await?;
+        let send = |client: &Client| {
+            let (authorization, form) = client.token_request(secret.as_ref(), fields);
+            self.call(url, Some((FORM, form)), authorization)
+        };
+        let mut response = send(client).await?;
+        // Metadata does not say which of the two methods a configured client was registered with.
+        if secret.is_some() && !client.posts_secret && response.body()["error"] == "invalid_client" {
+            response = send(&Client { posts_secret: true, ..client.clone() }).await?;
+        }
         let (tokens, status) =
             (Tokens::read(response.body(), self.shared.node.clock.wall()), response.status());
         match response.body()["error"].as_str().and_then(oauth::error_code) {
             None if tokens.is_some() && status.is_success() => Ok(tokens),
             // The second is GitHub's.
             Some("invalid_grant" | "bad_refresh_token") if !status.is_server_error() => Ok(None),
+            // The issuer has dropped the registration, and only a new login makes another.
+            Some("invalid_client")
+                if status.is_client_error() && settings.is_some_and(|it| it.client_id.is_none()) =>
+            {
+                Ok(None)
+            }
             code => Err(self.failure(format!(
                 "needs a token, and its issuer answered {}",
                 code.unwrap_or(status.as_str())

@@ -1,12 +1,14 @@
 //! Stores users' OAuth grants encrypted, and refreshes each on one node at a time.
 //!
 //! Many issuers revoke a grant whose refresh token is used twice. So a node first claims the refresh through Raft,
-//! and the others wait for its result.
+//! and the others use the old token while it is valid, or else wait for the result.
 
 use super::connection::{Caller, Connection};
+use super::credentials::problem_of;
+use crate::admission::key_text;
 use crate::error::RequestError;
-use quorate_catalog::{EncryptionKey, McpEdit, OAuthGrant};
-use quorate_domain::{KeyId, Revision, Secret};
+use quorate_catalog::{EncryptionKey, KeyState, McpEdit, OAuthGrant};
+use quorate_domain::{KeyId, LogTime, Revision, Secret};
 use quorate_gateway_replica::log_time;
 use quorate_mcp::oauth::{Client, Tokens};
 use serde::{Deserialize, Serialize};
@@ -23,6 +25,8 @@ const STORE_BACKOFF: Duration = Duration::from_secs(1);
 pub(super) struct Grant {
     pub(super) client: Client,
     pub(super) tokens: Tokens,
+    /// Identifies the login, since each refresh changes the revision.
+    pub(super) logged_in_at: LogTime,
 }
 
 impl Connection {
@@ -39,28 +43,48 @@ impl Connection {
         }
         let mut is_refreshed = false;
         while let Some(stored) = self.stored_grant(key) {
+            self.check_current_secret(caller)?;
             let Some(grant) = self.decrypt(key, &stored)? else { break };
-            let can_refresh = grant.tokens.refresh.is_some();
-            if is_refreshed
-                || grant.tokens.is_usable(node.clock.wall(), rejected)
-                || (!can_refresh && rejected.is_none())
-            {
-                return Ok(grant.tokens.access);
-            } else if !can_refresh {
+            let (tokens, now) = (&grant.tokens, node.clock.wall());
+            if tokens.refresh.is_none() && rejected == Some(&tokens.access) {
                 break;
-            } else if stored.claimed_until == stored.updated_at
-                || stored.claimed_until < log_time(&*node.replica, &*node.clock)
-            {
-                // In a task of its own, so that a client's timeout cannot lose the new tokens.
-                let refresh =
-                    node.drain.spawn(Box::pin(Arc::clone(self).refresh(key, stored.revision, grant)));
-                is_refreshed = refresh.await.map_err(|_| RequestError::CutOff)??;
+            } else if is_refreshed || tokens.refresh.is_none() || !tokens.is_due(now, rejected) {
+                return tokens.current(now, rejected).map_err(|problem| self.failure(problem));
+            }
+            let valid = tokens.is_valid(now, rejected).then(|| tokens.access.clone());
+            let is_unclaimed = stored.claimed_until == stored.updated_at
+                || stored.claimed_until < log_time(&*node.replica, &*node.clock);
+            let lock = self.token_slot(&key.to_string()).try_lock_owned().ok().filter(|_| is_unclaimed);
+            // In a task of its own, so that a client's timeout cannot lose the new tokens.
+            let task = lock.map(|lock| {
+                let refresh = Box::pin(Arc::clone(self).refresh(key, stored.revision, grant));
+                node.drain.spawn(async move {
+                    let _lock = lock;
+                    refresh.await
+                })
+            });
+            if let Some(token) = valid {
+                return Ok(token);
+            } else if let Some(task) = task {
+                is_refreshed = task.await.map_err(|_| RequestError::CutOff)??;
             }
             if !is_refreshed {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
         Err(self.login_required(caller))
+    }
+
+    /// Refuses the old secret of a key in rotation. It may have leaked, so it must neither use nor create a grant.
+    pub(super) fn check_current_secret(&self, caller: &Caller) -> Result<(), RequestError> {
+        let (catalog, text) = (self.shared.node.catalog(), key_text(caller.headers.expose())?);
+        let rotating = catalog.key(caller.key.id).filter(|it| matches!(it.state, KeyState::Rotating { .. }));
+        if rotating.is_some_and(|key| catalog.digest(text) != Some(key.digest)) {
+            return Err(
+                self.needs("a personal login, which works only with the new secret of this rotated key")
+            );
+        }
+        Ok(())
     }
 
     /// Returns whether this node got the claim.
@@ -76,24 +100,20 @@ impl Connection {
         let token = grant.tokens.refresh.clone();
         let fields =
             [("grant_type", "refresh_token"), ("refresh_token", token.as_ref().map_or("", |it| it.expose()))];
-        let result = self.request_tokens(&grant.client, &fields).await;
-        match result.clone() {
-            Ok(Some(tokens)) => grant.tokens = Tokens { refresh: tokens.refresh.or(token), ..tokens },
-            Ok(None) => {
-                let actor = format!("node:{}", self.shared.node.replica.node());
-                return self.commit(McpEdit::DeleteGrant(key, Some(revision)), Some(actor)).await;
-            }
-            // Storing the old tokens ends the claim.
-            Err(_) => {}
-        }
+        let Some(result) = self.request_tokens(&grant.client, &fields).await.transpose() else {
+            let actor = format!("node:{}", self.shared.node.replica.node());
+            return self.commit(McpEdit::DeleteGrant(key, Some(revision)), Some(actor)).await;
+        };
+        // A failure is stored too. That ends the claim, and makes all nodes pause.
+        grant.tokens.renew(result.map_err(problem_of), self.shared.node.clock.wall());
         let edit = self.put_grant(key, Some(revision), &grant)?;
         for _ in 1..STORE_ATTEMPTS {
             if self.commit(edit.clone(), None).await.is_ok() {
-                return result.map(|_| true);
+                return Ok(true);
             }
             tokio::time::sleep(STORE_BACKOFF).await;
         }
-        self.commit(edit, None).await.and(result).map(|_| true)
+        self.commit(edit, None).await.map(|_| true)
     }
 
     pub(crate) fn stored_grant(&self, key: KeyId) -> Option<Arc<OAuthGrant>> {
@@ -111,7 +131,7 @@ impl Connection {
     }
 
     /// Returns `None` for a grant of another version of the server.
-    fn decrypt(&self, key: KeyId, stored: &OAuthGrant) -> Result<Option<Grant>, RequestError> {
+    pub(super) fn decrypt(&self, key: KeyId, stored: &OAuthGrant) -> Result<Option<Grant>, RequestError> {
         Ok(self
             .data_key()?
             .open(&self.context(key), &stored.tokens)

@@ -19,12 +19,12 @@ const INVALID: RequestError = RequestError::Unsupported(
     "this login has expired, was used already or began in another browser; get a new link from your agent",
 );
 
-/// The permission to store one grant. It ends when the server, the key or the key's grant changes.
+/// The permission to store one grant. It ends when the server, the key or the key's login changes.
 #[derive(PartialEq, Serialize, Deserialize)]
 struct Ticket {
     server: (Name, Revision),
     key: (KeyId, Revision),
-    grant: Option<Revision>,
+    logged_in_at: Option<LogTime>,
     until: LogTime,
 }
 
@@ -68,6 +68,7 @@ impl Connection {
         if caller.key.spec.owner.user.is_none() {
             return Err(self.needs("a personal login, and this key belongs to no user"));
         }
+        self.check_current_secret(caller)?;
         self.cluster_key()?;
         let ticket = self.ticket(&caller.key, self.shared.node.clock.wall().plus(LINK_LIFE));
         Ok(format!("{}{LOGIN_PATH}?ticket={}", caller.base_url, self.seal(LINK_CONTEXT, &ticket)?))
@@ -82,7 +83,8 @@ impl Connection {
 
     fn ticket(&self, key: &ApiKey, until: LogTime) -> Ticket {
         let (server, grant) = ((self.spec().name.clone(), self.server.revision), self.stored_grant(key.id));
-        Ticket { server, key: (key.id, key.revision), grant: grant.map(|it| it.revision), until }
+        let logged_in_at = grant.and_then(|it| Some(self.decrypt(key.id, &it).ok()??.logged_in_at));
+        Ticket { server, key: (key.id, key.revision), logged_in_at, until }
     }
 
     fn seal(&self, context: &str, state: &impl Serialize) -> Result<String, RequestError> {
@@ -116,7 +118,7 @@ impl McpServers {
             ("redirect_uri", &redirect_url),
             ("scope", &scope),
             // OpenID Connect grants offline access only with this.
-            ("prompt", if scope.contains("offline_access") { "consent" } else { "" }),
+            ("prompt", if issuer.requests_offline_access() { "consent" } else { "" }),
             ("state", &state),
             ("code_challenge", &oauth::code_challenge(&verifier)),
             ("code_challenge_method", "S256"),
@@ -154,9 +156,11 @@ impl McpServers {
         ];
         let tokens = connection.request_tokens(&client, &fields).await?.ok_or(INVALID)?;
         connection.ensure_data_key().await?;
+        let previous = connection.stored_grant(key.id).map(|it| it.revision);
         // The key may have been rotated during the exchange.
         self.redeem(&ticket).await?;
-        let edit = connection.put_grant(key.id, ticket.grant, &Grant { client, tokens })?;
+        let grant = Grant { client, tokens, logged_in_at: self.shared.node.clock.wall() };
+        let edit = connection.put_grant(key.id, previous, &grant)?;
         connection
             .commit(edit, Some(format!("key:{}", key.id)))
             .await?

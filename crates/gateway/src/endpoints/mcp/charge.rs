@@ -2,10 +2,10 @@
 
 use super::context::Context;
 use crate::admission::SendGuard;
-use crate::billing::{NotReserved, Queued};
+use crate::billing::{NotReserved, Queued, Settlement};
 use crate::error::RequestError;
 use crate::mcp_servers::{Connection, Delivery};
-use crate::request::{Charged, Client, Exchange, Payer, RequestOptions, ToolCall};
+use crate::request::{Client, Exchange, Payer, RequestOptions, ToolCall};
 use quorate_catalog::Attribution;
 use quorate_domain::{NanoUsd, Span, Unit};
 use quorate_gateway_funds::Funds;
@@ -60,17 +60,11 @@ impl ReservedCall {
         }
         funds.cancel(reservation.split(Unit::Permits));
         let needs_input = response == Some(ServerMessageKind::InputRequired);
-        if needs_input {
-            // Only the last round is paid for, but each counts against the server's rate limits.
-            funds.cancel(reservation.split(Unit::NanoUsd));
-        } else if response.is_some() {
-            exchange.add_charge(Charged { reported: cost, ..Charged::NOTHING });
-        } else {
-            reservation.mark_assumed();
-            exchange.add_charge(Charged { assumed: Some(cost), ..Charged::NOTHING });
-        }
+        // Only the last round is paid for, but each counts against the server's rate limits.
+        let price = if needs_input { Cost::NOTHING } else { cost };
+        let settlement = response.map_or(Settlement::IN_FULL, |_| Settlement::Reported(price));
         exchange.receipt.iter().for_each(|receipt| reservation.attach(receipt));
-        funds.charge_in_full(reservation).await;
+        exchange.add_charge(settlement.apply(funds, reservation, cost).await);
         !needs_input
     }
 }

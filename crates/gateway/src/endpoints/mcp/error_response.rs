@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::StatusCode;
 use http::header::WWW_AUTHENTICATE;
-use quorate_mcp::{Message, RpcError};
+use quorate_mcp::{Message, RpcError, headers};
 use serde_json::json;
 
 pub(super) const METADATA_PATH: &str = "/.well-known/oauth-protected-resource";
@@ -22,10 +22,15 @@ pub(super) fn of_transport(error: &RequestError, id: Option<&str>) -> Response {
 
 /// Returns the response for an error of an authenticated request.
 pub(super) fn of_request(context: &Context, error: &RequestError, may_have_run: bool) -> Response {
-    let Some(message) = context.message.as_ref().filter(|it| it.is_request()) else {
-        return of_transport(error, Message::id_in(&context.body).as_deref());
-    };
-    let mut response = of_transport(error, message.id.as_deref());
+    let id = context.message.as_ref().map_or_else(|| Message::id_in(&context.body), |it| it.id.clone());
+    let mut response = of_transport(error, id.as_deref());
+    if id.is_some() && rpc_error(error).code == RpcError::METHOD_NOT_FOUND {
+        // In a session, 404 would mean that the session is gone.
+        let is_stateless = headers::is_stateless(context.headers(), context.message.as_ref());
+        *response.status_mut() = if is_stateless { StatusCode::NOT_FOUND } else { StatusCode::OK };
+        return response;
+    }
+    let Some(message) = context.message.as_ref().filter(|it| it.is_request()) else { return response };
     let status = response.status();
     let is_for_transport = if let RequestError::Mcp(error) = error {
         let is_foreign_server =
@@ -35,10 +40,7 @@ pub(super) fn of_request(context: &Context, error: &RequestError, may_have_run: 
     } else {
         !matches!(error, RequestError::Content(_)) && matches!(status.as_u16(), 401 | 503)
     };
-    if rpc_error(error).code == RpcError::METHOD_NOT_FOUND {
-        // In a session, 404 would mean that the session is gone.
-        *response.status_mut() = if context.is_stateless { StatusCode::NOT_FOUND } else { StatusCode::OK };
-    } else if may_have_run || !is_for_transport {
+    if may_have_run || !is_for_transport {
         *response.status_mut() = StatusCode::OK;
         *response.body_mut() = refusal(message, error, may_have_run).into();
     }

@@ -17,6 +17,11 @@ type Source<'a> = (Relay<'a>, Responses);
 
 pub(super) async fn serve(context: &Context, progress: &mut Progress) -> Result<Reply, RequestError> {
     let results = ask_all(context, |member| open(context, member)).await;
+    let failure = results
+        .iter()
+        .filter_map(|(_, it)| it.as_ref().err())
+        .find(|it| matches!(it, RequestError::Mcp(McpError::Server(..))))
+        .cloned();
     let mut sources: Vec<_> = sort_out(context, progress, results)?.0.into_iter().flatten().collect();
     let is_single = !context.is_merged() && context.is_stateless;
     if let Some((mut relay, refusal)) = sources.pop_if(|(_, it)| is_single && !it.is_stream()) {
@@ -25,7 +30,8 @@ pub(super) async fn serve(context: &Context, progress: &mut Progress) -> Result<
     sources.retain(|(_, responses)| responses.is_stream());
     sources.shrink_to_fit();
     if sources.is_empty() && !context.is_stateless {
-        return Ok(Reply::empty(StatusCode::METHOD_NOT_ALLOWED));
+        // After a 405, the client would never ask again.
+        return failure.map_or_else(|| Ok(Reply::empty(StatusCode::METHOD_NOT_ALLOWED)), Err);
     }
     // The request's own claim covers one server's connection.
     let mut memory = Vec::new();

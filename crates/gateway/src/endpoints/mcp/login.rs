@@ -13,7 +13,7 @@ use axum::response::{Html, IntoResponse, Response};
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, COOKIE, REFERRER_POLICY, SET_COOKIE};
 use http::request::Parts;
 use http::{Method, StatusCode};
-use quorate_catalog::McpEdit;
+use quorate_catalog::{CreatorId, McpEdit};
 use quorate_dialect::ClientApi;
 use serde_json::json;
 use std::collections::HashMap;
@@ -27,7 +27,8 @@ pub(super) async fn metadata(
     let (tokens, settings) =
         (services.node.client_tokens.get().ok_or(RequestError::UnknownUrl)?, services.mcp.shared.settings());
     let resource = settings.base_url(&head) + head.uri.path().trim_start_matches(METADATA_PATH);
-    let mut metadata = json!({ "resource": resource, "authorization_servers": [tokens.issuer()], "bearer_methods_supported": ["header"] });
+    let issuer = tokens.issuer().await;
+    let mut metadata = json!({ "resource": resource, "authorization_servers": [issuer], "bearer_methods_supported": ["header"] });
     if !settings.scopes.is_empty() {
         metadata["scopes_supported"] = json!(settings.scopes);
     }
@@ -81,18 +82,20 @@ pub(super) async fn begin(
     let (server, key) = (&started.server, &started.key);
     let user = key.spec.owner.user.as_ref().map(ToString::to_string).unwrap_or_default();
     let label = key.spec.label.as_ref().map_or_else(|| key.id.to_string(), ToString::to_string);
-    let [user, label, url] = [user, label, started.authorization_url].map(|it| escape(&it));
+    let creator = match key.spec.created_by.as_ref().map(|it| &it.id) {
+        Some(CreatorId::User(name)) if name.as_str() != user => format!(" {name} created it."),
+        Some(CreatorId::Key(id)) => format!(" The holder of key {id} created it."),
+        Some(CreatorId::User(_)) | None => String::new(),
+    };
+    let [user, label, creator, url] = [user, label, creator, started.authorization_url].map(|it| escape(&it));
     let content = format!(
         "<p>The key <b>{label}</b> of <b>{user}</b> will be able to act as you at {server}.</p>\
+         <p>Everyone who knows the key gets this access.{creator}</p>\
          <p>Continue only if this is your own key, and your own agent gave you the link.</p>\
          <p><a href=\"{url}\">Continue to the login</a></p>"
     );
-    let secure = if base_url.starts_with("https:") { "; Secure" } else { "" };
-    let cookie = format!(
-        "{}{}; Path=/; Max-Age=900; HttpOnly; SameSite=Lax{secure}",
-        cookie_prefix(&started.state),
-        started.cookie
-    );
+    let (prefix, attributes) = cookie_parts(&started.state, &base_url);
+    let cookie = format!("{prefix}{}; Max-Age=900; {attributes}", started.cookie);
     ([(SET_COOKIE, cookie)], page(StatusCode::OK, &format!("Connect {server}"), &content)).into_response()
 }
 
@@ -101,7 +104,7 @@ pub(super) async fn complete(
     Query(callback): Query<Callback>,
     head: Parts,
 ) -> Response {
-    let prefix = cookie_prefix(&callback.state);
+    let (prefix, attributes) = cookie_parts(&callback.state, &services.mcp.shared.settings().base_url(&head));
     let cookie = (head.headers.get_all(COOKIE).iter())
         .find_map(|all| all.to_str().ok()?.split(';').find_map(|it| it.trim().strip_prefix(&prefix)));
     match Box::pin(services.mcp.complete_login(&callback, cookie.unwrap_or_default())).await {
@@ -111,15 +114,19 @@ pub(super) async fn complete(
                 &format!("{server} is connected"),
                 "<p>Close this page, and reconnect your agent.</p>",
             );
-            ([(SET_COOKIE, format!("{prefix}; Path=/; Max-Age=0"))], page).into_response()
+            ([(SET_COOKIE, format!("{prefix}; Max-Age=0; {attributes}"))], page).into_response()
         }
         Err(error) => failure(&error),
     }
 }
 
-/// Each login has its own cookie, since a user may open the links of several servers at once.
-fn cookie_prefix(state: &str) -> String {
-    format!("quorate_mcp_{state:.8}=")
+/// Returns the text before a cookie's value, and its attributes.
+///
+/// Each login has its own cookie, since a user may open the links of several servers at once. `__Host-` keeps a
+/// sibling domain from setting one, which would skip the page that names the key.
+fn cookie_parts(state: &str, base_url: &str) -> (String, String) {
+    let (host, secure) = if base_url.starts_with("https:") { ("__Host-", "; Secure") } else { ("", "") };
+    (format!("{host}quorate_mcp_{state:.8}="), format!("Path=/; HttpOnly; SameSite=Lax{secure}"))
 }
 
 fn failure(error: &RequestError) -> Response {

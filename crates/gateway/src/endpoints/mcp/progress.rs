@@ -126,7 +126,10 @@ impl Progress {
         self.client.respond(response_from(status, headers, event.data.into()));
     }
 
-    fn fail(&mut self, context: &Context, error: RequestError, may_have_run: bool) -> Outcome {
+    fn fail(&mut self, context: &Context, mut error: RequestError, may_have_run: bool) -> Outcome {
+        if let RequestError::Denied(denial) = &mut error {
+            denial.is_tool_call = true;
+        }
         // Clients probe for the stateless revision, and open a listener again when it ends.
         let is_probe = context.message.as_ref().is_some_and(|it| it.method() == "server/discover");
         let is_routine = (is_probe && matches!(error, RequestError::Mcp(McpError::NeedsSession(_))))

@@ -12,6 +12,7 @@ use quorate_catalog::ServerAccess;
 use quorate_dialect::wire::ServerEvent;
 use quorate_guardrails::service::Direction;
 use quorate_mcp::{ItemKind, Message, Mode, RpcError, ServerMessage, ServerMessageKind, headers, names};
+use quorate_records::Text;
 
 /// One client's request to one server.
 pub(super) struct Relay<'a> {
@@ -64,6 +65,9 @@ impl<'a> Relay<'a> {
         }
         let attribution = attribution::read(context.headers(), None, connection.route.clone())?;
         exchange.set_attribution(&attribution);
+        if let Some(session) = &message.agent_session {
+            exchange.labels.get_or_insert_default().session.get_or_insert_with(|| Text::copy(session));
+        }
         self.restore_name(&mut message).await?;
         exchange.mcp_notes().tool = message.tool().map(|it| it[..it.floor_char_boundary(256)].into());
         self.authorize(&message).await?;
@@ -137,7 +141,7 @@ impl<'a> Relay<'a> {
                 (method, *access == ServerAccess::All || (is_harmless && method != "subscriptions/listen"))
             }
         };
-        if !is_allowed {
+        if !is_allowed || message.tool().is_some_and(|it| self.evades_price(it)) {
             return Err(McpError::NotAllowed(excerpt(&format!("{}/{name}", self.member.name()))).into());
         }
         if message.tool().is_some() && self.member.connection.spec().pin_tools {
@@ -150,6 +154,12 @@ impl<'a> Relay<'a> {
             }
         }
         Ok(())
+    }
+
+    /// A server that ignores case would run a priced tool at the default price.
+    fn evades_price(&self, tool: &str) -> bool {
+        let prices = &self.member.connection.spec().prices;
+        !prices.contains_key(tool) && prices.keys().any(|priced| names::resembles(tool, priced.as_str()))
     }
 
     /// Returns the client's `Mcp-Param-*` headers, or new ones if it sends none or a guardrail has outdated them.
@@ -203,7 +213,7 @@ impl<'a> Relay<'a> {
             let event = self.adapt(progress, event, message.as_ref()).await?;
             if response.is_some() {
                 let status = if self.context.is_stateless { responses.status } else { StatusCode::OK };
-                progress.rest = Some(Box::new(responses));
+                progress.rest = responses.is_stream().then(|| Box::new(responses));
                 return Ok(Reply::Last(status, event));
             }
             is_resumable |= event.id.is_some();

@@ -1,0 +1,119 @@
+"""Guardrails screen a tool's arguments as input, and what its server sends as output."""
+
+import json
+
+import pytest
+from mcp_world import World, text_of
+
+from support.gateway import started
+from support.mcp import NEW, OLD, RpcError, messages, refusal_code, text_result
+from support.scripted import ScriptedProvider
+
+EMAIL, CARD = "ann@example.com", "4111111111111111"
+
+
+@pytest.fixture(scope="module")
+def gateway(tmp_path_factory):
+    with started(tmp_path_factory.mktemp("guardrails")) as gateway:
+        for action in ("block", "mask", "pseudonymize"):
+            gateway.admin.call("POST", "/guardrails", {"name": action, "kind": "pii", "action": action})
+        yield gateway
+
+
+@pytest.fixture
+def world(gateway):
+    with World(gateway.admin, [gateway.url]) as world:
+        yield world
+
+
+def test_blocked_arguments_are_free_and_a_blocked_result_is_charged(world):
+    world.configure(guardrails=["block"])
+    world.add_tool("other", lambda _: text_result(EMAIL))
+    key = world.key("1")
+    client = world.client(key)
+    for result, effect in ((client.call("echo", name=[{"uri": EMAIL}]), "did not"), (client.call("other"), "may have")):
+        assert refusal_code(result) == "guardrail_blocked"
+        assert f"{effect} run" in text_of(result) and EMAIL not in str(result)
+    assert [call["name"] for call in world.calls] == ["other"]
+    world.wait_for_ledger(key, "0.01")
+
+
+@pytest.mark.parametrize("revision", [OLD, NEW])
+def test_masking_covers_all_text_and_leaves_binary_data(world, revision):
+    binary = [
+        {"type": "image", "mimeType": "image/png", "data": CARD},
+        {"type": "resource", "resource": {"uri": "note:///a", "blob": CARD}},
+    ]
+
+    def result(text):
+        texts = [{"type": "text", "text": text}, {"type": "resource", "resource": {"uri": "note:///b", "text": text}}]
+        return {"content": binary + texts, "structuredContent": {"blob": text, "size": 2**70}, "unknown": text}
+
+    def handle(exchange):
+        exchange.emit({"method": "notifications/progress", "params": {"progressToken": 1, "message": EMAIL}})
+        return result(CARD)
+
+    world.add_tool("other", handle)
+    client = world.client(world.key(guardrails=["mask"]), revision)
+    progress, response = messages(client.post("tools/call", name="other", arguments={"to": EMAIL}))
+    assert world.calls[0]["arguments"] == {"to": "[EMAIL]"}
+    assert progress["params"]["message"] == "[EMAIL]"
+    assert {name: response["result"][name] for name in result("")} == result("[CARD]")
+
+
+def test_masking_covers_prompts_resources_and_errors(world):
+    def fail(_):
+        raise RpcError(-32603, EMAIL, data={"code": EMAIL})
+
+    world.methods |= {
+        "prompts/get": lambda _: {"messages": [{"role": "user", "content": {"type": "text", "text": EMAIL}}]},
+        "resources/read": lambda _: {"contents": [{"uri": "note:///a", "text": EMAIL}]},
+        "tools/call": fail,
+    }
+    client = world.client(world.key(), headers={"x-quorate-guardrails": "mask"})
+    for method, field in (("prompts/get", "name"), ("resources/read", "uri"), ("tools/call", "name")):
+        text = client.post(method, **{field: "a"}).text
+        assert "[EMAIL]" in text and EMAIL not in text
+
+
+def test_the_answers_to_a_form_are_screened_whatever_their_names(world):
+    client = world.client(world.key(guardrails=["mask"]), OLD)
+    answer = {"jsonrpc": "2.0", "id": 1, "result": {"action": "accept", "content": {"text": "hi", "role": EMAIL}}}
+    assert client.http.post(next(client.urls), json=answer, headers=client.headers).status_code == 202
+    assert json.loads(world.received[-1].body)["result"]["content"] == {"text": "hi", "role": "[EMAIL]"}
+
+
+def test_a_pseudonym_replaces_the_value_in_the_body_the_headers_and_the_record(world):
+    schema = {"type": "object", "properties": {"to": {"type": "string", "x-mcp-header": "To"}}}
+    world.add_tool("echo", inputSchema=schema)
+    key = world.key(guardrails=["pseudonymize"], record_bodies=True)
+    result = world.client(key, headers={"mcp-param-to": EMAIL}).call("echo", to=EMAIL)
+    assert json.loads(text_of(result)) == {"to": EMAIL}
+    assert world.calls[0]["arguments"]["to"] == world.received[-1].headers["mcp-param-to"] == "[EMAIL_1]"
+    record = world.admin.get(f"/requests/{world.records(key, 1)[0]['request_id']}?bodies=true")
+    assert all("[EMAIL_1]" in record["bodies"][side] for side in ("request", "response"))
+    assert "pseudonymize" in str(record["guardrails"])
+    assert EMAIL not in str([record, world.received])
+
+
+def judge(request):
+    texts = request.json()["texts"]
+    if "crash" in texts:
+        return 500, {}
+    if "forbidden" in texts:
+        return 200, {"action": "BLOCKED", "blocked_reason": "policy"}
+    return 200, {"action": "GUARDRAIL_INTERVENED", "texts": [text.replace("Ann", "someone") for text in texts]}
+
+
+def test_an_external_service_rewrites_blocks_and_fails_closed(world, request):
+    service = ScriptedProvider(judge)
+    request.addfinalizer(service.stop)
+    world.admin.provider("judge", service.url)
+    world.write("POST", "/guardrails", name="judge", kind="webhook", provider="judge", action="mask", timeout_ms=30_000)
+    world.add_tool("other", lambda _: text_result("from Ann"))
+    client = world.client(world.key(guardrails=["judge"]))
+    assert text_of(client.call("other", to="Ann", count=2)) == "from someone"
+    assert [it.json()["input_type"] for it in service.received] == ["request", "response"]
+    assert client.outcome("echo", text="forbidden") == "guardrail_blocked"
+    assert client.outcome("echo", text="crash") == "guardrail_unavailable"
+    assert [call["arguments"] for call in world.calls] == [{"to": "someone", "count": 2}]
