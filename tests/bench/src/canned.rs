@@ -1,4 +1,4 @@
-//! A provider with fixed responses. It reads only the model's name, so it keeps up with every target.
+//! A provider and MCP server with fixed responses. It reads only the model or method, so it keeps up with every target.
 
 use crate::clock;
 use crate::workloads::Deployment;
@@ -94,6 +94,28 @@ static LONG_MESSAGES_STREAM: LazyLock<String> = LazyLock::new(|| {
     whole_stream(&[first.concat(), rest[0].repeat(9 * DELTAS), rest.concat()])
 });
 
+static TOOL_RESULT: LazyLock<String> = LazyLock::new(|| {
+    let content = json!([{ "type": "text", "text": "It reads them twice, and then it goes to sleep." }]);
+    mcp_response(&json!({ "resultType": "complete", "content": content, "isError": false }))
+});
+
+static NEW_SESSION: LazyLock<String> = LazyLock::new(|| {
+    let result = json!({
+        "protocolVersion": "2025-11-25", "capabilities": { "tools": { "listChanged": true } },
+        "serverInfo": { "name": "canned", "version": "1" },
+    });
+    mcp_response(&result).replacen("\r\n", "\r\nmcp-session-id: 6f1c0c5e-3b7a-4d52-9e08-2a4c7d91b3f6\r\n", 1)
+});
+
+static NOTIFICATIONS: LazyLock<String> = LazyLock::new(|| {
+    let notification = json!({ "jsonrpc": "2.0", "method": "notifications/tools/list_changed" });
+    [STREAM_HEAD, &chunk(&format!("data: {notification}\n\n"))].concat()
+});
+
+fn mcp_response(result: &Value) -> String {
+    buffered(&json!({ "jsonrpc": "2.0", "id": 1, "result": result }).to_string())
+}
+
 fn buffered(body: &str) -> String {
     format!(
         "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
@@ -150,6 +172,9 @@ async fn serve_connection(socket: TcpStream) -> Result<()> {
                     .await?;
             }
             "chat-held" | "claude-held" => {}
+            "initialize" => socket.write_all(NEW_SESSION.as_bytes()).await?,
+            "tools/call" => socket.write_all(TOOL_RESULT.as_bytes()).await?,
+            "subscriptions/listen" => socket.write_all(NOTIFICATIONS.as_bytes()).await?,
             other => {
                 respond_slowly(socket.get_mut(), Deployment::named(other).context("an unknown model")?)
                     .await?;
@@ -181,10 +206,15 @@ async fn respond_slowly(socket: &mut TcpStream, deployment: Deployment) -> Resul
 }
 
 /// Reads a request to its end. Returns its model, which is in the body unless the path has it before `/v1`.
+/// At `/mcp` it returns the method, and treats a session's GET as a subscription.
 async fn read_request(socket: &mut BufReader<TcpStream>) -> Result<String> {
     let (mut line, mut length) = (String::new(), 0);
     socket.read_line(&mut line).await?;
-    let in_path = line.split('/').nth(1).filter(|first| *first != "v1").map(str::to_owned);
+    let (in_path, field): (_, &[u8]) = match line.trim_end() {
+        "GET /mcp HTTP/1.1" => (Some("subscriptions/listen".to_owned()), b""),
+        "POST /mcp HTTP/1.1" => (None, br#""method":""#),
+        _ => (line.split('/').nth(1).filter(|first| *first != "v1").map(str::to_owned), br#""model":""#),
+    };
     line.clear();
     while socket.read_line(&mut line).await? > 2 {
         line.make_ascii_lowercase();
@@ -197,7 +227,6 @@ async fn read_request(socket: &mut BufReader<TcpStream>) -> Result<String> {
     if let Some(model) = in_path {
         return Ok(model);
     }
-    let field = br#""model":""#;
     let name = &start[memmem::find(&start, field).context("a request without a model")? + field.len()..];
     Ok(name.iter().take_while(|byte| **byte != b'"').map(|byte| char::from(*byte)).collect())
 }

@@ -25,8 +25,13 @@ pub(crate) struct Connection {
 
 /// The bytes of a request with a JSON body.
 pub(crate) fn request(method: &str, path: &str, token: &str, body: &str) -> Vec<u8> {
+    request_with(method, path, token, "", body)
+}
+
+/// The same with more header lines, each of which ends with CRLF.
+pub(crate) fn request_with(method: &str, path: &str, token: &str, headers: &str, body: &str) -> Vec<u8> {
     format!(
-        "{method} {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\
+        "{method} {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n{headers}\
          content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
         body.len()
     )

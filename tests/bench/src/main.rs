@@ -44,6 +44,7 @@ mod startup;
 mod statistics;
 mod target;
 mod tls;
+mod tools;
 mod workloads;
 mod writes;
 

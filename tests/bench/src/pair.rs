@@ -19,6 +19,8 @@ const WRITER_DELAY: Duration = Duration::from_millis(250);
 #[derive(Default)]
 pub(crate) struct Sums {
     pub(crate) requests: f64,
+    /// The requests before the measured rounds.
+    pub(crate) warm_up_requests: f64,
     cpu_seconds: f64,
     pub(crate) p50_ms: Vec<f64>,
     pub(crate) p99_ms: Vec<f64>,
@@ -33,23 +35,33 @@ impl Sums {
 
 /// Warms both nodes up with a chat request, and then measures the plan's rounds.
 pub(crate) async fn measure(plan: &Plan, nodes: [&Target; 2], body: &str) -> Result<[Sums; 2]> {
+    measure_requests(
+        plan,
+        &nodes.map(|node| (node, request("POST", "/v1/chat/completions", &node.key, body))),
+    )
+    .await
+}
+
+/// Does the same with each node's own HTTP request.
+pub(crate) async fn measure_requests(plan: &Plan, nodes: &[(&Target, Vec<u8>); 2]) -> Result<[Sums; 2]> {
     let load_both = async |sums: &mut [Sums; 2]| {
-        try_join_all(nodes.iter().zip(sums).map(|(target, sums)| sample(plan, target, body, sums))).await
+        try_join_all(nodes.iter().zip(sums).map(|((target, bytes), sums)| sample(plan, target, bytes, sums)))
+            .await
     };
-    let (mut warm_up, mut sums) = <([Sums; 2], [Sums; 2])>::default();
+    let mut warm_up = <[Sums; 2]>::default();
     while warm_up.iter().any(|sums| sums.requests < WARM_UP_REQUESTS) {
         load_both(&mut warm_up).await?;
     }
+    let mut sums = warm_up.map(|it| Sums { warm_up_requests: it.requests, ..Sums::default() });
     for _ in 0..plan.rounds {
         load_both(&mut sums).await?;
     }
     Ok(sums)
 }
 
-async fn sample(plan: &Plan, target: &Target, body: &str, sums: &mut Sums) -> Result<()> {
-    let bytes = request("POST", "/v1/chat/completions", &target.key, body);
+async fn sample(plan: &Plan, target: &Target, bytes: &[u8], sums: &mut Sums) -> Result<()> {
     let before = process::cpu_seconds(target.process.id());
-    let found = load::run(target, &bytes, plan.connections, plan.slice * NODES).await?;
+    let found = load::run(target, bytes, plan.connections, plan.slice * NODES).await?;
     ensure!(found.errors == 0, "{} requests failed on the node {:?}", found.errors, target.name);
     tokio::time::sleep(WRITER_DELAY).await;
     sums.cpu_seconds += process::cpu_seconds(target.process.id()) - before;

@@ -16,7 +16,7 @@ use crate::target::{self, Target};
 use crate::tls::Certificate;
 use crate::workloads::{HUGE, WORKLOADS};
 use crate::writes;
-use crate::{access, content, instructions, latency, memory, mixed_traffic, nginx, scale};
+use crate::{access, content, instructions, latency, memory, mixed_traffic, nginx, scale, tools};
 use anyhow::{Result, ensure};
 use std::fs;
 use std::net::SocketAddr;
@@ -26,7 +26,7 @@ use std::time::Duration;
 /// Before anything counts, each target has run this long with each body.
 const WARM_UP: Duration = Duration::from_millis(500);
 
-const PARTS: [&str; 7] = ["traffic", "mixed", "memory", "scale", "records", "content", "access"];
+const PARTS: [&str; 8] = ["traffic", "mixed", "memory", "scale", "records", "content", "access", "tools"];
 /// For LiteLLM and for 4 MB bodies. A request can take a tenth of a second, so more would outlast the round.
 const FEW_CONNECTIONS: usize = 4;
 
@@ -57,6 +57,7 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
             ("records", Some(binary)) => records::measure(plan, binary, upstream).await,
             ("content", Some(binary)) => content::measure(plan, binary, upstream).await,
             ("access", Some(binary)) => access::measure(plan, binary, upstream).await,
+            ("tools", Some(binary)) => tools::measure(plan, binary, canned, &mut goals).await,
             (_, _) => Ok(String::new()),
         };
         match section {

@@ -44,7 +44,7 @@ impl Workload {
 
     /// Returns the body, with the model as its first field.
     pub(crate) fn body(&self) -> String {
-        let prompt: String = "The quick brown fox reads budgets. ".chars().cycle().take(300).collect();
+        let prompt = small_prompt();
         let mut rest = json!({ "messages": [{ "role": "user", "content": prompt }], "max_tokens": 100 });
         if let Some(bytes) = self.conversation_bytes {
             (rest["stream"], rest["max_tokens"]) = (true.into(), 4_000.into());
@@ -58,6 +58,11 @@ impl Workload {
         }
         format!(r#"{{"model":"{}",{}"#, self.model, &rest.to_string()[1..])
     }
+}
+
+/// Returns the text of a small request.
+pub(crate) fn small_prompt() -> String {
+    "The quick brown fox reads budgets. ".chars().cycle().take(300).collect()
 }
 
 /// Returns each model's name, and whether its provider has the Messages API rather than chat completions.
