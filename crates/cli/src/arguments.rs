@@ -29,6 +29,7 @@ use crate::commands::list_and_resolve_jobs::JobVerb;
 use crate::commands::list_and_verify_audit_log::AuditVerb;
 use crate::commands::login::LoginCommand;
 use crate::commands::manage_cluster_members::NodeVerb;
+use crate::commands::mcp_server::McpVerb;
 use crate::commands::model::ModelFields;
 use crate::commands::model_prices::PricesVerb;
 use crate::commands::offboard_tenant::Offboard;
@@ -208,6 +209,11 @@ pub(crate) enum RemoteCommand {
     /// See `docs/prompts.md`.
     #[command(subcommand, alias = "prompts")]
     Prompt(PromptVerb),
+    /// Manage MCP servers, and review their tools.
+    ///
+    /// A key needs `--mcp` on itself, its team or its organisation to use a server. See `docs/mcp.md`.
+    #[command(subcommand)]
+    Mcp(McpVerb),
     /// Manage organisations.
     #[command(subcommand, aliases = ["organisation", "organization"])]
     Org(Verb<OrganisationFields>),

@@ -26,6 +26,7 @@ pub(crate) mod list_and_resolve_jobs;
 pub(crate) mod list_and_verify_audit_log;
 pub(crate) mod login;
 pub(crate) mod manage_cluster_members;
+pub(crate) mod mcp_server;
 pub(crate) mod model;
 pub(crate) mod model_prices;
 pub(crate) mod offboard_tenant;

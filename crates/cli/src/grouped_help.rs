@@ -3,9 +3,10 @@
 use clap::Command;
 
 /// Each heading, with the names of its commands.
-const GROUPS: [(&str, &str); 9] = [
+const GROUPS: [(&str, &str); 10] = [
     ("GET STARTED", "init serve dev console login logout whoami"),
     ("MODELS AND ROUTING", "provider vendors model prices route cache guardrail prompt"),
+    ("TOOLS FOR AGENTS", "mcp"),
     ("KEYS AND PEOPLE", "key team user org invitation account offboard"),
     ("BUDGETS AND SPEND", "budget soft-budget usage spend bill job"),
     ("MONITORING AND TROUBLESHOOTING", "requests health alerts receiver audit doctor probe debug"),

@@ -69,6 +69,7 @@ async fn run_remote(command: RemoteCommand, client: &Client, output: &Output) ->
         RemoteCommand::Prices(verb) => verb.run(client, output).await,
         RemoteCommand::Route(verb) => verb.run(client, output).await,
         RemoteCommand::Cache(verb) => verb.run(client, output).await,
+        RemoteCommand::Mcp(verb) => verb.run(client, output).await,
         RemoteCommand::Guardrail(verb) => verb.run(client, output).await,
         RemoteCommand::Prompt(verb) => verb.run(client, output).await,
         RemoteCommand::Org(verb) => verb.run(client, output).await,

@@ -8,8 +8,8 @@ use std::io::Write;
 /// The fields that an object begins and ends with. The others are sorted by name.
 const FIRST_FIELDS: [&str; 7] = ["name", "label", "subject", "id", "state", "role", "owner"];
 const LAST_FIELDS: [&str; 4] = ["created_by", "created_at", "updated_at", "revision"];
-/// The lists that allow nothing when they are empty, and everything when they are not set.
-const ALLOW_LISTS: [&str; 2] = ["allowed_models", "takes"];
+/// The lists that allow nothing when they are empty, and restrict nothing when they are not set.
+const ALLOW_LISTS: [&str; 3] = ["allowed_models", "mcp", "takes"];
 
 /// The format of a command's result.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -2,12 +2,14 @@
 
 mod deployment;
 mod guardrails;
+mod mcp_servers;
 mod provider;
 mod routing;
 mod settings;
 mod track_used_settings;
 mod vendors;
 
+pub(crate) use mcp_servers::ServerRules;
 pub use track_used_settings::Environment;
 pub use vendors::key_variables;
 
@@ -20,20 +22,29 @@ use track_used_settings::Section;
 /// Returns our configuration. References to credentials stay references; others are read from `environment`.
 #[must_use]
 pub fn translate(config: &Value, environment: Environment<'_>) -> (Value, Report) {
+    let (translated, report, _) = translate_with_rules(config, environment);
+    (translated, report)
+}
+
+/// Also returns who may use each MCP server, which our file does not say.
+pub(crate) fn translate_with_rules(
+    config: &Value,
+    environment: Environment<'_>,
+) -> (Value, Report, Vec<ServerRules>) {
     let report = RefCell::default();
     let in_file = |name: &str| config["environment_variables"][name].as_str().map(str::to_owned);
     let environment =
         |name: &str| in_file(name).filter(|it| !it.starts_with("os.environ/")).or_else(|| environment(name));
     let mut output = Output(json!({ "node": { "litellm_api": true } }));
-    output.read(Section::root(config, &report, &environment));
-    (output.0, report.into_inner())
+    let rules = output.read(Section::root(config, &report, &environment));
+    (output.0, report.into_inner(), rules)
 }
 
 /// The configuration so far.
 struct Output(Value);
 
 impl Output {
-    fn read(&mut self, mut root: Section<'_>) {
+    fn read(&mut self, mut root: Section<'_>) -> Vec<ServerRules> {
         // The router's settings override the library's.
         let mut settings = [root.section("router_settings"), root.section("litellm_settings")];
         let timeout_ms = settings
@@ -50,11 +61,17 @@ impl Output {
         self.set_strategy(&mut settings[0]);
         self.add_fallbacks_and_retries(&mut settings);
         self.add_cache(&mut settings[1]);
+        let aliases = settings[1].take("mcp_aliases", "mcp_servers.name").unwrap_or_default();
+        let rules = self.add_mcp_servers(root.section("mcp_servers"), &aliases);
         root.each("guardrails", |entry| self.add_guardrail(entry));
         self.add_aliases(&mut settings[0], "model_group_alias");
         self.add_aliases(&mut settings[1], "model_alias_map");
         self.add_callbacks(&mut settings[1]);
         self.add_general(root.section("general_settings"));
+        if let Some(master) = self.0.pointer_mut("/keys/0").filter(|_| !rules.is_empty()) {
+            master["mcp"] = rules.iter().flat_map(|it| it.entries.clone()).collect();
+        }
+        rules
     }
 
     /// Adds an object, unless an equal one is there, and returns its name.

@@ -2,10 +2,12 @@
 
 mod keys;
 mod litellm_row_types;
+mod mcp_access;
 mod models;
 mod unsupported_restrictions;
 
 pub use litellm_row_types::Tables;
+pub use mcp_access::McpServers;
 pub use models::Models;
 
 use crate::limits::{self, LIMITS};
@@ -37,6 +39,8 @@ pub struct Destination {
     pub models: Models,
     /// The names of its guardrails.
     pub guardrails: BTreeSet<String>,
+    /// Its MCP servers, with LiteLLM's rules for them.
+    pub mcp_servers: McpServers,
     /// Whether tenants are named by alias or email address, and not by id.
     pub names_by_alias: bool,
     /// The time.
@@ -106,6 +110,8 @@ impl<'a> Import<'a> {
                 let organisation = self
                     .tenant("organisation", &row["organization_id"])
                     .map_err(|cause| format!("{place}: {cause}"))?;
+                let limits = Vec::from_iter(organisation.as_ref().map(|it| it.1));
+                set(&mut object, "mcp", self.mcp_list(&place, [&Value::Null, row], &limits));
                 set(&mut object, "organisation", organisation.map(|it| it.0));
             }
             let mut guardrails = texts(&row["metadata"]["guardrails"]);
@@ -203,6 +209,15 @@ impl<'a> Import<'a> {
                 "user_role" | "members_with_roles" if !grants_rights() => {}
                 "user_role" | "members_with_roles" | "admins" => {
                     self.note(place, "admin rights are not imported: grant roles (docs/access.md)");
+                }
+                "object_permission_id" if row["object_permission"].is_object() => {}
+                "object_permission" if value.is_object() => {
+                    let fields = value.as_object().into_iter().flatten();
+                    fields
+                        .filter(|(name, it)| is_set(it) && !mcp_access::TRANSLATED.contains(&name.as_str()))
+                        .for_each(|(name, _)| {
+                            self.note(place, format!("object_permission.{name} is not imported"))
+                        });
                 }
                 name if self.known.contains(name) => {}
                 name => self.note(place, format!("{name} is not imported")),

@@ -54,8 +54,8 @@ pub(crate) enum SoftBudgetVerb {
     Set {
         /// The subject whose spending is watched.
         ///
-        /// Write key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, provider:NAME or
-        /// model:NAME.
+        /// Write key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, provider:NAME,
+        /// model:NAME, mcp:SERVER or mcp:SERVER/TOOL.
         subject: NamedSubject,
         /// The limit and its window.
         ///

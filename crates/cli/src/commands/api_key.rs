@@ -10,6 +10,7 @@ use crate::support::convert_and_describe_budget_limit;
 use crate::support::crud_subcommands::{FieldMap, listed, overlay};
 use crate::support::find_key::KeyName;
 use crate::support::key_labels::with_labels;
+use crate::support::mcp_access_flag::McpAccessFlag;
 use crate::support::readable_values::{drop_switches_that_are_off, owner};
 use crate::support::revocation_output::{check_revocation, reword_withdrawal, show_with_created_keys};
 use clap::{Args, Subcommand, ValueEnum};
@@ -122,6 +123,8 @@ pub(crate) struct KeyFields {
     /// This option can be repeated. `all` lifts the restriction.
     #[arg(long)]
     model: Vec<String>,
+    #[command(flatten)]
+    mcp: McpAccessFlag,
     /// Restrict the key to this client address or range, such as 192.0.2.0/24.
     ///
     /// This option can be repeated. `-` clears the list.
@@ -245,11 +248,12 @@ const COLUMNS: &[Column] = &[
     ("STATE", "/state"),
     ("OWNER", "/owner"),
     ("MODELS", "/allowed_models"),
+    ("MCP", "/mcp"),
     ("EXPIRES", "/expires_at"),
     ("ID", "/id"),
 ];
 /// The fields of a key that `key set` writes back.
-const WRITABLE_FIELDS: [&str; 17] = [
+const WRITABLE_FIELDS: [&str; 18] = [
     "label",
     "owner",
     "allowed_models",
@@ -267,6 +271,7 @@ const WRITABLE_FIELDS: [&str; 17] = [
     "record_bodies",
     "guardrails",
     "read_bodies",
+    "mcp",
 ];
 const SHOWN_ONCE: &str = "this is the only time the secret is shown";
 
@@ -297,6 +302,7 @@ impl KeyFields {
             .with("record_bodies", self.record_bodies)
             .with("read_bodies", self.read_bodies)
             .with("guardrails", listed(&self.guardrail))
+            .with("mcp", self.mcp.given())
             .nested("bounds", self.bounds.given());
         match self.expires.as_deref().map(|text| (text, duration::millis(text))) {
             None => parts,

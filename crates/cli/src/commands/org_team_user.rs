@@ -2,6 +2,7 @@
 
 use crate::output::Column;
 use crate::support::crud_subcommands::{FieldMap, Fields, listed};
+use crate::support::mcp_access_flag::McpAccessFlag;
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -48,6 +49,8 @@ impl SharedFields {
 pub(crate) struct OrganisationFields {
     #[command(flatten)]
     shared: SharedFields,
+    #[command(flatten)]
+    mcp: McpAccessFlag,
     /// A guardrail for the requests of all its keys.
     ///
     /// This option can be repeated. The given guardrails replace the list, and `-` clears it.
@@ -89,11 +92,16 @@ impl Fields for OrganisationFields {
         ("DESCRIPTION", "/description"),
         ("DISPLAY NAME", "/display_name"),
         ("MODELS", "/allowed_models"),
+        ("MCP", "/mcp"),
         ("DISABLED", "/disabled"),
     ];
 
     fn given(&self) -> FieldMap {
-        self.shared.given().with("guardrails", listed(&self.guardrail)).with("markup", self.markup.clone())
+        self.shared
+            .given()
+            .with("guardrails", listed(&self.guardrail))
+            .with("mcp", self.mcp.given())
+            .with("markup", self.markup.clone())
     }
 }
 
@@ -106,6 +114,7 @@ impl Fields for TeamFields {
         ("DESCRIPTION", "/description"),
         ("DISPLAY NAME", "/display_name"),
         ("MODELS", "/allowed_models"),
+        ("MCP", "/mcp"),
         ("DISABLED", "/disabled"),
     ];
 

@@ -27,6 +27,7 @@ const COLUMNS: &[Column] = &[
     ("TEAM", "/team"),
     ("ROUTE", "/route"),
     ("MODEL", "/model"),
+    ("TOOL", "/tool"),
     ("TOKENS", "/total_tokens"),
     ("COST", "/cost_usd"),
     ("MS", "/duration_ms"),
@@ -154,11 +155,26 @@ fn for_people(record: &Value) -> Value {
             _ => continue,
         };
     }
+    if record["api"] == "mcp" {
+        reword_mcp(&mut shown);
+    }
     // A node of an earlier release sends only the code.
     if record["failure"].is_null() {
         shown["failure"] = json!({ "summary": record["error"] });
     }
     shown
+}
+
+/// Names the tool of an MCP request. Its route names the server, and it has neither a model nor tokens.
+fn reword_mcp(record: &mut Value) {
+    let tool = record["model"].as_str().and_then(|model| model.split_once('/')).map(|(_, tool)| tool);
+    record["tool"] = json!(tool.or(record["attempts"][0]["upstream_model"].as_str()));
+    for owner in ["", "/attempts/0"] {
+        if let Some(Value::Object(fields)) = record.pointer_mut(owner) {
+            let unused = ["provider", "vendor", "model", "upstream_model", "total_tokens"];
+            fields.retain(|name, _| !unused.contains(&name.as_str()));
+        }
+    }
 }
 
 /// Prints why a request failed, if it did.
@@ -227,7 +243,11 @@ async fn tail(client: &Client, query: &Query, output: &Output) -> Result<(), Cli
         }
         for item in items.iter().rev().filter(|item| !printed.contains(&id(item))) {
             let row = for_people(item);
-            let cells = COLUMNS.iter().map(|(_, pointer)| cell(row.pointer(pointer).unwrap_or(&Value::Null)));
+            let unused = if item["api"] == "mcp" { "MODEL" } else { "TOOL" };
+            let cells = COLUMNS
+                .iter()
+                .filter(|(heading, _)| *heading != unused)
+                .map(|(_, pointer)| cell(row.pointer(pointer).unwrap_or(&Value::Null)));
             let line =
                 if output.is_table() { cells.collect::<Vec<_>>().join("  ") } else { item.to_string() };
             if writeln!(std::io::stdout(), "{line}").is_err() {

@@ -1,5 +1,5 @@
-//! The subcommands that providers, models, routes, guardrails and tenants share: create, list, show, set and
-//! delete.
+//! The subcommands that providers, models, routes, guardrails, MCP servers and tenants share: create, list,
+//! show, set and delete.
 
 use crate::admin_client::Client;
 use crate::error::CliError;
@@ -52,6 +52,8 @@ pub(crate) trait Fields: Args {
     const KIND: &'static str;
     /// The columns of `list`.
     const COLUMNS: &'static [Column];
+    /// The fields that are maps, from which `NAME=-` removes an entry.
+    const MAPS: &'static [&'static str] = &[];
 
     /// Returns the fields that were given on the command line.
     fn given(&self) -> FieldMap;
@@ -131,7 +133,9 @@ impl<F: Fields> Verb<F> {
             }
             Self::List => F::list(&client.get(F::PATH).await?, output),
             Self::Show { name } => F::show(&client.get(&path(&name)).await?, output),
-            Self::Set { name, fields } => F::show(&set(client, &path(&name), fields.given()).await?, output),
+            Self::Set { name, fields } => {
+                F::show(&set::<F>(client, &path(&name), fields.given()).await?, output)
+            }
             Self::Delete { name } => {
                 client.delete(&path(&name)).await?;
                 tell(&format!("{} {name} is deleted", F::KIND));
@@ -142,7 +146,7 @@ impl<F: Fields> Verb<F> {
 }
 
 /// Reads the object, applies the given fields, and writes it back unless it was changed concurrently.
-async fn set(client: &Client, path: &str, given: FieldMap) -> Result<Value, CliError> {
+async fn set<F: Fields>(client: &Client, path: &str, given: FieldMap) -> Result<Value, CliError> {
     let given = given.into_map();
     if given.is_empty() {
         return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
@@ -158,6 +162,11 @@ async fn set(client: &Client, path: &str, given: FieldMap) -> Result<Value, CliE
                 .retain(|path, _| path.split('.').try_fold(&given, |value, key| value.get(key)).is_none());
         }
         overlay(fields, given);
+        for name in F::MAPS {
+            if let Some(Value::Object(entries)) = fields.get_mut(*name) {
+                entries.retain(|_, value| !value.is_null());
+            }
+        }
     }
     client.put(&format!("{path}?expected_revision={revision}"), &object).await
 }

@@ -75,7 +75,7 @@ pub(super) struct Status {
 #[derive(Message)]
 pub(super) struct KeyValue {
     #[prost(string, tag = "1")]
-    key: String,
+    pub(super) key: String,
     #[prost(message, optional, tag = "2")]
     value: Option<AnyValue>,
 }

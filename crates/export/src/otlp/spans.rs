@@ -1,6 +1,7 @@
 //! Builds spans from a record: one for the request, and one per attempt with OpenTelemetry's GenAI attributes.
 //!
 //! Only attempts carry `gen_ai.usage.*`, so that a backend that sums spans counts each token once.
+//! The spans of an MCP request follow the conventions for MCP instead.
 
 use super::protobuf_types::{
     KIND_CLIENT, KIND_SERVER, KeyValue, STATUS_ERROR, Span, Status, Value, attribute,
@@ -30,7 +31,36 @@ pub(super) fn of(record: &RequestRecord) -> Vec<Span> {
     let request = (record.kind == RecordKind::Request).then(|| request_span(record));
     let attempts =
         record.attempts.iter().enumerate().map(|(index, attempt)| attempt_span(record, index, attempt));
-    request.into_iter().chain(attempts).collect()
+    let mut spans: Vec<_> = request.into_iter().chain(attempts).collect();
+    if &*record.api == "mcp" {
+        spans.iter_mut().for_each(|span| describe_mcp(record, span));
+    }
+    spans
+}
+
+/// Replaces what a span says about a model with the method, the server and the tool.
+fn describe_mcp(record: &RequestRecord, span: &mut Span) {
+    // Only a tool that is known to exist is in `model`, so clients cannot multiply the names of spans.
+    let known_tool = record.model.as_deref().and_then(|model| Some(model.split_once('/')?.1));
+    let method = if &*record.operation == "mcp" { "_OTHER" } else { &record.operation };
+    span.name = known_tool.map_or_else(|| record.operation.to_string(), |tool| format!("{method} {tool}"));
+    let replaced =
+        ["gen_ai.operation.", "gen_ai.provider.", "gen_ai.request.", "gen_ai.response.", "error.type"];
+    span.attributes.retain(|it| !replaced.iter().any(|start| it.key.starts_with(start)));
+    let added = [
+        ("mcp.method.name", Some(method)),
+        ("gen_ai.operation.name", (method == "tools/call").then_some("execute_tool")),
+        ("gen_ai.tool.name", known_tool.or_else(|| record.attempts.first()?.upstream_model.as_deref())),
+        ("quorate.mcp.server", record.provider.as_deref().and_then(|it| it.strip_prefix("mcp:"))),
+        ("network.transport", Some("tcp")),
+        ("network.protocol.name", Some("http")),
+        (
+            "error.type",
+            record.error.as_deref().map(|it| if it == "mcp_tool_error" { "tool_error" } else { it }),
+        ),
+    ];
+    span.attributes.extend(added.into_iter().filter_map(|(name, value)| Some(attribute(name, value?))));
+    span.status = record.error.is_some().then_some(Status { code: STATUS_ERROR });
 }
 
 fn request_span(record: &RequestRecord) -> Span {

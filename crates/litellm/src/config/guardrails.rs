@@ -19,7 +19,10 @@ impl Output {
             kind(&mut params).map_err(|cause| format!("{cause}; NOTHING SCREENS IN PLACE OF {name}"))?;
         let modes = texts(&params.take("mode", "guardrails.applies_to").unwrap_or_default());
         let has = |names: &[&str]| modes.iter().any(|mode| names.contains(&mode.as_str()));
-        let mut sides = (has(&["pre_call", "during_call"]), has(&["post_call"]));
+        let mut sides = (
+            has(&["pre_call", "during_call", "pre_mcp_call", "during_mcp_call"]),
+            has(&["post_call", "post_mcp_call"]),
+        );
         // For Presidio, LiteLLM goes by this scope and not by the mode.
         if guardrail["kind"] == "presidio" && sides != (false, false) {
             let scope = params.text("presidio_filter_scope", "guardrails.applies_to")?.unwrap_or_default();
@@ -35,8 +38,18 @@ impl Output {
         set(&mut guardrail, "provider", provider.map(|provider| self.add("providers", &name, provider)));
         guardrail["name"] = json!(name);
         push(&mut self.0["guardrails"], guardrail);
-        if params.take("default_on", "routes.guardrails").as_ref().is_some_and(is_true) {
-            self.routes().for_each(|route| push(&mut route["guardrails"], json!(name)));
+        if params
+            .take("default_on", "routes.guardrails, or those of mcp_servers")
+            .as_ref()
+            .is_some_and(is_true)
+        {
+            let n_mcp_modes = modes.iter().filter(|mode| mode.ends_with("_mcp_call")).count();
+            if n_mcp_modes == 0 || n_mcp_modes < modes.len() {
+                self.routes().for_each(|route| push(&mut route["guardrails"], json!(name)));
+            }
+            let servers =
+                self.0.get_mut("mcp_servers").and_then(Value::as_array_mut).filter(|_| n_mcp_modes > 0);
+            servers.into_iter().flatten().for_each(|server| push(&mut server["guardrails"], json!(name)));
         }
         Ok(())
     }

@@ -118,6 +118,8 @@ impl<'a> Import<'a> {
         Ok(!lost.is_empty())
     }
 
+    /// Sets the owners, and the MCP servers that they allow.
+    ///
     /// Returns the rows whose restrictions also apply to the key.
     fn set_owner(&mut self, place: &str, row: &Value, key: &mut Value) -> Result<Vec<&'a Value>, String> {
         let team = self.tenant("team", &row["team_id"])?;
@@ -141,6 +143,8 @@ impl<'a> Import<'a> {
         } else {
             set(key, "user", user.as_ref().map(|it| it.0.clone()));
         }
+        let limits: Vec<_> = user.iter().chain(&organisation).map(|(_, row)| *row).collect();
+        set(key, "mcp", self.mcp_list(place, [row, team.as_ref().map_or(&Value::Null, |it| it.1)], &limits));
         set(key, "team", team.as_ref().map(|it| it.0.clone()));
         set(key, "organisation", organisation.as_ref().map(|it| it.0.clone()));
         Ok(team.or(user).into_iter().chain(organisation).map(|(_, row)| row).collect())

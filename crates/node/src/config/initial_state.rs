@@ -89,19 +89,25 @@ impl InitialState {
         self.budgets.iter().cloned().chain(imported).collect()
     }
 
-    /// Describes each reference of a provider that has no value in this process.
+    /// Describes each reference of a provider or an MCP server that has no value in this process.
     #[must_use]
     pub fn unresolved_credentials(&self) -> Vec<String> {
         let mut found = Vec::new();
         for change in &self.changes {
-            let Change::PutProvider { spec, .. } = change else { continue };
-            for text in spec.credentials().filter(|it| !it.is_in_catalog()).cloned().map(String::from) {
+            let (owner, credentials): (_, Vec<_>) = if let Change::PutProvider { spec, .. } = change {
+                (format!("provider {}", spec.name), spec.credentials().collect())
+            } else if let Change::PutMcpServer { spec, .. } = change {
+                (format!("MCP server {}", spec.name), spec.credentials().collect())
+            } else {
+                continue;
+            };
+            for text in credentials.into_iter().filter(|it| !it.is_in_catalog()).cloned().map(String::from) {
                 let cause = match secret_reference::resolve(&text) {
                     Ok(value) if value.expose().is_empty() => format!("{text} is empty"),
                     Ok(_) => continue,
                     Err(cause) => cause.to_string(),
                 };
-                found.push(format!("provider {}: {cause}", spec.name));
+                found.push(format!("{owner}: {cause}"));
             }
         }
         found

@@ -5,7 +5,7 @@ use quorate_input::{Document, Format};
 use std::path::Path;
 
 /// The tables that hold no secret.
-const PUBLIC_TABLES: [&str; 7] = ["node", "cluster", "log", "limits", "disk", "records", "tls"];
+const PUBLIC_TABLES: [&str; 8] = ["node", "cluster", "log", "limits", "disk", "records", "tls", "mcp"];
 
 /// Returns the tables that hold no secret, followed by the number of entries in each other table.
 pub(super) fn without_secrets(path: &Path, text: &str) -> String {

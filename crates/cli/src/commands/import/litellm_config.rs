@@ -1,5 +1,6 @@
 //! `quorate import litellm`.
 
+use crate::commands::mcp_server::fields::warn_of_secret_in_url;
 use crate::error::CliError;
 use crate::output::{Output, printable, tell};
 use crate::read_input_file;
@@ -33,9 +34,11 @@ pub(super) fn translate(file: &Path, output: &Output) -> Result<(), CliError> {
     let text = format!("{header}\n{}", render_config_as_toml::render(&config));
     output.sentence(&text, &json!({ "config": config, "report": report.0 }));
     tell(&counts.join(", "));
-    if config["routes"].is_null() {
+    if config["routes"].is_null() && config["mcp_servers"].is_null() {
         tell("warning: no model was translated, so the result serves nothing");
     }
+    let servers = config["mcp_servers"].as_array().into_iter().flatten();
+    servers.filter_map(|server| server["url"].as_str()).for_each(warn_of_secret_in_url);
     let checked = ConfigFile::new(file, Document::parse(&text, Format::Toml)).and_then(|it| it.settings());
     for problem in
         checked.map_or_else(|error| error.problems, |settings| settings.beginning.unresolved_credentials())

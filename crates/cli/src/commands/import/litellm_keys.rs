@@ -9,8 +9,8 @@ use crate::support::revocation_output::check_revocation;
 use clap::Args;
 use quorate_domain::Clock;
 use quorate_litellm::Report;
-use quorate_litellm::tenants::{Destination, Models, translate};
-use quorate_node::SystemClock;
+use quorate_litellm::tenants::{Destination, McpServers, Models, translate};
+use quorate_node::{SystemClock, environment};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -25,7 +25,7 @@ pub(crate) struct ImportTenants {
     /// A URL needs the variable LITELLM_MASTER_KEY. The files may be CSV, JSON or JSON lines.
     #[arg(required = true)]
     source: Vec<String>,
-    /// LiteLLM's config.yaml, for keys whose models are access groups or have aliases.
+    /// LiteLLM's config.yaml, for keys with MCP servers, access groups or aliases of models.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Name tenants by their alias or email address.
@@ -46,9 +46,16 @@ pub(crate) struct ImportTenants {
 impl ImportTenants {
     pub(super) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         let config = self.config.as_deref().map(litellm_config::read).transpose()?.unwrap_or_default();
+        let mcp_servers = match config.get("mcp_servers") {
+            Some(_) => {
+                McpServers::new(&names(client, "/mcp-servers").await?, &config, &|it| environment(it).ok())
+            }
+            None => McpServers::default(),
+        };
         let destination = Destination {
             models: Models::new(names(client, "/routes").await?, &config),
             guardrails: names(client, "/guardrails").await?,
+            mcp_servers,
             names_by_alias: self.name_by_alias,
             now: SystemClock::start().wall(),
         };

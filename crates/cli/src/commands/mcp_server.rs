@@ -1,0 +1,72 @@
+//! `quorate mcp`.
+
+pub(super) mod fields;
+mod review_tools;
+
+use crate::admin_client::Client;
+use crate::error::CliError;
+use crate::output::{Column, Output, tell};
+use crate::support::crud_subcommands::Verb;
+use crate::support::find_key::KeyName;
+use clap::Subcommand;
+use fields::McpServerFields;
+use quorate_domain::Name;
+use review_tools::ToolVersion;
+use serde_json::json;
+
+const LOGINS: &[Column] =
+    &[("USER", "/user"), ("KEY", "/key_label"), ("KEY ID", "/key"), ("UPDATED", "/updated_at")];
+
+#[derive(Subcommand)]
+pub(crate) enum McpVerb {
+    #[command(flatten)]
+    Shared(Box<Verb<McpServerFields>>),
+    /// List a server's tools, and show the changes that await approval.
+    ///
+    /// The node that you call asks the server now. If that fails, the exit code is 7.
+    Tools {
+        /// The server's name.
+        name: Name,
+    },
+    /// Approve new or changed tools, so that clients see them.
+    ///
+    /// If one of them has changed again, nothing is approved, and the exit code is 3.
+    Approve {
+        /// The server's name.
+        name: Name,
+        /// The versions that you reviewed, as `mcp tools` prints them.
+        #[arg(required = true, value_name = "TOOL@DIGEST")]
+        tools: Vec<ToolVersion>,
+    },
+    /// List the users who are logged in at a server.
+    Logins {
+        /// The server's name.
+        name: Name,
+    },
+    /// Delete the tokens of a user's login at a server.
+    Logout {
+        /// The server's name.
+        name: Name,
+        /// The label or id of the key with which the user logged in.
+        key: KeyName,
+    },
+}
+
+impl McpVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::Shared(verb) => verb.run(client, output).await?,
+            Self::Tools { name } => review_tools::list(&name, client, output).await?,
+            Self::Approve { name, tools } => review_tools::approve(&name, &tools, client, output).await?,
+            Self::Logins { name } => {
+                output.list(&client.get(&format!("/mcp-servers/{name}/logins")).await?, LOGINS);
+            }
+            Self::Logout { name, key } => {
+                let body = json!({ "key": key.resolve(client).await? });
+                client.post(&format!("/mcp-servers/{name}/logout"), &body).await?;
+                tell(&format!("key {key} is logged out of {name}"));
+            }
+        }
+        Ok(())
+    }
+}
