@@ -157,6 +157,22 @@ def test_losing_access_ends_listeners_and_calls(world, cause, code):
     world.wait_for_ledger(key, assumed="0.01")
 
 
+@pytest.mark.parametrize("is_merged", [False, True])
+def test_a_running_call_survives_the_loss_of_another_tool(world, is_merged):
+    key = world.key()
+    call = world.pool.submit(world.client(key, is_merged=is_merged).call, f"{world.name}__" * is_merged + "slow")
+    eventually(lambda: world.calls, what="a running call")
+    world.write("PUT", f"/keys/{key['id']}", mcp=world.entries("slow"))
+    world.release.set()
+    assert text_of(call.result()) == "late"
+
+
+def test_a_change_of_the_server_ends_its_listeners(world):
+    with world.listening(world.client(world.key(), OLD)):
+        world.configure(credential="new")
+        eventually(lambda: not world.listeners, what="a closed stream at the server")
+
+
 def test_a_queued_call_is_not_sent_after_its_key_was_narrowed(world):
     world.write("POST", "/budgets", subject=world.subject, unit="permits", limit=1)
     key, running = world.key(), world.start_slow_call(world.client(world.key()))

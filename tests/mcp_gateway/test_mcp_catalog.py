@@ -200,3 +200,14 @@ def test_a_server_from_a_file_is_exported_applied_and_pruned_without_showing_sec
         audit = str(admin.items("/audit"))
         assert "mcp-server shared" in audit
         assert "canary" not in str(shown) + audit + (tmp_path / "node.log").read_text()
+
+
+def test_concurrent_calls_share_one_list(world):
+    def slow_list(_):
+        lists.append(world.release.wait(0.3))
+        return {"tools": list(world.definitions.values())}
+
+    lists, world.methods["tools/list"], world.urls = [], slow_list, world.urls[:1]
+    world.configure(pin_tools=True)
+    assert set(world.pool.map(world.client(world.key()).outcome, ["echo"] * 4)) == {"ok"}
+    assert len(lists) == 1

@@ -255,7 +255,7 @@ def test_a_listener_hears_each_server_and_its_end_reaches_them(serve, connect, i
 def test_a_listener_gets_405_only_if_a_retry_is_useless(serve, connect):
     server = serve(OLD)
     client = connect(server, revision=OLD)
-    for theirs, ours in ((409, 502), (405, 405)):
+    for theirs, ours in ((409, 502), (429, 502), (405, 405)):
         server.intercept = lambda it, status=theirs: it.reply(status)
         assert send(client, "GET").status_code == ours
 
@@ -404,3 +404,24 @@ def test_a_message_may_have_16_mib(cluster, serve, connect):
         connection.request("POST", "/mcp", headers={**client.headers, "content-length": 16 * MIB + 1})
         response = connection.getresponse()
         assert (response.status, json.load(response)["error"]["code"]) == (413, -32600)
+
+
+def test_a_message_to_all_servers_is_served_up_to_its_limits(serve, connect):
+    server = serve()
+    server.methods["tools/list"] = lambda it: {"tools": [], **({} if "cursor" in it.params else {"nextCursor": "2"})}
+    client = connect(server, revision=OLD)
+
+    def list_with(n_fields):
+        return client.post("tools/list", **{f"f{it}": 0 for it in range(n_fields)})
+
+    assert list_with(1_000).json()["result"] == {"tools": []}
+    assert failure(list_with(1_001)) == failure(list_with(10_000)) == (400, -32602)
+    assert failure(client.post("tools/list", padding="x" * (MIB // 4))) == (400, -32600)
+
+
+@pytest.mark.campaign
+def test_a_stream_without_a_failed_server_ends_so_that_the_client_tries_again(serve, connect):
+    down, up = serve(OLD), serve(OLD)
+    client, down.intercept = connect(down, up, revision=OLD), lambda it: it.reply(503)
+    with contextlib.closing(send(client, "GET", stream=True)) as stream:
+        assert stream.status_code == 200 and len(list(itertools.islice(stream.iter_lines(), 40))) < 40

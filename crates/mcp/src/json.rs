@@ -8,6 +8,8 @@ use std::borrow::Cow;
 use std::fmt;
 
 const FIELDS_MAX: usize = 10_000;
+/// The protocol's own objects have a lower limit, so that they still parse after the gateway has added fields.
+const PROTOCOL_FIELDS_MAX: usize = 1_000;
 /// Up to this many names, comparing all pairs is faster than sorting.
 const FEW_FIELDS: usize = 8;
 
@@ -86,7 +88,8 @@ impl<'a> Object<'a> {
 
     /// Returns whether every parser reads the same values under these names.
     pub(crate) fn is_unambiguous(&self, known: &[&str]) -> bool {
-        !self.fields().any(|(name, _)| known.iter().any(|known| resembles(name, known)))
+        self.fields.len() <= PROTOCOL_FIELDS_MAX
+            && !self.fields().any(|(name, _)| known.iter().any(|known| resembles(name, known)))
     }
 
     /// Returns a field's JSON, unless it is absent or null.

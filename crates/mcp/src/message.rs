@@ -115,16 +115,7 @@ impl Message {
         if envelope.text("jsonrpc").as_deref() != Some("2.0") || !id.is_none_or(is_id) {
             return Err(invalid("jsonrpc must be \"2.0\", and id must be a string or a number"));
         }
-        let id = id.map(str::to_owned);
-        let mut message = Self {
-            body: body.clone(),
-            id,
-            method: None,
-            item: None,
-            revision: None,
-            agent_session: None,
-            has_capabilities: false,
-        };
+        let mut message = Self::undecoded(body.clone(), id.map(str::to_owned));
         let is_response = envelope.get("result").or(envelope.get("error")).is_some();
         match (envelope.get("method"), envelope.text("method").filter(|it| is_name(it))) {
             (None, _) if is_response => {}
@@ -134,6 +125,18 @@ impl Message {
             _ => return Err(invalid("a message needs exactly one of method, result and error")),
         }
         Ok(message)
+    }
+
+    const fn undecoded(body: Bytes, id: Option<String>) -> Self {
+        Self {
+            body,
+            id,
+            method: None,
+            item: None,
+            revision: None,
+            agent_session: None,
+            has_capabilities: false,
+        }
     }
 
     /// Returns the id of a body that is not a valid message, if it has one.
@@ -156,12 +159,7 @@ impl Message {
         }
         self.method = Some(known.map_or_else(|| method.to_owned().into(), |(name, _)| (*name).into()));
         let params = routing_object(params)?;
-        let meta = params.object("_meta");
-        self.revision = meta.text(META_REVISION).map(Cow::into_owned);
-        self.has_capabilities = meta.get(META_CAPABILITIES).is_some();
-        let agent_session =
-            meta.text("sessionId").filter(|it| it.len() <= AGENT_SESSION_BYTES_MAX && is_name(it));
-        self.agent_session = agent_session.map(Cow::into_owned);
+        self.read_meta(&params.object("_meta"));
         if self.revision.is_some() && matches!(method, "resources/subscribe" | "resources/unsubscribe") {
             return Err(RpcError::new(
                 RpcError::METHOD_NOT_FOUND,
@@ -176,12 +174,23 @@ impl Message {
         Ok(())
     }
 
+    fn read_meta(&mut self, meta: &Object<'_>) {
+        self.revision = meta.text(META_REVISION).map(Cow::into_owned);
+        self.has_capabilities = meta.get(META_CAPABILITIES).is_some();
+        let agent_session =
+            meta.text("sessionId").filter(|it| it.len() <= AGENT_SESSION_BYTES_MAX && is_name(it));
+        self.agent_session = agent_session.map(Cow::into_owned);
+    }
+
     /// Creates one of the gateway's own messages, whose method names no item.
     #[must_use]
-    pub fn own(id: Option<&str>, method: &str, params: &dyn Display) -> Self {
-        let id = id.map(|id| format!(r#""id":{},"#, encode(id))).unwrap_or_default();
-        let body = format!(r#"{{"jsonrpc":"2.0",{id}"method":"{method}","params":{params}}}"#);
-        Self::parse(&body.into()).expect("the gateway's own messages are valid")
+    pub fn own(id: Option<&str>, method: &'static str, params: &dyn Display) -> Self {
+        let (id, params) = (id.map(encode), params.to_string());
+        let field = id.as_ref().map(|id| format!(r#""id":{id},"#)).unwrap_or_default();
+        let body = format!(r#"{{"jsonrpc":"2.0",{field}"method":"{method}","params":{params}}}"#);
+        let mut message = Self { method: Some(method.into()), ..Self::undecoded(body.into(), id) };
+        message.read_meta(&Object::parse(&params).unwrap_or_default().object("_meta"));
+        message
     }
 
     /// Returns the method, or an empty text for a response.
@@ -275,7 +284,8 @@ fn is_name(text: &str) -> bool {
 }
 
 fn routing_object(json: &str) -> Result<Object<'_>, RpcError> {
-    let problem = "params and its ref must be objects that have each field once, in the protocol's spelling";
+    let problem =
+        "params and its ref must be objects of up to 1,000 fields, each once and in the protocol's spelling";
     let object = Object::parse(json).filter(|it| it.is_unambiguous(&ROUTING_FIELDS));
     object.ok_or_else(|| RpcError::new(RpcError::INVALID_PARAMS, problem))
 }

@@ -2,6 +2,7 @@
 
 use crate::json::{Object, items};
 use bytes::Bytes;
+use serde::de::IgnoredAny;
 use std::ops::Range;
 
 /// The fields of `params`, `result` and `error` that hold the protocol's own state, or definitions.
@@ -14,6 +15,8 @@ const EXEMPT_IN_BLOCKS: &str = "_meta annotations blob icons mimeType role size 
 /// The fields that hold blocks of content.
 const CONTAINERS: [&str; 5] = ["content", "contents", "messages", "resource", "result"];
 const DEPTH_MAX: usize = 8;
+/// Further content is screened as a whole, since each part takes memory.
+const PARTS_MAX: usize = 10_000;
 
 /// The positions of a message's content.
 #[derive(Debug)]
@@ -36,7 +39,10 @@ impl<'a> ScreenedParts<'a> {
     }
 
     fn visit(&mut self, json: &str, depth: usize) {
-        if let Some(blocks) = items(json).filter(|_| depth < DEPTH_MAX) {
+        let length = serde_json::from_str::<Vec<IgnoredAny>>(json).map_or(0, |it| it.len());
+        if depth == DEPTH_MAX || self.ranges.len() + length > PARTS_MAX {
+            return self.add(json);
+        } else if let Some(blocks) = items(json) {
             return blocks.into_iter().for_each(|block| self.visit(block, depth + 1));
         }
         let is_block = |it: &Object<'_>| {
@@ -45,7 +51,7 @@ impl<'a> ScreenedParts<'a> {
                     .iter()
                     .any(|name| it.get(name).is_some())
         };
-        let Some(object) = Object::parse(json).filter(|it| depth < DEPTH_MAX && is_block(it)) else {
+        let Some(object) = Object::parse(json).filter(is_block) else {
             return self.add(json);
         };
         let is_binary = matches!(object.text("type").as_deref(), Some("image" | "audio"));

@@ -3,6 +3,15 @@
 use crate::json::Object;
 use bytes::Bytes;
 
+/// How the official SDKs and their examples begin the error for an unknown session.
+const LOST_SESSION_MESSAGES: [&str; 5] = [
+    "no valid session id",
+    "invalid session id",
+    "invalid or missing session id",
+    "session not found",
+    "server not initialized",
+];
+
 /// One valid JSON-RPC message from a server.
 #[derive(Clone, Debug)]
 pub struct ServerMessage {
@@ -81,12 +90,35 @@ impl ServerMessage {
     /// 404, but the examples of the official SDKs send 400.
     #[must_use]
     pub fn is_session_gone(status: u16, body: &Bytes) -> bool {
+        if Self::parse(body).is_some_and(|it| !it.is_transport_error()) {
+            // This error may come from a tool that has run, and a client would repeat the call in a new session.
+            let text = Object::of(body).object("error").text("message").unwrap_or_default().to_lowercase();
+            let text = text.trim_start_matches("bad request: ").trim_start_matches("not found: ");
+            return matches!(status, 400 | 404)
+                && LOST_SESSION_MESSAGES.iter().any(|it| text.starts_with(it));
+        }
         let text = String::from_utf8_lossy(body).to_lowercase();
-        let is_about_session = ["session id", "not initialized"].iter().any(|it| text.contains(it));
-        let is_generic = |it: Self| it.is_transport_error() || it.kind == ServerMessageKind::Error(-32_000);
-        // Such an error may come from a tool that has run, and a client would repeat the call in a new session.
-        let is_about_request = |it: Self| !it.is_transport_error() && !text.contains("session");
-        (status == 404 && !Self::parse(body).is_some_and(is_about_request))
-            || (status == 400 && is_about_session && Self::parse(body).is_none_or(is_generic))
+        status == 404
+            || (status == 400 && ["session id", "not initialized"].iter().any(|it| text.contains(it)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_error_of_the_transport_means_a_lost_session() {
+        for (status, id, text, expected) in [
+            (400, "1", "Bad Request: No valid session ID provided", true),
+            (404, "1", "Session not found", true),
+            (404, "null", "anything", true),
+            (400, "1", "Browser not initialized", false),
+            (404, "1", "checkout session not found", false),
+            (500, "1", "Session not found", false),
+        ] {
+            let body = format!(r#"{{"id":{id},"error":{{"code":-32000,"message":"{text}"}}}}"#);
+            assert_eq!(ServerMessage::is_session_gone(status, &body.into()), expected, "{status} {text}");
+        }
     }
 }

@@ -8,6 +8,8 @@ use http::{HeaderMap, HeaderName};
 use quorate_catalog::ToolDefinition;
 
 const DEPTH_MAX: usize = 64;
+const HEADERS_MAX: usize = 64;
+const PATH_BYTES_MAX: usize = 1 << 10;
 
 /// One tool of a server.
 #[derive(Clone, Debug)]
@@ -32,6 +34,11 @@ impl Tool {
     }
 
     fn find_mirrored(&mut self, schema: &Object<'_>, path: &[&str]) {
+        if self.mirrored.len() == HEADERS_MAX
+            || path.iter().map(|it| it.len()).sum::<usize>() > PATH_BYTES_MAX
+        {
+            return;
+        }
         let header = schema.text("x-mcp-header").and_then(|it| format!("{PARAM_PREFIX}{it}").try_into().ok());
         self.mirrored.extend(header.map(|it| (it, path.iter().map(ToString::to_string).collect())));
         for (name, property) in schema.object("properties").fields() {
@@ -46,7 +53,7 @@ impl Tool {
             let value = value_at(Object::of(&call.body).object("params").get("arguments")?, path)?;
             Some((name.clone(), headers::encode(&value)))
         };
-        self.mirrored.iter().take(DEPTH_MAX).filter_map(header).collect()
+        self.mirrored.iter().filter_map(header).collect()
     }
 }
 
@@ -80,6 +87,17 @@ fn canonical(json: &str, depth: usize) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn mirrored_arguments_take_bounded_memory() {
+        let children: Vec<_> = (0..100).map(|it| format!(r#""{it}":{{"x-mcp-header":"h"}}"#)).collect();
+        let count = |parent: &str| {
+            let schema =
+                format!(r#"{{"properties":{{"{parent}":{{"properties":{{{}}}}}}}}}"#, children.join(","));
+            Tool::parse(&format!(r#"{{"name":"t","inputSchema":{schema}}}"#)).unwrap().0.mirrored.len()
+        };
+        assert_eq!((count("p"), count(&"p".repeat(PATH_BYTES_MAX))), (HEADERS_MAX, 0));
+    }
 
     #[test]
     fn the_pinned_form_ignores_only_spelling() {

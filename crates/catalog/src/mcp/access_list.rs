@@ -37,7 +37,11 @@ impl ServerAccess {
     /// Returns whether it includes all that `other` does.
     #[must_use]
     pub fn covers(&self, other: &Self) -> bool {
-        self.intersection(other).as_ref() == Some(other)
+        match (self, other) {
+            (Self::All, _) => true,
+            (Self::Only(_), Self::All) => false,
+            (Self::Only(own), Self::Only(other)) => Arc::ptr_eq(own, other) || own.is_superset(other),
+        }
     }
 
     fn intersection(&self, other: &Self) -> Option<Self> {

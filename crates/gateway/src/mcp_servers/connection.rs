@@ -17,7 +17,7 @@ use quorate_gateway_admin::audit_note;
 use quorate_mcp::Tool;
 use quorate_mcp::oauth::Tokens;
 use quorate_upstream::{Endpoint, TlsFiles, Upstream};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::error::Error;
 use std::fmt::Display;
 use std::sync::{Arc, OnceLock};
@@ -30,6 +30,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(300);
 /// A reload drops the pooled connections, so a caller with a bad token must not cause one with every request.
 const RELOAD_INTERVAL_MIN: Duration = Duration::from_secs(5);
 const FAILED_TOOLS_MAX: usize = 256;
+const NAMED_TOOLS_MAX: usize = 4_096;
 
 /// A node's settings for MCP.
 #[derive(Clone, Debug, Default)]
@@ -81,9 +82,11 @@ pub(crate) struct Connection {
     pub(super) tokens: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Tokens>>>>>,
     /// The tools that each key was last offered.
     pub(super) tools: Mutex<HashMap<KeyId, ListedTools>>,
+    /// The lock of each key whose calls are waiting for a list.
+    pub(super) listings: Mutex<HashMap<KeyId, Arc<tokio::sync::Mutex<()>>>>,
     /// When this node last reported definitions that are not approved.
     pub(super) reported_at: Mutex<Option<MonoTime>>,
-    failed_tools: Mutex<HashSet<Arc<str>>>,
+    named_tools: Mutex<BTreeSet<Arc<str>>>,
 }
 
 /// A list of tools, and when it was read.
@@ -158,7 +161,8 @@ impl McpServers {
             tokens: Mutex::default(),
             tools: Mutex::default(),
             reported_at: Mutex::default(),
-            failed_tools: Mutex::default(),
+            named_tools: Mutex::default(),
+            listings: Mutex::default(),
         };
         Some(Arc::clone(all.entry(server.spec.name.clone()).or_insert_with(|| create().into())))
     }
@@ -167,6 +171,12 @@ impl McpServers {
 impl Connection {
     pub(crate) fn spec(&self) -> &McpServerSpec {
         &self.server.spec
+    }
+
+    /// Returns whether the catalogue still has this version of the server.
+    pub(crate) fn is_current(&self) -> bool {
+        let catalog = self.shared.node.catalog();
+        catalog.mcp_servers().get(&self.spec().name).is_some_and(|it| it.revision == self.server.revision)
     }
 
     /// Returns the error "the MCP server NAME …".
@@ -244,10 +254,12 @@ impl Connection {
         crate::targets::tls_files(self.spec().tls.as_ref())
     }
 
-    /// Returns whether totals and metrics may name a tool whose call has failed. Clients can make up any number.
-    pub(crate) fn may_name_failed(&self, tool: &Arc<str>) -> bool {
-        let mut named = self.failed_tools.lock();
-        named.contains(tool) || (named.len() < FAILED_TOOLS_MAX && named.insert(Arc::clone(tool)))
+    /// Returns whether totals and metrics may name a tool. Clients can make up any number of tools that fail.
+    pub(crate) fn may_name(&self, tool: &Arc<str>, has_failed: bool) -> bool {
+        let mut named = self.named_tools.lock();
+        let limit = if has_failed { FAILED_TOOLS_MAX } else { NAMED_TOOLS_MAX };
+        let is_known = named.contains(tool) || (named.len() < limit && named.insert(Arc::clone(tool)));
+        is_known || !has_failed || self.spec().prices.contains_key(&**tool)
     }
 
     /// Commits an edit, and returns whether it was accepted. Either way, the local catalogue is then current.

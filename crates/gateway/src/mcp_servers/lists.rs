@@ -1,6 +1,6 @@
 //! Reads a server's lists, caches what calls need of its tools, and compares them with their pins.
 
-use super::connection::Connection;
+use super::connection::{Connection, ListedTools};
 use super::link::Link;
 use crate::error::RequestError;
 use quorate_catalog::{McpEdit, OAuthGrantType, ToolDefinitions, ToolPins};
@@ -49,8 +49,8 @@ impl Link<'_> {
         is_wanted: impl Fn(&Tool) -> bool,
     ) -> Result<Option<Tool>, RequestError> {
         let find = |tools: Arc<[Tool]>| tools.iter().find(|it| is_wanted(it)).cloned();
-        let cached = self.caller.and_then(|it| self.connection.tools.lock().get(&it.key.id).cloned());
-        let cached = cached.filter(|(at, _)| self.connection.shared.node.now().since(*at) < CACHE_TIME);
+        let cached =
+            self.cached_tools().filter(|(at, _)| self.connection.shared.node.now().since(*at) < CACHE_TIME);
         // Another node may have seen a change.
         let is_settled = |tool: &Tool| {
             self.connection.pins().is_none_or(|it| {
@@ -60,9 +60,26 @@ impl Link<'_> {
         if let Some(tool) = cached.and_then(|(_, tools)| find(tools)).filter(is_settled) {
             return Ok(Some(tool));
         }
-        Box::pin(async { self.inspect_tools(&self.read_pages(ListKind::TOOLS, cause).await?).await })
-            .await
-            .map(find)
+        Box::pin(self.reload_tools(cause)).await.map(find)
+    }
+
+    fn cached_tools(&self) -> Option<ListedTools> {
+        self.connection.tools.lock().get(&self.caller?.key.id).cloned()
+    }
+
+    /// A key's concurrent calls share one list, because no rate limit covers lists.
+    async fn reload_tools(&self, cause: &Message) -> Result<Arc<[Tool]>, RequestError> {
+        let outdated = self.cached_tools().map(|(at, _)| at);
+        let lock = self.caller.map_or_else(Arc::default, |caller| {
+            let mut locks = self.connection.listings.lock();
+            locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+            Arc::clone(locks.entry(caller.key.id).or_default())
+        });
+        let _turn = lock.lock().await;
+        match self.cached_tools().filter(|(at, _)| Some(*at) != outdated) {
+            Some((_, tools)) => Ok(tools),
+            None => self.inspect_tools(&self.read_pages(ListKind::TOOLS, cause).await?).await,
+        }
     }
 
     async fn inspect_tools(&self, list: &List) -> Result<Arc<[Tool]>, RequestError> {
@@ -71,9 +88,11 @@ impl Link<'_> {
         let (tools, now) = (Arc::<[Tool]>::from(tools), self.connection.shared.node.now());
         let mut cache = self.connection.tools.lock();
         cache.retain(|_, (at, _)| now.since(*at) < CACHE_TIME);
-        if cache.len() * tools.len() < CACHED_TOOLS_MAX {
-            cache.extend(self.caller.map(|it| (it.key.id, (now, Arc::clone(&tools)))));
+        if cache.len() * tools.len() >= CACHED_TOOLS_MAX {
+            let oldest = cache.values().map(|(at, _)| *at).min();
+            cache.retain(|_, (at, _)| Some(*at) != oldest);
         }
+        cache.extend(self.caller.map(|it| (it.key.id, (now, Arc::clone(&tools)))));
         Ok(tools)
     }
 }

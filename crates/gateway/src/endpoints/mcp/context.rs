@@ -19,6 +19,8 @@ use std::time::Duration;
 
 /// How often a request that is waiting rechecks its key. Each message to the client is checked too.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The largest message that is copied for each server.
+const FAN_OUT_BYTES_MAX: usize = 256 << 10;
 
 /// What all steps of one request share.
 pub(super) struct Context {
@@ -87,6 +89,14 @@ impl Context {
         self.is_stateless = headers::is_stateless(self.headers(), self.message.as_ref());
         if let Some(message) = &self.message {
             headers::check(self.headers(), message)?;
+            let is_for_all = self.is_merged() && message.item.is_none() && !message.method().is_empty();
+            if is_for_all && message.body.len() > FAN_OUT_BYTES_MAX {
+                return Err(RpcError::new(
+                    RpcError::INVALID_REQUEST,
+                    "a message to all servers may have 256 KiB",
+                )
+                .into());
+            }
             if let Some(other) =
                 message.revision.as_deref().filter(|it| self.is_merged() && *it != STATELESS_REVISION)
             {
@@ -242,11 +252,26 @@ impl Context {
             checked => checked?,
         };
         let allowed = self.services.node.catalog().mcp_access(&key);
-        let lost = self
-            .members
-            .iter()
-            .find(|member| !allowed.of(member.name()).is_some_and(|it| it.covers(&member.access)));
-        lost.map_or(Ok(()), |member| Err(McpError::NotAllowed(member.name().to_owned()).into()))
+        for member in &self.members {
+            if !allowed.of(member.name()).is_some_and(|access| self.may_continue(member, access)) {
+                return Err(McpError::NotAllowed(member.name().to_owned()).into());
+            } else if self.is_listener() && !member.connection.is_current() {
+                // The client's next stream uses the server's new settings.
+                return Err(RequestError::CutOff);
+            }
+        }
+        Ok(())
+    }
+
+    /// A request for one item survives the loss of other items.
+    fn may_continue(&self, member: &Member, access: &ServerAccess) -> bool {
+        match (access, self.message.as_ref().and_then(|it| it.item.as_ref())) {
+            _ if access.covers(&member.access) => true,
+            (ServerAccess::Only(allowed), Some(item)) if self.is_merged() => {
+                allowed.iter().any(|name| names::merged(member.name(), item.kind, name.as_str()) == item.name)
+            }
+            (_, item) => item.is_some_and(|item| access.allows(&item.name)),
+        }
     }
 
     /// Resolves when a revocation or a drain ends the request. A drain ends a listener at once.

@@ -12,6 +12,10 @@ use futures_util::future::select_all;
 use http::{HeaderMap, Method, StatusCode};
 use quorate_mcp::headers::LAST_EVENT_ID;
 use quorate_mcp::{Mode, ServerMessage, names, subscriptions};
+use std::time::Duration;
+
+/// A stream that lacks a failed server ends after this time, so that the next one tries that server again.
+const INCOMPLETE_STREAM_TIME: Duration = Duration::from_secs(30);
 
 type Source<'a> = (Relay<'a>, Responses);
 
@@ -43,7 +47,11 @@ pub(super) async fn serve(context: &Context, progress: &mut Progress) -> Result<
         context.message.as_ref().filter(|_| context.is_merged()).map(subscriptions::acknowledgement);
     // Otherwise this is a comment, which makes proxies pass the head on.
     progress.send(&acknowledgement.unwrap_or_default().into()).await;
-    forward(context, progress, sources).await.map(|()| Reply::empty(StatusCode::OK))
+    tokio::select! {
+        result = forward(context, progress, sources) => result?,
+        () = tokio::time::sleep(INCOMPLETE_STREAM_TIME), if failure.is_some() => {}
+    }
+    Ok(Reply::empty(StatusCode::OK))
 }
 
 /// Returns `None` if the request needs no stream of this server.
@@ -69,10 +77,8 @@ async fn open<'a>(context: &'a Context, member: &'a Member) -> Result<Option<Sou
     match responses {
         // A server without a route for GET answers 404 too. A lost session shows at the next request.
         Err(RequestError::Mcp(McpError::SessionGone(_))) if context.is_merged() => Ok(None),
-        // The server has not noticed yet that its previous stream is gone. A 405 would stop the client's retries.
-        Ok(it) if it.status == StatusCode::CONFLICT || it.status.is_server_error() => {
-            Err(link.unexpected(it.status))
-        }
+        // These pass: a 409, once the server notices that its previous stream is gone. A 405 would stop the retries.
+        Ok(it) if matches!(it.status.as_u16(), 408 | 409 | 429 | 500..) => Err(link.unexpected(it.status)),
         responses => Ok(Some((Relay::new(context, member, link)?, responses?))),
     }
 }

@@ -155,7 +155,7 @@ impl Progress {
             exchange.label.route = Some(member.connection.route.clone());
             let notes = exchange.mcp_notes();
             notes.is_tool_doubtful =
-                has_failed && notes.tool.as_ref().is_some_and(|it| !member.connection.may_name_failed(it));
+                notes.tool.as_ref().is_some_and(|it| !member.connection.may_name(it, has_failed));
         }
         // Clients send handshakes, lists and pings by themselves, so only their failures are recorded.
         if !matches!(method, Some("tools/call" | "prompts/get" | "resources/read")) {

@@ -253,6 +253,10 @@ impl<'a> Relay<'a> {
         message: Option<&ServerMessage>,
     ) -> Result<ServerEvent, RequestError> {
         let context = self.context;
+        if context.is_listener() {
+            // A listener can stay open for days, so it must follow changes.
+            self.guardrails = Guardrails::of(context, &self.member.connection)?;
+        }
         // Only a session keeps one client's events apart from another's.
         let id = event.id.filter(|_| self.link.mode.has_state());
         let id = id.map(|id| if context.is_merged() { names::tag(self.member.name(), &id) } else { id });
