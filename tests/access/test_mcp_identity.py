@@ -4,6 +4,7 @@ import asyncio
 import base64
 import contextlib
 import itertools
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import AsyncMock
 
@@ -107,6 +108,27 @@ def test_each_node_gets_one_token_by_client_credentials_and_replaces_a_rejected_
     assert agent.everywhere() == {"quorate"} and len(server.token_requests()) == 6 and len(server.calls) == 33
 
 
+def test_a_slow_issuer_is_asked_once_although_the_first_caller_times_out(site, server):
+    def issue(exchange):
+        requests.append(exchange)
+        release.wait(10)
+        exchange.reply(200, {"access_token": site.idp.token(None, aud=server.url, sub="slow", scope="tools")})
+
+    requests, release, server.documents["/token"] = [], threading.Event(), issue
+    oauth = {"grant": "client_credentials", "token_url": f"{server.origin}/token", **CONFIGURED}
+    server.put(oauth=oauth, timeouts={"list_ms": 200})
+    client = Client(f"{site.nodes[0].client_url}/mcp", server.agent().key["secret"])
+    assert client.tool_names() == []
+    release.set()
+    assert client.call(f"{server.name}__whoami")["content"][0]["text"] == "slow" and len(requests) == 1
+
+
+def test_a_rejection_blames_the_one_whose_credential_was_sent(server):
+    server.put(credential="expired", forward_headers=["authorization"])
+    assert server.agent().whoami() == FAILED
+    assert server.agent(headers={f"x-mcp-{server.name}-authorization": "Bearer own"}).whoami() == LOGIN
+
+
 def test_the_secret_goes_into_the_form_for_an_issuer_that_refuses_the_header(site, server):
     def issue(exchange):
         if b"client_secret=" not in exchange.body:
@@ -173,7 +195,6 @@ def test_a_link_serves_one_login_in_the_browser_that_opened_it(server):
     assert agent.everywhere() == {"ann"} and len(server.token_requests()) == 1
 
 
-@pytest.mark.xfail(strict=True, reason="the catalogue keeps no trace of a logout")
 def test_a_used_link_stays_invalid_after_a_logout(server):
     server.use("authorization_code")
     agent = server.agent()

@@ -125,6 +125,14 @@ def test_a_role_cannot_move_a_user_to_more_than_its_own_list(cluster, world):
     assert with_role(cluster, "org_admin", **home).call("PUT", f"/users/{world.name}", home)["team"] is None
 
 
+def test_a_narrowed_key_does_not_take_the_tools_of_its_team_along(world):
+    add_tenants(world, None, [world.name])
+    client = world.client(world.key(owner={"user": world.name}, mcp=world.entries("echo")))
+    assert client.outcome("echo") == "ok"
+    world.write("PUT", f"/users/{world.name}", organisation=world.name)
+    assert client.outcome("echo") == "mcp_not_allowed"
+
+
 def test_a_lead_rotates_a_key_only_if_the_team_has_what_the_key_may_use(cluster, world):
     add_tenants(world, None, None)
     lead, key = with_role(cluster, "team_admin", team=world.name), world.key(owner={"team": world.name})

@@ -195,7 +195,10 @@ def test_a_server_from_a_file_is_exported_applied_and_pruned_without_showing_sec
         shown.append(admin.call("POST", "/apply?prune=true", document))
         assert [it["name"] for it in admin.items("/mcp-servers")] == ["search"]
         admin.revoke(key)
-        shown.append(admin.call("POST", "/apply?prune=true", {"teams": [{"name": "agents"}]}))
+        document = {"teams": [{"name": "agents"}], "budgets": []}
+        admin.call("POST", "/apply?prune=true", document)
+        assert len(admin.items("/mcp-servers")) == len(admin.items("/budgets")) == 1
+        shown.append(admin.call("POST", "/apply?prune=true", document | {"mcp_servers": []}))
         assert admin.items("/mcp-servers") == admin.items("/budgets") == []
         audit = str(admin.items("/audit"))
         assert "mcp-server shared" in audit

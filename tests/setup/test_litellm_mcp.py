@@ -134,3 +134,8 @@ def test_imported_keys_keep_their_tools_and_get_no_others(tmp_path):
             assert gateway.admin.get("/teams/t")["mcp"] == ["search/echo", "search/read"]
             assert gateway.admin.get("/mcp-servers/wiki")["guardrails"] == ["leaks"]
             assert len(gateway.admin.items("/budgets?subject=mcp:wiki")) == 2
+
+            late = {"token": hashed("sk-late"), **keys["sk-none"][0]}
+            rows.write_text(json.dumps([team, late]))
+            gateway.shown("import", "litellm-keys", rows)
+            assert Client(f"{gateway.url}/mcp", "sk-late").tool_names() == []

@@ -46,6 +46,9 @@ class Place(NamedTuple):
     team: "Tenant | None" = None
     user: "Tenant | None" = None
 
+    def has_tools(self):
+        return any(it.tools is not None for it in self.tenants())
+
     def tenants(self):
         return [tenant for tenant in self if tenant]
 
@@ -315,7 +318,10 @@ class Model:
                 and not (maker.role == "org_admin" and tenant.place.org is parent.place.org)
             ):
                 self.end(key)
+        narrowed = [key for key in self.keys() if key.tools and key.place.has_tools()]
         had_data, tenant.parent = self.has_data(tenant), parent
+        for key in narrowed:
+            key.tools = key.tools if key.place.has_tools() else frozenset()
         if self.has_data(tenant) and not had_data:
             self.reached.add("return to an org with data")
 
@@ -394,11 +400,7 @@ class Model:
         tenant, parent = self.tenant(subject), self.tenant(parent)
         need(tenant.parent is not parent)
         self.authorize_tenants(actor, tenant.parent, parent)
-        if (
-            actor != ADMIN
-            and tenant.parent.tools is not None
-            and all(it.tools is None for it in parent.place.tenants())
-        ):
+        if actor != ADMIN and tenant.parent.tools is not None and not parent.place.has_tools():
             refuse_unless(
                 not any(key.owner is tenant and key.tools and not key.ended_in for key in self.keys()), FORBIDDEN
             )

@@ -133,6 +133,7 @@ impl Transaction<'_> {
         self.revoke_keys_from_former_admins()?;
         self.revoke_dependent_keys()?;
         self.detach_revoked_keys();
+        self.empty_unbounded_mcp_lists();
         self.check_encryption()?;
         self.undo_log.iter().try_for_each(|before| self.catalog.check_changed(before))
     }

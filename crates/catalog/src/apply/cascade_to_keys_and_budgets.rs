@@ -5,7 +5,7 @@
 use super::Transaction;
 use super::track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers, Placement};
 use crate::catalog::generic_table_and_undo::UndoRecord;
-use crate::{ApiKey, Catalog, CreatorId, Expected, KeySpec, Owner, Rejection, Role};
+use crate::{ApiKey, Catalog, CreatorId, Expected, KeySpec, McpAccess, Owner, Rejection, Role};
 use quorate_domain::{KeyId, Span, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -72,6 +72,27 @@ impl Transaction<'_> {
             })
             .collect();
         detached.into_iter().for_each(|key| self.write_key(key));
+    }
+
+    /// Empties the list of a key that follows its tenant to a place without lists. It has only narrowed the lists
+    /// of its tenants so far, and would now grant their servers.
+    pub(super) fn empty_unbounded_mcp_lists(&mut self) {
+        let emptied: Vec<_> = (self.placements.before.iter())
+            .filter_map(|(subject, before)| {
+                let Subject::Key(id) = subject else { return None };
+                let key = self
+                    .catalog
+                    .keys
+                    .get(id)
+                    .filter(|it| !it.is_revoked() && it.revision != self.revision)?;
+                key.spec.mcp.as_ref()?.servers().next()?;
+                let is_unbounded =
+                    before.as_ref()?.has_mcp_list && !Placement::of(self.catalog, subject)?.has_mcp_list;
+                let spec = KeySpec { mcp: Some(McpAccess::default()), ..key.spec.clone() };
+                is_unbounded.then(|| ApiKey { spec, ..self.next_version(key) })
+            })
+            .collect();
+        emptied.into_iter().for_each(|key| self.write_key(key));
     }
 
     /// Stores the placements after an accepted command, and returns the budget transfers.

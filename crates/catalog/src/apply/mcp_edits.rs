@@ -48,7 +48,10 @@ impl Transaction<'_> {
                 // The person who rotates a key learns its secret, and may not be its user.
                 && (now.is_revoked() || now.digest != before.digest || now.spec.owner.user != before.spec.owner.user)
             {
-                tables.grants.values_mut().for_each(|grants| drop(grants.by_key.remove(id)));
+                for grants in tables.grants.values_mut() {
+                    grants.by_key.remove(id);
+                    grants.logouts.remove(id);
+                }
             }
         }
     }

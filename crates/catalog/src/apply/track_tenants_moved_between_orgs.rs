@@ -57,6 +57,8 @@ pub(super) struct Placement {
     pub(super) owner: Owner,
     /// The lineage of its organisation. Empty if it is in none.
     pub(super) organisation: String,
+    /// Whether its team or its organisation has a list of MCP servers.
+    pub(super) has_mcp_list: bool,
 }
 
 /// The placements that the affected subjects had before a command.
@@ -72,7 +74,8 @@ impl Placement {
     pub(super) fn of(catalog: &Catalog, subject: &Subject) -> Option<Self> {
         let owner = catalog.owner_of(subject).filter(|_| catalog.has_subject(subject))?;
         let organisation = catalog.tenants_of(&owner).only_organisation().lineage();
-        Some(Self { owner: catalog.complete_owner(&owner), organisation })
+        let has_mcp_list = catalog.tenants_of(&owner).mcp_lists().next().is_some();
+        Some(Self { owner: catalog.complete_owner(&owner), organisation, has_mcp_list })
     }
 }
 

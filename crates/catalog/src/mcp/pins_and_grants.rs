@@ -45,6 +45,8 @@ pub struct OAuthGrants {
     pub data_key: Credential,
     /// Each grant belongs to the key with which its user logged in, because others may create keys for a user.
     pub by_key: BTreeMap<KeyId, Arc<OAuthGrant>>,
+    /// The revision of each key's last logout, which keeps a used login link invalid.
+    pub logouts: BTreeMap<KeyId, Revision>,
 }
 
 /// One user's tokens for one server.
@@ -178,7 +180,10 @@ impl McpTables {
             }
             (McpEdit::SetDataKey { data_key, .. }, Some(grants)) => grants.data_key = data_key,
             (McpEdit::SetDataKey { data_key, .. }, None) => {
-                self.grants.insert(server, OAuthGrants { data_key, by_key: BTreeMap::new() });
+                self.grants.insert(
+                    server,
+                    OAuthGrants { data_key, by_key: BTreeMap::new(), logouts: BTreeMap::new() },
+                );
             }
             (McpEdit::PutGrant { key, tokens, .. }, Some(grants)) => {
                 grants
@@ -191,7 +196,9 @@ impl McpTables {
                     .entry(key)
                     .and_modify(|it| Arc::make_mut(it).claimed_until = at.plus(OAuthGrant::CLAIM));
             }
-            (McpEdit::DeleteGrant(key, _), Some(grants)) => drop(grants.by_key.remove(&key)),
+            (McpEdit::DeleteGrant(key, _), Some(grants)) => {
+                grants.logouts.extend(grants.by_key.remove(&key).map(|_| (key, revision)));
+            }
             (McpEdit::PutGrant { .. } | McpEdit::ClaimRefresh(..) | McpEdit::DeleteGrant(..), None) => {}
         }
     }

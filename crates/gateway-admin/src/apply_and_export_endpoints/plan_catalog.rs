@@ -143,13 +143,14 @@ impl CatalogPlan {
         key.expires_at.is_some_and(|at| at <= self.now)
     }
 
-    /// Returns `false` for a key, a tenant or a model that exists outside the document.
+    /// Returns `false` for a key, a tenant, a model or an MCP server that exists outside the document.
     #[expect(clippy::wildcard_enum_match_arm, reason = "no import creates budgets of the other subjects")]
     pub(super) fn governs(&self, subject: &Subject) -> bool {
         let object = match subject {
             Subject::Key(id) | Subject::KeyModel(id, _) => return self.keys.contains(id),
             Subject::Organisation(name) => format!("organisation {name}"),
             Subject::Model(name) => format!("model {name}"),
+            Subject::Mcp(name, _) => format!("mcp-server {name}"),
             Subject::Team(name) => format!("team {name}"),
             Subject::User(name) => format!("user {name}"),
             _ => return true,
@@ -171,7 +172,7 @@ impl CatalogPlan {
         let mut pending = deletions(&self.trial);
         pending.retain(|change| {
             let object = object_of(change);
-            tables.contains(&format!("{}s", object.split(' ').next().unwrap_or_default()))
+            tables.contains(&format!("{}s", object.split(' ').next().unwrap_or_default().replace('-', "_")))
                 && !self.declared.contains(&object)
         });
         // One route may be the last user of another.

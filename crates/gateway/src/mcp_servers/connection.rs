@@ -79,7 +79,7 @@ pub(crate) struct Connection {
     pub(super) shared: Arc<Shared>,
     transport: Mutex<Option<Arc<Transport>>>,
     /// The tokens by the caller's token that was exchanged for them. The gateway's own are under the empty text.
-    pub(super) tokens: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Tokens>>>>>,
+    pub(super) tokens: Mutex<HashMap<String, Arc<TokenSlot>>>,
     /// The tools that each key was last offered.
     pub(super) tools: Mutex<HashMap<KeyId, ListedTools>>,
     /// The lock of each key whose calls are waiting for a list.
@@ -87,6 +87,13 @@ pub(crate) struct Connection {
     /// When this node last reported definitions that are not approved.
     pub(super) reported_at: Mutex<Option<MonoTime>>,
     named_tools: Mutex<BTreeSet<Arc<str>>>,
+}
+
+/// The cached tokens of one subject.
+pub(super) struct TokenSlot {
+    pub(super) tokens: Mutex<Tokens>,
+    /// Allows one renewal at a time on this node.
+    pub(super) renewal: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// A list of tools, and when it was read.

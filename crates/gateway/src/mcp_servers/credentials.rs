@@ -1,10 +1,10 @@
 //! Adds the credentials that depend on the caller or expire. The caller's own key or token is never among them.
 
-use super::connection::{Caller, Connection, sensitive};
+use super::connection::{Caller, Connection, TokenSlot, sensitive};
 use crate::admission::key_text;
 use crate::error::{McpError, RequestError};
 use http::header::AUTHORIZATION;
-use http::{HeaderMap, HeaderName, StatusCode};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use quorate_catalog::{McpOAuth, OAuthGrantType};
 use quorate_domain::Secret;
 use quorate_identity::is_jwt;
@@ -35,7 +35,7 @@ impl Connection {
 
     fn forward_headers(&self, from: &HeaderMap, to: &mut HeaderMap) -> Result<(), RequestError> {
         for name in self.spec().forward_headers.iter().map(quorate_catalog::HeaderName::as_str) {
-            let Some(mut value) = from.get(format!("x-mcp-{}-{name}", self.spec().name)).cloned() else {
+            let Some(mut value) = self.forwarded(from, name).cloned() else {
                 continue;
             };
             let text = String::from_utf8_lossy(value.as_bytes());
@@ -48,6 +48,17 @@ impl Connection {
             to.insert(HeaderName::try_from(name).expect("the catalogue has checked the name"), value);
         }
         Ok(())
+    }
+
+    fn forwarded<'a>(&self, from: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue> {
+        from.get(format!("x-mcp-{}-{name}", self.spec().name))
+    }
+
+    /// Returns whether the caller has sent a credential of their own, or should have.
+    fn relies_on_forwarded_header(&self, caller: Option<&Caller>) -> bool {
+        let has_shared_secret = self.spec().credentials().next().is_some();
+        let is_sent = |name| caller.is_some_and(|it| self.forwarded(it.headers.expose(), name).is_some());
+        self.spec().forward_headers.iter().any(|name| !has_shared_secret || is_sent(name.as_str()))
     }
 
     async fn token(
@@ -68,23 +79,36 @@ impl Connection {
             }
             (_, None) => return Err(self.needs("a user's identity, so only clients can list its tools")),
         };
-        // Concurrent requests wait for one token.
-        let mut slot = self.token_slot(subject).lock_owned().await;
-        let (tokens, clock) = (slot.get_or_insert_with(Tokens::missing), &self.shared.node.clock);
-        if tokens.is_due(clock.wall(), rejected) {
-            let result = Box::pin(self.new_tokens(oauth, subject)).await;
-            tokens.renew(result.map_err(problem_of), clock.wall());
+        let (slot, clock) = (self.token_slot(subject), &self.shared.node.clock);
+        let known = slot.tokens.lock().clone();
+        if known.is_due(clock.wall(), rejected) {
+            if let Ok(lock) = Arc::clone(&slot.renewal).try_lock_owned()
+                && slot.tokens.lock().is_due(clock.wall(), rejected)
+            {
+                let (this, slot, oauth, subject) =
+                    (Arc::clone(self), Arc::clone(&slot), oauth.clone(), subject.to_owned());
+                // In a task of its own, so that a client's timeout cannot cancel it.
+                self.shared.node.drain.spawn(async move {
+                    let result = Box::pin(this.new_tokens(&oauth, &subject)).await;
+                    slot.tokens.lock().renew(result.map_err(problem_of), this.shared.node.clock.wall());
+                    drop(lock);
+                });
+            }
+            if !known.is_valid(clock.wall(), rejected) {
+                drop(slot.renewal.lock().await);
+            }
         }
-        tokens.current(clock.wall(), rejected).map_err(|problem| self.failure(problem))
+        slot.tokens.lock().current(clock.wall(), rejected).map_err(|problem| self.failure(problem))
     }
 
-    /// Returns the cache entry of a subject. Its lock allows one renewal at a time on this node.
-    pub(super) fn token_slot(&self, subject: &str) -> Arc<tokio::sync::Mutex<Option<Tokens>>> {
+    /// Returns the cache entry of a subject.
+    pub(super) fn token_slot(&self, subject: &str) -> Arc<TokenSlot> {
         let mut cache = self.tokens.lock();
         if cache.len() > CACHED_TOKENS_MAX {
             cache.clear();
         }
-        Arc::clone(cache.entry(subject.to_owned()).or_default())
+        let empty = || TokenSlot { tokens: Tokens::missing().into(), renewal: Arc::default() }.into();
+        Arc::clone(cache.entry(subject.to_owned()).or_insert_with(empty))
     }
 
     /// Exchanges a caller's JWT, or gets the gateway's own token if the subject is empty.
@@ -111,7 +135,7 @@ impl Connection {
                 self.failure("answered 403 Forbidden: its credential lacks a permission")
             }
             Some(caller) if self.spec().has_user_logins() => self.login_required(caller),
-            Some(_) | None if !self.spec().forward_headers.is_empty() => {
+            Some(_) | None if self.relies_on_forwarded_header(caller) => {
                 self.needs("a valid credential of the caller, in a header such as x-mcp-SERVER-authorization")
             }
             Some(_) | None => {

@@ -54,7 +54,10 @@ impl Connection {
             let valid = tokens.is_valid(now, rejected).then(|| tokens.access.clone());
             let is_unclaimed = stored.claimed_until == stored.updated_at
                 || stored.claimed_until < log_time(&*node.replica, &*node.clock);
-            let lock = self.token_slot(&key.to_string()).try_lock_owned().ok().filter(|_| is_unclaimed);
+            let lock = Arc::clone(&self.token_slot(&key.to_string()).renewal)
+                .try_lock_owned()
+                .ok()
+                .filter(|_| is_unclaimed);
             // In a task of its own, so that a client's timeout cannot lose the new tokens.
             let task = lock.map(|lock| {
                 let refresh = Box::pin(Arc::clone(self).refresh(key, stored.revision, grant));

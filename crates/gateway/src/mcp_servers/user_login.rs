@@ -25,6 +25,7 @@ struct Ticket {
     server: (Name, Revision),
     key: (KeyId, Revision),
     logged_in_at: Option<LogTime>,
+    logout: Option<Revision>,
     until: LogTime,
 }
 
@@ -84,7 +85,15 @@ impl Connection {
     fn ticket(&self, key: &ApiKey, until: LogTime) -> Ticket {
         let (server, grant) = ((self.spec().name.clone(), self.server.revision), self.stored_grant(key.id));
         let logged_in_at = grant.and_then(|it| Some(self.decrypt(key.id, &it).ok()??.logged_in_at));
-        Ticket { server, key: (key.id, key.revision), logged_in_at, until }
+        let logout = self
+            .shared
+            .node
+            .catalog()
+            .mcp()
+            .grants
+            .get(&server.0)
+            .and_then(|it| it.logouts.get(&key.id).copied());
+        Ticket { server, key: (key.id, key.revision), logged_in_at, logout, until }
     }
 
     fn seal(&self, context: &str, state: &impl Serialize) -> Result<String, RequestError> {

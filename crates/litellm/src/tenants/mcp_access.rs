@@ -17,6 +17,8 @@ pub struct McpServers {
     servers: Vec<ServerRules>,
     /// Whether a key without a list gets its team's.
     keys_inherit: bool,
+    /// Whether the cluster has any server, which a key without a list could inherit.
+    has_any: bool,
 }
 
 impl McpServers {
@@ -27,6 +29,7 @@ impl McpServers {
         servers.retain(|server| names.contains(&server.name));
         Self {
             servers,
+            has_any: !names.is_empty(),
             keys_inherit: !is_true(&config["general_settings"]["require_key_mcp_access_defined"]),
         }
     }
@@ -48,8 +51,7 @@ impl McpServers {
             ("mcp_toolsets", &permission["mcp_toolsets"]),
             ("blocked_tools", &permission["blocked_tools"]),
         ];
-        if let Some((field, _)) = unreadable.iter().find(|(_, it)| !is_unset(it) && !self.servers.is_empty())
-        {
+        if let Some((field, _)) = unreadable.iter().find(|(_, it)| !is_unset(it) && self.has_any) {
             notes.insert(format!(
                 "it gets no MCP server, because its or an owner's {field} cannot be resolved"
             ));
@@ -107,10 +109,11 @@ impl Import<'_> {
             );
         }
         notes.into_iter().for_each(|note| self.note(place, note));
+        let is_restricted = !key.is_null() && (of_key.is_some() || !lists.is_empty());
         lists.extend(of_key.into_iter().chain(of_team));
         lists.push(servers.access_to(|it| is_granted || it.is_for_all_keys));
         let list = Vec::from(McpAccess::common(lists.iter()));
         let is_needed = is_granted || !(key.is_null() || list.is_empty());
-        (is_needed && !servers.servers.is_empty()).then_some(list)
+        ((is_needed && !servers.servers.is_empty()) || (is_restricted && servers.has_any)).then_some(list)
     }
 }

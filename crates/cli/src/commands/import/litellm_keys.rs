@@ -46,16 +46,15 @@ pub(crate) struct ImportTenants {
 impl ImportTenants {
     pub(super) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         let config = self.config.as_deref().map(litellm_config::read).transpose()?.unwrap_or_default();
-        let mcp_servers = match config.get("mcp_servers") {
-            Some(_) => {
-                McpServers::new(&names(client, "/mcp-servers").await?, &config, &|it| environment(it).ok())
-            }
-            None => McpServers::default(),
+        let servers = match names(client, "/mcp-servers").await {
+            // An older release has none.
+            Err(CliError::Refused { status: 404, .. }) => BTreeSet::new(),
+            servers => servers?,
         };
         let destination = Destination {
             models: Models::new(names(client, "/routes").await?, &config),
             guardrails: names(client, "/guardrails").await?,
-            mcp_servers,
+            mcp_servers: McpServers::new(&servers, &config, &|it| environment(it).ok()),
             names_by_alias: self.name_by_alias,
             now: SystemClock::start().wall(),
         };

@@ -26,9 +26,10 @@ fn changes() -> Vec<Change> {
         json!({ "observe_tools": { "t": { "digest": "2", "json": "{}" }, "u": { "digest": "3", "json": "{}" } } }),
         json!({ "approve_tools": { "t": "2" } }),
         json!({ "set_data_key": { "previous": null, "data_key": "${encrypted:k:d}" } }),
+        json!({ "put_grant": { "key": key, "previous": null, "tokens": "earlier" } }),
         json!({ "delete_grant": [key, null] }),
         json!({ "put_grant": { "key": key, "previous": null, "tokens": "sealed" } }),
-        json!({ "claim_refresh": [key, 9] }),
+        json!({ "claim_refresh": [key, founded().revision().get() + 9] }),
     ];
     let mut changes = servers.map(|spec| Change::PutMcpServer { expected, spec: read(spec) }).to_vec();
     changes.extend(edits.map(|edit| Change::EditMcpServer { name: name("git"), edit: read(edit) }));
