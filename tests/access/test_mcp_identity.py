@@ -11,8 +11,9 @@ from unittest.mock import AsyncMock
 import httpx
 import pytest
 from access_mcp import CONFIGURED, METADATA, Browser, McpSite, ProtectedServer
-from access_site import CLIENT_SECRET, require
+from access_site import CLIENT_SECRET, require, unique
 
+from support.admin import Admin
 from support.mcp import OLD, Client, refusal_code
 from support.wait import eventually
 
@@ -117,7 +118,7 @@ def test_a_slow_issuer_is_asked_once_although_the_first_caller_times_out(site, s
     requests, release, server.documents["/token"] = [], threading.Event(), issue
     oauth = {"grant": "client_credentials", "token_url": f"{server.origin}/token", **CONFIGURED}
     server.put(oauth=oauth, timeouts={"list_ms": 200})
-    client = Client(f"{site.nodes[0].client_url}/mcp", server.agent().key["secret"])
+    client = Client(f"{site.nodes[0].url}/mcp", server.agent().key["secret"])
     assert client.tool_names() == []
     release.set()
     assert client.call(f"{server.name}__whoami")["content"][0]["text"] == "slow" and len(requests) == 1
@@ -182,7 +183,7 @@ def test_a_link_serves_one_login_in_the_browser_that_opened_it(server):
     server.use("authorization_code", **CONFIGURED)
     agent, first, second = server.agent(), Browser(), Browser()
     link = agent.link()
-    assert all(text in first.get(link).text for text in ("&lt;laptop>", "Everyone who knows the key", "created it"))
+    assert all(text in first.get(link).text for text in ("&lt;laptop>", "Everyone who knows the key"))
     assert first.get(link[:-2]).status_code == 400
     assert first.get(link, headers={"x-forwarded-proto": "https"}).headers["set-cookie"].startswith("__Host-")
     back, late = first.follow(link, "ann"), second.follow(link, "bob")
@@ -193,6 +194,14 @@ def test_a_link_serves_one_login_in_the_browser_that_opened_it(server):
     assert first.get(back).is_success
     assert {it.status_code for it in (first.get(back), first.get(link), second.get(late))} == {400}
     assert agent.everywhere() == {"ann"} and len(server.token_requests()) == 1
+
+
+def test_the_login_page_names_a_lead_who_knows_the_key(site, server):
+    server.use("authorization_code")
+    user = site.write("POST", "/users", {"name": unique("user"), "team": "search"})["name"]
+    lead = site.api.key(role="team_admin", owner={"team": "search"})
+    key = site.api.made_known(Admin(site.nodes[0].admin_url, lead["secret"]).key(owner={"user": user}))
+    assert f"key {lead['id']} created it" in Browser().get(server.agent(key["secret"]).link()).text
 
 
 def test_a_used_link_stays_invalid_after_a_logout(server):

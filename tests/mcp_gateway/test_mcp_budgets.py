@@ -105,7 +105,9 @@ def test_a_call_ignores_the_limits_that_are_for_models(world, chat):
     assert world.client(closed).outcome("echo") == "ok"
 
 
-def test_servers_and_tools_have_rate_limits_that_all_keys_share(world):
+@pytest.mark.parametrize("price", ["0.01", None])
+def test_servers_and_tools_have_rate_limits_that_all_keys_share(world, price):
+    world.configure(price=price)
     for subject, limit in ((world.subject, 2), (f"{world.subject}/echo", 1)):
         world.write("POST", "/budgets", subject=subject, unit="requests", bucket="day", limit=limit)
     first, second = world.client(world.key()), world.client(world.key())
@@ -123,6 +125,7 @@ def test_servers_and_tools_have_rate_limits_that_all_keys_share(world):
 
 @pytest.mark.parametrize("suffix, of_other_tool", [("", "budget_held"), ("/slow", None)])
 def test_servers_and_tools_have_concurrency_limits(world, suffix, of_other_tool):
+    world.configure(price="0.01" if suffix else None)
     world.write("POST", "/budgets", subject=world.subject + suffix, unit="permits", limit=1)
     running = world.start_slow_call(world.client(world.key()))
     client = world.client(world.key(), headers={"x-quorate-max-wait-ms": "50"})

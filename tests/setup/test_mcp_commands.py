@@ -148,10 +148,19 @@ def test_budgets_and_requests_name_the_server_and_the_tool(gateway, server):
     assert gateway.shown("budget", "show", "mcp:paid/echo")["subject"] == "mcp:paid/echo"
 
 
+def test_settings_without_an_effect_get_a_warning(gateway, server):
+    assert "--mcp typos" in typed(gateway, f"mcp add typos --url {server.url} --price echo=1 --price ecoh=1")
+    typed(gateway, "budget create mcp:typos/Echo '4 rpm'")
+    typed(gateway, "team create typos --mcp typos/echo,typos/eco,typos/note:///a")
+    assert re.findall(r"warning: (\S+)", typed(gateway, "mcp tools typos")) == ["Echo", "eco", "ecoh"]
+    assert "warning" not in typed(gateway, "key create --label typos --team typos --mcp typos/echo")
+    assert "its team or organisation does not allow" in typed(gateway, "key set typos --mcp typos/other")
+
+
 def test_a_file_is_applied_and_exported(gateway, server, tmp_path):
     file, key = tmp_path / "quorate.toml", run("key", "mint").stdout.strip()
-    file.write_text(FILE.replace("URL", server.url) + f'[[keys]]\nlabel = "closed"\nsecret = "{key}"\nmcp = []')
-    gateway.shown("apply", file)
+    file.write_text(FILE.replace("URL", server.url) + '[[keys]]\nlabel = "closed"\nsecret = "${env:KEY}"\nmcp = []')
+    gateway.shown("apply", file, KEY=key)
     file.write_text(gateway.run("export").stdout)
     exported = tomllib.loads(file.read_text())
     (filed,) = (it for it in exported["mcp_servers"] if it["name"] == "filed")

@@ -216,7 +216,7 @@ impl<'a> Import<'a> {
                     fields
                         .filter(|(name, it)| is_set(it) && !mcp_access::TRANSLATED.contains(&name.as_str()))
                         .for_each(|(name, _)| {
-                            self.note(place, format!("object_permission.{name} is not imported"))
+                            self.note(place, format!("object_permission.{name} is not imported"));
                         });
                 }
                 name if self.known.contains(name) => {}

@@ -55,7 +55,15 @@ pub(crate) enum McpVerb {
 impl McpVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
-            Self::Shared(verb) => verb.run(client, output).await?,
+            Self::Shared(verb) => {
+                let created = if let Verb::Create { name, .. } = &*verb { Some(name.clone()) } else { None };
+                verb.run(client, output).await?;
+                if let Some(name) = created.filter(|_| output.is_table()) {
+                    tell(&format!(
+                        "check it with `quorate mcp tools {name}`, and grant it to a key or a team with --mcp {name}"
+                    ));
+                }
+            }
             Self::Tools { name } => review_tools::list(&name, client, output).await?,
             Self::Approve { name, tools } => review_tools::approve(&name, &tools, client, output).await?,
             Self::Logins { name } => {

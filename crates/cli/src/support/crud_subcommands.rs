@@ -15,6 +15,7 @@ pub(crate) enum Verb<F: Args> {
     /// Create an object of this kind.
     ///
     /// The name must not be in use yet.
+    #[command(alias = "add")]
     Create {
         /// The object's name.
         name: Name,
@@ -134,7 +135,7 @@ impl<F: Fields> Verb<F> {
             Self::List => F::list(&client.get(F::PATH).await?, output),
             Self::Show { name } => F::show(&client.get(&path(&name)).await?, output),
             Self::Set { name, fields } => {
-                F::show(&set::<F>(client, &path(&name), fields.given()).await?, output)
+                F::show(&set::<F>(client, &path(&name), fields.given()).await?, output);
             }
             Self::Delete { name } => {
                 client.delete(&path(&name)).await?;

@@ -31,6 +31,8 @@ use std::sync::Arc;
 
 const OWNED_ADMIN: &str = "an admin key manages the whole cluster, even if it has an owner; for one team use the role team_admin, \
     and for one organisation org_admin";
+const MCP_BEYOND_TENANTS: &str =
+    "the key cannot use all of its mcp list, because its team or organisation does not allow it";
 
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
@@ -83,7 +85,7 @@ pub(crate) async fn create(
                     &admin,
                     StatusCode::CREATED,
                     id,
-                    OneTimeFields { secret: Some(&text), withdrawn: None, stopped_in: None },
+                    OneTimeFields { secret: Some(&text), is_written: true, ..OneTimeFields::default() },
                 );
             }
             // The id is taken, which happens once in 100 million with a million keys. Try another.
@@ -143,7 +145,7 @@ pub(crate) async fn set(
     admin
         .commit_catalog(&caller, vec![Change::UpdateKey { id, expected: precondition.into(), spec }])
         .await?;
-    respond(&admin, StatusCode::OK, id, OneTimeFields::default())
+    respond(&admin, StatusCode::OK, id, OneTimeFields { is_written: true, ..OneTimeFields::default() })
 }
 
 /// Lets a key that was read be written back, and returns its `revision` as a precondition.
@@ -197,7 +199,12 @@ pub(crate) async fn rotate(
         0 => Some(await_revocation(&admin, id).await?),
         _ => None,
     };
-    respond(&admin, StatusCode::OK, id, OneTimeFields { secret: Some(&text), withdrawn, stopped_in: None })
+    respond(
+        &admin,
+        StatusCode::OK,
+        id,
+        OneTimeFields { secret: Some(&text), withdrawn, stopped_in: None, is_written: false },
+    )
 }
 
 pub(crate) async fn revoke(
@@ -212,7 +219,7 @@ pub(crate) async fn revoke(
         &admin,
         StatusCode::OK,
         id,
-        OneTimeFields { secret: None, withdrawn, stopped_in: Some(&caller.rights.scope) },
+        OneTimeFields { secret: None, withdrawn, stopped_in: Some(&caller.rights.scope), is_written: false },
     )
 }
 
@@ -247,7 +254,7 @@ async fn set_disabled(
         admin,
         StatusCode::OK,
         id,
-        OneTimeFields { secret: None, withdrawn: by.map(|_| withdrawn), stopped_in },
+        OneTimeFields { secret: None, withdrawn: by.map(|_| withdrawn), stopped_in, is_written: false },
     )
 }
 
@@ -291,6 +298,8 @@ struct OneTimeFields<'a> {
     withdrawn: Option<Value>,
     /// The scope of the caller who has stopped the key. The response lists the keys that it created there.
     stopped_in: Option<&'a Scope>,
+    /// Whether the request has written the key's settings, and so gets warnings about them.
+    is_written: bool,
 }
 
 fn respond(
@@ -310,8 +319,11 @@ fn respond(
         }
         fields.extend(extra.withdrawn.map(|barrier| ("withdrawn".to_owned(), barrier)));
     }
+    let is_cut =
+        extra.is_written && key.spec.mcp.as_ref().is_some_and(|it| !catalog.mcp_access(&key).covers(it));
     if status == StatusCode::CREATED && key.role == Role::Admin && key.spec.owner != Owner::default() {
         body["warning"] = json!(OWNED_ADMIN);
     }
-    Ok(json_response::with_etag(status, key.revision, body))
+    let warning = is_cut.then_some([("x-quorate-warning", MCP_BEYOND_TENANTS)]);
+    Ok((warning, json_response::with_etag(status, key.revision, body)).into_response())
 }

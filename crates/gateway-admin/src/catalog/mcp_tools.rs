@@ -10,13 +10,13 @@ use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
 use quorate_alerts::Incident;
-use quorate_catalog::{Catalog, Change, McpEdit, McpServer, Text, ToolDefinition};
-use quorate_domain::{KeyId, Name, UnitPrice};
+use quorate_catalog::{Catalog, Change, McpEdit, McpServer, ServerAccess, Text, ToolDefinition};
+use quorate_domain::{KeyId, Name, Subject, UnitPrice};
 use quorate_mcp::{ItemKind, names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The tools of a server.
@@ -25,6 +25,8 @@ pub(crate) struct McpTools {
     items: Vec<McpTool>,
     /// Why the server could not be asked. The items are then the pinned ones.
     error: Option<String>,
+    /// The names in prices, budgets and access lists that are not among the tools. They may be misspelt.
+    unlisted: BTreeSet<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -85,6 +87,8 @@ pub(crate) async fn list(
     let error = listed.as_ref().err().cloned();
     let mut tools = listed.unwrap_or_else(|_| pins.approved.clone());
     tools.extend(pins.pending.clone());
+    let mut unlisted = configured_names(&admin, &server)?;
+    unlisted.retain(|name| error.is_none() && !tools.contains_key(name));
     let raw = |it: &ToolDefinition| RawValue::from_string(it.json.clone()).ok();
     let items = tools.into_iter().map(|(tool, definition)| {
         let approved = pins.approved.get(&tool);
@@ -103,7 +107,29 @@ pub(crate) async fn list(
             name: tool,
         }
     });
-    Ok(Json(McpTools { items: items.collect(), error }))
+    Ok(Json(McpTools { items: items.collect(), error, unlisted }))
+}
+
+/// Returns the names that have a price or a budget, or that a team or an organisation is granted.
+fn configured_names(admin: &Admin, server: &McpServer) -> Result<BTreeSet<String>, AdminError> {
+    let (replica, server) = (admin.replica()?, &server.spec);
+    let mut names: BTreeSet<_> = server.prices.keys().map(ToString::to_string).collect();
+    for (_, budget) in replica.ledger().read().budgets() {
+        if let Subject::Mcp(name, Some(tool)) = &budget.spec().subject
+            && *name == server.name
+        {
+            names.insert(tool.to_string());
+        }
+    }
+    let catalog = replica.catalog().read();
+    let of_teams = catalog.teams().values().flat_map(|it| &it.spec.mcp);
+    for list in of_teams.chain(catalog.organisations().values().flat_map(|it| &it.spec.mcp)) {
+        if let Some(ServerAccess::Only(items)) = list.of(server.name.as_str()) {
+            // A resource's URI has a colon.
+            names.extend(items.iter().map(ToString::to_string).filter(|it| !it.contains(':')));
+        }
+    }
+    Ok(names)
 }
 
 pub(crate) async fn approve(

@@ -1,6 +1,7 @@
 //! Applies the result of an attempt to its reservation.
 
 use crate::request::{Charged, max_costs};
+use quorate_domain::{Tokens, Unit};
 use quorate_gateway_funds::Funds;
 use quorate_wallet::{Cost, Reservation};
 
@@ -41,6 +42,11 @@ impl Settlement {
         }
         match self {
             Self::Free => funds.cancel(reservation),
+            Self::Reported(Cost::NOTHING) => {
+                // The wallet counts a request only if it has a cost, so this one gets a token that no budget pays.
+                funds.cancel(reservation.split(Unit::Tokens));
+                funds.settle(reservation, &Cost { tokens: Tokens::new(1), ..Cost::NOTHING }).await;
+            }
             Self::Assumed { .. } if charged.total() == bound => funds.charge_in_full(reservation).await,
             Self::Reported(_) | Self::Assumed { .. } => funds.settle(reservation, &charged.total()).await,
         }
@@ -51,7 +57,7 @@ impl Settlement {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_domain::{NanoUsd, Tokens};
+    use quorate_domain::NanoUsd;
 
     #[test]
     fn an_assumed_charge_covers_both_the_bound_and_the_known_cost() {

@@ -18,7 +18,8 @@ pub enum McpError {
     Origin,
     /// The key may not use this server or item, or it does not exist.
     #[error(
-        "this API key may not use {0:?}, or it does not exist; an administrator can add it to the key's mcp list"
+        "this API key may not use {0:?}, or it does not exist; use a listed name, or ask an administrator \
+         to check the mcp lists of the key, its team and its organisation"
     )]
     NotAllowed(String),
     /// The server pins its tools, and this one is not approved as it is now.

@@ -3,7 +3,7 @@
 
 use crate::admin_client::Client;
 use crate::error::CliError;
-use crate::output::{Column, Output, cell, pretty};
+use crate::output::{Column, Output, cell, pretty, tell};
 use quorate_domain::Name;
 use serde_json::{Map, Value, json};
 use similar::TextDiff;
@@ -60,6 +60,12 @@ pub(super) async fn list(server: &Name, client: &Client, output: &Output) -> Res
         let command = format!("quorate mcp approve {server} {versions}");
         output
             .sentence(&format!("{differences}\nThese tools are hidden until you run:\n{command}"), &response);
+    }
+    for name in response["unlisted"].as_array().into_iter().flatten() {
+        tell(&format!(
+            "warning: {} has a price, a limit or a grant, but is not a tool of {server}",
+            shortened(text(name))
+        ));
     }
     error.map_or(Ok(()), |cause| {
         Err(CliError::NotReady { body: format!("could not list the tools of {server}: {}", visible(cause)) })

@@ -98,7 +98,7 @@ const isPending = ({ state }) => state === "new" || state === "changed";
 
 /** @type {(server: Json, check: () => Promise<void>) => Promise<Child>} */
 async function toolCards({ name, pin_tools, oauth, forward_headers }, check) {
-  const { items: tools, error } = await get(path`/mcp-servers/${name}/tools`);
+  const { items: tools, error, unlisted } = await get(path`/mcp-servers/${name}/tools`);
   const needsCaller = Boolean(forward_headers || (oauth && oauth.grant !== "client_credentials"));
   const problem = [
     error && sentence(error),
@@ -120,7 +120,12 @@ async function toolCards({ name, pin_tools, oauth, forward_headers }, check) {
     review(name, tools.filter(isPending)),
     card(
       "Tools",
-      [error && h(needsCaller ? "p.notice" : "p.notice.warn", problem), rows],
+      [
+        error && h(needsCaller ? "p.notice" : "p.notice.warn", problem),
+        unlisted?.length > 0 &&
+          h("p.notice.warn", `These have a price, a limit or a grant, but are not tools: ${unlisted.join(", ")}`),
+        rows,
+      ],
       error ? badge("not_connected", needsCaller ? "muted" : "bad") : badge("connected", "good"),
       button("Check again", () => check().then(() => toast("Checked"))),
     ),

@@ -165,8 +165,6 @@ impl<'a> PassedCall<'a> {
         };
         let fixed = self.price.and_then(|entry| entry.price).map(|price| dollars(Some(price), 1));
         let settlement = match fixed.or_else(|| self.price.and_then(by_units)).or_else(by_tokens) {
-            // A free call still counts as a request, which a cost of nothing would not.
-            Some(NanoUsd::ZERO) if tokens == Tokens::ZERO && fixed.is_some() => Settlement::IN_FULL,
             Some(money) => Settlement::Reported(Cost { tokens, money }),
             None if self.price.is_some() => Settlement::IN_FULL,
             None => Settlement::Free,
