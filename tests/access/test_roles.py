@@ -8,6 +8,7 @@ import pytest
 from access_contract import Contract
 from access_site import bearer, chat, refusal, unique
 
+from support import mcp
 from support.command import done, quorate, shown
 from support.mail import MailServer
 from support.mcp import Server
@@ -357,15 +358,18 @@ def test_a_key_holder_sees_their_limits_spend_and_models(cluster, world):
     assert httpx.get(f"{world.url}/v1/key").status_code == 401
 
 
-def test_every_list_can_be_paged_and_searched(world):
-    client = world.callers["viewer"]
+def test_every_list_can_be_paged_and_searched(world, request):
+    client, server = world.callers["admin"], mcp.Server()
+    request.addfinalizer(server.__exit__)
+    server.add_tool("other")
+    world.admin.call("PUT", "/mcp-servers/anthropic", {"url": server.url})
     schemas = world.contract.document["components"]["schemas"]
     lists = []
     for (method, path), operation in world.contract.operations.items():
         name = re.search(r"schemas/(\w+)", str(operation["responses"]))
         if method == "GET" and name and "items" in schemas[name[1]]["properties"]:
             lists.append(path.format(name="anthropic"))
-    assert len(lists) == 27
+    assert len(lists) == 30
 
     def ids(page):
         return [

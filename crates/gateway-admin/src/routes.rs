@@ -352,11 +352,11 @@ pub(crate) static ROUTES: &[Row] = routes! {
         crud::remove::<McpServerSpec>, [Conditional] () => 204 ();
     /// The node asks the server now, so this also tests the connection.
     ReadCluster   get    "/mcp-servers/{name}/tools", "List a server's tools":
-        mcp_tools::list, [] () => 200 mcp_tools::McpTools;
+        mcp_tools::list, [Paged] () => 200 mcp_tools::McpTools;
     Configure     post   "/mcp-servers/{name}/approve", "Approve new or changed tools":
         mcp_tools::approve, [] mcp_tools::McpApproval => 204 ();
     Configure     get    "/mcp-servers/{name}/logins", "List users' logins at a server":
-        mcp_tools::list_logins, [] () => 200 mcp_tools::McpLogins;
+        mcp_tools::list_logins, [Paged] () => 200 mcp_tools::McpLogins;
     Configure     post   "/mcp-servers/{name}/logout", "Delete a user's login at a server":
         mcp_tools::log_out, [] mcp_tools::McpLogout => 204 ();
     /// A key's `secret` is the key itself. `spent` maps subjects or hashes to the dollars that their budgets

@@ -9,10 +9,10 @@ mod settings;
 mod track_used_settings;
 mod vendors;
 
-pub(crate) use mcp_servers::ServerRules;
 pub use track_used_settings::Environment;
 pub use vendors::key_variables;
 
+use crate::mcp_server_rules::ServerRules;
 use crate::parse_loose_values::{free_name, items, push};
 use crate::report::Report;
 use serde_json::{Value, json};

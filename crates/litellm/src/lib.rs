@@ -6,6 +6,7 @@
 pub mod api;
 pub mod config;
 mod limits;
+mod mcp_server_rules;
 mod parse_loose_values;
 mod report;
 pub mod tenants;

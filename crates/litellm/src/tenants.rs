@@ -233,6 +233,13 @@ impl<'a> Import<'a> {
         }
     }
 
+    fn mcp_list(&mut self, place: &str, rows: [&Value; 2], limits: &[&Value]) -> Option<Vec<String>> {
+        let mut notes = BTreeSet::new();
+        let list = self.destination.mcp_servers.list(rows, limits, &mut notes);
+        notes.into_iter().for_each(|note| self.note(place, note));
+        list
+    }
+
     fn note(&mut self, place: &str, note: impl Into<String>) {
         self.report.add(Verdict::Unsupported, place, note);
     }

@@ -8,6 +8,7 @@
 pub mod handshake;
 pub mod headers;
 mod json;
+mod list_kind;
 pub mod lists;
 mod message;
 pub mod names;
@@ -20,6 +21,7 @@ pub mod subscriptions;
 mod tool;
 mod view;
 
+pub use list_kind::ListKind;
 pub use message::{Item, ItemKind, Message};
 pub use rpc_error::RpcError;
 pub use screened_parts::ScreenedParts;

@@ -1,7 +1,7 @@
 //! Collects the pages of a server's list, and joins the lists of several servers.
 
 use crate::json::{Object, items};
-use crate::{ItemKind, Message, RpcError, ServerMessage, ServerMessageKind, View};
+use crate::{ListKind, Message, RpcError, ServerMessage, ServerMessageKind, View};
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -9,17 +9,6 @@ use serde_json::{Value, json};
 const ENTRIES_MAX: usize = 2_000;
 const BYTES_MAX: usize = 4 << 20;
 const PAGES_MAX: usize = 200;
-
-/// One of the protocol's four lists.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ListKind {
-    method: &'static str,
-    /// The result's field with the entries.
-    pub(crate) field: &'static str,
-    /// The field that identifies an entry.
-    pub(crate) key: &'static str,
-    pub(crate) item: ItemKind,
-}
 
 /// The entries of one server's list, so far.
 #[derive(Debug)]
@@ -41,28 +30,6 @@ pub struct LeftOut {
     pub server: String,
     /// Why it is missing.
     pub reason: String,
-}
-
-impl ListKind {
-    /// The list of tools.
-    pub const TOOLS: Self = Self { method: "tools/list", field: "tools", key: "name", item: ItemKind::Tool };
-    pub(crate) const ALL: [Self; 4] = [
-        Self::TOOLS,
-        Self { method: "prompts/list", field: "prompts", key: "name", item: ItemKind::Prompt },
-        Self { method: "resources/list", field: "resources", key: "uri", item: ItemKind::Resource },
-        Self {
-            method: "resources/templates/list",
-            field: "resourceTemplates",
-            key: "uriTemplate",
-            item: ItemKind::Resource,
-        },
-    ];
-
-    /// Returns the list that a method asks for.
-    #[must_use]
-    pub fn of(method: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.method == method)
-    }
 }
 
 impl List {

@@ -3,7 +3,7 @@
 //! It goes by a message's fields and not by the request, because a resumed stream can carry any response.
 
 use crate::json::{Object, edited};
-use crate::lists::ListKind;
+use crate::list_kind::ListKind;
 use crate::{ItemKind, ServerMessage, Tool, names};
 use bytes::Bytes;
 use quorate_catalog::{ServerAccess, ToolPins};

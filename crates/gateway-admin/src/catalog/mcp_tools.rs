@@ -1,9 +1,11 @@
 //! The tools of an MCP server with their pins, and its users' logins.
 
 use crate::auth::caller::Administrator;
+use crate::auth::extractors::Listing;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
+use crate::request::page::{Order, Selection, values_text};
 use crate::request::path_params::PathName;
 use crate::state::Admin;
 use axum::Json;
@@ -15,6 +17,7 @@ use quorate_domain::{KeyId, Name, Subject, UnitPrice};
 use quorate_mcp::{ItemKind, names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +25,8 @@ use std::sync::Arc;
 /// The tools of a server.
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct McpTools {
-    items: Vec<McpTool>,
+    #[serde(flatten)]
+    page: Selection<McpTool>,
     /// Why the server could not be asked. The items are then the pinned ones.
     error: Option<String>,
     /// The names in prices, budgets and access lists that are not among the tools. They may be misspelt.
@@ -55,7 +59,8 @@ pub(crate) struct McpApproval {
 
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct McpLogins {
-    items: Vec<McpLogin>,
+    #[serde(flatten)]
+    page: Selection<McpLogin>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -77,7 +82,7 @@ pub(crate) struct McpLogout {
 
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    _: Administrator,
+    Listing { page, .. }: Listing,
     PathName(name): PathName,
 ) -> Result<Json<McpTools>, AdminError> {
     let server = find(&admin, &name).await?;
@@ -107,7 +112,8 @@ pub(crate) async fn list(
             name: tool,
         }
     });
-    Ok(Json(McpTools { items: items.collect(), error, unlisted }))
+    let page = page.select(Order::Ascending, items.map(|it| (it.name.clone(), it)), |it| it.name.clone())?;
+    Ok(Json(McpTools { page, error, unlisted }))
 }
 
 /// Returns the names that have a price or a budget, or that a team or an organisation is granted.
@@ -147,7 +153,7 @@ pub(crate) async fn approve(
 
 pub(crate) async fn list_logins(
     State(admin): State<Arc<Admin>>,
-    _: Administrator,
+    Listing { page, .. }: Listing,
     PathName(name): PathName,
 ) -> Result<Json<McpLogins>, AdminError> {
     find(&admin, &name).await?;
@@ -162,7 +168,8 @@ pub(crate) async fn list_logins(
                 updated_at,
             })
         });
-    Ok(Json(McpLogins { items: items.collect() }))
+    let text = |it: &McpLogin| values_text(&json!([it.key, it.key_label, it.user]));
+    Ok(Json(McpLogins { page: page.select(Order::Ascending, items.map(|it| (it.key, it)), text)? }))
 }
 
 pub(crate) async fn log_out(

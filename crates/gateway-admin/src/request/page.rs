@@ -4,7 +4,8 @@
 
 use crate::error::AdminError;
 use axum::Json;
-use serde::Deserialize;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::str::FromStr;
@@ -32,9 +33,12 @@ pub(crate) enum Order {
 }
 
 /// The items of a page.
+#[derive(Serialize, JsonSchema)]
 pub(crate) struct Selection<T> {
     items: Vec<T>,
-    /// `None` for a list without parameters, whose response has no such field.
+    /// It is absent from a list without parameters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
     next_cursor: Option<Value>,
 }
 

@@ -32,8 +32,7 @@ use error_response::METADATA_PATH;
 use http::{Method, StatusCode};
 use progress::{Progress, Reply};
 use quorate_dialect::ClientApi;
-use quorate_mcp::lists::ListKind;
-use quorate_mcp::{Message, RpcError};
+use quorate_mcp::{ListKind, Message, RpcError};
 use std::sync::Arc;
 
 pub(super) fn routes() -> Router<Arc<Services>> {

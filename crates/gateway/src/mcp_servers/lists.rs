@@ -4,8 +4,8 @@ use super::connection::{Connection, ListedTools};
 use super::link::Link;
 use crate::error::RequestError;
 use quorate_catalog::{McpEdit, OAuthGrantType, ToolDefinitions, ToolPins};
-use quorate_mcp::lists::{List, ListKind};
-use quorate_mcp::{Message, Tool, handshake};
+use quorate_mcp::lists::List;
+use quorate_mcp::{ListKind, Message, Tool, handshake};
 use std::sync::Arc;
 use std::time::Duration;
 

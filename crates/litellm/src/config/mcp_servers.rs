@@ -2,6 +2,7 @@
 
 use super::Output;
 use super::track_used_settings::{Section, secret};
+use crate::mcp_server_rules::ServerRules;
 use crate::parse_loose_values::{
     dollars, free_name, is_true, is_unset, items, label, push, set, text, texts,
 };
@@ -20,18 +21,6 @@ const LOST: &str =
 /// The restrictions that a list of tools cannot express.
 const RESTRICTIONS: [&str; 4] =
     ["allowed_params", "pinned_tools", "token_validation", "oauth_identity_binding"];
-
-/// Who may use a translated server.
-#[derive(Debug)]
-pub(crate) struct ServerRules {
-    pub(crate) name: String,
-    /// The id, name and alias by which LiteLLM's permissions refer to it.
-    pub(crate) ids: Vec<String>,
-    pub(crate) groups: Vec<String>,
-    pub(crate) is_for_all_keys: bool,
-    /// The most that any key may have, as entries of an `mcp` list.
-    pub(crate) entries: Vec<String>,
-}
 
 impl Output {
     pub(super) fn add_mcp_servers(&mut self, mut servers: Section<'_>, aliases: &Value) -> Vec<ServerRules> {

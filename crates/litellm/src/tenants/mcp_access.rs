@@ -1,7 +1,7 @@
 //! Resolves LiteLLM's `object_permission` to a list of MCP servers and tools. In doubt, it grants less.
 
-use super::Import;
-use crate::config::{self, Environment, ServerRules};
+use crate::config::{self, Environment};
+use crate::mcp_server_rules::ServerRules;
 use crate::parse_loose_values::{is_true, is_unset, texts};
 use quorate_catalog::McpAccess;
 use serde_json::Value;
@@ -89,31 +89,27 @@ impl McpServers {
             McpAccess::try_from(entries).map_err(|cause| notes.insert(format!("its MCP list: {cause}")));
         (!(ids.is_empty() && groups.is_empty())).then(|| list.unwrap_or_default())
     }
-}
 
-impl Import<'_> {
     /// Returns the `mcp` list of a key, or of a team if `key` is null. The rows in `limits` only narrow it.
-    pub(super) fn mcp_list(
-        &mut self,
-        place: &str,
+    pub(super) fn list(
+        &self,
         [key, team]: [&Value; 2],
         limits: &[&Value],
+        notes: &mut BTreeSet<String>,
     ) -> Option<Vec<String>> {
-        let (servers, mut notes) = (&self.destination.mcp_servers, BTreeSet::new());
-        let [of_key, of_team] = [key, team].map(|row| servers.listed(row, &mut notes));
-        let is_granted = of_key.is_some() || (of_team.is_some() && servers.keys_inherit);
-        let mut lists: Vec<_> = limits.iter().filter_map(|row| servers.listed(row, &mut notes)).collect();
+        let [of_key, of_team] = [key, team].map(|row| self.listed(row, notes));
+        let is_granted = of_key.is_some() || (of_team.is_some() && self.keys_inherit);
+        let mut lists: Vec<_> = limits.iter().filter_map(|row| self.listed(row, notes)).collect();
         if !is_granted && !lists.is_empty() {
             notes.insert(
                 "the MCP servers of a user or an organisation only limit, and are not granted".to_owned(),
             );
         }
-        notes.into_iter().for_each(|note| self.note(place, note));
         let is_restricted = !key.is_null() && (of_key.is_some() || !lists.is_empty());
         lists.extend(of_key.into_iter().chain(of_team));
-        lists.push(servers.access_to(|it| is_granted || it.is_for_all_keys));
+        lists.push(self.access_to(|it| is_granted || it.is_for_all_keys));
         let list = Vec::from(McpAccess::common(lists.iter()));
         let is_needed = is_granted || !(key.is_null() || list.is_empty());
-        ((is_needed && !servers.servers.is_empty()) || (is_restricted && servers.has_any)).then_some(list)
+        ((is_needed && !self.servers.is_empty()) || (is_restricted && self.has_any)).then_some(list)
     }
 }

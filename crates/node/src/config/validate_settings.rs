@@ -156,13 +156,9 @@ impl Settings {
                 true => PrivateAddresses::Allowed,
                 false => PrivateAddresses::Refused,
             },
-            mcp_origins: problems
-                .take("mcp.origins", CorsOrigins::parse(&config.mcp.origins))
-                .unwrap_or(CorsOrigins::Any),
+            mcp_origins: origins("mcp.origins", &config.mcp.origins, &mut problems),
             mcp_scopes: config.mcp.scopes.clone(),
-            cors_origins: problems
-                .take("node.cors_origins", CorsOrigins::parse(&config.node.cors_origins))
-                .unwrap_or(CorsOrigins::Any),
+            cors_origins: origins("node.cors_origins", &config.node.cors_origins, &mut problems),
             cluster,
             records: RecordSettings::check(&config.records, &config.exporters, &machine, &mut problems),
             alerts: AlertSettings::check(&config.alerts, &mut problems),
@@ -198,6 +194,10 @@ impl Settings {
         };
         if problems.0.is_empty() { Ok(settings) } else { Err(problems.0) }
     }
+}
+
+fn origins(path: &str, listed: &[String], problems: &mut Problems) -> CorsOrigins {
+    problems.take(path, CorsOrigins::parse(listed)).unwrap_or(CorsOrigins::Any)
 }
 
 /// Returns the configured runtime directory, which must be usable, or else the default.

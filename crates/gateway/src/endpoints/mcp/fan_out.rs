@@ -7,8 +7,8 @@ use crate::mcp_servers::Link;
 use crate::request::trace_context;
 use futures_util::future::join_all;
 use http::{HeaderMap, StatusCode};
-use quorate_mcp::lists::{self, LeftOut, ListKind};
-use quorate_mcp::{Message, Mode, Session, handshake};
+use quorate_mcp::lists::{self, LeftOut};
+use quorate_mcp::{ListKind, Message, Mode, Session, handshake};
 
 type Results<'a, T> = Vec<(&'a Member, Result<T, RequestError>)>;
 
