@@ -399,7 +399,8 @@ class Model:
     def move(self, actor, subject, parent):
         tenant, parent = self.tenant(subject), self.tenant(parent)
         need(tenant.parent is not parent)
-        self.authorize_tenants(actor, tenant.parent, parent)
+        rank = self.authorize_tenants(actor, tenant.parent, parent)
+        refuse_unless(rank >= (tenant.parent.disabled_by or 0), FORBIDDEN)
         if actor != ADMIN and tenant.parent.tools is not None and not parent.place.has_tools():
             refuse_unless(
                 not any(key.owner is tenant and key.tools and not key.ended_in for key in self.keys()), FORBIDDEN

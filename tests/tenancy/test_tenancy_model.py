@@ -126,3 +126,13 @@ def test_the_same_steps_pass_at_level_4(tmp_path):
     with running_node(tmp_path, len(PLANTED)) as node:
         for steps in PLANTED.values():
             node.run(OPENING + steps, is_thorough=True)
+
+
+def test_deleting_a_user_is_refused_and_does_not_revoke_the_key_that_a_role_made(tmp_path):
+    steps = [
+        ("create", ADMIN, "user:ann", "team:x"),
+        ("add_key", "admin-a", "laptop", "client", "user:ann"),
+        ("delete", ADMIN, "user:ann"),
+    ]
+    with running_node(tmp_path, 1) as node:
+        node.run(OPENING + steps, is_thorough=True)

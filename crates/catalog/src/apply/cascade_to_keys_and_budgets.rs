@@ -20,6 +20,8 @@ impl Transaction<'_> {
             let (key, before, now) =
                 (catalog.keys.get(id)?, before.as_ref()?, Placement::of(catalog, subject)?);
             let (creator, user) = (key.spec.created_by.as_ref()?, before.owner.user.as_ref()?);
+            // A deletion is no move: it is refused while the user has a key.
+            catalog.users.get(user)?;
             let is_own = catalog.owner_of(&creator.subject())?.user.as_ref() == Some(user);
             let stays_in_team = before.owner.team.is_some() && before.owner.team == now.owner.team;
             let has_left = creator.role == Role::TeamAdmin
