@@ -1,5 +1,6 @@
 """What a tool call costs, which limits apply to it, and how it is recorded."""
 
+import copy
 import re
 import threading
 from collections import Counter
@@ -40,11 +41,15 @@ def call_at_once(client, count):
     start = threading.Barrier(count)
 
     def call(number):
-        start.wait()
-        try:
-            return client.outcome("echo", number=number)
-        except httpx.TransportError:
-            return "broken"
+        # A shared pool is too slow for this many threads.
+        own = copy.copy(client)
+        with httpx.Client(timeout=60, trust_env=False, verify=False) as own.http:
+            start.wait()
+            try:
+                return own.outcome("echo", number=number)
+            except httpx.TransportError as error:
+                print(f"call {number}: {error!r}")
+                return "broken"
 
     with ThreadPoolExecutor(count) as pool:
         return Counter(pool.map(call, range(count)))
