@@ -136,3 +136,17 @@ def test_deleting_a_user_is_refused_and_does_not_revoke_the_key_that_a_role_made
     ]
     with running_node(tmp_path, 1) as node:
         node.run(OPENING + steps, is_thorough=True)
+
+
+def test_a_key_that_an_admin_may_know_stays_behind_although_its_creator_has_lost_its_owner(tmp_path):
+    steps = [
+        ("create", ADMIN, "user:ann", "team:x"),
+        ("add_key", "admin-a", "member", "member", "user:ann"),
+        ("add_key", "member", "laptop", "client", "user:ann"),
+        ("revoke", ADMIN, "member"),
+        ("move", ADMIN, "team:x", "org:b"),
+        ("move", ADMIN, "team:x", "org:a"),
+        ("move", ADMIN, "user:ann", "org:b"),
+    ]
+    with running_node(tmp_path, 1) as node:
+        node.run(OPENING + steps, is_thorough=True)

@@ -5,7 +5,7 @@
 use super::Transaction;
 use super::track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers, Placement};
 use crate::catalog::generic_table_and_undo::UndoRecord;
-use crate::{ApiKey, Catalog, CreatorId, Expected, KeySpec, McpAccess, Owner, Rejection, Role};
+use crate::{ApiKey, Catalog, Creator, CreatorId, Expected, KeySpec, McpAccess, Owner, Rejection, Role};
 use quorate_domain::{KeyId, Span, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ impl Transaction<'_> {
             let Subject::Key(id) = subject else { return None };
             let (key, before, now) =
                 (catalog.keys.get(id)?, before.as_ref()?, Placement::of(catalog, subject)?);
-            let (creator, user) = (key.spec.created_by.as_ref()?, before.owner.user.as_ref()?);
+            let (creator, user) = (creator_above_members(catalog, key)?, before.owner.user.as_ref()?);
             // A deletion is no move: it is refused while the user has a key.
             catalog.users.get(user)?;
             let is_own = catalog.owner_of(&creator.subject())?.user.as_ref() == Some(user);
@@ -141,6 +141,16 @@ impl Transaction<'_> {
         }
         BudgetTransfers(transfers)
     }
+}
+
+/// Returns a key's nearest creator that is not a member. A member makes keys only for their own user, so this needs
+/// no owners, which revoked keys can lose.
+fn creator_above_members<'a>(catalog: &'a Catalog, key: &'a ApiKey) -> Option<&'a Creator> {
+    let creators = std::iter::successors(key.spec.created_by.as_deref(), |creator| match &creator.id {
+        CreatorId::Key(id) => catalog.keys.get(id)?.spec.created_by.as_deref(),
+        CreatorId::User(_) => None,
+    });
+    creators.take(Creator::CHAIN_MAX + 1).find(|creator| creator.role != Role::Member)
 }
 
 /// Returns a revoked key's owner without the tenants that were deleted or moved, or `None` if there are none.
