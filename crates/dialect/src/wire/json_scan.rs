@@ -130,6 +130,8 @@ pub(crate) fn token_count(number: &RawValue) -> Option<u64> {
 }
 
 /// Returns the offset just past the value that begins at `start`.
+#[expect(clippy::inline_always, reason = "as a call, it adds 1 % to the instructions of a relayed stream")]
+#[inline(always)]
 fn end_of_value(bytes: &[u8], start: usize) -> usize {
     let (mut depth, mut at) = (0_usize, start);
     while let Some(&byte) = bytes.get(at) {
