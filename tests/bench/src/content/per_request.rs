@@ -10,8 +10,8 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// Two processes of one build differ by about a percent, so that comparison takes several pairs.
-const BASELINE_PAIRS: usize = 4;
+/// Two processes of one build differ by a few percent, so that comparison takes many pairs.
+const BASELINE_PAIRS: usize = 16;
 
 /// Returns a document that gives the measured route a cache.
 pub(super) fn with_cache() -> Value {
