@@ -39,6 +39,18 @@ def test_every_api_gets_the_messages_with_variables_as_text(cluster, model, api)
     assert (record["prompt"], record["prompt_version"]) == (name, 1)
 
 
+@pytest.mark.parametrize("api", APIS)
+def test_litellms_prompt_fields_select_and_fill_a_template(cluster, model, api):
+    name, route, key = unique("prompt"), route_to(cluster.admin, model.url), cluster.admin.key()
+    push(cluster, name, "Old {{who}}.", "--label", "staging")
+    push(cluster, name, "New {{who}}.")
+    for choice in ({}, {"prompt_version": 1}, {"prompt_label": "staging"}, {"prompt_environment": "staging"}):
+        body = {"prompt_id": name, "prompt_variables": {"who": "Ann"}, **choice}
+        assert ask(api, cluster.nodes[1], key, route, "Hi", body=body).text == "Hi"
+        assert system_text(model) == ("Old Ann." if choice else "New Ann.")
+        assert not body.keys() & model.sent().keys()
+
+
 def test_the_responses_sdk_needs_nothing_but_the_prompt_and_variables_are_screened(cluster, model):
     name, route = unique("prompt"), route_to(cluster.admin, model.url)
     key = cluster.admin.key(guardrails=[create(cluster.admin, "/guardrails", kind="pii", action="mask")])

@@ -1,4 +1,4 @@
-//! Takes the fields `guardrails` and `prompt` out of a body, and puts the prompt's messages in.
+//! Takes the fields `guardrails`, `prompt` and `prompt_id` out of a body, and puts the prompt's messages in.
 //!
 //! The gateway claims each field only while the cluster has an object of that kind. Until then providers get it.
 
@@ -39,7 +39,12 @@ pub(super) fn read(
         return Ok(None);
     }
     let mut directives = Box::new(Directives { requested, ..Directives::default() });
-    let Some(mut editor) = RequestEditor::for_fields(body, &["guardrails", "prompt"]) else {
+    let names: &[_] = match (has_guardrails, has_prompts) {
+        (_, false) => &["guardrails"],
+        (false, true) => &["prompt", "prompt_id"],
+        (true, true) => &["guardrails", "prompt", "prompt_id"],
+    };
+    let Some(mut editor) = RequestEditor::for_fields(body, names) else {
         return Ok(Some(directives));
     };
     if let Some(names) = has_guardrails.then(|| editor.take("guardrails")).flatten() {
@@ -77,15 +82,17 @@ fn insert_prompt(
 ) -> Result<(), RequestError> {
     // Other strings are the provider's. A template's bare name is refused below, or it would be skipped silently.
     let names_template = |field: &str| node.catalog().prompts().contains_key(field.trim_matches('"'));
-    let Some(field) = editor.get("prompt").filter(|field| field.starts_with('{') || names_template(field))
-    else {
-        return Ok(());
+    let (reference, is_litellms) = match PromptReference::take_litellm_fields(editor)? {
+        Some(reference) => (reference, true),
+        None => match editor.get("prompt").filter(|field| field.starts_with('{') || names_template(field)) {
+            Some(field) => (PromptReference::read(field)?, false),
+            None => return Ok(()),
+        },
     };
-    let reference = PromptReference::read(field)?;
     let found = node.catalog().prompts().get(reference.id.trim()).cloned();
     let Some(prompt) = found else {
         let is_providers = api == ClientApi::Responses && reference.id.starts_with(PROVIDERS_PROMPT);
-        return if is_providers {
+        return if is_providers && !is_litellms {
             Ok(())
         } else {
             Err(ContentError::UnknownPrompt(excerpt(&reference.id)).into())
@@ -112,6 +119,10 @@ fn insert_prompt(
     editor.prepend(api, &messages);
     // Gemini's API has the model in the URL.
     if let Some(model) = version.model.as_ref().filter(|_| api != ClientApi::Gemini) {
+        if is_litellms {
+            // In LiteLLM, the template's model replaces the client's.
+            editor.take("model");
+        }
         editor.set_default_model(model.as_str());
     }
     Ok(())

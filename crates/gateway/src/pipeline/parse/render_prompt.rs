@@ -2,9 +2,10 @@
 
 use crate::error::{ContentError, RequestError};
 use quorate_catalog::{PromptMessage, PromptRole, PromptVersion, Segment};
-use quorate_dialect::content::Author;
+use quorate_dialect::content::{Author, RequestEditor};
 use quorate_dialect::wire::InvalidRequest;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, HashMap};
@@ -27,6 +28,39 @@ pub(super) struct PromptReference {
 impl PromptReference {
     pub(super) fn read(field: &str) -> Result<Self, InvalidRequest> {
         serde_json::from_str(field).map_err(|_| SHAPE)
+    }
+
+    /// Takes LiteLLM's `prompt_id` and the fields that go with it. Its environments are labels here.
+    pub(super) fn take_litellm_fields(
+        editor: &mut RequestEditor<'_>,
+    ) -> Result<Option<Self>, InvalidRequest> {
+        fn take<T: DeserializeOwned>(
+            editor: &mut RequestEditor<'_>,
+            field: &'static str,
+            expected: &'static str,
+        ) -> Result<Option<T>, InvalidRequest> {
+            let value = editor.take(field).map(|text| serde_json::from_str(&text));
+            value.transpose().map_err(|_| InvalidRequest::WrongType { field, expected })
+        }
+        if editor.get("prompt_id").is_none() {
+            return Ok(None);
+        }
+        if editor.get("prompt").is_some() {
+            return Err(InvalidRequest::WrongType {
+                field: "prompt_id",
+                expected: "left out if prompt is given",
+            });
+        }
+        let id = take(editor, "prompt_id", "a string")?.unwrap_or_default();
+        let (field, expected) = ("prompt_version", "a number");
+        let version: Option<Value> = take(editor, field, expected)?;
+        if version.as_ref().is_some_and(|it| !it.is_number() && !it.is_string()) {
+            return Err(InvalidRequest::WrongType { field, expected });
+        }
+        let label =
+            take(editor, "prompt_label", "a string")?.or(take(editor, "prompt_environment", "a string")?);
+        let variables = take(editor, "prompt_variables", "an object")?;
+        Ok(Some(Self { id, label: label.filter(|_| version.is_none()), version, variables }))
     }
 
     /// Returns the version or label, if it names one.
