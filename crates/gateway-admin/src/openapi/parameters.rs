@@ -61,7 +61,7 @@ impl Parameters {
             Self::ByRecord => Field::NAMED
                 .iter()
                 .map(|field| text(&field.to_string()))
-                .chain(["from", "to", "period", "time_zone", "week_starts"].map(text))
+                .chain(["response_id", "from", "to", "period", "time_zone", "week_starts"].map(text))
                 .collect(),
             Self::Apply => vec![flag("dry_run"), flag("prune"), flag("revoke_keys"), flag("keep_existing")],
             Self::Scan => vec![number("scan_ms", 0, 10_000)],

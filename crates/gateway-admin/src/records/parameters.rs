@@ -238,10 +238,14 @@ impl Parameters {
 
 /// Splits and checks the value of a filter. Free text is taken as it is.
 fn values(field: &Field, text: &str) -> Result<Vec<String>, String> {
-    if matches!(field, Field::Property(_) | Field::Session | Field::EndUser | Field::RequestId) {
+    if matches!(
+        field,
+        Field::Property(_) | Field::Session | Field::EndUser | Field::RequestId | Field::ResponseId
+    ) {
         return Ok(vec![text.to_owned()]);
     }
-    let mut values = Vec::new();
+    // A route's name may have a comma.
+    let mut values = Vec::from_iter((*field == Field::Route && text.contains(',')).then(|| text.to_owned()));
     for value in text.split(',').map(str::trim).filter(|value| !value.is_empty()) {
         let lower = value.to_ascii_lowercase();
         let class = lower
@@ -273,7 +277,7 @@ fn values(field: &Field, text: &str) -> Result<Vec<String>, String> {
 }
 
 pub(super) fn field_names() -> String {
-    Field::NAMED.iter().map(|field| format!("{field}, ")).collect::<String>() + "property.NAME"
+    Field::NAMED.iter().map(|field| format!("{field}, ")).collect::<String>() + "response_id, property.NAME"
 }
 
 pub(super) fn invalid(parameter: &str, reason: impl std::fmt::Display) -> AdminError {

@@ -50,6 +50,7 @@ pub enum Field {
     Property(Text),
     /// `true` if the record belongs to this tenant. The API has no name for it; see [`Filter::keep_to`].
     OwnedBy(Box<Tenant>),
+    ResponseId,
 }
 
 /// From the first instant up to, but not including, the second.
@@ -70,7 +71,7 @@ impl Field {
         matches!(self, Self::Key | Self::User)
     }
 
-    /// The fields with fixed names.
+    /// The fields with fixed names, except [`Self::ResponseId`].
     pub const NAMED: [Self; 26] = [
         Self::Key,
         Self::User,
@@ -108,6 +109,7 @@ impl Field {
                 (!property.is_empty()).then(|| Self::Property(Text::copy(&property.to_ascii_lowercase())))
             }
             None if matches!(name, "org" | "organization") => Some(Self::Organisation),
+            None if name == Self::ResponseId.column() => Some(Self::ResponseId),
             None => Self::NAMED.into_iter().find(|field| field.to_string() == name),
         }
     }
@@ -133,6 +135,7 @@ impl Field {
             Self::Kind => "kind",
             Self::Node => "node",
             Self::RequestId => "request_id",
+            Self::ResponseId => "response_id",
             Self::TraceId => "trace_id",
             Self::Budget => "charges",
             Self::Cache => "cache",
@@ -187,6 +190,7 @@ impl Field {
             | Self::Kind
             | Self::Node
             | Self::RequestId
+            | Self::ResponseId
             | Self::TraceId
             | Self::Budget
             | Self::Cache
@@ -227,6 +231,7 @@ impl Field {
             Self::Kind => Some(record.kind.name().into()),
             Self::Node => Some(number(record.node)),
             Self::RequestId => Some(record.request_id.clone()),
+            Self::ResponseId => record.response_id.clone(),
             Self::TraceId => record.trace_id.clone(),
             Self::Property(name) => record.property(name).cloned(),
         };

@@ -5,8 +5,15 @@ use crate::query::{Field, Filter};
 use std::io;
 
 /// Fields whose value is their column's cell, the most selective first.
-const PLAIN: [Field; 6] =
-    [Field::Session, Field::EndUser, Field::Key, Field::User, Field::Team, Field::Organisation];
+const PLAIN: [Field; 7] = [
+    Field::ResponseId,
+    Field::Session,
+    Field::EndUser,
+    Field::Key,
+    Field::User,
+    Field::Team,
+    Field::Organisation,
+];
 
 /// Returns the indices of at least the rows that match a filter. `more_plain` has further such fields of this table.
 pub(super) fn candidate_rows<R: Row>(
