@@ -34,6 +34,12 @@ insert into "LiteLLM_VerificationToken" (token, team_id, user_id, max_budget, sp
   ('{litellm.hashed("sk-app")}', 't', 'u', 10, 1.5e-5, '2099-01-01 10:00:00.123', false),
   ('{litellm.hashed("sk-blocked")}', null, null, null, 0, null, true);
 insert into "LiteLLM_DeletedVerificationToken" (id, token) values ('d', '{litellm.hashed("sk-deleted")}');
+insert into "LiteLLM_EndUserTable" (user_id, blocked) values ('banned', true), ('only-seen', false);
+insert into "LiteLLM_ProxyModelTable" (model_id, model_name, litellm_params, created_by, updated_by) values
+  ('m', 'stored', '{{"model": "{litellm.ENCRYPTED["openai/gpt-4o-mini"]}", "litellm_credential_name": "c"}}', '', '');
+insert into "LiteLLM_CredentialsTable" (credential_id, credential_name, credential_values, created_by, updated_by)
+  values ('c', 'c', '{{"api_key": "{litellm.ENCRYPTED["key-in-a-box"]}"}}', '', '');
+insert into "LiteLLM_Config" values ('router_settings', '{{"model_group_alias": {{"stored-alias": "stored"}}}}');
 """
 
 
@@ -124,4 +130,12 @@ def test_a_switch_from_the_real_litellm(reader, request):
     reader.sh("lite users create --email bo@example.com --max-budget 5")
     assert "bo@example.com" in reader.sh("lite users list")
     reader.sh("lite users delete bo@example.com")
-    assert [it["name"] for it in reader.admin().items("/users")] == ["u"]
+    assert [it["description"] for it in reader.admin().items("/users")] == ["banned", "ann@example.com"]
+
+    imported = reader.sh(rf"""
+        for table in ProxyModelTable CredentialsTable Config; do
+          psql -q "$DATABASE_URL" -c "\copy \"LiteLLM_$table\" to '$table.csv' csv header"
+        done
+        LITELLM_SALT_KEY={litellm.SALT_KEY} quorate import litellm --database *.csv
+    """)
+    assert "stored-alias" in imported and "key-in-a-box" in imported

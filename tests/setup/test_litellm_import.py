@@ -8,20 +8,11 @@ from urllib.parse import parse_qs
 
 import httpx
 import pytest
-from setup_fixtures import gateway_fixture, provider_fixture  # noqa: F401
+from setup_fixtures import gateway_fixture, provider_fixture, table_fixture  # noqa: F401
 
 from support.command import run
 from support.gateway import started
 from support.litellm import CONFIG, MASTER_KEY, hashed, use_every_feature, variables
-
-
-@pytest.fixture
-def table(tmp_path):
-    def write(*rows):
-        (tmp_path / "rows.jsonl").write_text("\n".join(map(json.dumps, rows)))
-        return tmp_path / "rows.jsonl"
-
-    return write
 
 
 def test_the_translation_serves_the_same_client(provider, tmp_path):
@@ -171,7 +162,7 @@ def test_every_page_of_a_server_is_read(gateway, table, has_archive):
     class Lists(BaseHTTPRequestHandler):
         def do_GET(self):
             path, _, query = self.path.partition("?")
-            keys = [{"token": hashed(f"sk-page-{parse_qs(query)['page'][0]}")}]
+            keys = [{"token": hashed(f"sk-page-{parse_qs(query).get('page', [1])[0]}")}]
             if has_archive and "status=deleted" in query:
                 keys = [{"token": hashed("sk-old"), "deleted_at": "2026-01-01T00:00:00Z"}]
             pages = {"/key/list": {"keys": keys, "total_count": 2, "total_pages": 2}, "/user/list": {"users": []}}

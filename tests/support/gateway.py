@@ -37,8 +37,8 @@ class Gateway:
         assert done.returncode == 0, done.stderr
         return json.loads(done.stdout)
 
-    def chat(self, key, model="chat"):
-        body = {"model": model, "max_tokens": 10, "messages": [{"role": "user", "content": "hello"}]}
+    def chat(self, key, model="chat", **fields):
+        body = {"model": model, "max_tokens": 10, "messages": [{"role": "user", "content": "hello"}], **fields}
         headers = {"authorization": f"Bearer {key}"}
         return httpx.post(f"{self.url}/v1/chat/completions", json=body, headers=headers, timeout=60)
 

@@ -10,6 +10,15 @@ ROOT = Path(__file__).parents[2]
 CONFIG = ROOT / "tests/setup/config.yaml"
 PROGRAMS = ROOT / ".venv-litellm/bin"
 MASTER_KEY = "sk-master-0123456789abcdef0123456789"
+SALT_KEY = "sk-salt-of-the-test-database"
+# Encrypted by LiteLLM 1.114.1. For the FIPS mode, it only derived the key.
+ENCRYPTED = {
+    "openai/gpt-4o-mini": "zBHlIJUoATD3S3XBkSyGNrCzVtmh_v-tmJrsSkCjVTj_uzjgowfWSly-v_NlsUwLT8iYRN8pzE6Y3g==",
+    "key-in-a-box": "J7YwpX6Po_KVSq3TugSsAliG8n37AiEozA6zoaToBXfgClVigOzRtoPDzl1TXcOtK-E-rQ==",
+    "key-in-gcm": "v2:gcm:2TUW7We4f7IbIjn0AK_cnZleTKxMAqgHzRYUkXIniheiWxEYbsc=",
+    "key-in-fips-mode": "v2:gcm:MTExMTExMTExMTExX1K2whdOx9xmE_V2KppP2fldwFkm8WjCaFtEDmJNAqM=",
+    "key-in-a-variable": "jifhEP6vAel19f9LyNZpyLeKOpZ_Uj3JFKU0Ufmij3l2Jab36tTKbU6po1DYYd4TZmR8rtUqQFRD",
+}
 OFFLINE = {
     "LITELLM_MODE": "PRODUCTION",
     "LITELLM_TELEMETRY": "False",

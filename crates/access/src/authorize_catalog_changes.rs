@@ -31,7 +31,13 @@ impl Rights {
                 // The caller learns the new secret.
                 let key = self.managed_key(catalog, *id)?;
                 let mcp = key.spec.mcp.is_some().then(|| catalog.mcp_access(&key));
-                self.check_new_key(catalog, key.role, &KeySpec { mcp, ..key.spec.clone() })
+                // The tags that link a key to a named budget only limit it.
+                let counts = |tag: &&Name| {
+                    !tag.as_str().starts_with(Catalog::NAMED_BUDGET_PREFIX) || self.ceiling.tags.contains(tag)
+                };
+                let tags: BTreeSet<_> = key.spec.tags.iter().filter(counts).cloned().collect();
+                let tags = tags.try_into().expect("they are no more than the key has");
+                self.check_new_key(catalog, key.role, &KeySpec { tags, mcp, ..key.spec.clone() })
             }
             Change::RevokeKey { id, .. } => self.managed_key(catalog, *id).map(drop),
             Change::PutTeam { spec, .. } => self.check_team(catalog, spec),

@@ -3,7 +3,7 @@
 use quorate_audit::Change as Described;
 use quorate_catalog::{
     AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, McpEdit, McpServerSpec, NewKey, Object,
-    PromptEdit, PromptSpec, ProviderSpec, ReceiverSpec,
+    PromptEdit, PromptSpec, ProviderSpec, ReceiverSpec, Text, UserSpec,
 };
 use quorate_domain::{Name, Revision};
 use serde::Serialize;
@@ -82,6 +82,22 @@ pub(crate) fn fields(value: &impl Serialize) -> Fields {
     serde_json::from_value(serde_json::to_value(value).ok()?).ok()
 }
 
+/// Describes a change of a user. Of one that stands for an end user, it hides the id and the alias.
+fn user(catalog: &Catalog, name: &Name, new: Option<&UserSpec>) -> Option<Described> {
+    let specs = [catalog.users().get(name).map(|old| &old.spec), new];
+    let [before, after] = specs.map(|spec| {
+        let mut spec = spec?.clone();
+        if spec.organisation.as_ref().is_some_and(|it| it.as_str() == Catalog::SHARED_END_USERS) {
+            for text in [&mut spec.description, &mut spec.display_name] {
+                *text = text.take().and(Text::parse("***").ok());
+            }
+        }
+        fields(&spec)
+    });
+    let [old, new] = specs.map(|spec| spec.and_then(fields).unwrap_or_default());
+    difference_by(format!("user {name}"), before, after, |field, _, _| old.get(field) != new.get(field))
+}
+
 /// Describes a change without knowing the version that it replaces.
 pub(crate) fn unpinned_change(change: &Change) -> Described {
     match catalog_change(&Catalog::default(), change) {
@@ -121,8 +137,8 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Descr
         Change::DeleteOrganisation { name, .. } => of("organisation", catalog.organisations(), name, None),
         Change::PutTeam { spec, .. } => of("team", catalog.teams(), &spec.name, Some(spec)),
         Change::DeleteTeam { name, .. } => of("team", catalog.teams(), name, None),
-        Change::PutUser { spec, .. } => of("user", catalog.users(), &spec.name, Some(spec)),
-        Change::DeleteUser { name, .. } => of("user", catalog.users(), name, None),
+        Change::PutUser { spec, .. } => user(catalog, &spec.name, Some(spec)),
+        Change::DeleteUser { name, .. } => user(catalog, name, None),
         Change::CreateKey(NewKey { id, role, spec, .. }) => {
             let mut new = key_fields(spec)?;
             new.insert("role".to_owned(), json!(role));

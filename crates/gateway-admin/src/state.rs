@@ -69,6 +69,15 @@ impl Admin {
             .map(|(id, _)| id.get())
     }
 
+    /// Returns whether a secret, or LiteLLM's hash of one, names a key whose current secret is another.
+    #[must_use]
+    pub fn is_replaced_secret(&self, secret_or_hash: &str) -> bool {
+        let Ok(replica) = self.replica() else { return false };
+        let catalog = replica.catalog().read();
+        let named = catalog.identify(secret_or_hash).or_else(|| catalog.identify_hash(secret_or_hash));
+        named.is_some_and(|(id, digest)| catalog.key(id).is_some_and(|key| key.digest != digest))
+    }
+
     /// Creates the API of a node that is not in a cluster yet. It can only found or join one.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>, setup: Arc<dyn Setup>, log: Arc<dyn LogLevel>) -> Self {

@@ -2,9 +2,14 @@
 
 mod admin_api_bridge;
 mod budgets;
+mod customer_store;
+mod customers;
 mod daily_spend_endpoints;
 mod keys;
 mod models;
+mod named_budgets;
+mod spend_log_row;
+mod spend_logs;
 mod tenants;
 
 use admin_api_bridge::{Backend, Call, Reply};
@@ -32,13 +37,32 @@ pub fn admin_port(admin: &Arc<Admin>) -> Router {
         ("/v1/models", get(models::names)),
         ("/v1/model/info", get(models::info)),
     ];
-    router("", routes().into_iter().chain(more)).with_state(Backend::new(admin, None))
+    management("").merge(router("", more)).with_state(Backend::new(admin, None))
 }
 
 /// Adds the routes and LiteLLM's headers to those of the client port, where every path starts with `/v1`.
 pub fn client_port(admin: &Arc<Admin>, client: Router) -> Router {
-    let management = router("/v1", routes()).with_state(Backend::new(admin, Some(client.clone())));
+    let management = management("/v1").with_state(Backend::new(admin, Some(client.clone())));
     client.layer(map_response(add_headers)).merge(management)
+}
+
+fn management(prefix: &str) -> Router<Backend> {
+    let customers =
+        ["customer", "end_user"].map(|word| router(&format!("{prefix}/{word}"), customer_routes()));
+    customers.into_iter().fold(router(prefix, routes()), Router::merge)
+}
+
+fn customer_routes() -> Vec<(&'static str, MethodRouter<Backend>)> {
+    vec![
+        ("/new", post(customers::create)),
+        ("/info", get(customers::info)),
+        ("/list", get(customers::list)),
+        ("/update", post(customers::update)),
+        ("/delete", post(customers::delete)),
+        ("/block", post(customers::block)),
+        ("/unblock", post(customers::unblock)),
+        ("/daily/activity", get(|call| daily_spend_endpoints::daily(call, "end_user", "end_user_ids"))),
+    ]
 }
 
 fn routes() -> Vec<(&'static str, MethodRouter<Backend>)> {
@@ -48,6 +72,8 @@ fn routes() -> Vec<(&'static str, MethodRouter<Backend>)> {
         ("/key/list", get(keys::list)),
         ("/key/update", post(keys::update)),
         ("/key/delete", post(keys::delete)),
+        ("/key/regenerate", post(keys::regenerate)),
+        ("/key/{key}/regenerate", post(keys::regenerate)),
         ("/key/block", post(|call| keys::set_state(call, "disable"))),
         ("/key/unblock", post(|call| keys::set_state(call, "enable"))),
         ("/user/new", post(|call| USER.create(call))),
@@ -72,6 +98,16 @@ fn routes() -> Vec<(&'static str, MethodRouter<Backend>)> {
         ("/organization/list", get(|call| ORGANISATION.list(call))),
         ("/organization/update", route(MethodFilter::PATCH, |call| ORGANISATION.update(call))),
         ("/organization/delete", route(MethodFilter::DELETE, |call| ORGANISATION.delete(call))),
+        ("/budget/new", post(named_budgets::create)),
+        ("/budget/info", post(named_budgets::info)),
+        ("/budget/list", get(named_budgets::list)),
+        ("/budget/settings", get(named_budgets::settings)),
+        ("/budget/update", post(named_budgets::update)),
+        ("/budget/delete", post(named_budgets::delete)),
+        ("/spend/logs", get(spend_logs::list)),
+        ("/spend/logs/v2", get(spend_logs::page)),
+        ("/spend/logs/ui", get(spend_logs::page)),
+        ("/spend/logs/ui/{request_id}", get(spend_logs::bodies)),
         ("/model/new", post(models::create)),
         ("/model/info", get(models::info)),
         ("/model/update", post(models::update)),

@@ -5,6 +5,8 @@
 
 pub mod api;
 pub mod config;
+mod customer_objects;
+pub mod database;
 mod limits;
 mod mcp_server_rules;
 mod parse_loose_values;

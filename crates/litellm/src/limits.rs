@@ -23,6 +23,14 @@ pub(crate) const LIMITS: [(&str, &str, Option<&str>); 5] = [
     ("max_parallel_requests", "permits", None),
 ];
 
+/// The names in [`LIMITS`], and that of the dollar budget's window.
+pub(crate) const FIELDS: &str =
+    "max_budget budget_duration rpm_limit tpm_limit tpd_limit max_parallel_requests";
+
+pub(crate) fn fields() -> impl Iterator<Item = &'static str> {
+    FIELDS.split(' ')
+}
+
 /// Returns the window of a `budget_duration`. The error has the next longer one, which never allows more.
 pub(crate) fn window(duration: &Value) -> Result<&'static str, &'static str> {
     let millis = match text(duration).to_ascii_lowercase().as_str() {

@@ -1,7 +1,7 @@
 //! Reads LiteLLM's loosely typed values.
 
-use quorate_domain::{Name, NanoUsd};
-use quorate_input::number;
+use quorate_domain::{LogTime, Name, NanoUsd};
+use quorate_input::{number, time};
 use serde_json::Value;
 
 /// Returns whether a value says no more than leaving it out.
@@ -47,6 +47,12 @@ pub(crate) fn scaled(value: &Value, shift: i32) -> Result<u64, String> {
 /// Caps the huge amounts that stand for "unlimited" at four billion dollars, which a budget can hold.
 pub(crate) fn dollars(value: &Value) -> Result<String, String> {
     scaled(value, 9).map(|nanos| NanoUsd::new(nanos.min(4 * 10_u64.pow(18))).to_string())
+}
+
+/// Returns a time, and its text with a zone. LiteLLM's database has UTC without one.
+pub(crate) fn instant(value: &Value) -> Result<Option<(LogTime, String)>, String> {
+    let read = |text: String| time::absolute(&text, time::End::From).map(|at| (at, text));
+    (!is_unset(value)).then(|| read(text(value) + "Z").or_else(|_| read(text(value)))).transpose()
 }
 
 /// Turns any text into a name that `is_taken` does not know.

@@ -1,5 +1,6 @@
-//! Translates LiteLLM's organisations, teams, users and keys into documents for `POST /apply`. Pure.
+//! Translates LiteLLM's organisations, teams, users, customers and keys into documents for `POST /apply`. Pure.
 
+mod customers;
 mod keys;
 mod litellm_row_types;
 mod mcp_access;
@@ -12,11 +13,10 @@ pub use models::Models;
 
 use crate::limits::{self, LIMITS};
 use crate::parse_loose_values::{
-    dollars, free_name, is_true, is_unset, items, label, push, set, text, texts,
+    dollars, free_name, instant, is_true, is_unset, items, label, push, set, text, texts,
 };
 use crate::report::{Report, Verdict};
 use quorate_domain::LogTime;
-use quorate_input::time;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use unsupported_restrictions::is_set;
@@ -31,7 +31,7 @@ const KNOWN: &str = "token key_id key_name key_alias key_type spend total_spend 
     user_alias sso_user_id team_id team_alias teams organization_id org_id organization_alias budget_id litellm_budget_table \
     budget_duration budget_reset_at budget_reset_count budget_limits metadata created_at created_by updated_at updated_by \
     settings_updated_at last_active last_refreshed_at rotation_count last_rotation_at soft_budget_cooldown members members_count \
-    key_count keys_count keys allowed_routes allowed_ips name";
+    key_count keys_count keys allowed_routes allowed_ips name alias spend_reset_window";
 
 /// The cluster that receives an import.
 pub struct Destination {
@@ -65,16 +65,12 @@ pub fn translate(tables: &Tables, destination: &Destination) -> Result<(Vec<Valu
     import.add_tenants("organisation", &tables.organisations, ["organization_id", "organization_alias"])?;
     import.add_tenants("team", &tables.teams, ["team_id", "team_alias"])?;
     import.add_tenants("user", &tables.users, ["user_id", "user_email"])?;
+    import.add_customers(tables)?;
     for (index, row) in tables.keys.iter().enumerate() {
         let place = format!("key {}", key_name(row, index));
         import.add_key(&place, row).map_err(|cause| format!("{place}: {cause}"))?;
     }
     import.add_deleted_keys(tables);
-    let rows = [&tables.organisations, &tables.teams, &tables.users, &tables.keys].into_iter().flatten();
-    let used: BTreeSet<_> = rows.map(|row| text(&row["budget_id"])).collect();
-    for id in tables.budgets.iter().map(|row| text(&row["budget_id"])).filter(|id| !used.contains(id)) {
-        import.note(&format!("budget {id}"), "not imported: it may limit team members, end users or tags");
-    }
     Ok((import.documents, import.report))
 }
 
@@ -159,8 +155,7 @@ impl<'a> Import<'a> {
     fn limits(&mut self, place: &str, row: &Value) -> Result<(Vec<Value>, Option<String>), String> {
         let shared = self.shared_budget(row)?;
         [row, shared].into_iter().for_each(|row| self.note_unknown(place, row));
-        let fields =
-            LIMITS.iter().map(|it| it.0).chain(["budget_duration", "budget_reset_at", "budget_limits"]);
+        let fields = limits::fields().chain(["budget_reset_at", "budget_limits"]);
         let merged: Value =
             fields.map(|it| (it, if is_unset(&row[it]) { &shared[it] } else { &row[it] }.clone())).collect();
         let mut budgets = Vec::<Value>::new();
@@ -254,12 +249,6 @@ impl<'a> Import<'a> {
         spent.into_iter().for_each(|(subject, amount)| document["spent"][subject] = json!(amount));
         document
     }
-}
-
-/// Returns a time, and its text with a zone. LiteLLM's database has UTC without one.
-fn instant(value: &Value) -> Result<Option<(LogTime, String)>, String> {
-    let read = |text: String| time::absolute(&text, time::End::From).map(|at| (at, text));
-    (!is_unset(value)).then(|| read(text(value) + "Z").or_else(|_| read(text(value)))).transpose()
 }
 
 /// Returns the name by which a report refers to the key in this row of its table.

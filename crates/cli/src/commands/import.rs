@@ -17,9 +17,17 @@ pub(crate) enum ImportVerb {
     /// The command reports on each setting, and needs no cluster.
     Litellm {
         /// LiteLLM's configuration file.
-        file: PathBuf,
+        #[arg(required_unless_present = "database")]
+        file: Option<PathBuf>,
+        /// Add the models, credentials and settings of LiteLLM's database, from its URL or from table files.
+        ///
+        /// The tables are LiteLLM_ProxyModelTable, LiteLLM_CredentialsTable and LiteLLM_Config. They are
+        /// decrypted with the variable LITELLM_SALT_KEY, or else with the master key. A URL needs the variable
+        /// LITELLM_MASTER_KEY, and gives no credentials.
+        #[arg(long, value_name = "SOURCE", num_args = 1..)]
+        database: Vec<String>,
     },
-    /// Import LiteLLM's organisations, teams, users, keys and spend into a cluster.
+    /// Import LiteLLM's organisations, teams, users, customers, keys and spend into a cluster.
     ///
     /// You can run the import again.
     LitellmKeys(litellm_keys::ImportTenants),
@@ -28,7 +36,11 @@ pub(crate) enum ImportVerb {
 impl ImportVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
-            Self::Litellm { file } => litellm_config::translate(&file, output),
+            Self::Litellm { file, database } => {
+                let mut config = file.as_deref().map(litellm_config::read).transpose()?.unwrap_or_default();
+                let merged = read_litellm_tables::merge_models(&mut config, &database, client.http()).await?;
+                litellm_config::translate(&file.unwrap_or_else(|| "database".into()), &config, merged, output)
+            }
             Self::LitellmKeys(import) => import.run(client, output).await,
         }
     }

@@ -143,12 +143,17 @@ impl CatalogPlan {
         key.expires_at.is_some_and(|at| at <= self.now)
     }
 
-    /// Returns `false` for a key, a tenant, a model or an MCP server that exists outside the document.
+    /// Returns `false` for a key, a tenant, a shared end user, a model or an MCP server that exists outside the document.
     #[expect(clippy::wildcard_enum_match_arm, reason = "no import creates budgets of the other subjects")]
     pub(super) fn governs(&self, subject: &Subject) -> bool {
         let object = match subject {
             Subject::Key(id) | Subject::KeyModel(id, _) => return self.keys.contains(id),
             Subject::Organisation(name) => format!("organisation {name}"),
+            Subject::EndUser(name, _) | Subject::EndUserDefault(name)
+                if name.as_str() == Catalog::SHARED_END_USERS =>
+            {
+                format!("organisation {name}")
+            }
             Subject::Model(name) => format!("model {name}"),
             Subject::Mcp(name, _) => format!("mcp-server {name}"),
             Subject::Team(name) => format!("team {name}"),

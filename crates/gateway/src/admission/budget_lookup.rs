@@ -5,7 +5,7 @@ use super::provision_end_user::EndUsers;
 use crate::error::{McpError, RequestError, excerpt};
 use crate::node_context::NodeContext;
 use crate::request::{Payer, ToolCall};
-use quorate_catalog::{ApiKey, Attribution, EndUser, EndUserPolicy};
+use quorate_catalog::{ApiKey, Attribution, Catalog, EndUser, EndUserPolicy};
 use quorate_domain::{Subject, Unit};
 use quorate_wallet::Charge;
 use std::sync::Arc;
@@ -129,6 +129,11 @@ impl Admission {
 
     fn limits_end_users(&self, key: &ApiKey) -> bool {
         let organisation = self.node.catalog().end_user_organisation(key).cloned();
+        // Only the shared template counts: one customer's budget must not make other tenants' ids invalid.
+        let shared =
+            self.node.catalog().organisations().get(Catalog::SHARED_END_USERS).map(|it| it.spec.name.clone());
         organisation.is_some_and(|organisation| self.node.ledger().limits_end_users(&organisation))
+            || shared
+                .is_some_and(|name| !self.node.ledger().budgets_of(&Subject::EndUserDefault(name)).is_empty())
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::parse_loose_values::{is_unset, items, text};
 use axum::body::{Body, to_bytes};
-use axum::extract::Request;
+use axum::extract::{FromRequestParts, RawPathParams, Request};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use http::{HeaderValue, StatusCode};
@@ -34,7 +34,7 @@ pub(super) struct Call {
     /// Cookies are never passed on, so no other site can make a browser act here.
     authorization: Option<HeaderValue>,
     client: ClientAddress,
-    /// The fields of the body, or for a GET the parameters.
+    /// The fields of the body, or for a GET the parameters. It also has the parameters of the path.
     pub(super) input: Value,
 }
 
@@ -46,12 +46,16 @@ impl Backend {
 
 impl Call {
     pub(super) async fn receive(backend: Backend, request: Request) -> Reply<Self> {
-        let (parts, body) = request.into_parts();
+        let (mut parts, body) = request.into_parts();
+        let in_path =
+            RawPathParams::from_request_parts(&mut parts, &()).await.map_err(|it| it.body_text())?;
         let header = |name| parts.headers.get(name).and_then(|value| value.to_str().ok());
-        let input: Value = if parts.method.is_safe() {
-            let parameters = form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
-            // The client port moves a key out of the query, so that nothing logs it.
-            parameters.chain(header("x-goog-api-key").map(|key| ("key".into(), key.into()))).collect()
+        let parameters = form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
+        // The client port moves a key out of the query, so that nothing logs it.
+        let query: Value =
+            parameters.chain(header("x-goog-api-key").map(|key| ("key".into(), key.into()))).collect();
+        let mut input = if parts.method.is_safe() {
+            query.clone()
         } else {
             let bytes = to_bytes(body, BODY_BYTES_MAX)
                 .await
@@ -60,6 +64,12 @@ impl Call {
             Document::parse(if text.trim().is_empty() { "{}" } else { &text }, Format::Json)?.to_value()
         };
         input.as_object().ok_or("the body must be a JSON object")?;
+        let key_in_query = query["key"].as_str().filter(|_| parts.uri.path().ends_with("/regenerate"));
+        for (name, value) in in_path.iter().chain(key_in_query.map(|key| ("key", key))) {
+            if is_unset(&input[name]) {
+                input[name] = json!(value);
+            }
+        }
         let key = ["x-litellm-api-key", "authorization", "x-api-key"]
             .into_iter()
             .find_map(header)
@@ -90,6 +100,40 @@ impl Call {
             found.extend(items(&page["items"]).iter().filter(|it| is_wanted(it)).cloned());
             let Some(next) = page["next_cursor"].as_str() else { return Ok(found) };
             cursor = format!("&cursor={}", escaped(next));
+        }
+    }
+
+    /// Creates an object of a table, or replaces one that was read unless it has changed since.
+    pub(super) async fn save(&self, table: &str, mut object: Value) -> Reply {
+        if object["revision"].is_null() {
+            return self.send("POST", table, &object).await;
+        }
+        let path =
+            format!("{table}/{}?expected_revision={}", escaped(&text(&object["name"])), object["revision"]);
+        if let Some(fields) = object.as_object_mut() {
+            fields.retain(|name, _| name != "revision" && !name.ends_with("_at"));
+        }
+        self.send("PUT", &path, &object).await
+    }
+
+    /// Reads records or a report. The result is null if a filter names an unknown key or tenant.
+    pub(super) async fn records(&self, path: &str) -> Reply {
+        match optional(self.get(path).await)? {
+            Some(page) => complete(page),
+            // This fails if the cause is that the node keeps no records.
+            None => self.get("/requests?limit=1").await.map(|_| Value::Null),
+        }
+    }
+
+    /// Returns all rows of a spend report.
+    pub(super) async fn report_rows(&self, query: &str) -> Reply<Vec<Value>> {
+        let mut rows = Vec::new();
+        loop {
+            let page = self.records(&format!("/spend?limit=10000&cursor={}&{query}", rows.len())).await?;
+            rows.extend_from_slice(items(&page["items"]));
+            if page["next_cursor"].is_null() {
+                return Ok(rows);
+            }
         }
     }
 
@@ -137,6 +181,11 @@ impl Call {
         key.parse().ok().or_else(|| self.backend.admin.key_id(key)).ok_or_else(|| not_found("the key"))
     }
 
+    /// Returns whether a secret or a hash is not, or no longer, that of its key.
+    pub(super) fn is_replaced(&self, key: &str) -> bool {
+        self.backend.admin.is_replaced_secret(key)
+    }
+
     pub(super) fn text(&self, field: &str) -> Option<String> {
         Some(text(&self.input[field])).filter(|it| !it.is_empty())
     }
@@ -158,29 +207,41 @@ impl Call {
         })
     }
 
+    /// Reads a number from 1 to `max`.
+    pub(super) fn count(&self, field: &str, default: usize, max: usize) -> Reply<usize> {
+        let number = self.text(field).map_or(Some(default), |it| it.parse().ok());
+        Ok(number.filter(|it| (1..=max).contains(it)).ok_or(format!("{field} must be from 1 to {max}"))?)
+    }
+
     /// Returns the wanted page, with its number, its size and the number of pages.
-    pub(super) fn page<'a>(
+    pub(super) fn page<'a, T>(
         &self,
-        all: &'a [Value],
+        all: &'a [T],
         size_field: &str,
         default_size: usize,
-    ) -> Reply<(&'a [Value], [usize; 3])> {
-        let read = |field: &str, default, max| {
-            let number = self.text(field).map_or(Some(default), |it| it.parse().ok());
-            number.filter(|it| (1..=max).contains(it)).ok_or(format!("{field} must be from 1 to {max}"))
-        };
-        let (page, size) = (read("page", 1, 1 << 24)?, read(size_field, default_size, PAGE_SIZE_MAX)?);
+    ) -> Reply<(&'a [T], [usize; 3])> {
+        let (page, size) =
+            (self.count("page", 1, 1 << 24)?, self.count(size_field, default_size, PAGE_SIZE_MAX)?);
         Ok((all.chunks(size).nth(page - 1).unwrap_or_default(), [page, size, all.len().div_ceil(size)]))
     }
 }
 
-/// Escapes a text for a path or a query.
+/// Escapes a text for a path or a query. In a path, `+` would not stand for a space.
 pub(super) fn escaped(text: &str) -> String {
-    form_urlencoded::byte_serialize(text.as_bytes()).collect()
+    form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>().replace('+', "%20")
 }
 
 pub(super) fn not_found(what: &str) -> ApiError {
     ApiError { status: StatusCode::NOT_FOUND, message: format!("{what} was not found") }
+}
+
+/// Refuses partial records, because LiteLLM's responses cannot say that they are incomplete.
+pub(super) fn complete(report: Value) -> Reply {
+    if report["partial"] == true {
+        let message = "a node did not respond, so the report is incomplete".to_owned();
+        return Err(ApiError { status: StatusCode::SERVICE_UNAVAILABLE, message });
+    }
+    Ok(report)
 }
 
 /// Turns "not found" into `None`.

@@ -5,9 +5,6 @@ use crate::limits::{self, LIMITS, field_of};
 use crate::parse_loose_values::{dollars, items, text};
 use serde_json::{Value, json};
 
-pub(super) const FIELDS: &str =
-    "max_budget budget_duration rpm_limit tpm_limit tpd_limit max_parallel_requests";
-
 /// Returns the budgets of a request's fields.
 pub(super) fn read(input: &Value) -> Reply<Vec<Value>> {
     limits::window(&input["budget_duration"])
@@ -17,7 +14,7 @@ pub(super) fn read(input: &Value) -> Reply<Vec<Value>> {
 
 /// Sets the limit fields of an object from the budgets of this subject.
 pub(super) fn show(object: &mut Value, subject: &str, budgets: &Value) {
-    for field in FIELDS.split(' ').chain(["spend", "budget_reset_at"]) {
+    for field in limits::fields().chain(["spend", "budget_reset_at"]) {
         object[field] = Value::Null;
     }
     for budget in items(budgets).iter().rev().filter(|it| it["subject"] == subject) {
@@ -57,13 +54,19 @@ pub(super) async fn add_to(call: &Call, objects: &mut [Value], kind: &str, id: &
     Ok(())
 }
 
-/// Writes the limit fields that the request has. A null removes the limit.
+/// Writes the limit fields that the request has.
 pub(super) async fn update(call: &Call, subject: &str) -> Reply<()> {
-    let (current, mut wanted) = (of(call, subject).await?, json!({}));
+    write(call, subject, &call.input, None).await
+}
+
+/// Writes limit fields. A null removes the limit. A new dollar budget starts with `spent`, if that is given.
+pub(super) async fn write(call: &Call, subject: &str, fields: &Value, spent: Option<&Value>) -> Reply<()> {
+    let (all, mut wanted) = (of(call, subject).await?, json!({}));
+    // A copy of the end-user template is not the subject's own limit.
+    let current: Value = items(&all).iter().filter(|it| it["made_from"].is_null()).cloned().collect();
     show(&mut wanted, subject, &current);
-    FIELDS
-        .split(' ')
-        .filter_map(|it| Some((it, call.input.get(it)?)))
+    limits::fields()
+        .filter_map(|it| Some((it, fields.get(it)?)))
         .for_each(|(field, value)| wanted[field] = value.clone());
     let wanted = read(&wanted)?;
     for (field, ..) in LIMITS {
@@ -71,7 +74,7 @@ pub(super) async fn update(call: &Call, subject: &str) -> Reply<()> {
             [items(&current), &wanted].map(|all| all.iter().find(|it| field_of(it) == Some(field)));
         let path = old.map(|old| format!("/budgets/{}", old["id"])).unwrap_or_default();
         if let Some((old, new)) = old.zip(new).filter(|(old, new)| old["window"] == new["window"]) {
-            if old["limit"] != new["limit"] && call.input.get(field).is_some() {
+            if old["limit"] != new["limit"] && fields.get(field).is_some() {
                 call.send("PUT", &path, &json!({ "limit": new["limit"] })).await?;
             }
             continue;
@@ -79,7 +82,8 @@ pub(super) async fn update(call: &Call, subject: &str) -> Reply<()> {
         // The new budget comes first, so that the subject is never unlimited in between.
         if let Some(mut new) = new.cloned() {
             new["subject"] = json!(subject);
-            create(call, subject, new).await?;
+            new["end_users_max"] = old.map(|it| it["end_users_max"].clone()).unwrap_or_default();
+            create(call, subject, new, spent).await?;
         }
         if old.is_some() {
             call.send("DELETE", &path, &Value::Null).await?;
@@ -89,11 +93,14 @@ pub(super) async fn update(call: &Call, subject: &str) -> Reply<()> {
 }
 
 /// As in LiteLLM, a new dollar budget starts with the subject's spend.
-async fn create(call: &Call, subject: &str, budget: Value) -> Reply {
+async fn create(call: &Call, subject: &str, budget: Value, spent: Option<&Value>) -> Reply {
     let (kind, name) = subject.split_once(':').unwrap_or_default();
     let mut shown = [json!({ "name": name })];
     if budget["unit"] == "usd" {
-        add_to(call, &mut shown, kind, "name").await?;
+        match spent {
+            Some(spent) => shown[0]["spend"] = spent.clone(),
+            None => add_to(call, &mut shown, kind, "name").await?,
+        }
     }
     match dollars(&shown[0]["spend"]).ok().filter(|spent| spent != "0") {
         Some(spent) => call.send("POST", &format!("/budgets?spent={}", escaped(&spent)), &budget).await,
@@ -103,4 +110,11 @@ async fn create(call: &Call, subject: &str, budget: Value) -> Reply {
 
 pub(super) async fn of(call: &Call, subject: &str) -> Reply {
     Ok(call.get(&format!("/budgets?subject={}", escaped(subject))).await?["items"].take())
+}
+
+pub(super) async fn delete(call: &Call, budgets: &[Value]) -> Reply<()> {
+    for budget in budgets {
+        call.send("DELETE", &format!("/budgets/{}", budget["id"]), &Value::Null).await?;
+    }
+    Ok(())
 }

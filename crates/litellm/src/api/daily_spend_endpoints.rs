@@ -1,8 +1,7 @@
-//! `/user/daily/activity` and `/team/daily/activity`, from spend reports. All days are on one page.
+//! `daily/activity` of users, teams and customers, from spend reports. All days are on one page.
 
-use super::admin_api_bridge::{ApiError, Call, Reply, escaped, number};
+use super::admin_api_bridge::{Call, Reply, complete, escaped, number};
 use crate::parse_loose_values::{items, text};
-use http::StatusCode;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -16,10 +15,11 @@ pub(super) async fn daily(call: Call, entity: &str, entity_filter: &str) -> Repl
         ("time_zone", call.text("timezone").as_deref().map(time_zone).transpose()?),
         ("model", call.text("model")),
         ("key", call.text("api_key").map(|key| call.key_id(&key)).transpose()?.map(|id| id.to_string())),
-        (entity, call.text(entity_filter)),
     ];
+    let entities = call.text(entity_filter).unwrap_or_default();
     let query: String = filters
-        .iter()
+        .into_iter()
+        .chain(entities.split_terminator(',').map(|it| (entity, Some(it.to_owned()))))
         .filter_map(|(name, value)| Some(format!("&{name}={}", escaped(value.as_ref()?))))
         .collect();
     let day = |row: &Value| text(&row["start"]).chars().take("2026-12-01".len()).collect::<String>();
@@ -62,15 +62,8 @@ fn time_zone(text: &str) -> Reply<String> {
     Ok(format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60))
 }
 
-/// LiteLLM's response cannot say that it is incomplete.
 async fn report(call: &Call, query: &str) -> Reply {
-    let report = call.get(&format!("/spend?interval=day&limit=10000{query}")).await?;
-    if report["partial"] == true {
-        return Err(ApiError {
-            status: StatusCode::SERVICE_UNAVAILABLE,
-            message: "a node did not respond, so the report is incomplete".to_owned(),
-        });
-    }
+    let report = complete(call.get(&format!("/spend?interval=day&limit=10000{query}")).await?)?;
     if report["next_cursor"].is_null() {
         Ok(report)
     } else {

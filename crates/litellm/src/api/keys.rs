@@ -1,16 +1,18 @@
 //! The `/key` routes. LiteLLM's `token` is the key's id here.
 
 use super::admin_api_bridge::{Call, Reply, escaped, not_found, number, optional};
-use super::budgets;
-use crate::parse_loose_values::{is_true, is_unset, items, set, text, texts};
+use super::{budgets, named_budgets};
+use crate::customer_objects::{BudgetLink, ordinary_tags};
+use crate::limits;
+use crate::parse_loose_values::{is_true, is_unset, items, push, set, text, texts};
 use crate::tenants::{Models, USER_TAG};
+use quorate_catalog::Catalog;
 use quorate_catalog::stored::LEVEL_TENANCY;
 use quorate_input::duration;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-const FIELDS: &str =
-    "key_alias user_id team_id organization_id models duration guardrails tags allowed_ips metadata";
+const FIELDS: &str = "key_alias user_id team_id organization_id models duration guardrails tags allowed_ips metadata budget_id";
 const OWNERS: [(&str, &str); 3] =
     [("user_id", "user"), ("team_id", "team"), ("organization_id", "organisation")];
 /// What the admin API shows of a key, and does not take back.
@@ -28,9 +30,10 @@ const READ_ONLY: [&str; 10] = [
 ];
 
 pub(super) async fn generate(call: Call) -> Reply {
-    call.accept_only(&[FIELDS, budgets::FIELDS])?;
-    let mut key = json!({ "budgets": budgets::read(&call.input)? });
-    overlay(&call, &mut key).await?;
+    call.accept_only(&[FIELDS, limits::FIELDS])?;
+    let mut key = json!({});
+    let limits = overlay(&call, &mut key).await?;
+    key["budgets"] = json!(budgets::read(&limits)?);
     // LiteLLM takes a user that it has never seen.
     if let Some(user) = call.text("user_id")
         && optional(call.get(&format!("/users/{}", escaped(&user))).await)?.is_none()
@@ -38,9 +41,33 @@ pub(super) async fn generate(call: Call) -> Reply {
         call.send("POST", "/users", &json!({ "name": user })).await?;
     }
     let created = call.send("POST", "/keys", &key).await?;
-    // Nothing may fail from here on, or the secret would be lost.
-    let mut shown = show(&call, &created).await.unwrap_or_else(|_| outline(&created));
-    shown["key"] = created["secret"].clone();
+    // A failure keeps the secret from the caller, so that no key is used with outdated limits.
+    follow_budget(&call, &created).await?;
+    Ok(show_with_secret(&call, &created).await)
+}
+
+/// Gives a key a new secret. It keeps its id, and with that its spend, its budgets and its stored objects.
+pub(super) async fn regenerate(call: Call) -> Reply {
+    call.accept_only(&[FIELDS, limits::FIELDS, "key grace_period"])?;
+    let overlap_ms = call
+        .text("grace_period")
+        .map_or(Ok(0), |it| millis(&it))
+        .map_err(|it| format!("grace_period: {it}"))?;
+    if overlap_ms > Catalog::OVERLAP_MAX.millis() {
+        return Err("grace_period must be at most 90d".into());
+    }
+    // The rotation comes last, so that a refused change leaves the old secret valid.
+    let key = change(&call, find(&call, &call.required("key")?).await?).await?;
+    let path = format!("/keys/{}/rotate?expected_revision={}", key["id"], key["revision"]);
+    let rotated = call.send("POST", &path, &json!({ "overlap_ms": overlap_ms })).await?;
+    let mut shown = show_with_secret(&call, &rotated).await;
+    if rotated["withdrawn"]["by"] == "may_go_on" {
+        let nodes = &rotated["withdrawn"]["silent_nodes"];
+        push(&mut shown["warnings"], json!(format!("the nodes {nodes} may still accept the old secret")));
+    }
+    if !call.input["spend"].is_null() {
+        push(&mut shown["warnings"], json!("the key keeps its spend"));
+    }
     Ok(shown)
 }
 
@@ -49,11 +76,8 @@ pub(super) async fn info(call: Call) -> Reply {
     let info = match call.own_key().await.filter(|own| wanted.is_none_or(|id| own["id"] == id)) {
         Some(own) => own_info(&own),
         None => {
-            show(
-                &call,
-                &find(&call, wanted.ok_or("key is missing, and the caller has no valid client key")?).await?,
-            )
-            .await?
+            let key = call.text("key").ok_or("key is missing, and the caller has no valid client key")?;
+            show(&call, &find(&call, &key).await?).await?
         }
     };
     Ok(json!({ "key": info["token"], "info": info }))
@@ -83,12 +107,8 @@ pub(super) async fn list(call: Call) -> Reply {
 }
 
 pub(super) async fn update(call: Call) -> Reply {
-    call.accept_only(&[FIELDS, budgets::FIELDS, "key blocked"])?;
-    let id = call.key_id(&call.required("key")?)?;
-    let mut key = find(&call, id).await?;
-    overlay(&call, &mut key).await?;
-    budgets::update(&call, &format!("key:{id}")).await?;
-    let key = write(&call, key).await?;
+    call.accept_only(&[FIELDS, limits::FIELDS, "key blocked"])?;
+    let key = change(&call, find(&call, &call.required("key")?).await?).await?;
     if call.input["blocked"].is_null() {
         return show(&call, &key).await;
     }
@@ -97,9 +117,8 @@ pub(super) async fn update(call: Call) -> Reply {
 }
 
 pub(super) async fn set_state(call: Call, verb: &str) -> Reply {
-    let id = call.key_id(&call.required("key")?)?;
-    find(&call, id).await?;
-    show(&call, &change_state(&call, &json!(id), verb).await?).await
+    let key = find(&call, &call.required("key")?).await?;
+    show(&call, &change_state(&call, &key["id"], verb).await?).await
 }
 
 pub(super) async fn delete(call: Call) -> Reply {
@@ -107,7 +126,7 @@ pub(super) async fn delete(call: Call) -> Reply {
     let (named, aliases, mut keys) =
         (texts(&call.input["keys"]), texts(&call.input["key_aliases"]), Vec::new());
     for key in &named {
-        keys.push(find(&call, call.key_id(key)?).await?);
+        keys.push(find(&call, key).await?);
     }
     for alias in &aliases {
         match matching(&call, &[("key_alias", alias.clone())]).await?.as_slice() {
@@ -177,6 +196,13 @@ async fn show(call: &Call, key: &Value) -> Reply {
     Ok(shown)
 }
 
+/// Cannot fail, because the secret would be lost.
+async fn show_with_secret(call: &Call, key: &Value) -> Value {
+    let mut shown = show(call, key).await.unwrap_or_else(|_| outline(key));
+    shown["key"] = key["secret"].clone();
+    shown
+}
+
 fn outline(key: &Value) -> Value {
     let id = text(&key["id"]);
     let mut shown = json!({
@@ -188,7 +214,8 @@ fn outline(key: &Value) -> Value {
         "expires": key["expires_at"],
         "blocked": key["state"] == "disabled",
         "guardrails": items(&key["guardrails"]),
-        "tags": items(&key["tags"]),
+        "tags": ordinary_tags(key),
+        "budget_id": BudgetLink::of(key).budget_id,
         "allowed_ips": items(&key["allowed_addresses"]),
         "metadata": {},
         "created_at": key["created_at"],
@@ -202,8 +229,61 @@ fn outline(key: &Value) -> Value {
     shown
 }
 
-/// Writes the request's fields into a key of the admin API.
-async fn overlay(call: &Call, key: &mut Value) -> Reply<()> {
+/// Applies the request's fields to a stored key.
+async fn change(call: &Call, mut key: Value) -> Reply {
+    let (subject, link) = (format!("key:{}", key["id"]), BudgetLink::of(&key));
+    let limits = overlay(call, &mut key).await?;
+    budgets::read(&limits)?;
+    if BudgetLink::of(&key) == link {
+        budgets::write(call, &subject, &limits, None).await?;
+        return write(call, key).await;
+    }
+    // The key comes first here, because a scoped role may change its budgets but not its link.
+    let key = write(call, key).await?;
+    budgets::write(call, &subject, &limits, None).await?;
+    follow_budget(call, &key).await.map(|()| key)
+}
+
+/// Catches up with an update of the named budget that ran before the key was among its holders.
+async fn follow_budget(call: &Call, key: &Value) -> Reply<()> {
+    let Some(id) = BudgetLink::of(key).budget_id else { return Ok(()) };
+    named_budgets::copy_latest(call, &id, |budget| named_budgets::copy_to_key(call, key, budget))
+        .await
+        .map(drop)
+}
+
+/// Returns the key's new link, and the limit fields to write. A key's own limit overrides that of its named budget.
+async fn link_and_limits(call: &Call, key: &Value) -> Reply<(BudgetLink, Value)> {
+    let (old, mut link) = (BudgetLink::of(key), BudgetLink::of(key));
+    let given: Vec<_> = limits::fields().filter_map(|it| Some((it, call.input.get(it)?))).collect();
+    if call.input.get("budget_id").is_some() {
+        link.budget_id = call.text("budget_id");
+    }
+    let is_untouched = given.is_empty() && call.input.get("budget_id").is_none();
+    if is_untouched || (old.budget_id.is_none() && link.budget_id.is_none()) {
+        return Ok((link, call.input.clone()));
+    }
+    if old.budget_id.is_none() && !key["id"].is_null() {
+        let (subject, mut current) = (format!("key:{}", key["id"]), json!({}));
+        budgets::show(&mut current, &subject, &budgets::of(call, &subject).await?);
+        link.own = limits::fields().filter(|it| !current[it].is_null()).collect();
+    }
+    link.own.retain(|field| call.input.get(field).is_none());
+    link.own.extend(given.iter().filter(|(_, value)| !is_unset(value)).map(|(field, _)| *field));
+    let mut limits = match &link.budget_id {
+        Some(id) => link.inherited(&named_budgets::find(call, id).await?),
+        None => link.inherited(&Value::Null),
+    };
+    given
+        .into_iter()
+        .filter(|(field, _)| link.own.contains(field))
+        .for_each(|(field, it)| limits[field] = it.clone());
+    Ok((link, limits))
+}
+
+/// Writes the request's fields into a key of the admin API, and returns the limit fields to write.
+async fn overlay(call: &Call, key: &mut Value) -> Reply {
+    let (link, limits) = link_and_limits(call, key).await?;
     metadata_warning(call)?;
     for (theirs, ours) in OWNERS.iter().filter(|(theirs, _)| !call.input[theirs].is_null()) {
         key["owner"][ours] = json!(call.text(theirs));
@@ -214,6 +294,7 @@ async fn overlay(call: &Call, key: &mut Value) -> Reply<()> {
     {
         set(key, ours, call.input.get(theirs).filter(|it| !it.is_null()).cloned());
     }
+    link.write_to(key)?;
     match wanted_models(call).await? {
         Some(Some(routes)) => key["allowed_models"] = json!(routes),
         // A new key inherits its creator's models.
@@ -221,18 +302,16 @@ async fn overlay(call: &Call, key: &mut Value) -> Reply<()> {
         None => {}
     }
     if let Some(duration) = call.text("duration") {
-        let in_days = duration
-            .strip_suffix("mo")
-            .and_then(|it| it.parse::<u16>().ok())
-            .map(|it| format!("{}d", u32::from(it) * 30));
         key["expires_at"] = Value::Null;
-        key["expires_in_ms"] = json!(
-            (duration != "-1")
-                .then(|| duration::millis(in_days.as_ref().unwrap_or(&duration)))
-                .transpose()?
-        );
+        key["expires_in_ms"] = json!((duration != "-1").then(|| millis(&duration)).transpose()?);
     }
-    Ok(())
+    Ok(limits)
+}
+
+/// Reads a duration, in which a month has 30 days.
+fn millis(text: &str) -> Result<u64, String> {
+    let months = text.strip_suffix("mo").and_then(|it| it.parse::<u16>().ok());
+    duration::millis(&months.map_or_else(|| text.to_owned(), |it| format!("{}d", u32::from(it) * 30)))
 }
 
 /// Returns the routes of the request's `models`, if it has that field. The inner `None` allows all.
@@ -257,8 +336,10 @@ fn is_listed(key: &Value) -> bool {
     key["role"] == "client" && key["state"] != "revoked"
 }
 
-async fn find(call: &Call, id: u64) -> Reply {
-    optional(call.get(&format!("/keys/{id}")).await)?.filter(is_listed).ok_or_else(|| not_found("the key"))
+/// Takes an id, a secret or a hash. A replaced secret finds nothing, so that deleting it spares the regenerated key.
+async fn find(call: &Call, key: &str) -> Reply {
+    let found = optional(call.get(&format!("/keys/{}", call.key_id(key)?)).await)?;
+    found.filter(|it| is_listed(it) && !call.is_replaced(key)).ok_or_else(|| not_found("the key"))
 }
 
 async fn write(call: &Call, mut key: Value) -> Reply {

@@ -3,6 +3,7 @@
 use super::admin_api_bridge::{ApiError, Call, Reply, escaped, not_found, optional, random_id};
 use super::{budgets, keys};
 use crate::parse_loose_values::{free_name, is_true, items, set, text, texts};
+use crate::{customer_objects, limits};
 use http::StatusCode;
 use serde_json::{Value, json};
 
@@ -170,7 +171,7 @@ impl Kind {
 
     /// Validates the request, and writes its fields into a tenant of the admin API.
     async fn overlay(self, call: &Call, mut tenant: Value) -> Reply {
-        call.accept_only(&[self.id, self.alias, self.fields, budgets::FIELDS, "metadata models blocked"])?;
+        call.accept_only(&[self.id, self.alias, self.fields, limits::FIELDS, "metadata models blocked"])?;
         keys::metadata_warning(call)?;
         budgets::read(&call.input)?;
         if call.text("user_role").is_some_and(|role| role != "internal_user") {
@@ -193,20 +194,15 @@ impl Kind {
         Ok(tenant)
     }
 
-    async fn write(self, call: &Call, mut tenant: Value) -> Reply {
-        let path =
-            format!("{}?expected_revision={}", self.path_of(&text(&tenant["name"])), tenant["revision"]);
-        tenant
-            .as_object_mut()
-            .into_iter()
-            .for_each(|fields| fields.retain(|name, _| name != "revision" && !name.ends_with("_at")));
-        call.send("PUT", &path, &tenant).await
+    async fn write(self, call: &Call, tenant: Value) -> Reply {
+        call.save(self.path, tenant).await
     }
 
     async fn matching(self, call: &Call) -> Reply<Vec<Value>> {
         let filters = [self.id, self.alias, "organization_id", "user_email"];
         call.accept_only(&[&filters.join(" "), "page page_size sort_order"])?;
-        let all = call.all(self.path, "", |_| true).await?;
+        let organisation = if self == ORGANISATION { "name" } else { "organisation" };
+        let all = call.all(self.path, "", |it| it[organisation] != customer_objects::ORGANISATION).await?;
         let is_wanted =
             |it: &Value| filters.iter().all(|field| call.text(field).is_none_or(|value| it[field] == value));
         Ok(all.iter().map(|tenant| self.outline(tenant)).filter(is_wanted).collect())

@@ -1,8 +1,8 @@
 //! Translates keys. Where one cannot be kept as it is, it gets less access and never more.
 
-use super::{Import, Tables, USER_TAG, instant, key_name, unsupported_restrictions};
+use super::{Import, Tables, USER_TAG, key_name, unsupported_restrictions};
 use crate::limits::LIMITS;
-use crate::parse_loose_values::{is_true, is_unset, label, set, text, texts};
+use crate::parse_loose_values::{instant, is_true, is_unset, label, set, text, texts};
 use crate::report::Verdict::Unnecessary;
 use quorate_domain::AddressRange;
 use serde_json::{Value, json};
@@ -49,6 +49,7 @@ impl<'a> Import<'a> {
         set(&mut key, "label", label(&row["key_alias"]).or(label(&row["key_name"])));
         set(&mut key, "expires_at", expires.map(|(_, text)| text));
         let above = self.set_owner(place, row, &mut key)?;
+        self.budget_link(row).write_to(&mut key)?;
         let rows = || above.iter().copied().chain([row]);
 
         let (routes, unknown) = self.destination.models.allowed(rows().map(|it| &it["models"]));

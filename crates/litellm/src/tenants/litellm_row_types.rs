@@ -4,7 +4,7 @@ use crate::parse_loose_values::is_unset;
 use serde_json::{Deserializer, Value};
 
 /// Columns whose text stays text, even if it looks like a boolean or an array.
-const TEXT_ENDINGS: [&str; 5] = ["_id", "_alias", "_name", "_email", "token"];
+const TEXT_ENDINGS: [&str; 5] = ["_id", "alias", "_name", "_email", "token"];
 
 /// Rows by table. Empty cells are left out.
 #[derive(Debug, Default)]
@@ -16,6 +16,13 @@ pub struct Tables {
     pub keys: Vec<Value>,
     pub budgets: Vec<Value>,
     pub deleted_keys: Vec<Value>,
+    pub customers: Vec<Value>,
+    pub models: Vec<Value>,
+    pub credentials: Vec<Value>,
+    /// The rows of `LiteLLM_Config`.
+    pub settings: Vec<Value>,
+    /// The setting `max_end_user_budget_id`.
+    pub default_customer_budget: Option<String>,
     /// Whether the source has the archive of deleted keys, even an empty one.
     pub has_archive: bool,
 }
@@ -83,7 +90,20 @@ impl Tables {
     }
 
     fn table_for(&mut self, row: &Value, has: impl Fn(&str) -> bool) -> Result<&mut Vec<Value>, String> {
-        let Self { organisations, teams, users, keys, budgets, deleted_keys, has_archive } = self;
+        let Self {
+            organisations,
+            teams,
+            users,
+            keys,
+            budgets,
+            deleted_keys,
+            has_archive,
+            customers,
+            models,
+            credentials,
+            settings,
+            ..
+        } = self;
         let is_deleted = !is_unset(&row["deleted_at"]);
         if has("token") && is_deleted {
             *has_archive = true;
@@ -95,11 +115,18 @@ impl Tables {
             ("team_alias", teams),
             ("organization_alias", organisations),
             ("max_budget", budgets),
+            ("allowed_model_region", customers),
+            ("model_name", models),
+            ("credential_values", credentials),
+            ("param_name", settings),
         ];
         // The archive of deleted teams has the same columns, and `deleted_at`.
         let found = tables.into_iter().find(|(column, _)| has(column) && !is_deleted);
-        let tables = "LiteLLM_VerificationToken, LiteLLM_DeletedVerificationToken, LiteLLM_UserTable, LiteLLM_TeamTable, LiteLLM_OrganizationTable or LiteLLM_BudgetTable";
-        found.map(|(_, rows)| rows).ok_or_else(|| format!("it does not have the column names of {tables}"))
+        let tables = "VerificationToken, DeletedVerificationToken, UserTable, TeamTable, OrganizationTable, \
+            BudgetTable, EndUserTable, ProxyModelTable, CredentialsTable or Config";
+        found
+            .map(|(_, rows)| rows)
+            .ok_or_else(|| format!("it does not have the column names of LiteLLM's {tables}"))
     }
 }
 

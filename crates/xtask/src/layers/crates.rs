@@ -91,7 +91,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "gateway-admin",
         ],
     ),
-    ("litellm", &["domain", "input", "catalog", "prices", "dialect", "gateway-admin"]),
+    ("litellm", &["domain", "input", "catalog", "prices", "dialect", "records", "gateway-admin"]),
     (
         "node",
         &[

@@ -1,6 +1,7 @@
 //! `quorate import litellm-keys`.
 
-use super::{litellm_config, read_litellm_tables};
+use super::litellm_config;
+use super::read_litellm_tables::{self, Wanted};
 use crate::admin_client::Client;
 use crate::commands::apply_and_export_config;
 use crate::error::CliError;
@@ -25,7 +26,8 @@ pub(crate) struct ImportTenants {
     /// A URL needs the variable LITELLM_MASTER_KEY. The files may be CSV, JSON or JSON lines.
     #[arg(required = true)]
     source: Vec<String>,
-    /// LiteLLM's config.yaml, for keys with MCP servers, access groups or aliases of models.
+    /// LiteLLM's config.yaml, for keys with MCP servers, access groups or aliases of models, and for the
+    /// default budget of customers.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Name tenants by their alias or email address.
@@ -45,12 +47,16 @@ pub(crate) struct ImportTenants {
 
 impl ImportTenants {
     pub(super) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
-        let config = self.config.as_deref().map(litellm_config::read).transpose()?.unwrap_or_default();
+        let mut config = self.config.as_deref().map(litellm_config::read).transpose()?.unwrap_or_default();
         let servers = match names(client, "/mcp-servers").await {
             // An older release has none.
             Err(CliError::Refused { status: 404, .. }) => BTreeSet::new(),
             servers => servers?,
         };
+        let mut tables = read_litellm_tables::read(&self.source, client.http(), Wanted::Tenants).await?;
+        quorate_litellm::database::merge_for_keys(&mut config, &tables);
+        tables.default_customer_budget =
+            config["litellm_settings"]["max_end_user_budget_id"].as_str().map(str::to_owned);
         let destination = Destination {
             models: Models::new(names(client, "/routes").await?, &config),
             guardrails: names(client, "/guardrails").await?,
@@ -58,7 +64,6 @@ impl ImportTenants {
             names_by_alias: self.name_by_alias,
             now: SystemClock::start().wall(),
         };
-        let tables = read_litellm_tables::read(&self.source, client.http()).await?;
         let translated = translate(&tables, &destination);
         let (documents, report) = translated.map_err(|cause| CliError::Document(printable(&cause)))?;
         summarise(&report);
