@@ -187,6 +187,13 @@ def an_id_that_a_provider_gave(world):
     return world.send("GET", "/v1/responses/resp_1")
 
 
+@case("media_not_fetched", 400, "caller", "false")
+def an_image_on_a_host_that_is_not_listed(world):
+    image = {"type": "image_url", "image_url": {"url": f"{world.cluster.provider.url}/a.png"}}
+    route = world.route("fetching", media_hosts=[world.url.removeprefix("http://")])
+    return world.ask(model=route, messages=[{"role": "user", "content": [image]}])
+
+
 @case("passthrough_not_allowed", 403, "caller", "false")
 def a_provider_that_the_key_may_not_ask_anything(world):
     return world.send("GET", "/passthrough/chat-0/models")

@@ -5,11 +5,12 @@ pub(crate) mod cloud_auth_settings;
 pub(crate) mod credential;
 pub(crate) mod credential_pool;
 pub(crate) mod health_check_settings;
+pub(crate) mod media_host;
 pub(crate) mod passthrough_paths;
 
 use crate::{
-    Auth, BaseUrl, Credential, CredentialPool, HeaderName, HealthCheck, Multiplier, Object, ObjectId,
-    PassthroughPath, Rejection, Text,
+    Auth, BaseUrl, Credential, CredentialPool, HeaderName, HealthCheck, MediaHost, Multiplier, Object,
+    ObjectId, PassthroughPath, Rejection, Text,
 };
 use quorate_domain::{Name, Span};
 use schemars::JsonSchema;
@@ -69,6 +70,9 @@ pub struct ProviderSpec {
     /// The only calls that passthrough may make, with their prices. Without any, every call is allowed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passthrough: Vec<PassthroughPath>,
+    /// The hosts from which the gateway fetches media for the provider. Without any, the provider gets the URLs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub media_hosts: Vec<MediaHost>,
 }
 
 /// The paths of PEM files on each node.
@@ -183,6 +187,7 @@ pub struct Timeouts {
 }
 
 const HEADERS_MAX: usize = 32;
+const MEDIA_HOSTS_MAX: usize = 64;
 const PASSTHROUGH_PATHS_MAX: usize = 128;
 
 /// A reasoning model may think for minutes before its first byte. The official SDKs wait ten minutes in
@@ -229,6 +234,9 @@ impl ProviderSpec {
             return Err(Rejection::NoTime { provider: self.name.clone() });
         }
         let invalid = |problem| Rejection::Invalid { object: ObjectId::Provider(self.name.clone()), problem };
+        if self.media_hosts.len() > MEDIA_HOSTS_MAX {
+            return Err(invalid(format!("media_hosts has more than {MEDIA_HOSTS_MAX} entries")));
+        }
         self.billing_problem().map(invalid).map_or(Ok(()), Err)
     }
 

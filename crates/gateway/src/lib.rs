@@ -47,7 +47,9 @@ pub use admin_listener::Operations;
 /// The router of a listener, so that its owner need not depend on axum.
 pub use axum::Router;
 pub use drain::CUT_LIMIT;
-pub use error::{ContentError, Denial, ErrorCode, McpError, NotExecuted, RequestError, Retry, Source};
+pub use error::{
+    ContentError, Denial, ErrorCode, McpError, MediaError, NotExecuted, RequestError, Retry, Source,
+};
 pub use mcp_servers::McpSettings;
 pub use memory_budget::memory_needed_for;
 pub use proxy_lifecycle::{Parts, Proxy};

@@ -114,7 +114,7 @@ impl HttpClientCache {
     }
 }
 
-fn builder(pool: PoolSettings, purpose: Purpose, connect_timeout: Duration) -> ClientBuilder {
+pub(crate) fn builder(pool: PoolSettings, purpose: Purpose, connect_timeout: Duration) -> ClientBuilder {
     let builder = Egress::client_builder()
         .redirect(reqwest::redirect::Policy::none())
         .referer(false)

@@ -10,6 +10,7 @@
 //! | Connect | `http_client_cache`, `connection_pool`, `address_filter`, `egress_proxy`, `tls_config` |
 //! | Send | `send_attempt`, `pre_send_check`, `header_forwarding`, `share_request_body`, `websocket`, `plain_endpoint` |
 //! | Receive, or fail | `response_reader`, `attempt_deadlines`, `error`, `error_chain` |
+//! | Fetch a request's media | `media_download` |
 
 mod address_filter;
 mod attempt_deadlines;
@@ -22,6 +23,7 @@ mod error;
 mod error_chain;
 mod header_forwarding;
 mod http_client_cache;
+mod media_download;
 mod plain_endpoint;
 mod pre_send_check;
 mod prepare_credential_headers;
@@ -44,6 +46,7 @@ pub use deprecated_rust_aliases::{Hearing, Naming, Permit, Refusal, Reply, Sayin
 pub use egress_proxy::Egress;
 pub use error::{AttemptError, ProviderUnusable, Sent, TransportError};
 pub use header_forwarding::{forwardable, forwardable_to_others};
+pub use media_download::{Download, DownloadError, HostRule, MediaClient};
 pub use plain_endpoint::{Endpoint, EndpointBody, EndpointError};
 pub use pre_send_check::{PreSendCheck, Unconditional};
 pub use prepared_provider::Provider;

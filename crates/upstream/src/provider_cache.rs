@@ -4,7 +4,7 @@ use crate::cloud_auth::{AuthContext, S3Credentials, S3Identity};
 use crate::error::TransportError;
 use crate::http_client_cache::HttpClientCache;
 use crate::{
-    Credentials, Endpoint, EndpointError, HttpVersion, PoolSettings, Provider, ProviderSetup,
+    Credentials, Endpoint, EndpointError, HttpVersion, MediaClient, PoolSettings, Provider, ProviderSetup,
     ProviderUnusable, TlsFiles,
 };
 use parking_lot::RwLock;
@@ -65,6 +65,12 @@ impl Upstream {
         tls: &TlsFiles,
     ) -> Result<Endpoint, EndpointError> {
         Endpoint::new(url, (self.pool, connect_timeout), tls, &self.context.clock)
+    }
+
+    /// Creates a client for media URLs, with this node's address rules.
+    #[must_use]
+    pub fn media_client(&self) -> MediaClient {
+        MediaClient::new(self.pool)
     }
 
     /// Returns the resolver of this node's credential references.

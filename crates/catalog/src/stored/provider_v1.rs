@@ -35,7 +35,7 @@ impl Layout for ProviderSpec {
     }
 
     fn needs_tenancy(&self) -> bool {
-        self.has_billing_fields()
+        self.has_billing_fields() || !self.media_hosts.is_empty()
     }
 
     fn to_v1(&self) -> Option<(String, ProviderSpecV1)> {
@@ -74,6 +74,7 @@ impl Layout for ProviderSpec {
             tls: None,
             price_factor: None,
             forward_credential: false,
+            media_hosts: Vec::new(),
             passthrough: Vec::new(),
         })
     }

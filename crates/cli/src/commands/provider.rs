@@ -111,6 +111,11 @@ pub(crate) struct ProviderFields {
     /// `docs/charging.md#passthrough` for more settings.
     #[arg(long, value_name = "CALL", value_parser = passthrough_path, help_heading = "Charging")]
     passthrough: Vec<Value>,
+    /// A host from which the gateway fetches images and documents for the provider, such as '*.example.com'.
+    ///
+    /// This option can be repeated. The given hosts replace the list, and `-` clears it.
+    #[arg(long, value_name = "HOST")]
+    media_host: Vec<String>,
 }
 
 /// Converts a value such as `POST ocr,price=0.01` to the admin API's form.
@@ -199,6 +204,7 @@ impl Fields for ProviderFields {
             all => Some(json!(all)),
         };
         let passthrough: Vec<_> = self.passthrough.iter().filter(|entry| !entry.is_null()).cloned().collect();
+        let media_hosts: Vec<_> = self.media_host.iter().filter(|host| *host != "-").cloned().collect();
         // A new vendor resets the base URL and the dialect, so that those of the previous vendor are not
         // kept.
         let is_new = self.vendor.as_deref().is_some_and(|vendor| vendor != "-");
@@ -215,6 +221,7 @@ impl Fields for ProviderFields {
             .with("price_factor", self.price_factor.clone())
             .with("forward_credential", self.forward_credential)
             .with("passthrough", (!self.passthrough.is_empty()).then_some(passthrough))
+            .with("media_hosts", (!self.media_host.is_empty()).then_some(media_hosts))
             .with("when_client_leaves", self.when_client_leaves.clone())
             .nested("tls", tls)
             .nested("retry", retry)

@@ -129,6 +129,8 @@ pub enum ErrorCode {
     McpServerFailed,
     /// The MCP server reported an error. Only records have this code.
     McpToolError,
+    /// The media that the request names by URL cannot be fetched.
+    MediaNotFetched,
 }
 
 impl ErrorCode {
@@ -191,6 +193,7 @@ impl ErrorCode {
             Self::PromptNotFound => "prompt_not_found",
             Self::InvalidPromptVariable => "invalid_prompt_variable",
             Self::NotCached => "not_cached",
+            Self::MediaNotFetched => "media_not_fetched",
             Self::Overloaded => "overloaded",
             Self::McpInvalidMessage => "mcp_invalid_message",
             Self::McpNotAllowed => "mcp_not_allowed",

@@ -1,12 +1,13 @@
-//! The errors of guardrails, prompt templates and the cache.
+//! The errors of guardrails, prompt templates, the cache, stored items and media.
 
 use super::code::ErrorCode;
+use super::media::MediaError;
 use super::source_and_retry_headers::{Classification, Retry, Source};
 use http::StatusCode;
 use quorate_dialect::wire::ErrorKind;
 use quorate_domain::Name;
 
-/// The reason why a guardrail, a prompt template or the cache fails a request. It never quotes screened text.
+/// The reason why the work on a request's content fails. It never quotes screened text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ContentError {
     /// A guardrail blocked the request or its response.
@@ -53,6 +54,22 @@ pub enum ContentError {
     /// The client accepts only a cached response.
     #[error("the request has Cache-Control: only-if-cached, and no response is cached for it")]
     NotCached,
+    /// The key's owner has no item with this id. Another owner's item looks the same, so ids cannot be probed.
+    #[error(
+        "no stored item of yours has the id {0:?}: it has expired, was not stored, or belongs to another owner; send the item itself, as SDKs do with store: false"
+    )]
+    UnknownItem(String),
+    /// The item with this id is unknown, and the key never has any stored.
+    #[error(
+        "the item {0:?} is not stored, because this API key requires zero retention; send the item itself, as SDKs do with store: false"
+    )]
+    ItemNotRetained(String),
+    /// The referenced items take the request beyond so many bytes.
+    #[error("with the items that it refers to, the request exceeds {0} bytes")]
+    ItemsTooLarge(usize),
+    /// The media for this provider cannot be fetched.
+    #[error("the gateway cannot fetch the media for provider {0}: {1}")]
+    Media(Name, Box<MediaError>),
 }
 
 impl ContentError {
@@ -76,6 +93,11 @@ impl ContentError {
                 caller(StatusCode::BAD_REQUEST, ErrorCode::InvalidPromptVariable)
             }
             Self::NotCached => caller(StatusCode::GATEWAY_TIMEOUT, ErrorCode::NotCached),
+            Self::UnknownItem(_) | Self::ItemNotRetained(_) => {
+                caller(StatusCode::NOT_FOUND, ErrorCode::UnknownId)
+            }
+            Self::ItemsTooLarge(_) => caller(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::RequestTooLarge),
+            Self::Media(..) => caller(StatusCode::BAD_REQUEST, ErrorCode::MediaNotFetched),
         }
     }
 
@@ -88,9 +110,14 @@ impl ContentError {
             Self::MissingVariable(name) | Self::InvalidVariable(name) => {
                 Some(format!("prompt.variables.{name}"))
             }
-            Self::Blocked { .. } | Self::Unavailable { .. } | Self::CannotScreen { .. } | Self::NotCached => {
-                None
+            Self::UnknownItem(_) | Self::ItemNotRetained(_) | Self::ItemsTooLarge(_) => {
+                Some("input".to_owned())
             }
+            Self::Media(..)
+            | Self::Blocked { .. }
+            | Self::Unavailable { .. }
+            | Self::CannotScreen { .. }
+            | Self::NotCached => None,
         }
     }
 }

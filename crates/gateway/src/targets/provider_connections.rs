@@ -5,8 +5,8 @@ use crate::node_context::NodeContext;
 use quorate_catalog::{CredentialPool, Provider as ProviderConfig, ProviderSpec, ProviderTls};
 use quorate_domain::{Name, Secret};
 use quorate_upstream::{
-    Auth, AwsRole, CredentialNamer, HttpVersion, Provider, ProviderSettings, ProviderSetup, ProviderUnusable,
-    Timeouts, TlsFiles, Upstream,
+    Auth, AwsRole, CredentialNamer, HttpVersion, MediaClient, Provider, ProviderSettings, ProviderSetup,
+    ProviderUnusable, Timeouts, TlsFiles, Upstream,
 };
 use std::sync::Arc;
 
@@ -14,11 +14,12 @@ use std::sync::Arc;
 pub(crate) struct Providers {
     node: Arc<NodeContext>,
     upstream: Arc<Upstream>,
+    pub(crate) media: MediaClient,
 }
 
 impl Providers {
     pub(super) fn new(node: &Arc<NodeContext>, upstream: Arc<Upstream>) -> Self {
-        Self { node: Arc::clone(node), upstream }
+        Self { node: Arc::clone(node), media: upstream.media_client(), upstream }
     }
 
     /// Returns the connection for this version of a provider, and creates it on first use.
