@@ -95,11 +95,9 @@ const sdks = {
 
 async function vercel(provider, options) {
   const { generateText, jsonSchema, streamText } = await import("ai");
-  // Else it names earlier answers by ids, which the gateway refuses (docs/errors/unknown_id.md).
-  const providerOptions = { openai: { store: false } };
   return async ({ model, said, isStream, mustCall }) => {
     const tools = { [tool.name]: { description: tool.description, inputSchema: jsonSchema(tool.parameters) } };
-    const wishes = { model: provider(model), messages: said, tools, maxOutputTokens: 500, providerOptions, ...options, ...(mustCall && { toolChoice: "required" }) };
+    const wishes = { model: provider(model), messages: said, tools, maxOutputTokens: 500, ...options, ...(mustCall && { toolChoice: "required" }) };
     const answer = isStream ? streamText({ ...wishes, onError() {} }) : await generateText(wishes);
     if (isStream) for await (const part of answer.fullStream) if (part.type === "error") throw part.error;
     const [calls, usage] = [await answer.toolCalls, await answer.usage];

@@ -5,6 +5,7 @@
 //!
 //! | Module | Job |
 //! |---|---|
+//! | `redundant_entries` | Keeps two copies of entries that cannot be made again |
 //! | `single_flight_lookup` | Gets and stores entries, with one flight per key |
 //! | `route_to_key_owner` | Finds a key's owner and calls it |
 //! | `local_entry_store` | The entries, claims and indexes that this node owns |
@@ -15,6 +16,7 @@
 mod entry;
 mod local_entry_store;
 mod protocol;
+mod redundant_entries;
 mod route_to_key_owner;
 pub mod semantic;
 mod single_flight_lookup;

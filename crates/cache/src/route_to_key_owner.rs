@@ -114,8 +114,15 @@ impl Cluster {
     pub(crate) fn owner(&self, key: Key) -> u64 {
         let owners = self.owners.read();
         let usable = owners.iter().filter(|(_, replies)| **replies);
-        let score = |node: &u64| mix(key.short() ^ mix(*node));
-        usable.map(|(node, _)| *node).max_by_key(score).unwrap_or(self.node)
+        usable.map(|(node, _)| *node).max_by_key(|node| score(key, *node)).unwrap_or(self.node)
+    }
+
+    /// Returns a key's owner, followed by the nodes that would take its place.
+    pub(crate) fn ranked_owners(&self, key: Key) -> Vec<u64> {
+        let mut usable: Vec<_> =
+            self.owners.read().iter().filter(|(_, replies)| **replies).map(|(node, _)| *node).collect();
+        usable.sort_by_key(|node| std::cmp::Reverse(score(key, *node)));
+        if usable.is_empty() { vec![self.node] } else { usable }
     }
 
     pub(crate) fn is_valid(&self, entry: &Entry) -> bool {
@@ -200,4 +207,8 @@ impl Cluster {
         }
         self.shard.sweep(now);
     }
+}
+
+const fn score(key: Key, node: u64) -> u64 {
+    mix(key.short() ^ mix(node))
 }

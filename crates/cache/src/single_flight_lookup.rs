@@ -142,23 +142,7 @@ impl Cache {
 
     /// Gets entries without waiting for any flight.
     pub async fn get_many(&self, keys: &[Key], freshness: Freshness) -> Vec<Option<Entry>> {
-        let from_owner = async |(owner, positions): (u64, Vec<usize>)| {
-            let (mut rest, mut got) = (&positions[..], Vec::new());
-            while !rest.is_empty() {
-                let request = Request::Get(rest.iter().map(|at| keys[*at]).collect(), freshness);
-                let reply = self.cluster.call(owner, request, Vec::new()).await;
-                let Some((Reply::Found(found), entries)) = reply else { break };
-                let Some(answered) = rest.split_off(..found.len().max(1)) else { break };
-                got.extend(
-                    answered
-                        .iter()
-                        .zip(found)
-                        .filter_map(|(at, is_found)| is_found.then_some(*at))
-                        .zip(entries),
-                );
-            }
-            got
-        };
+        let from_owner = |(owner, positions)| self.get_at(owner, keys, positions, freshness);
         let mut entries = vec![None; keys.len()];
         let owners = self.by_owner(keys.iter().copied().zip(0..));
         for (at, entry) in join_all(owners.into_iter().map(from_owner)).await.into_iter().flatten() {
@@ -167,25 +151,48 @@ impl Cache {
         entries
     }
 
+    /// Asks one node for the keys at these positions. Returns the entries that it has, with their positions.
+    pub(crate) async fn get_at(
+        &self,
+        node: u64,
+        keys: &[Key],
+        positions: Vec<usize>,
+        freshness: Freshness,
+    ) -> Vec<(usize, Entry)> {
+        let (mut rest, mut got) = (&positions[..], Vec::new());
+        while !rest.is_empty() {
+            let request = Request::Get(rest.iter().map(|at| keys[*at]).collect(), freshness);
+            let reply = self.cluster.call(node, request, Vec::new()).await;
+            let Some((Reply::Found(found), entries)) = reply else { break };
+            let Some(answered) = rest.split_off(..found.len().max(1)) else { break };
+            let found = answered.iter().zip(found).filter_map(|(at, is_found)| is_found.then_some(*at));
+            got.extend(found.zip(entries));
+        }
+        got
+    }
+
     /// Stores entries at their owners.
     pub async fn put_many(&self, entries: Vec<(Key, Entry)>) {
-        let to_owner = async |(owner, mut rest): (u64, Vec<(Key, Entry)>)| {
-            while !rest.is_empty() {
-                let mut bytes = 0;
-                let has_room = |(_, entry): &&(Key, Entry)| {
-                    let before = bytes;
-                    bytes += entry.bytes();
-                    before < BATCH_BYTES
-                };
-                let count = rest.iter().take_while(has_room).count();
-                let (keys, batch) = rest.drain(..count).unzip();
-                if self.cluster.call(owner, Request::Put(keys), batch).await.is_none() {
-                    return;
-                }
-            }
-        };
         let owners = self.by_owner(entries.into_iter().map(|(key, entry)| (key, (key, entry))));
-        join_all(owners.into_iter().map(to_owner)).await;
+        join_all(owners.into_iter().map(|(owner, entries)| self.put_at(owner, entries))).await;
+    }
+
+    /// Stores entries at one node. Returns whether it took them all.
+    pub(crate) async fn put_at(&self, node: u64, mut rest: Vec<(Key, Entry)>) -> bool {
+        while !rest.is_empty() {
+            let mut bytes = 0;
+            let has_room = |(_, entry): &&(Key, Entry)| {
+                let before = bytes;
+                bytes += entry.bytes();
+                before < BATCH_BYTES
+            };
+            let count = rest.iter().take_while(has_room).count();
+            let (keys, batch) = rest.drain(..count).unzip();
+            if self.cluster.call(node, Request::Put(keys), batch).await.is_none() {
+                return false;
+            }
+        }
+        true
     }
 
     fn by_owner<T>(&self, items: impl Iterator<Item = (Key, T)>) -> BTreeMap<u64, Vec<T>> {

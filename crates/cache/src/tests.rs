@@ -107,6 +107,30 @@ fn noise(seed: u64, length: usize) -> Vec<u8> {
 }
 
 #[tokio::test(start_paused = true)]
+async fn redundant_entries_outlive_one_node_after_another_if_they_are_read_between() {
+    let network = Network::new(1 << 20);
+    let keys: Vec<_> = (0..30).map(key).collect();
+    let entries: Vec<_> = keys.iter().map(|key| (*key, network.entry(b"item"))).collect();
+    network.cache(0).put_redundant(&entries).await;
+    for dead in [0, 1] {
+        network.dead.lock().insert(dead);
+        assert!(network.cache(2).get_redundant(&keys).await.iter().all(Option::is_some));
+    }
+    assert!(network.cache(2).get_redundant(&[key(30)]).await[0].is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn redundant_entries_of_a_node_that_was_cut_off_are_found_afterwards() {
+    let network = Network::new(1 << 20);
+    let keys: Vec<_> = (0..30).map(key).collect();
+    let entries: Vec<_> = keys.iter().map(|key| (*key, network.entry(b"item"))).collect();
+    network.dead.lock().insert(0);
+    network.cache(0).put_redundant(&entries).await;
+    network.dead.lock().clear();
+    assert!(network.cache(1).get_redundant(&keys).await.iter().all(Option::is_some));
+}
+
+#[tokio::test(start_paused = true)]
 async fn identical_requests_on_all_nodes_make_one_call_until_the_entry_expires() {
     let network = Network::new(1 << 20);
     let hits = join_all((0..300).map(|number| network.request(number % 3, true))).await;

@@ -7,7 +7,10 @@ mod canonical_hash;
 mod embedding_inputs;
 mod filter_json_values;
 mod json_string;
+mod linked_media;
+mod output_items;
 mod question_and_answer;
+mod repeated_spans;
 mod request_editor;
 mod rewrite_body;
 mod rewrite_stream;
@@ -18,6 +21,8 @@ mod track_json_field_names;
 
 pub use canonical_hash::canonical_hash;
 pub use embedding_inputs::{EmbeddingInputs, Embeddings};
+pub use linked_media::{Media, MediaLink, inline_media, media_links};
+pub use output_items::{ItemCollector, OutputItem};
 pub use question_and_answer::{Question, answer_text};
 pub use request_editor::{Author, RequestEditor};
 pub use rewrite_body::{

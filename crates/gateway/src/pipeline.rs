@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | [`accept`] | [`Accepted`] | Assigns an id, counts the request as in flight, checks for a drain |
 //! | [`authenticate`] | [`Authenticated`] | Checks the key, claims memory, reads the body, checks the key again |
-//! | [`parse`] | [`Parsed`] | Decodes the options and the body, and expands the prompt template |
+//! | [`parse`] | [`Parsed`] | Decodes the options and the body, and expands the prompt template and item references |
 //! | [`authorize`] | `Admitted` | Finds the route, the attribution and the budgets |
 //! | [`run_input_guardrails`] | `Screened` | Runs the input guardrails |
 //! | [`cache`] | `Cached` | Serves a cached response, or waits for an identical request |
@@ -31,6 +31,7 @@ pub(crate) mod respond;
 pub(crate) mod response_headers;
 mod run_input_guardrails;
 mod services;
+mod stored_items;
 
 pub(crate) use accept::{Accepted, accept};
 pub(crate) use authenticate::{Authenticated, authenticate};
@@ -61,8 +62,9 @@ pub(crate) async fn serve_inference(
         accept(node, Kind::Inference(endpoint.operation), endpoint.api, request);
     let admitted = async {
         let request = authenticate(&admission.keys, limits, &mut exchange, request?).await?;
-        let request = parse(node, limits, &endpoint, &mut exchange, request)?;
+        let request = parse(&services, &endpoint, &mut exchange, request).await?;
         let request = authorize(admission, &targets.reasoning_origins, &mut exchange, request).await?;
+        responder.store_items(&services, &exchange, &request);
         screen(&services, &endpoint, &mut exchange, request).await
     };
     let (mut request, guardrails) = match admitted.await {

@@ -8,6 +8,9 @@ use std::borrow::Cow;
 /// The field of an item that holds the ciphertext.
 pub(super) const ENCRYPTED_CONTENT: &str = "encrypted_content";
 
+/// The start of a reasoning item's id. Without a ciphertext, the account looks the item up by that id.
+pub(super) const REASONING_ID_PREFIX: &str = "rs_";
+
 /// Bytes hashed at each end of a ciphertext. Its nonce and authentication tag are there.
 const SAMPLE_BYTES: usize = 128;
 
@@ -25,7 +28,7 @@ impl Fingerprint {
         Self(bytes[..n].iter().chain(&bytes[bytes.len() - n..]).fold(0xCBF2_9CE4_8422_2325, step))
     }
 
-    /// Returns the fingerprints of the encrypted items in a Responses request, in their order.
+    /// Returns the fingerprints of the encrypted items and stored reasoning in a Responses request, in their order.
     #[must_use]
     pub fn all_in_request(body: &[u8]) -> Vec<Self> {
         #[derive(Deserialize)]
@@ -37,16 +40,21 @@ impl Fingerprint {
         struct Item<'a> {
             #[serde(borrow)]
             encrypted_content: Option<Text<'a>>,
+            #[serde(borrow)]
+            id: Option<Text<'a>>,
         }
         #[derive(Deserialize)]
         struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
-        if memchr::memmem::find(body, ENCRYPTED_CONTENT.as_bytes()).is_none() {
+        let is_absent = |text: &str| memchr::memmem::find(body, text.as_bytes()).is_none();
+        if is_absent(ENCRYPTED_CONTENT) && is_absent(REASONING_ID_PREFIX) {
             return Vec::new();
         }
         let items =
             serde_json::from_slice(body).map(|request: Request<'_>| request.input).unwrap_or_default();
-        let texts = items.into_iter().filter_map(|item| item.encrypted_content);
+        let texts = items.into_iter().filter_map(|item| {
+            item.encrypted_content.or(item.id.filter(|Text(id)| id.starts_with(REASONING_ID_PREFIX)))
+        });
         texts
             .filter(|Text(text)| !text.is_empty() && !is_token(text))
             .map(|Text(text)| Self::of(&text))
@@ -55,13 +63,13 @@ impl Fingerprint {
 }
 
 impl ProviderError {
-    /// Checks whether the provider failed to decrypt an item of the request. OpenAI and Azure report this
-    /// with a code, xAI with a message.
+    /// Checks whether the provider failed to decrypt an item of the request, or to find its stored reasoning.
     #[must_use]
     pub fn is_undecryptable(&self) -> bool {
         self.code.as_deref() == Some("invalid_encrypted_content")
             || self.message.starts_with("The encrypted content ")
             || self.message.starts_with("Could not decrypt the provided encrypted_content")
+            || (self.message.starts_with("Item with id 'rs_") && self.message.ends_with("not found."))
     }
 }
 

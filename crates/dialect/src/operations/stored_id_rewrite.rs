@@ -4,7 +4,8 @@
 //! get sealed ids in place of the provider's, and no id that a client sends reaches the provider as it is.
 //! Ids are found by the names of their JSON fields and replaced in place.
 
-use super::encrypted_reasoning_fingerprint::ENCRYPTED_CONTENT;
+use super::encrypted_reasoning_fingerprint::{ENCRYPTED_CONTENT, REASONING_ID_PREFIX};
+use super::item_references::{ITEM_REFERENCE, first_reference};
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::wire::JsonBody;
 use crate::wire::json_scan::borrowed_value::Node;
@@ -25,7 +26,7 @@ pub trait IdSealer: fmt::Debug + Send + Sync {
     /// Returns the sealed form of the provider's `id` found in `field`, or `None` to leave it unchanged.
     fn seal(&self, field: &str, id: &str) -> Option<String>;
 
-    /// Observes each `encrypted_content` of a response, which is forwarded unchanged.
+    /// Observes each `encrypted_content` and reasoning id of a response, which are forwarded unchanged.
     fn saw_encrypted(&self, _content: &str) {}
 }
 
@@ -118,7 +119,6 @@ const ID_PARENTS: [&str; 3] = ["", "response", "data"];
 /// The prefixes of ids whose objects can be retrieved later.
 const STORED_ID_PREFIXES: [&str; 4] = ["resp_", "file-", "file_", "batch_"];
 
-const ITEM_REFERENCE: &str = "item_reference";
 const SKILL_ID: &str = "skill_id";
 /// The fields whose value is the URL of an image or a file.
 const URL_FIELDS: [&str; 5] = ["image_url", "file_url", "file_data", "fileUri", "file_uri"];
@@ -207,6 +207,13 @@ pub fn unseal_ids_in(
         }
         Ok(())
     })?;
+    // The lines of a batch are read as OpenAI's, whatever their endpoint.
+    if matches!(api, ClientApi::Responses | ClientApi::OpenAi)
+        && body.may_have_field("id")
+        && let Some(id) = first_reference(body.root())
+    {
+        return Err(UnsealError::Unknown(id));
+    }
     Ok(body.edited(edits))
 }
 
@@ -253,7 +260,8 @@ fn url_error(field: &str, text: &str) -> Option<UnsealError> {
         Some("data") => None,
         Some("http" | "https") => {
             let is_google_file = url.to_ascii_lowercase().contains(GOOGLE_FILES_HOST);
-            is_google_file.then(|| UnsealError::Unknown(url.clone()))
+            // The error is recorded, and a query may hold a secret.
+            is_google_file.then(|| UnsealError::Unknown(url.split('?').take(1).collect()))
         }
         Some(_) => Some(UnsealError::Invalid(InvalidRequest::WrongType { field: "url", expected: EXPECTED })),
         // Google also accepts a bare file name. In other fields, a value without a scheme is inline data.
@@ -270,7 +278,8 @@ pub fn seal_ids(body: &Bytes, seal: &dyn IdSealer) -> Bytes {
         return body.clone();
     }
     let Ok(()) = for_each_string::<Infallible>(json.root(), &OPENAI_FIELDS, ("", ""), &mut |found| {
-        if found.field == ENCRYPTED_CONTENT {
+        let is_reasoning_id = found.field == "id" && found.value.raw()[1..].starts_with(REASONING_ID_PREFIX);
+        if found.field == ENCRYPTED_CONTENT || is_reasoning_id {
             found.value.text().inspect(|text| seal.saw_encrypted(text));
         }
         let is_id = RESPONSE_ID_FIELDS.contains(&found.field)

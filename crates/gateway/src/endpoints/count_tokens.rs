@@ -36,7 +36,7 @@ pub(super) async fn serve(services: Arc<Services>, endpoint: Endpoint, request: 
     let Accepted { mut exchange, responder, request } = accept(node, Kind::TokenCount, endpoint.api, request);
     let result = async {
         let request = authenticate(&admission.keys, limits, &mut exchange, request?).await?;
-        let request = parse(node, limits, &endpoint, &mut exchange, request)?;
+        let request = parse(&services, &endpoint, &mut exchange, request).await?;
         let request = authorize(admission, &targets.reasoning_origins, &mut exchange, request).await?;
         let (mut request, _) = screen(&services, &endpoint, &mut exchange, request).await?;
         exchange.end_phase(Phase::Parse);

@@ -1,16 +1,16 @@
-//! The stage that decodes a request's options and body, and expands its prompt template.
+//! The stage that decodes a request's options and body, and expands its prompt template and item references.
 
 mod guardrail_and_prompt_fields;
 mod render_prompt;
 
 use super::authenticate::Authenticated;
 use super::finish::ExchangeGuard;
+use super::services::Services;
+use super::stored_items::resolve_references;
 use crate::error::RequestError;
-use crate::node_context::NodeContext;
 use crate::request::{
     Admitted, BodyFormat, Directives, Endpoint, Inference, NativeCall, RequestOptions, stored_id_mapping,
 };
-use crate::request_caps_and_timeouts::Limits;
 use bytes::Bytes;
 use http::HeaderMap;
 use http::request::Parts;
@@ -42,13 +42,13 @@ pub(crate) struct Parsed {
 ///
 /// # Errors
 /// An option header or the body is invalid, the body names an unknown stored object, or the node is overloaded.
-pub(crate) fn parse(
-    node: &NodeContext,
-    limits: &Limits,
+pub(crate) async fn parse(
+    services: &Services,
     endpoint: &Endpoint,
     exchange: &mut ExchangeGuard,
     Authenticated { key, head, body }: Authenticated,
 ) -> Result<Parsed, RequestError> {
+    let Services { node, limits, .. } = services;
     let Endpoint { api, operation, format, .. } = *endpoint;
     let mut options = RequestOptions::read(&head.headers, limits)?;
     exchange.set_timeout(options.timeout);
@@ -67,6 +67,11 @@ pub(crate) fn parse(
     )?;
     if directives.as_ref().is_some_and(|it| it.original_body.is_some()) {
         json = index(exchange, &body)?;
+    }
+    if api == ClientApi::Responses
+        && let Some(resolved) = Box::pin(resolve_references(services, exchange, &key, &json)).await?
+    {
+        json = index(exchange, &resolved)?;
     }
     // Image generation has its own stream events, but its requests name files as chat requests do.
     let id_api = if operation == Operation::Images { ClientApi::OpenAi } else { api };

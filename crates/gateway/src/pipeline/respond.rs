@@ -14,6 +14,7 @@ use super::cache::Fill;
 use super::finish::ExchangeGuard;
 use super::run_input_guardrails::OutputGuardrails;
 use super::services::Services;
+use super::stored_items::ItemWriter;
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Exchange, Payer, RequestId, X_REQUEST_ID};
 use crate::request_caps_and_timeouts::Limits;
@@ -37,6 +38,7 @@ pub(crate) struct Responder {
     keep_alive: Option<Duration>,
     capture: Option<Box<Capture>>,
     content: Option<Box<ContentWork>>,
+    items: Option<Box<ItemWriter>>,
 }
 
 impl Responder {
@@ -50,6 +52,7 @@ impl Responder {
             keep_alive: None,
             capture: None,
             content: None,
+            items: None,
         }
     }
 
@@ -68,6 +71,11 @@ impl Responder {
     /// Records the bodies of the request and its response, if its key or route asks for that.
     pub(super) fn capture_bodies(&mut self, exchange: &mut Exchange, request: &Admitted) {
         self.capture = Capture::start(&self.node, exchange, request);
+    }
+
+    /// Stores the response's items, if the client may refer to them. Takes the request before guardrails edit it.
+    pub(super) fn store_items(&mut self, services: &Services, exchange: &Exchange, request: &Admitted) {
+        self.items = ItemWriter::of(services, exchange, request);
     }
 
     /// Takes on what guardrails and the cache have left to do with the response.
@@ -101,12 +109,16 @@ impl Responder {
         }
         response.headers_mut().insert(X_REQUEST_ID, self.id.header());
         if let Some(content) = self.content {
-            return Box::pin(content.apply(self.api, response, self.capture)).await;
+            response = Box::pin(content.apply(self.api, response, self.capture)).await;
+        } else {
+            response = client_format::for_client(self.api, response).await;
+            if let Some(capture) = self.capture {
+                response = response.map(|body| capture.wrap(body));
+            }
         }
-        let response = client_format::for_client(self.api, response).await;
-        match self.capture {
+        match self.items {
             None => response,
-            Some(capture) => response.map(|body| capture.wrap(body)),
+            Some(items) => Box::pin(items.store(response)).await,
         }
     }
 }

@@ -81,9 +81,14 @@ async fn apply(
         if pseudonymizes { Placeholders::for_request(&request.body) } else { Placeholders::default() };
     let mut input = Screen::new(services.detectors.rules(node, on_input())?, placeholders);
     let external = External::among(on_input(), Direction::Input, || caller(node, exchange, request));
+    let unscreened = request.body.clone();
     let screened = screen_input(services, (endpoint, external), exchange, request, &mut input).await;
     exchange.notes().input_findings = input.findings;
     screened?;
+    if !input.placeholders.is_empty() && request.native.as_ref().is_some_and(|it| it.wants_storage()) {
+        request.directives.get_or_insert_default().unscreened_hash =
+            Some(quorate_cache::Key::of([&unscreened[..]]));
+    }
 
     let output = OutputGuardrails {
         built_in: Screen::new(services.detectors.rules(node, on_output())?, Placeholders::default()),

@@ -44,6 +44,9 @@ pub(crate) struct Directives {
     pub(crate) requested: Vec<String>,
     /// All guardrails that apply, by name. The `screen` stage fills it.
     pub(crate) guardrails: Vec<Arc<Guardrail>>,
+    /// The hash of the body before it was pseudonymized, if the response's items are stored. Requests with other
+    /// values must not share a cached response, because its item ids would then stand for both.
+    pub(crate) unscreened_hash: Option<quorate_cache::Key>,
 }
 
 impl CacheStatus {

@@ -25,7 +25,15 @@ pub(super) const ORDERS: &[(&str, &[&str])] = &[
     ("records", &["cluster", "store", "query", "format", "spend", "record", "text"]),
     (
         "cache",
-        &["single_flight_lookup", "route_to_key_owner", "local_entry_store", "protocol", "semantic", "entry"],
+        &[
+            "redundant_entries",
+            "single_flight_lookup",
+            "route_to_key_owner",
+            "local_entry_store",
+            "protocol",
+            "semantic",
+            "entry",
+        ],
     ),
 ];
 

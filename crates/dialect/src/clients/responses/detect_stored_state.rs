@@ -15,6 +15,8 @@ pub(crate) struct StoredState {
     pub(crate) uses_stored_context: bool,
     /// Whether the provider works on after it has responded.
     pub(crate) is_background: bool,
+    /// Whether the client may refer to the response later, as it may unless `store` is false.
+    pub(crate) wants_storage: bool,
 }
 
 #[derive(Deserialize)]
@@ -23,6 +25,8 @@ struct RequestFields<'a> {
     previous_response_id: Option<&'a RawValue>,
     #[serde(borrow, default)]
     background: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    store: Option<&'a RawValue>,
     #[serde(borrow, default)]
     input: Option<&'a RawValue>,
 }
@@ -40,7 +44,7 @@ impl StoredState {
     /// use stored context, because the provider may still accept it.
     pub(crate) fn of(root: Node<'_>) -> Self {
         let Ok(request) = root.decode::<RequestFields<'_>>() else {
-            return Self { field: None, uses_stored_context: true, is_background: false };
+            return Self { uses_stored_context: true, ..Self::default() };
         };
         let is_background = request.background.is_some_and(|value| value.get() != "false");
         let continues = request.previous_response_id.map(|_| "previous_response_id");
@@ -57,6 +61,7 @@ impl StoredState {
             field: continues.or_else(|| is_background.then_some("background")),
             uses_stored_context: continues.is_some() || items.is_some_and(uses_stored_items),
             is_background,
+            wants_storage: request.store.is_none_or(|store| store.get() != "false"),
         }
     }
 }

@@ -76,7 +76,8 @@ pub(super) fn base_key(
         parts.number(model.revision.max(provider.map(|it| it.revision).unwrap_or_default()).get());
     }
     add_owner(&mut parts, &catalog, request, if is_stored { CacheScope::Key } else { scope });
-    Key::of([&parts.0[..]])
+    let unscreened = request.directives.as_ref().and_then(|directives| directives.unscreened_hash);
+    unscreened.map_or_else(|| Key::of([&parts.0[..]]), |hash| hash.with(&[&parts.0]))
 }
 
 /// The lineage keeps an owner apart from an earlier one of its name, and from itself in another organisation.

@@ -55,7 +55,7 @@ impl ContentWork {
         Some(Box::new(Self { headers, is_hit, output, placeholders }))
     }
 
-    /// Recorded bodies and the cache hold what the guardrails leave, and never the restored values.
+    /// Recorded bodies and cached responses hold what the guardrails leave, and never the restored values.
     pub(super) async fn apply(
         self,
         api: ClientApi,
