@@ -182,6 +182,10 @@ tests/js/node_modules/ready: tests/js/package-lock.json
 .conda-litellm/ready: tests/setup/conda.txt
 	@$(make_conda)
 
+# The Python frameworks of tests/frameworks.
+.venv-frameworks/ready: tests/frameworks/requirements.txt
+	@$(call make_venv,--no-deps)
+
 # Kubernetes, and the Debian roots with Docker and systemd, for tests/deploy.
 .conda-deploy/ready: tests/deploy/conda.txt
 	@$(make_conda)
@@ -267,7 +271,8 @@ campaign-simulation:
 
 .PHONY: campaign-tools
 campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready .venv-exporters/ready .conda-exporters/ready \
-  .model-embedder/ready .venv-presidio/ready .conda-presidio/ready .venv-litellm/ready .conda-litellm/ready .venv-phoenix/ready
+  .model-embedder/ready .venv-presidio/ready .conda-presidio/ready .venv-litellm/ready .conda-litellm/ready .venv-phoenix/ready \
+  .venv-frameworks/ready
 	@$(call install_missing,haproxy prometheus strace systemd)
 
 .PHONY: campaign-end-to-end

@@ -10,7 +10,7 @@ import re
 from dataclasses import dataclass
 from decimal import Decimal
 
-from loopback_server import LoopbackServer
+from support.loopback_server import LoopbackServer
 
 # US dollars per million tokens.
 PRICE = {"input": "5", "cached_input": "0.5", "cache_write": "6.25", "output": "25"}

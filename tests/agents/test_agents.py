@@ -7,9 +7,9 @@ from decimal import Decimal
 
 import agent_programs
 import pytest
-from loopback_server import Balancer
 from scripted_provider import PRICE, ScriptedProvider
 
+from support.loopback_server import Balancer
 from support.wait import eventually
 
 

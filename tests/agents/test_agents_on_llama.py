@@ -6,9 +6,9 @@ the model repeats Claude Code's notes until its output limit, so a grammar ends 
 
 import agent_programs
 import pytest
-from loopback_server import Balancer
 
 from support.llama import llama_server, own_usage
+from support.loopback_server import Balancer
 from support.wait import eventually
 
 pytestmark = [pytest.mark.campaign, pytest.mark.timeout(agent_programs.RUN_S + 240)]

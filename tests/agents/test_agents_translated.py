@@ -6,25 +6,16 @@ from dataclasses import dataclass
 
 import agent_programs
 import pytest
-from loopback_server import Balancer
 
+from support.loopback_server import Balancer
 from support.scripted import ScriptedProvider
-from support.strict_vendors import SIGNING, TARGETS, assert_charged, assert_reasoning_returned, budgeted_key
+from support.strict_vendors import DIALECTS, SIGNING, TARGETS, assert_charged, assert_reasoning_returned, budgeted_key
 
 pytestmark = pytest.mark.timeout(agent_programs.RUN_S + 120)
 PROMPT = "Read first.txt, second.txt and third.txt, and tell me their words."
 # The agent's own prompt contains none of these words, so a request shows how far the loop has come.
 WORDS = {"first.txt": "wombat", "second.txt": "quokka", "third.txt": "numbat"}
 FINAL_TEXT = "All three are marsupials."
-# A vendor for each API that providers have. DeepSeek needs its reasoning back in chat completions.
-DIALECTS = {
-    "chat": "deepseek",
-    "responses": "openai",
-    "anthropic": "anthropic",
-    "gemini": "gemini",
-    "bedrock": "bedrock",
-    "cohere": "cohere",
-}
 
 
 @dataclass

@@ -52,6 +52,15 @@ TARGETS = {
         Target("openrouter", "/api/v1", "google/gemini-3.1-pro-preview"),
     )
 }
+# A vendor for each API that providers have. DeepSeek needs its reasoning back in chat completions.
+DIALECTS = {
+    "chat": "deepseek",
+    "responses": "openai",
+    "anthropic": "anthropic",
+    "gemini": "gemini",
+    "bedrock": "bedrock",
+    "cohere": "cohere",
+}
 
 
 def assert_reasoning_returned(vendor, request, turns):

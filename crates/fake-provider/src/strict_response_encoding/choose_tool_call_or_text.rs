@@ -33,10 +33,13 @@ pub(super) fn next(request: &Accepted, generation: &Generation) -> (Vec<ToolCall
     }
     let structured = output_schema(&request.body).filter(|_| !script.is_empty());
     let final_text = generation.behaviour.final_text.clone().filter(|_| step.is_none());
-    (Vec::new(), structured.map(|schema| example(schema).to_string()).or(final_text))
+    (Vec::new(), structured.map(|schema| example(&schema).to_string()).or(final_text))
 }
 
-fn output_schema(body: &Value) -> Option<&Value> {
+fn output_schema(body: &Value) -> Option<Value> {
+    if let Some(bedrocks) = body["outputConfig"]["textFormat"]["structure"]["jsonSchema"]["schema"].as_str() {
+        return serde_json::from_str(bedrocks).ok();
+    }
     let (config, format) = (field(body, "generationConfig"), &body["response_format"]["json_schema"]);
     let gemini = [field(config, "responseJsonSchema"), field(config, "responseSchema")];
     let others = [
@@ -45,7 +48,7 @@ fn output_schema(body: &Value) -> Option<&Value> {
         &body["text"]["format"]["schema"],
         &body["output_config"]["format"]["schema"],
     ];
-    gemini.into_iter().chain(others).find(|schema| schema.is_object())
+    gemini.into_iter().chain(others).find(|schema| schema.is_object()).cloned()
 }
 
 /// Returns a simple value of the schema's type. Agents retry a side request until its response parses.
