@@ -72,7 +72,7 @@ def finish_loop(cluster, tmp_path):
     for name, word in WORDS.items():
         (workspace / name).write_text(f"{word}\n")
 
-    def finish(agent, *models, unsupported=()):
+    def finish(agent, *models):
         script = [
             {"tool": agent.tool, "arguments": agent.arguments(str(workspace / name)), "expect": word}
             for name, word in WORDS.items()
@@ -86,8 +86,7 @@ def finish_loop(cluster, tmp_path):
             code, printed = agent_programs.run(agent.program, balancer.url, key, workspace, PROMPT)
 
         assert provider.rejections() == []
-        assert [rejection.partition(": ")[0] for rejection in balancer.refused] == list(unsupported), balancer.refused
-        assert all("unsupported_parameter" in rejection for rejection in balancer.refused)
+        assert balancer.refused == []
         assert code == 0, printed
         assert FINAL_TEXT in printed
         provider.wait_until_idle()
@@ -110,12 +109,9 @@ def case(*values):
 
 @pytest.mark.parametrize(("agent", "dialect"), [case(agent, dialect) for agent in AGENTS for dialect in DIALECTS])
 def test_an_agent_finishes_a_tool_loop(cluster, finish_loop, agent, dialect):
-    vendor, unsupported = DIALECTS[dialect], []
-    if (agent, vendor) == ("gemini-cli", "deepseek"):
-        # The rating needs a response schema, which DeepSeek lacks. The agent goes on without it.
-        unsupported = [f"POST /v1beta/models/{GEMINI_ROUTES[0]}:generateContent"]
+    vendor = DIALECTS[dialect]
     with Upstream(cluster.provider, turns={0, 1, 2, 3}) as upstream:
-        finish_loop(AGENTS[agent], TARGETS[vendor].declare(cluster.admin, upstream.url), unsupported=unsupported)
+        finish_loop(AGENTS[agent], TARGETS[vendor].declare(cluster.admin, upstream.url))
 
     assert_reasoning_returned(vendor, upstream.served[3], returned_turns(agent, vendor, 3))
 
