@@ -6,8 +6,9 @@ from dataclasses import dataclass, field
 
 import openai
 import pytest
+from openai.lib.streaming.chat import ChatCompletionStreamState
 
-from support.conversations import BEHAVIOUR, CLIENTS, FINAL_TEXT, SCHEMA, WEATHER, Chat, Messages, Responses
+from support.conversations import BEHAVIOUR, CLIENTS, FINAL_TEXT, SCHEMA, WEATHER, Chat, Messages, Responses, openai_client
 from support.provider import OwnProvider
 from support.strict_vendors import (
     SIGNATURE,
@@ -269,18 +270,49 @@ def test_another_node_opens_a_reasoning_token_unless_it_is_damaged(
     assert_finished([first, second, conversation.turn(cluster.nodes[2])])
 
 
-@pytest.mark.parametrize("is_stream", MODES.values(), ids=MODES)
-def test_gemini_2_calls_tools_and_then_answers_in_the_output_schema(cluster, key, models, provider, is_stream):
-    steps = [{"tool": "weather", "arguments": {"city": "Oslo"}}, {"tool": "final_answer", "arguments": {"city": "Lima"}}]
+MAP = {"type": "object", "additionalProperties": {"type": "integer"}}
+MAP_FORMATS = {
+    "chat": {"response_format": {"type": "json_schema", "json_schema": {"name": "degrees", "schema": MAP}}},
+    "responses": {"text": {"format": {"type": "json_schema", "name": "degrees", "schema": MAP}}},
+    "messages": {"output_config": {"format": {"type": "json_schema", "schema": MAP}}},
+    "gemini": {"response_mime_type": "application/json", "response_json_schema": MAP},
+}
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize("vendor", ["anthropic", "vertex-claude", "bedrock", "vertex", "cohere"])
+def test_a_model_that_cannot_take_the_schema_calls_tools_and_then_answers_in_it(cluster, key, models, provider, vendor, client):
+    steps = [{"tool": "weather", "arguments": {"city": "Oslo"}}, {"tool": "final_answer", "arguments": {"Oslo": 4}}]
     provider.behave(script=steps)
-    conversation = Chat(key, models["vertex"], is_stream)
-    schema = {"type": "json_schema", "json_schema": {"name": "warmest", "schema": SCHEMA}}
+    for is_stream in MODES.values():
+        conversation = CLIENTS[client](key, models[vendor], is_stream)
 
-    call, answer = [conversation.turn(cluster.nodes[0], response_format=schema) for _ in steps]
+        call, answer = [conversation.turn(cluster.leader(), **MAP_FORMATS[client]) for _ in steps]
 
-    assert (call.cities, answer.cities) == (["Oslo"], [])
-    assert json.loads(answer.text) == {"city": "Lima"}
-    assert "response_format" not in answer.ignored
+        assert (call.cities, answer.cities) == (["Oslo"], [])
+        assert json.loads(answer.text) == {"Oslo": 4}
+        assert "response_format" not in answer.ignored
+
+
+@pytest.mark.parametrize("vendor", [vendor for vendor in TARGETS if vendor != "azure"])
+def test_a_loop_with_legacy_functions_finishes(cluster, key, models, provider, vendor):
+    sdk = openai_client(cluster.leader().client_url).with_options(api_key=key["secret"]).chat.completions
+    history = [{"role": "user", "content": "How is the weather?"}]
+    request = {"model": models[vendor], "messages": history, "functions": [{"name": "weather", "parameters": SCHEMA}]}
+
+    def streamed(**request):
+        state = ChatCompletionStreamState()
+        for chunk in sdk.create(**request, stream=True):
+            state.handle_chunk(chunk)
+        return state.get_final_completion()
+
+    for city, send in zip(WEATHER, [sdk.create, streamed], strict=True):
+        [choice] = send(**request).choices
+        call = choice.message.function_call
+        assert (choice.finish_reason, choice.message.tool_calls) == ("function_call", None)
+        assert (call.name, json.loads(call.arguments)) == ("weather", {"city": city})
+        history += [choice.message, {"role": "function", "name": "weather", "content": WEATHER[city]}]
+    assert FINAL_TEXT in str(sdk.create(**request).choices[0].message.content)
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ pub use request::tokenized_bound::TokenCounter;
 pub use request::unbounded_cost_reason::Unbounded;
 pub use request::usage_bound::{PromptKind, RateOptions, UsageBound};
 pub use request::{ChatRequest, OutputLimit};
+pub use response::check_for_client::{check_response, with_overflow_code};
 pub use response::cutoff_events::{ChunkHead, error_event, length_event};
 pub use response::error_classification::RejectionReason;
 pub use response::error_event_to_and_from_body::{error_body_to_event, error_event_to_body};

@@ -9,13 +9,16 @@
 //! [`RequestRules`]: quorate_domain::RequestRules
 
 mod cache_marks;
+mod cited_documents;
 mod identifiers;
+mod legacy_functions;
 pub(crate) mod native;
 mod params;
 mod reasoning_history;
 mod repair_message_order;
 mod schema_as_tool;
 mod schemas;
+mod stand_ins;
 pub(crate) mod target_and_dropped_fields;
 mod thinking;
 pub(crate) mod tool_names;

@@ -428,8 +428,8 @@ fn finish_reasons_are_mapped() {
         model_context_window_exceeded: "length"
         guardrail_intervened: "content_filter"
         content_filtered: "content_filter"
-        malformed_tool_use: "malformed_tool_use"
-        new: "new"
+        malformed_tool_use: "stop"
+        new: "length"
     "#]]
     .assert_eq(&reasons.map(ended).concat());
     assert_eq!(decode_response("<html>"), "<html>");

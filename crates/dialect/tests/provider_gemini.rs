@@ -358,8 +358,8 @@ fn finish_reasons_are_mapped() {
         SAFETY: "content_filter" "so"
         RECITATION: "content_filter" "so"
         PROHIBITED_CONTENT: "content_filter" "so"
-        MALFORMED_FUNCTION_CALL: "malformed_function_call" null
-        NEW: "new" null
+        MALFORMED_FUNCTION_CALL: "stop" null
+        NEW: "length" null
     "#]]
     .assert_eq(&reasons.map(ended).concat());
 }
@@ -370,7 +370,7 @@ fn a_blocked_prompt_is_reported_with_its_usage() {
     let blocked = decode_response(&format!(
         r#"{{"promptFeedback":{{"blockReason":"SAFETY"}},{usage},"responseId":"r"}}"#
     ));
-    expect![[r#"{"id":"r","object":"chat.completion","created":1700000000,"model":"","choices":[{"index":0,"message":{"role":"assistant","content":null,"refusal":"SAFETY"},"finish_reason":"content_filter"}],"usage":{"prompt_tokens":9,"completion_tokens":0,"total_tokens":9,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":0,"audio_tokens":0}}}"#]].assert_eq(&blocked);
+    expect![[r#"{"id":"r","object":"chat.completion","created":1700000000,"model":"","choices":[{"index":0,"message":{"role":"assistant","content":null,"refusal":"SAFETY"},"finish_reason":"content_filter","native_finish_reason":"SAFETY"}],"usage":{"prompt_tokens":9,"completion_tokens":0,"total_tokens":9,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":0,"audio_tokens":0}}}"#]].assert_eq(&blocked);
     let nothing = decode_response(&format!("{{{usage}}}"));
     expect![[r#"{"id":"","object":"chat.completion","created":1700000000,"model":"","choices":[{"index":0,"message":{"role":"assistant","content":null},"finish_reason":"content_filter"}],"usage":{"prompt_tokens":9,"completion_tokens":0,"total_tokens":9,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":0,"audio_tokens":0}}}"#]].assert_eq(&nothing);
     assert_eq!(

@@ -351,3 +351,65 @@ fn decoding_does_not_multiply_the_size_of_tools() {
         assert!(decode(api, &request, CLAUDE).0.body().len() < 2 * request.to_string().len(), "{api:?}");
     }
 }
+
+#[test]
+fn an_offered_search_reaches_gemini_3_without_a_budget_and_its_steps_return() {
+    let request = |response| {
+        let mut request = conversation(ClientApi::Responses, response);
+        request["tools"] = json!([{"type": "function", "name": "f"}, {"type": "web_search"}]);
+        prepare(ClientApi::Responses, &request, GEMINI)
+    };
+    let parts = json!([
+    {"toolCall": {"id": "s", "toolType": "GOOGLE_SEARCH_WEB"}, "thoughtSignature": "A"},
+    {"toolResponse": {"id": "s", "toolType": "GOOGLE_SEARCH_WEB"}, "thoughtSignature": "B"},
+    {"functionCall": {"id": "c", "name": "f", "args": {}}, "thoughtSignature": "C"}]);
+    let reply = json!({"candidates": [{"finishReason": "STOP", "content": {"parts": parts}}]});
+    let response = respond(ClientApi::Responses, request(None), &reply);
+    let sent: Value = serde_json::from_slice(&request(Some(&response)).body.body).unwrap();
+    assert_eq!((&sent["tools"][1], &sent["contents"][1]["parts"]), (&json!({"googleSearch": {}}), &parts));
+}
+
+fn call_chunk(choice: u8, call: &Value) -> Value {
+    json!({"choices": [{"index": choice, "delta": {"tool_calls": [call]}}]})
+}
+
+#[test]
+fn a_wrapped_answer_is_unwrapped_wherever_its_stream_is_split() {
+    let format = json!({"type": "json_schema", "json_schema": {"schema": {"type": "array"}}});
+    let request = json!({"model": "m", "messages": [], "response_format": format});
+    let arguments = "{\"value\": [{\"a\":\"} :\"} ,{}]}\n";
+    for (first, second) in (0..arguments.len()).map(|at| arguments.split_at(at)) {
+        let functions = [json!({"name": "final_answer", "arguments": first}), json!({"arguments": second})];
+        let events = functions.map(|function| call_chunk(0, &json!({"index": 0, "function": function})));
+        let chunks = stream(ClientApi::OpenAi, prepare(ClientApi::OpenAi, &request, DEEPSEEK), &events);
+        let text: String =
+            chunks.iter().filter_map(|it| it["choices"][0]["delta"]["content"].as_str()).collect();
+        assert_eq!(text.trim(), r#"[{"a":"} :"} ,{}]"#, "{first}");
+    }
+}
+
+#[test]
+fn a_legacy_client_gets_only_the_first_call_of_each_choice() {
+    let request = json!({"model": "m", "messages": [], "n": 2, "functions": [{"name": "f"}]});
+    let events = [(0, 0, "a"), (0, 1, "b"), (1, 0, "c"), (1, 0, "d")].map(|(choice, index, id)| {
+        call_chunk(choice, &json!({"index": index, "id": id, "function": {"name": id, "arguments": "{}"}}))
+    });
+    let chunks = stream(ClientApi::OpenAi, prepare(ClientApi::OpenAi, &request, OPENROUTER), &events);
+    let call = |name| json!({"function_call": {"name": name, "arguments": "{}"}});
+    let deltas: Vec<_> = chunks.iter().map(|chunk| chunk["choices"][0]["delta"].clone()).collect();
+    assert_eq!(deltas, [call("a"), json!({}), call("c"), json!({})]);
+}
+
+#[test]
+fn the_bound_covers_what_an_answer_tool_and_legacy_calls_add() {
+    let format = json!({"type": "json_schema", "json_schema": {"schema": {}}});
+    let calls = vec![json!({"role": "assistant", "function_call": {"name": "f", "arguments": "{}"}}); 50];
+    for request in [
+        json!({"model": "m", "messages": [], "response_format": format}),
+        json!({"model": "m", "messages": calls}),
+    ] {
+        let sent = prepare(ClientApi::OpenAi, &request, DEEPSEEK).body.body.len();
+        assert!(sent > request.to_string().len() + 200);
+        assert!(prompt_bound(ClientApi::OpenAi, &request, DEEPSEEK) >= sent as u64);
+    }
+}

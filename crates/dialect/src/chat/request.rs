@@ -77,6 +77,8 @@ pub struct ChatRequest {
     end_user: Option<StringField>,
     n_messages: u32,
     n_tools: u32,
+    /// Whether tools are declared in the legacy field `functions`.
+    has_functions: bool,
     format: OutputFormat,
     /// The tokens that the target dialect adds for tools and schemas.
     dialect_tool_overhead: Tokens,
@@ -115,14 +117,27 @@ pub(crate) struct Destination {
     /// web search.
     pub(crate) is_native: bool,
     pub(crate) maps_search: bool,
+    /// Whether the search is left out under a budget: it has no bound, and the client merely offers it.
+    pub(crate) is_search_optional: bool,
+    /// Whether legacy functions and their calls are sent as tools.
+    pub(crate) converts_functions: bool,
+    /// Whether the response's schema is sent as a tool.
+    pub(crate) adds_answer_tool: bool,
     /// Whether an output limit above the model's maximum is lowered to it.
     pub(crate) clamps_limit: bool,
 }
 
 impl Destination {
     /// The destination before a target is set. Bounds then count everything that the client asked for.
-    const NATIVE: Self =
-        Self { api: ProviderApi::Chat, is_native: true, maps_search: false, clamps_limit: false };
+    const NATIVE: Self = Self {
+        api: ProviderApi::Chat,
+        is_native: true,
+        maps_search: false,
+        is_search_optional: false,
+        converts_functions: false,
+        adds_answer_tool: false,
+        clamps_limit: false,
+    };
 }
 
 /// A request as its client sent it, and its billable features.
@@ -257,6 +272,7 @@ impl ChatRequest {
                 .map(|list| list.map_or(0, ListLength::count))
                 .into_iter()
                 .fold(0, u32::saturating_add),
+            has_functions: fields.functions.is_some_and(|list| list.count() > 0),
             format: OutputFormat::of(non_null(fields.response_format)),
             dialect_tool_overhead: Tokens::ZERO,
             native_len: None,

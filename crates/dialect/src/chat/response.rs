@@ -5,8 +5,11 @@
 //! to a client.
 
 pub(crate) mod builder;
+pub(crate) mod check_for_client;
 mod chunk_progress;
 pub(crate) mod chunk_writer;
+pub(crate) mod citation;
+pub(crate) mod collect_citations;
 pub(crate) mod count_hosted_calls;
 pub(crate) mod cutoff_events;
 pub(crate) mod decode_message_content;

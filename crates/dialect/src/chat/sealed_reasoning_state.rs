@@ -16,6 +16,12 @@ use std::fmt;
 /// The start of every token. It is itself base64, because Google's SDKs decode signatures to bytes.
 pub(crate) const PREFIX: &str = "QuorateRsn01";
 
+/// The `encrypted_index` of a translated citation, which no vendor would take back. It starts with [`PREFIX`], so
+/// that one search of a request finds both.
+pub(crate) const CITATION_MARK: &str = "QuorateRsn01Cite";
+/// The same for a citation whose `cited_text` repeats the response, because the source's words are unknown.
+pub(crate) const SPAN_CITATION_MARK: &str = "QuorateRsn01Span";
+
 const TAG_BYTES: usize = 16;
 
 /// The key that authenticates the reasoning tokens of one model at one provider.
@@ -38,7 +44,7 @@ pub(crate) struct ReasoningState {
     /// The text of `reasoning_content`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) text: String,
-    /// OpenRouter's `reasoning_details`, or reasoning items of the Responses API.
+    /// OpenRouter's `reasoning_details`, reasoning items of the Responses API, or Gemini's search steps.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) details: Vec<Box<RawValue>>,
     /// Gemini's thought signature.

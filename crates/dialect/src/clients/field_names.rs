@@ -22,7 +22,10 @@ const NAMES: &[(&str, [&str; 3])] = &[
     ("presence_penalty", ["presence_penalty", "", "presencePenalty"]),
     ("reasoning_effort", ["reasoning.effort", "output_config.effort", "thinkingLevel"]),
     ("response_format", ["text.format", "output_config.format", "responseSchema"]),
-    ("response_format.strict", ["text.format.strict", "output_config.format.strict", ""]),
+    (
+        "response_format.strict",
+        ["text.format.strict", "output_config.format.strict", "responseSchema.strict"],
+    ),
     ("stop", ["", "stop_sequences", "stopSequences"]),
     ("thinking", ["reasoning.effort", "thinking", "thinkingBudget"]),
     ("tool_choice", ["tool_choice", "tool_choice", "toolConfig"]),

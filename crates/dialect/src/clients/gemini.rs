@@ -2,6 +2,7 @@
 
 pub(crate) mod embeddings;
 pub(crate) mod error;
+mod grounding;
 pub(crate) mod json_array_stream;
 mod messages;
 mod params;

@@ -9,14 +9,18 @@ use crate::wire::sse::{Event, Splitter};
 use std::ops::Range;
 
 /// The fields of a response that hold something other than its reply.
-const NOT_THE_REPLY: [&str; 9] = [
+const NOT_THE_REPLY: [&str; 13] = [
     "annotations",
+    "citationMetadata",
     "citations",
+    "finishMessage",
+    "groundingMetadata",
     "instructions",
     "output_text",
     "reasoning",
     "reasoning_content",
     "reasoning_details",
+    "search_results",
     "summary",
     "thinking",
 ];

@@ -2,6 +2,7 @@
 
 use super::filter_json_values::JsonText;
 use super::json_string::{decode, encode};
+use super::repeated_spans::{FilteredReply, Role};
 use super::text_fields::{Form, parse, walk_request, walk_response};
 use super::text_filter_trait::Filter;
 use crate::wire::json_scan::borrowed_value::Node;
@@ -25,8 +26,9 @@ pub fn rewrite_request(body: &Bytes, filter: &mut impl Filter) -> Bytes {
 /// See [`NotJson`].
 pub fn rewrite_response(body: &Bytes, filter: &mut impl Filter) -> Result<Bytes, NotJson> {
     let mut edits = Vec::new();
-    walk_response(parse(body).ok_or(NotJson)?, |_, value, form| {
-        edits.extend(edit(body, value, form, filter));
+    let mut reply = FilteredReply::default();
+    walk_response(parse(body).ok_or(NotJson)?, |path, value, form| {
+        edits.extend(reply.check(body, value, Role::of(path, form), edit(body, value, form, filter)));
     });
     Ok(apply_edits(body, edits))
 }

@@ -4,6 +4,7 @@
 
 use super::filter_json_values::JsonText;
 use super::json_string::{decode, encode};
+use super::repeated_spans::{FilteredReply, Role};
 use super::rewrite_body::edit;
 use super::stream_deltas::{TextId, choice_of, ended_by, template, text_of};
 use super::text_fields::{Form, parse, walk_response};
@@ -23,6 +24,7 @@ pub struct StreamRewriter<S> {
     splitter: Splitter,
     buffer: BytesMut,
     open: Vec<OpenText<S>>,
+    reply: FilteredReply,
     /// The Responses API numbers its events, so added ones shift the numbers.
     next_number: Option<u64>,
 }
@@ -30,6 +32,7 @@ pub struct StreamRewriter<S> {
 /// A text that has begun and not ended.
 struct OpenText<S> {
     id: TextId,
+    role: Role,
     template: (String, String),
     json: JsonText<S>,
 }
@@ -38,6 +41,7 @@ struct OpenText<S> {
 struct Field<'a> {
     value: Node<'a>,
     form: Form,
+    role: Role,
     choice: Option<u64>,
     continues: Option<TextId>,
 }
@@ -71,6 +75,7 @@ impl<S: Default> StreamRewriter<S> {
             splitter: Splitter::default(),
             buffer: BytesMut::new(),
             open: Vec::new(),
+            reply: FilteredReply::default(),
             next_number: None,
         }
     }
@@ -123,7 +128,8 @@ impl<S: Default> StreamRewriter<S> {
         let mut edits = Vec::new();
         for (at, field) in fields.iter().enumerate() {
             let Some(id) = &field.continues else {
-                edits.extend(edit(&data, field.value, field.form, filter));
+                let filtered = edit(&data, field.value, field.form, filter);
+                edits.extend(self.reply.check(&data, field.value, field.role, filtered));
                 continue;
             };
             let Some(index) = self.open.iter().position(|text| text.id == *id) else { continue };
@@ -133,6 +139,7 @@ impl<S: Default> StreamRewriter<S> {
                 && is_over(id, if self.api == ClientApi::Gemini { later } else { &[] });
             let chunk = decode(field.value.raw());
             let filtered = self.open[index].push(filter, &chunk, is_end);
+            self.reply.push(field.role, &filtered);
             if is_end {
                 self.open.remove(index);
             }
@@ -171,13 +178,13 @@ impl<S: Default> StreamRewriter<S> {
     fn fields_of<'a>(&mut self, filter: &impl Filter, event: Node<'a>) -> Vec<Field<'a>> {
         let mut fields = Vec::new();
         walk_response(event, |path, value, form| {
-            let continues = text_of(self.api, path, form);
+            let (continues, role) = (text_of(self.api, path, form), Role::of(path, form));
             if let Some(id) = continues.clone().filter(|id| self.open.iter().all(|text| text.id != *id)) {
                 let template = template(self.api, path);
                 let json = if id.is_json { JsonText::default() } else { JsonText::of_text(filter) };
-                self.open.push(OpenText { id, template, json });
+                self.open.push(OpenText { id, role, template, json });
             }
-            fields.push(Field { value, form, choice: choice_of(path), continues });
+            fields.push(Field { value, form, role, choice: choice_of(path), continues });
         });
         fields
     }
@@ -192,6 +199,7 @@ impl<S: Default> StreamRewriter<S> {
         let over: Vec<_> = self.open.extract_if(.., |text| is_over(&text.id)).collect();
         for mut text in over {
             let rest = text.push(filter, "", true);
+            self.reply.push(text.role, &rest);
             if !rest.is_empty() {
                 let data = [text.template.0, encode(&rest), text.template.1].concat();
                 let has_names = matches!(self.api, ClientApi::Anthropic | ClientApi::Responses);

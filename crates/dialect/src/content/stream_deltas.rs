@@ -1,6 +1,7 @@
 //! Which fields of a stream's events continue a text, and which events end one.
 
 use super::json_string::encode;
+use super::repeated_spans::repeats_span;
 use super::text_fields::{Form, Step};
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::wire::json_scan::borrowed_value::Node;
@@ -111,7 +112,14 @@ pub(super) fn ended_by(api: ClientApi, event: Node<'_>) -> Ended {
         let choices = choices.filter(|(_, choice)| choice.text_at(reason).is_some_and(|it| !it.is_empty()));
         Ended::Groups(choices.map(|(position, choice)| index_of(choice, Some(position))).collect())
     };
-    let is_signature = || event.get("delta").is_some_and(|delta| delta.get("signature").is_some());
+    // A signature and a translated citation come after all of their block's text.
+    let follows_text = || {
+        event.get("delta").is_some_and(|delta| {
+            delta.fields().any(|(name, value)| {
+                (name == "signature" && !value.is_null()) || (name == "citation" && repeats_span(value))
+            })
+        })
+    };
     match (api, &*kind) {
         _ if event.get("error").is_some() => Ended::All,
         (ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions, _) => {
@@ -123,7 +131,7 @@ pub(super) fn ended_by(api: ClientApi, event: Node<'_>) -> Ended {
             ClientApi::Responses,
             "error" | "response.completed" | "response.incomplete" | "response.failed",
         ) => Ended::All,
-        (ClientApi::Anthropic, kind) if kind == "content_block_stop" || is_signature() => group("index"),
+        (ClientApi::Anthropic, kind) if kind == "content_block_stop" || follows_text() => group("index"),
         (ClientApi::Responses, kind) if kind.ends_with(".done") => group("output_index"),
         (ClientApi::Anthropic | ClientApi::Responses, _) => Ended::Groups(Vec::new()),
     }

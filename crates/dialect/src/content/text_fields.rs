@@ -44,7 +44,7 @@ const SCHEMA_VALUES: [&str; 6] = ["const", "default", "enum", "example", "exampl
 /// The keywords whose fields are schemas under names that the client chooses.
 const NAMED_SCHEMAS: [&str; 3] = ["$defs", "definitions", "properties"];
 /// The top-level fields that hold the content of a response or a stream event. The `instructions` that it may repeat are the client's own.
-const RESPONSE_FIELDS: [&str; 15] = [
+const RESPONSE_FIELDS: [&str; 16] = [
     "annotation",
     "arguments",
     "candidates",
@@ -60,6 +60,7 @@ const RESPONSE_FIELDS: [&str; 15] = [
     "part",
     "refusal",
     "results",
+    "search_results",
 ];
 /// The fields within content that hold no text.
 const NOT_TEXT: [&str; 40] = [

@@ -3,6 +3,8 @@
 //! Chat completions, the Responses API and the Messages API have them at the top level, by the same names.
 
 use super::target_and_dropped_fields::Fit;
+use super::thinking::Mode;
+use crate::vendors::model_rules::Fact;
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 use quorate_domain::SamplingParameter;
@@ -19,7 +21,7 @@ const SAMPLING: [(SamplingParameter, &str, Option<f64>); 6] = [
 
 /// Checks whether a request forces a tool call.
 pub(super) fn forces_tool(request: &mut Json<'_>) -> bool {
-    let has_tools = request.get("tools").is_some_and(|tools| tools.raw() != "[]");
+    let has_tools = request.get("tools").is_some_and(|tools| tools.raw() != "[]" || !tools.is_empty());
     let Some(choice) = request.get("tool_choice").filter(|_| has_tools) else { return false };
     let mode = choice.at(&["allowed_tools", "mode"]).and_then(|mode| mode.text().map(String::from));
     let word = mode.or_else(|| choice.text_at("mode")).or_else(|| choice.text_at("type"));
@@ -27,6 +29,14 @@ pub(super) fn forces_tool(request: &mut Json<'_>) -> bool {
 }
 
 impl Fit<'_> {
+    /// Checks whether the model can be forced to call a tool by turning off thinking that the client did not ask for.
+    pub(super) fn may_stop_thinking(&self, request: &mut Json<'_>) -> bool {
+        self.rules.has_fact(Fact::ForcedWithoutThinking)
+            && !self.rules.allows(|rules| rules.forced_tool)
+            && !Mode::of(request.get("thinking")).is_on()
+            && request.text_at("reasoning_effort").is_none_or(|effort| effort == "none")
+    }
+
     /// # Errors
     /// The request forces a tool call, and the model cannot be forced.
     pub(super) fn check_forced_tool(&self, is_forced: bool) -> Result<(), Untranslatable> {

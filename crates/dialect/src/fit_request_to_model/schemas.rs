@@ -9,7 +9,7 @@ use quorate_domain::SchemaObjects;
 use std::collections::HashSet;
 
 /// The keywords that combine schemas. Neither OpenAI nor Claude takes them at the root of a tool's schema.
-const COMBINATORS: [&str; 3] = ["allOf", "anyOf", "oneOf"];
+pub(super) const COMBINATORS: [&str; 3] = ["allOf", "anyOf", "oneOf"];
 
 impl Fit<'_> {
     /// Fits the schemas of a request in the internal format. A tool whose schema cannot be enforced is offered
@@ -72,7 +72,7 @@ impl Fit<'_> {
     }
 }
 
-fn is_strict(owner: &mut Json<'_>) -> bool {
+pub(super) fn is_strict(owner: &mut Json<'_>) -> bool {
     owner.get("strict").is_some_and(|strict| strict.raw() == "true")
 }
 
@@ -117,11 +117,22 @@ fn is_closed(schema: &mut Json<'_>) -> bool {
     schema.get("additionalProperties").is_some_and(|others| others.raw() == "false")
 }
 
+/// Checks whether a schema or any schema in it describes a map.
+pub(super) fn has_map(schema: &mut Json<'_>) -> bool {
+    let mut is_found = false;
+    visit_schemas(schema, &mut |inner| is_found |= is_map(inner));
+    is_found
+}
+
 /// Checks whether a schema describes an object with free keys.
 fn is_map(schema: &mut Json<'_>) -> bool {
+    if schema.get("patternProperties").is_some() {
+        return true;
+    }
     let has_properties = schema.get("properties").is_some();
+    let names_none = schema.get("properties").is_none_or(Json::is_empty);
     match schema.get("additionalProperties") {
-        Some(others) => others.is_object() || (others.raw() == "true" && !has_properties),
+        Some(others) => others.is_object() || (others.raw() == "true" && names_none),
         None => !has_properties && is_object(schema),
     }
 }

@@ -17,10 +17,22 @@ pub(crate) struct Fit<'a> {
     pub(crate) adds_cache_marks: bool,
     /// Whether to drop all signed reasoning.
     pub(crate) drops_signatures: bool,
-    /// The name of the tool that stands in for the response's schema, if one was added.
-    pub(crate) answer_tool: Option<String>,
+    /// The tool that stands in for the response's schema, if one was added.
+    pub(crate) answer_tool: Option<AnswerTool>,
+    /// Whether the client expects a call in the legacy field `function_call`.
+    pub(crate) returns_function_call: bool,
+    /// Whether the provider is asked to cite the request's documents.
+    pub(crate) cites_documents: bool,
     /// The dropped fields, by their internal names.
     pub(crate) ignored: BTreeSet<String>,
+}
+
+/// A tool whose arguments are the response's text.
+#[derive(Debug)]
+pub(crate) struct AnswerTool {
+    pub(crate) name: String,
+    /// Whether the text is the value of the only argument, because its schema is not an object's.
+    pub(crate) is_wrapped: bool,
 }
 
 impl Fit<'_> {

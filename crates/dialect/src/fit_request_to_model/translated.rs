@@ -2,6 +2,7 @@
 
 use super::params::forces_tool;
 use super::target_and_dropped_fields::Fit;
+use super::thinking::Mode;
 use super::tool_names::{self, RenamedTools};
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::api_and_operation_enums::provider_api::ProviderApi;
@@ -31,10 +32,14 @@ impl Fit<'_> {
     pub(crate) fn parameters(&mut self, body: &JsonBody) -> Result<JsonBody, Untranslatable> {
         let mut request = Json::of_node(body.root());
         let is_forced = forces_tool(&mut request);
-        self.check_forced_tool(is_forced)?;
+        let stops_thinking = is_forced && self.may_stop_thinking(&mut request);
+        self.check_forced_tool(is_forced && !stops_thinking)?;
         let limits =
             ["max_tokens", "max_completion_tokens"].map(|name| request.get(name)?.raw().parse().ok());
         let thinking = self.translated_thinking(&mut request, limits[0].max(limits[1]), is_forced);
+        if stops_thinking {
+            Mode::Off.write(&mut request);
+        }
         self.sampling(&mut request, thinking.is_on(&self.rules), false);
         self.stop_sequences(&mut request, "stop");
         self.schemas(&mut request)?;
@@ -53,7 +58,7 @@ impl Fit<'_> {
     ) -> Result<RenamedTools, Untranslatable> {
         self.web_search(request, search)?;
         self.check_media(request)?;
-        self.schema_as_tool(request)?;
+        self.format_beside_tools(request)?;
         let renamed = tool_names::rename(request, self.rules.get(|rules| rules.tool_name.as_ref()));
         self.restore_reasoning(&mut request.turns, key);
         self.repair_history(request);
@@ -87,8 +92,8 @@ impl Fit<'_> {
         let loses_filter =
             self.api == ProviderApi::Gemini && tool.allowed_domains.or(tool.blocked_domains).is_some();
         // Agents that use these two APIs offer a search in every request. Other clients ask for one.
-        let is_offered =
-            !request.tools.is_empty() && matches!(self.client, ClientApi::Responses | ClientApi::Gemini);
+        let is_offered = request.tools.len() > usize::from(self.answer_tool.is_some())
+            && matches!(self.client, ClientApi::Responses | ClientApi::Gemini);
         match search {
             _ if request.tool_choice == Some(ToolChoice::None) => {}
             Search::Mapped { calls } if !loses_filter => {

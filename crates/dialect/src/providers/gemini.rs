@@ -1,5 +1,6 @@
 //! Providers of Google's Gemini API (`v1beta`). Vertex AI accepts the same bodies.
 
+mod citations;
 pub(crate) mod embeddings;
 pub(crate) mod error;
 mod grounding_usage;

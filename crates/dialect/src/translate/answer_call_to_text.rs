@@ -1,5 +1,6 @@
 //! Turns the call of the tool that stands in for a response's schema back into the response's text.
 
+use crate::fit_request_to_model::target_and_dropped_fields::AnswerTool;
 use crate::wire::editable_json::Json;
 use std::mem;
 
@@ -11,16 +12,27 @@ pub(super) struct AnswerCall {
     has_other_calls: bool,
     /// The model's own text. It would spoil the answer's JSON, so the client gets it only if no answer comes.
     held_text: String,
+    /// The end of a wrapped answer so far, if that may close the wrapper. `None` until the value begins.
+    wrapper_end: Option<String>,
 }
 
 impl AnswerCall {
     /// Rewrites a buffered choice, or the next chunk's. `field` is `message` or `delta`.
-    pub(super) fn rewrite(&mut self, choice: &mut Json<'_>, field: &str, tool: &str) {
+    pub(super) fn rewrite(&mut self, choice: &mut Json<'_>, field: &str, tool: &AnswerTool) {
         let is_last = field == "message" || choice.get("finish_reason").is_some();
+        if is_last && choice.get(field).is_none() {
+            choice.set(field.to_owned(), Json::object([]));
+        }
         if let Some(message) = choice.get(field) {
             if let Some(text) = message.text_at("content").filter(|text| !text.is_empty()) {
                 self.held_text.push_str(&text);
                 message.set("content", Json::string(""));
+            }
+            // The sources stay, but their spans are not those of the answer.
+            for citation in message.items_of("annotations").filter_map(|it| it.get("url_citation")) {
+                ["start_index", "end_index"]
+                    .into_iter()
+                    .for_each(|name| citation.set(name, Json::literal("0")));
             }
             self.move_arguments(message, tool);
             if is_last && self.answers.is_empty() && !self.held_text.is_empty() {
@@ -32,13 +44,13 @@ impl AnswerCall {
         }
     }
 
-    fn move_arguments(&mut self, message: &mut Json<'_>, tool: &str) {
+    fn move_arguments(&mut self, message: &mut Json<'_>, tool: &AnswerTool) {
         let Some(calls) = message.get("tool_calls") else { return };
         let (mut text, mut positions) = (String::new(), 0..);
         calls.retain(|call| {
             let stated = call.get("index").and_then(|index| index.raw().parse().ok());
             let index = stated.or(positions.next()).unwrap_or_default();
-            if call.get("function").is_some_and(|function| function.is("name", tool)) {
+            if call.get("function").is_some_and(|function| function.is("name", &tool.name)) {
                 self.answers.push(index);
             }
             if self.answers.first() == Some(&index) {
@@ -56,9 +68,22 @@ impl AnswerCall {
         if calls.is_empty() {
             message.remove("tool_calls");
         }
+        let text = if tool.is_wrapped { self.unwrapped(&text) } else { text };
         if !text.is_empty() {
             message.set("content", Json::string(&text));
         }
+    }
+
+    /// Takes the next fragment of `{"value": …}`, and returns what is certain to belong to the value.
+    fn unwrapped(&mut self, fragment: &str) -> String {
+        let mut text = match (self.wrapper_end.take(), fragment.split_once(':')) {
+            (Some(held), _) => held + fragment,
+            (None, Some((_, value))) => value.trim_start().to_owned(),
+            (None, None) => return String::new(),
+        };
+        let end = text.trim_end().strip_suffix('}').map_or(text.len(), str::len);
+        self.wrapper_end = Some(text.split_off(end));
+        text
     }
 }
 
@@ -70,7 +95,7 @@ mod tests {
     fn rewrite(state: &mut AnswerCall, field: &str, choice: &Value) -> Value {
         let text = choice.to_string();
         let mut choice = Json::of(text.as_bytes());
-        state.rewrite(&mut choice, field, "answer");
+        state.rewrite(&mut choice, field, &AnswerTool { name: "answer".to_owned(), is_wrapped: false });
         serde_json::from_str(&choice.to_string()).unwrap()
     }
 

@@ -13,6 +13,7 @@ use crate::chat::request::splice_model_and_limit::Rewrite;
 use crate::chat::sealed_reasoning_state::ReasoningKey;
 use crate::clients::completions;
 use crate::fit_request_to_model::target_and_dropped_fields::Fit;
+use crate::fit_request_to_model::tool_names::RenamedTools;
 use crate::fit_request_to_model::translated::Search;
 use crate::providers::{anthropic, bedrock, cohere, gemini, openai, responses};
 use crate::wire::JsonBody;
@@ -58,25 +59,38 @@ impl ChatRequest {
         if is_native {
             let (json, own_path) = match native.and_then(|it| it.native_body(target.dialect, self, changes)) {
                 Some((json, path)) => (json, Some(path)),
-                None => (self.rewritten(changes), None),
+                None => (fit.stand_ins(self.rewritten(changes), self.destination())?, None),
             };
             let is_chat = self.operation() == Operation::Chat;
             let body = if is_chat { fit.native(&json, target.limit_field)? } else { json.bytes().clone() };
+            let translation = (fit.answer_tool.is_some() || fit.returns_function_call).then(|| {
+                let translation = translation(&mut fit, target, RenamedTools::new(), ReasoningKey::default());
+                Arc::new(Translation { is_native: true, ..translation })
+            });
             let ignored = clients_names(client, fit.ignored);
             let body = UpstreamBody { own_path, ignored, ..UpstreamBody::internal(body) };
-            return Ok(body.into());
+            return Ok(PreparedRequest { body, translation });
         }
         native.map(NativeRequest::check_translatable).transpose()?;
         let mut internal = self.rewritten(changes);
         if self.operation() == Operation::Completions {
             internal = JsonBody::new(completions::request::decode(internal.bytes())?);
         }
+        let with_own_name = |error| native.map_or(error, |native| native.with_own_schema_name(error));
+        fit.cites_documents = api == ProviderApi::Bedrock && fit.is_claude && self.wants_citations();
+        let internal = fit
+            .stand_ins(internal, self.destination())
+            .map_err(|error| with_own_name(in_clients_terms(client, error)))?;
+        let cites_documents = fit.cites_documents;
         let search =
             if maps_search { Search::Mapped { calls: self.search_calls() } } else { Search::Unavailable };
         let (TranslatedRequest { path, body, mut ignored }, translation) =
-            translate(fit, target, &internal, key(), search)
-                .map_err(|error| native.map_or(error, |native| native.with_own_schema_name(error)))?;
+            translate(fit, target, &internal, key(), search).map_err(with_own_name)?;
         ignored.splice(..0, native.into_iter().flat_map(|native| native.losses.ignored.iter().cloned()));
+        if cites_documents {
+            ignored
+                .retain(|name| !matches!(&**name, "messages.content.citations" | "messages.content.title"));
+        }
         let body = UpstreamBody { ignored, ..UpstreamBody::native(body, path) };
         Ok(PreparedRequest { body, translation: Some(Arc::new(translation)) })
     }
@@ -97,13 +111,26 @@ pub(super) fn translate(
         let renamed = fit.conversation(&mut parsed, &key, search)?;
         Ok((encode(parsed, &fit, target)?, renamed))
     };
-    let (request, renamed) = fit_and_encode().map_err(|error: Untranslatable| {
-        error
-            .naming(client.field_name(error.field()).filter(|name| !name.is_empty()).unwrap_or(error.field()))
-    })?;
+    let (request, renamed) = fit_and_encode().map_err(|error| in_clients_terms(client, error))?;
+    let translation = translation(&mut fit, target, renamed, key);
+    let ignored = clients_names(client, fit.ignored.into_iter().chain(request.ignored));
+    Ok((TranslatedRequest { ignored, ..request }, translation))
+}
+
+fn in_clients_terms(client: ClientApi, error: Untranslatable) -> Untranslatable {
+    error.naming(client.field_name(error.field()).filter(|name| !name.is_empty()).unwrap_or(error.field()))
+}
+
+fn translation(
+    fit: &mut Fit<'_>,
+    target: &TargetModel<'_>,
+    renamed: RenamedTools,
+    key: ReasoningKey,
+) -> Translation {
     let history = fit.rules.get(|rules| rules.reasoning_history);
-    let translation = Translation {
-        client,
+    Translation {
+        client: fit.client,
+        is_native: false,
         api: fit.api,
         dialect: target.dialect,
         model: target.name.to_owned(),
@@ -113,11 +140,10 @@ pub(super) fn translate(
             Some(ReasoningHistory::ReasoningContent | ReasoningHistory::ReasoningContentRequired)
         ),
         renamed,
-        answer_tool: fit.answer_tool,
+        answer_tool: fit.answer_tool.take(),
+        returns_function_call: fit.returns_function_call,
         key,
-    };
-    let ignored = clients_names(client, fit.ignored.into_iter().chain(request.ignored));
-    Ok((TranslatedRequest { ignored, ..request }, translation))
+    }
 }
 
 fn encode(
@@ -137,8 +163,8 @@ fn encode(
             responses::request::encode(parsed, reasons, fit.rules.allows(|rules| rules.reasoning_summaries))
         }
         ProviderApi::Anthropic => anthropic::request::encode(parsed),
-        ProviderApi::Gemini => gemini::request::encode(parsed),
-        ProviderApi::Bedrock => bedrock::request::encode(parsed, fit.is_claude),
+        ProviderApi::Gemini => gemini::request::encode(parsed, target.is_vertex()),
+        ProviderApi::Bedrock => bedrock::request::encode(parsed, fit.is_claude, fit.cites_documents),
         ProviderApi::Cohere => cohere::request::encode(parsed),
     };
     let vendor = target.vendor.filter(|_| fit.api != ProviderApi::Responses);

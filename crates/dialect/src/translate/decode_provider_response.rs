@@ -3,12 +3,16 @@
 use super::restore_tools_and_reasoning::{Restorer, Translation};
 use crate::api_and_operation_enums::dialect::Dialect;
 use crate::api_and_operation_enums::provider_api::ProviderApi;
+use crate::chat::response::check_for_client::with_overflow_code;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
-use crate::chat::response::error_classification::{CONTEXT_LENGTH_EXCEEDED, ErrorHints, RejectionReason};
+use crate::chat::response::error_classification::ErrorHints;
+use crate::chat::response::full_decode::Completion;
 use crate::chat::response::provider_error;
+use crate::chat::response::read_usage_and_error::read_response;
 use crate::providers::{anthropic, bedrock, cohere, gemini, responses};
 use crate::wire::attach_native_response;
-use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
+use crate::wire::json_scan;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::upstream_body::BodyFormat;
 use bytes::Bytes;
 use quorate_domain::Tokens;
@@ -23,15 +27,17 @@ impl Dialect {
         format: BodyFormat,
         metadata: impl Into<ResponseMetadata>,
     ) -> Bytes {
-        let metadata = metadata.into();
-        let response = match self {
+        select_body(self.decode_chat(&body, metadata.into()), body, format)
+    }
+
+    fn decode_chat(self, body: &[u8], metadata: ResponseMetadata) -> Option<Bytes> {
+        match self {
             Self::OpenAi => None,
-            Self::Anthropic => anthropic::response::decode(&body, metadata.created),
-            Self::Gemini => gemini::response::decode(&body, metadata.created),
-            Self::Bedrock => bedrock::response::decode(&body, &metadata),
-            Self::Cohere => cohere::response::decode(&body, metadata),
-        };
-        select_body(response, body, format)
+            Self::Anthropic => anthropic::response::decode(body, metadata.created),
+            Self::Gemini => gemini::response::decode(body, metadata.created),
+            Self::Bedrock => bedrock::response::decode(body, &metadata),
+            Self::Cohere => cohere::response::decode(body, metadata),
+        }
     }
 
     /// Decodes the response to the embeddings `request`. A body that cannot be parsed is returned unchanged.
@@ -91,13 +97,18 @@ impl Translation {
         ResponseMetadata { id, model: self.model.clone(), created }
     }
 
-    /// Decodes a buffered response. A body that cannot be parsed is returned unchanged.
+    /// Decodes a buffered response. Of a body that cannot be read, only an error or the usage is left.
     #[must_use]
     pub fn decode_response(self: Arc<Self>, body: Bytes, metadata: ResponseMetadata) -> Bytes {
         let decoded = if self.api == ProviderApi::Responses {
-            responses::response::decode(&body, metadata.created).unwrap_or(body)
+            responses::response::decode(&body, metadata.created)
         } else {
-            self.dialect.decode_response(body, BodyFormat::OpenAis, metadata.clone())
+            self.dialect.decode_chat(&body, metadata.clone())
+        };
+        let is_chat =
+            || json_scan::from_slice::<Completion<'_>>(&body).is_ok_and(|it| !it.choices.is_empty());
+        let Some(decoded) = decoded.or_else(|| is_chat().then(|| body.clone())) else {
+            return without_content(body, self.api);
         };
         Restorer::new(self, metadata).response(&decoded).unwrap_or(decoded)
     }
@@ -105,16 +116,23 @@ impl Translation {
     /// Decodes the body of an error response. An exceeded context window gets OpenAI's code for it.
     #[must_use]
     pub fn decode_error(&self, status: u16, body: Bytes) -> Bytes {
-        let decoded = self.dialect.decode_error(status, body, BodyFormat::OpenAis);
-        let error = provider_error::ProviderError::from_body(&decoded);
-        let is_overflow = error.rejection_reason() == Some(RejectionReason::ContextWindow);
-        if !is_overflow || error.code.as_deref() == Some(CONTEXT_LENGTH_EXCEEDED) {
-            return decoded;
-        }
-        ErrorBody::new(ErrorKind::InvalidRequestError, error.message)
-            .with_code(CONTEXT_LENGTH_EXCEEDED)
-            .to_bytes()
+        with_overflow_code(self.dialect.decode_error(status, body, BodyFormat::OpenAis))
     }
+}
+
+/// Reduces an unreadable response to what billing needs, so that no client takes it for one of its own API.
+fn without_content(body: Bytes, api: ProviderApi) -> Bytes {
+    let summary = read_response(&body);
+    if summary.error.is_some() || summary.is_broken_off {
+        return body;
+    }
+    // The usage of another API would be misread, so its attempt is charged in full.
+    if api != ProviderApi::Chat || summary.usage.found().is_none() {
+        return Bytes::from_static(b"{}");
+    }
+    let [usage, tier] =
+        ["usage", "service_tier"].map(|name| Node::of(&body).get(name).unwrap_or_default().raw());
+    format!(r#"{{"usage":{usage},"service_tier":{tier}}}"#).into()
 }
 
 /// Selects the original body, the translation, or the translation with the original attached.

@@ -3,11 +3,14 @@
 //! It works on the internal format, so the client's encoder needs no knowledge of the target.
 
 use super::answer_call_to_text::AnswerCall;
+use super::tool_call_to_function_call::FunctionCall;
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::api_and_operation_enums::dialect::Dialect;
 use crate::api_and_operation_enums::provider_api::ProviderApi;
+use crate::chat::response::chunk_writer::unreadable_event;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::chat::sealed_reasoning_state::{ReasoningKey, ReasoningState};
+use crate::fit_request_to_model::target_and_dropped_fields::AnswerTool;
 use crate::fit_request_to_model::tool_names::RenamedTools;
 use crate::wire::editable_json::Json;
 use crate::wire::sse::{Event, write_json_event};
@@ -15,6 +18,7 @@ use memchr::memmem::Finder;
 use serde::de::IgnoredAny;
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::mem;
 use std::sync::{Arc, LazyLock};
 
@@ -28,6 +32,8 @@ static MARKERS: LazyLock<[Finder<'static>; 4]> = LazyLock::new(|| {
 pub struct Translation {
     pub(super) client: ClientApi,
     pub(super) api: ProviderApi,
+    /// Whether the provider got the client's own request with a tool added, so that reasoning passes unchanged.
+    pub(super) is_native: bool,
     pub(super) dialect: Dialect,
     /// The provider's name for the model.
     pub(super) model: String,
@@ -36,7 +42,9 @@ pub struct Translation {
     pub(super) returns_text: bool,
     pub(super) renamed: RenamedTools,
     /// The tool whose call is the response's text.
-    pub(super) answer_tool: Option<String>,
+    pub(super) answer_tool: Option<AnswerTool>,
+    /// Whether the client expects a call in the legacy field `function_call`.
+    pub(super) returns_function_call: bool,
     pub(super) key: ReasoningKey,
 }
 
@@ -48,10 +56,13 @@ pub(super) struct Restorer {
     /// The reasoning since the last token, if there was any.
     pending: Option<Pending>,
     has_begun: bool,
+    /// Whether any event had data. A stream in which none of it was a chunk is not an empty response.
+    has_data: bool,
     has_called: bool,
     /// The number of thinking blocks that a chat client's stream has completed.
     n_blocks: usize,
-    answer_call: AnswerCall,
+    /// The calls that are converted, by the index of their choice.
+    converted: BTreeMap<u8, (AnswerCall, FunctionCall)>,
 }
 
 #[derive(Debug, Default)]
@@ -66,19 +77,19 @@ struct Pending {
 
 impl Restorer {
     pub(super) fn new(translation: Arc<Translation>, metadata: ResponseMetadata) -> Self {
-        let answer_call = AnswerCall::default();
         Self {
             translation,
             metadata,
             pending: None,
             has_begun: false,
+            has_data: false,
             has_called: false,
             n_blocks: 0,
-            answer_call,
+            converted: BTreeMap::new(),
         }
     }
 
-    /// Restores a buffered response. Returns `None` if nothing had to change.
+    /// Restores a buffered response, which must be valid JSON. Returns `None` if nothing had to change.
     pub(super) fn response(&mut self, json: &[u8]) -> Option<bytes::Bytes> {
         self.restore(json, "message")
     }
@@ -90,6 +101,14 @@ impl Restorer {
             && self.translation.answer_tool.is_none()
             && !MARKERS.iter().any(|it| it.find(event).is_some());
         let data = if is_plain { None } else { Event::read(event).data };
+        if !self.has_begun
+            && data.as_ref().is_some_and(|data| data.trim_ascii() == b"[DONE]")
+            && self.has_data
+        {
+            return out.extend_from_slice(unreadable_event());
+        }
+        self.has_data |= data.is_some();
+        let data = data.filter(|data| serde_json::from_slice::<IgnoredAny>(data).is_ok());
         match data.and_then(|data| self.restore(&data, "delta")) {
             Some(restored) => write_json_event(&restored, out),
             None => out.extend_from_slice(event),
@@ -97,7 +116,6 @@ impl Restorer {
     }
 
     fn restore(&mut self, json: &[u8], message_field: &'static str) -> Option<bytes::Bytes> {
-        serde_json::from_slice::<IgnoredAny>(json).ok()?;
         let mut response = Json::of(json);
         response.get("choices")?;
         if !mem::replace(&mut self.has_begun, true) {
@@ -109,17 +127,20 @@ impl Restorer {
         }
         for choice in response.items_of("choices") {
             if let Some(tool) = &self.translation.answer_tool {
-                self.answer_call.rewrite(choice, message_field, tool);
+                self.converted.entry(index_of(choice)).or_default().0.rewrite(choice, message_field, tool);
             }
             let is_last = message_field == "message" || choice.get("finish_reason").is_some();
             if choice.get(message_field).is_none() && self.pending.is_some() {
                 choice.set(message_field, Json::object([]));
             }
-            if let Some(message) = choice.get(message_field) {
+            if let Some(message) = choice.get(message_field).filter(|_| !self.translation.is_native) {
                 self.message(message, is_last, message_field == "delta");
                 if message_field == "delta" && ProviderApi::Chat.is_native_for(self.translation.client) {
                     self.number_blocks(message);
                 }
+            }
+            if self.translation.returns_function_call {
+                self.converted.entry(index_of(choice)).or_default().1.rewrite(choice, message_field);
             }
         }
         response.edited()
@@ -209,6 +230,10 @@ impl Restorer {
             self.pending.get_or_insert_default().state.signature = Some(signature);
         }
     }
+}
+
+fn index_of(choice: &mut Json<'_>) -> u8 {
+    choice.get("index").and_then(|index| index.raw().parse().ok()).unwrap_or(0)
 }
 
 fn take_list(message: &mut Json<'_>, field: &str) -> Vec<Value> {

@@ -11,8 +11,8 @@ use crate::clients::gemini::embeddings::EmbedContent;
 use crate::fit_request_to_model::target_and_dropped_fields::Fit;
 use crate::operations::{NonChatRequest, SplitEmbeddings};
 use crate::vendors::Vendor;
-use crate::vendors::dialect_differences::PathStyle;
-use crate::vendors::model_rules::ModelRules;
+use crate::vendors::dialect_differences::{FieldDifference, PathStyle};
+use crate::vendors::model_rules::{Fact, ModelRules};
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use quorate_domain::{OpenAiApi, ReasoningHistory, RequestRules};
@@ -42,6 +42,18 @@ impl<'a> TargetModel<'a> {
         ModelRules::of(self.dialect, self.vendor.map(|vendor| vendor.name), self.name, self.overrides)
     }
 
+    /// Checks whether chat completions take legacy functions here. Most of OpenAI's imitators ignore them. Nothing
+    /// is known of a provider without a vendor, so it gets what the client sent.
+    fn takes_functions(&self) -> bool {
+        self.vendor.is_none_or(|vendor| {
+            matches!(vendor.name, "openai" | "azure" | "azure-deployments" | "older-openai")
+        })
+    }
+
+    pub(super) fn is_vertex(&self) -> bool {
+        self.vendor.is_some_and(|vendor| vendor.paths == PathStyle::Predict)
+    }
+
     /// Starts to fit a request of `client` that is sent in `api`.
     pub(super) fn fit(&self, client: ClientApi, api: ProviderApi) -> Fit<'a> {
         let mut rules = self.rules();
@@ -63,6 +75,8 @@ impl<'a> TargetModel<'a> {
             adds_cache_marks: self.adds_cache_marks,
             drops_signatures: self.drops_signatures,
             answer_tool: None,
+            returns_function_call: false,
+            cites_documents: false,
             ignored: BTreeSet::new(),
         }
     }
@@ -86,8 +100,7 @@ impl<'a> TargetModel<'a> {
     /// gateway.
     #[must_use]
     pub fn split_embed_content(&self, request: &EmbedContent) -> Option<SplitEmbeddings> {
-        let is_vertex = self.vendor.is_some_and(|vendor| vendor.paths == PathStyle::Predict);
-        if self.dialect == Dialect::Gemini && !is_vertex {
+        if self.dialect == Dialect::Gemini && !self.is_vertex() {
             return None;
         }
         // An entry that cannot be translated skips the target before any part is paid for.
@@ -140,17 +153,51 @@ impl ChatRequest {
         let usual = ProviderApi::of(target.dialect);
         let is_chat = usual == ProviderApi::Chat && self.operation() == Operation::Chat;
         let api = if is_chat && needs_responses() { ProviderApi::Responses } else { usual };
-        let is_native = native.map_or(api == ProviderApi::Chat, |_| native_len.is_some());
+        let mut is_native = native.map_or(api == ProviderApi::Chat, |_| native_len.is_some());
+        let has_functions = self.n_tools() > u32::from(wants_search);
+        let mut adds_answer_tool = self.has_schema() && self.needs_answer_tool(target, api, has_functions);
+        if let Some(native) = native.filter(|_| is_native && adds_answer_tool) {
+            // The provider would reject the client's own request, so it gets a translation if that loses no feature.
+            adds_answer_tool = rules.names_model()
+                && api != ProviderApi::Responses
+                && !wants_search
+                && native.check_translatable().is_ok();
+            is_native = !adds_answer_tool;
+            self.set_target_dialect(target.dialect, native_len.filter(|_| is_native));
+        }
         let maps_search = can_search
             && (wants_search || native.is_none())
             && self.accounts_for_search()
             && match api {
                 ProviderApi::Anthropic | ProviderApi::Responses => true,
-                // Gemini before version 3 takes no functions beside its search.
-                ProviderApi::Gemini => self.n_tools() <= u32::from(wants_search),
+                ProviderApi::Gemini => !has_functions || rules.has_fact(Fact::SearchWithFunctions),
                 ProviderApi::Chat | ProviderApi::Bedrock | ProviderApi::Cohere => false,
             };
         let clamps_limit = !is_native || rules.names_model();
-        self.set_destination(Destination { api, is_native, maps_search, clamps_limit });
+        let is_search_optional = api == ProviderApi::Gemini
+            && has_functions
+            && native.is_some_and(|it| it.api == ClientApi::Responses);
+        let converts_functions = self.uses_functions()
+            && self.operation() == Operation::Chat
+            && (!is_native || adds_answer_tool || !target.takes_functions());
+        self.set_destination(Destination {
+            api,
+            is_native,
+            maps_search,
+            is_search_optional,
+            converts_functions,
+            adds_answer_tool,
+            clamps_limit,
+        });
+    }
+
+    fn needs_answer_tool(&self, target: &TargetModel<'_>, api: ProviderApi, has_functions: bool) -> bool {
+        const NO_SCHEMA: FieldDifference = FieldDifference::LacksWord("response_format", "json_schema");
+        let Some(schema) = self.output_schema().filter(|_| self.operation() == Operation::Chat) else {
+            return false;
+        };
+        (api == ProviderApi::Chat
+            && target.vendor.is_some_and(|vendor| vendor.differences.contains(&NO_SCHEMA)))
+            || target.fit(ClientApi::OpenAi, api).needs_answer_tool(schema, has_functions)
     }
 }

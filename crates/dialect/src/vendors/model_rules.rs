@@ -36,7 +36,22 @@ struct Row {
     /// Where the vendor documents these rules.
     #[cfg_attr(not(test), expect(dead_code, reason = "it is for readers of the table"))]
     source: String,
+    #[serde(default)]
     rules: RequestRules,
+    #[serde(default)]
+    fact: Option<Fact>,
+}
+
+/// What only the built-in table knows about a model. [`RequestRules`] are part of the stored catalogue.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Fact {
+    /// It takes no schema for its response.
+    NoOutputSchema,
+    /// It takes Google's search and functions in one request.
+    SearchWithFunctions,
+    /// It thinks by default, and can be forced to call a tool only with `thinking` disabled.
+    ForcedWithoutThinking,
 }
 
 impl Row {
@@ -56,6 +71,8 @@ impl Row {
 pub(crate) struct ModelRules<'a> {
     layers: Vec<&'a RequestRules>,
     names_model: bool,
+    /// One bit for each [`Fact`].
+    facts: u8,
 }
 
 impl<'a> ModelRules<'a> {
@@ -68,9 +85,11 @@ impl<'a> ModelRules<'a> {
         let name = family_name(model);
         let candidates = &ROWS_BY_INITIAL[usize::from(name.bytes().next().unwrap_or_default())];
         let rows = candidates.iter().filter(|row| row.applies_to(dialect, vendor.unwrap_or_default(), &name));
-        let mut rules = Self { layers: overrides.into_iter().collect(), names_model: overrides.is_some() };
+        let mut rules =
+            Self { layers: overrides.into_iter().collect(), names_model: overrides.is_some(), facts: 0 };
         for row in rows {
             rules.layers.push(&row.rules);
+            rules.facts |= row.fact.map_or(0, |fact| 1 << (fact as u8));
             rules.names_model |= !row.models.is_empty();
         }
         rules
@@ -84,6 +103,10 @@ impl<'a> ModelRules<'a> {
     /// Checks whether any rule is about this model, rather than about all of its vendor or dialect.
     pub(crate) const fn names_model(&self) -> bool {
         self.names_model
+    }
+
+    pub(crate) const fn has_fact(&self, fact: Fact) -> bool {
+        self.facts & (1 << (fact as u8)) != 0
     }
 
     /// Returns a rule, or `None` if nothing is known about it.

@@ -10,8 +10,10 @@
 
 use super::sse;
 use bytes::Bytes;
+use memchr::memmem::Finder;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use std::sync::LazyLock;
 
 const NAME: &[u8] = b"original:";
 
@@ -95,6 +97,8 @@ pub(crate) fn extract_body(response: &[u8]) -> Option<&[u8]> {
         #[serde(borrow)]
         original: &'a RawValue,
     }
+    static ATTACHED: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(FIELD));
+    ATTACHED.find(response)?;
     // Serde would also deserialise the struct from an array.
     let is_object = response.trim_ascii_start().starts_with(b"{");
     serde_json::from_slice::<Envelope<'_>>(response)

@@ -128,14 +128,22 @@ impl<'a> Json<'a> {
     }
 
     /// Sets a field of an object. An existing field keeps its position.
-    pub(crate) fn set(&mut self, name: &'static str, value: Self) {
+    pub(crate) fn set(&mut self, name: impl Into<Cow<'a, str>>, value: Self) {
         if self.is_object() {
+            let name = name.into();
             let position = self.names().position(|key| key == name);
-            self.remove(name);
+            self.remove(&name);
             let position = position.unwrap_or(self.children().len());
-            self.children().insert(position, (name.into(), value));
+            self.children().insert(position, (name, value));
             self.is_edited = true;
         }
+    }
+
+    /// Appends items to the list in a field, which is created if it is missing.
+    pub(crate) fn append_to(&mut self, name: &'static str, items: impl IntoIterator<Item = Self>) {
+        let mut all: Vec<_> = self.items_of(name).map(|item| item.clone()).collect();
+        all.extend(items);
+        self.set(name, Self::list(all));
     }
 
     /// Removes a field with all its duplicates, and returns it.

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use quorate_dialect::chat::{
-    ChatRequest, OutputLimitField, Rewrite, StreamEnd, StreamProgress, StreamReader, UsageChunk, error_event,
-    read_response,
+    ChatRequest, OutputLimitField, Rewrite, StreamEnd, StreamProgress, StreamReader, UsageChunk,
+    check_response, error_event,
 };
 use quorate_dialect::wire::{DONE, ErrorBody, ErrorKind, InvalidRequest};
 use quorate_dialect::{
-    BodyFormat, ClientApi, Dialect, NativeRequest, PreparedRequest, ReasoningKey, ResponseMetadata,
-    StreamDecoder, StreamEncoder, TargetModel, TranslatedRequest, Translation, Untranslatable, UrlParams,
-    Vendor,
+    BodyFormat, ClientApi, Dialect, NativeRequest, Operation, PreparedRequest, ReasoningKey,
+    ResponseMetadata, StreamDecoder, StreamEncoder, TargetModel, TranslatedRequest, Translation,
+    Untranslatable, UrlParams, Vendor,
 };
 use quorate_domain::Tokens;
 use std::sync::Arc;
@@ -194,12 +194,17 @@ pub(crate) fn relay_stream<'a>(
 
 /// Returns a buffered response in the internal format and as the client receives it.
 pub(crate) fn relay_response(api: ClientApi, dialect: Dialect, body: &Bytes) -> (Bytes, Bytes) {
-    let internal = match translation(api, dialect) {
+    let mut internal = match translation(api, dialect) {
         Some(translation) => translation.decode_response(body.clone(), metadata()),
         None => dialect.decode_response(body.clone(), body_format(api, dialect), metadata()),
     };
+    let (summary, is_readable) = check_response(&mut internal, api, Operation::Chat);
+    if !is_readable && summary.error.is_none() {
+        let error = ErrorBody::new(ErrorKind::ServerError, "the response is unreadable").to_bytes();
+        return (internal, api.encode_response(502, error));
+    }
     // An error in a 200 response is returned with its own status, or with 502.
-    let status = read_response(&internal).error.map_or(200, |error| error.status().unwrap_or(502));
+    let status = summary.error.map_or(200, |error| error.status().unwrap_or(502));
     (internal.clone(), api.encode_response(status, internal))
 }
 

@@ -90,6 +90,8 @@ impl Target {
             chat.output_limit().map(|limit| (limit_field, chat.fitted_limit(limit.0, Tokens::new(8_192))));
         let changes = Rewrite { model: Some(self.model), output_limit: limit, include_usage: true };
         let prepared = chat.prepare(&target, native.as_ref(), &changes, ReasoningKey::default)?;
+        // A chat request that only gains a tool keeps its conversation as it is.
+        let is_translated = prepared.translation.is_some() && prepared.body.own_path.is_some();
         let (body, ignored) = (prepared.body.body, prepared.body.ignored);
         let request = match prepared.body.own_path {
             Some(path) => TranslatedRequest { path, body, ignored },
@@ -109,6 +111,6 @@ impl Target {
             serde_json::from_value(self.vendor.trim_end_matches("-claude").into()).expect("a strict vendor");
         let body = serde_json::from_slice(&body).expect("a request is JSON");
         let verdict = strict::check(api, operator, self.model, vendor.dialect.headers(), &body);
-        Ok(Sent { body, ignored, is_translated: prepared.translation.is_some(), verdict })
+        Ok(Sent { body, ignored, is_translated, verdict })
     }
 }

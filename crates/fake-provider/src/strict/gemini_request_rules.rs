@@ -27,6 +27,9 @@ rules! {
          128.";
     JSON_WITH_TOOLS "gemini.json_with_tools" "github.com/googleapis/python-genai/issues/867"
         "Function calling with a response mime type: 'application/json' is unsupported";
+    SEARCH_WITH_TOOLS "gemini.search_with_tools" "github.com/cloudwego/eino-ext/pull/762"
+        "Please enable tool_config.include_server_side_tool_invocations to use Built-in tools with Function \
+         calling.";
     LIMIT "gemini.output_limit" "LiteLLM's model list: max_output_tokens"
         "Unable to submit request because it has a maxOutputTokens value of {found} but the supported range \
          is from 1 (inclusive) to 65537 (exclusive).";
@@ -142,6 +145,13 @@ fn thinking(model: &Model, config: &Value) -> Checked {
 }
 
 fn tools(request: &Request<'_>, config: &Value) -> Checked {
+    const STEPS: &str = "includeServerSideToolInvocations";
+    let has = |kind| list(&request.body["tools"]).iter().any(|tool| !field(tool, kind).is_null());
+    let (shows_steps, is_vertex) =
+        (field(field(request.body, "toolConfig"), STEPS) == true, request.vendor == Vendor::Vertex);
+    UNKNOWN_FIELD.forbid((shows_steps && is_vertex).then_some(STEPS), &[&"tool_config"])?;
+    SEARCH_WITH_TOOLS
+        .require(shows_steps || is_vertex || !(has("googleSearch") && has("functionDeclarations")), &[])?;
     let wants_json = field(config, "responseMimeType") == "application/json";
     for (index, tool) in list(&request.body["tools"]).iter().enumerate() {
         for (position, function) in list(field(tool, "functionDeclarations")).iter().enumerate() {

@@ -79,6 +79,9 @@ pub(crate) enum Content<'a> {
 pub(crate) enum Part<'a> {
     Text {
         text: Text<'a>,
+        /// Set if the text is a document that the client wants cited.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        document_title: Option<Text<'a>>,
         #[serde(skip_serializing_if = "Option::is_none")]
         cache_control: Option<&'a RawValue>,
     },
@@ -228,7 +231,7 @@ impl<'a> Content<'a> {
     pub(crate) fn of(parts: Vec<Part<'a>>) -> Self {
         match parts.as_slice() {
             [] => Self::Empty,
-            [Part::Text { text, cache_control: None }] => Self::Text(text.clone()),
+            [Part::Text { text, document_title: None, cache_control: None }] => Self::Text(text.clone()),
             [_, ..] => Self::Parts(parts),
         }
     }
@@ -236,7 +239,7 @@ impl<'a> Content<'a> {
 
 impl<'a> Part<'a> {
     pub(crate) const fn text(text: Text<'a>) -> Self {
-        Self::Text { text, cache_control: None }
+        Self::Text { text, document_title: None, cache_control: None }
     }
 
     pub(crate) const fn image(image_url: ImageUrl<'a>) -> Self {

@@ -219,7 +219,8 @@ fn turn<'a>(
     parts.extend(message.take_raw("cache_control").map(Part::CacheMark));
     let turn = match &*role {
         "system" | "developer" => Turn::System(parts),
-        "user" => Turn::User(parts),
+        // A legacy result that follows a call has become a tool result by now.
+        "user" | "function" => Turn::User(parts),
         "assistant" => Turn::Assistant(assistant(&mut message, parts)?),
         "tool" => {
             let call = message.take_raw("tool_call_id").and_then(string_value);

@@ -20,6 +20,8 @@ pub(super) struct MediaCounts {
     pub(super) bytes: u64,
     pub(super) tool_calls: u64,
     pub(super) tool_results: u64,
+    /// Calls in the legacy form, which have no ids.
+    pub(super) function_calls: u32,
 }
 
 impl MediaCounts {
@@ -135,6 +137,7 @@ enum EntryField {
     ImageUrl,
     ToolCalls,
     ToolCallId,
+    FunctionCall,
     #[serde(other)]
     Other,
 }
@@ -189,6 +192,7 @@ impl<'a> Visitor<'a> for Entry<'a, '_> {
                     let calls = self.root.decode_inner::<Vec<IgnoredAny>>(raw);
                     self.media.tool_calls += calls.map_or(0, |calls| calls.len() as u64);
                 }
+                EntryField::FunctionCall => self.media.function_calls += u32::from(value != "null"),
                 EntryField::ToolCallId => self.media.tool_results += 1,
                 EntryField::Type | EntryField::Audio | EntryField::Other => {}
             }

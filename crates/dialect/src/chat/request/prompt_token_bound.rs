@@ -19,6 +19,9 @@ const CITATION_TOKENS: Tokens = Tokens::new(1_000);
 /// The allowance for a tool result that translation adds, with its framing and the id of its call.
 const ADDED_RESULT_TOKENS: Tokens = Tokens::new(96);
 
+/// The allowance for the tool that stands in for a response's schema, and for a provider's instructions on tools.
+const ANSWER_TOOL_TOKENS: Tokens = Tokens::new(512);
+
 /// The tokens of a typical image. Used for estimates, never for a bound.
 const TYPICAL_MEDIA_TOKENS: Tokens = Tokens::new(1_500);
 
@@ -134,18 +137,21 @@ impl ChatRequest {
             .saturating_add(BUILTIN_TOOL_TOKENS.saturating_mul(features.builtin_tools.into()))
             .saturating_add(Tokens::new(features.repeated_bytes))
             .saturating_add(self.tool_overhead())
+            .saturating_add(if self.destination.adds_answer_tool { ANSWER_TOOL_TOKENS } else { Tokens::ZERO })
             .saturating_add(ADDED_RESULT_TOKENS.saturating_mul(self.added_results()))
             .saturating_add(if features.has_citations { CITATION_TOKENS } else { Tokens::ZERO })
             .saturating_add(self.bound_options.rules.hidden_prompt)
             .saturating_add(self.bound_options.learned_overhead)
     }
 
-    /// Returns the number of tool results that translation adds, for calls that have none.
+    /// Returns the number of tool results that translation adds, for calls that have none. A legacy call always
+    /// counts, because it gains an id.
     const fn added_results(&self) -> u64 {
+        let legacy = if self.destination.converts_functions { self.media.function_calls as u64 } else { 0 };
         if self.destination.is_native {
-            0
+            legacy
         } else {
-            self.media.tool_calls.saturating_sub(self.media.tool_results)
+            legacy + self.media.tool_calls.saturating_sub(self.media.tool_results)
         }
     }
 

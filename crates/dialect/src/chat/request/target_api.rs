@@ -4,6 +4,7 @@ use super::billable_features::hosted_tool_types::{HostedTool, HostedUse};
 use super::{ChatRequest, Destination};
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::api_and_operation_enums::provider_api::ProviderApi;
+use crate::wire::json_scan::borrowed_value::Node;
 use quorate_domain::Tokens;
 use std::borrow::Cow;
 
@@ -21,6 +22,21 @@ impl ChatRequest {
 
     pub(crate) const fn n_tools(&self) -> u32 {
         self.n_tools
+    }
+
+    /// Checks whether the request has functions or calls in the legacy form.
+    pub(crate) const fn uses_functions(&self) -> bool {
+        self.has_functions || self.media.function_calls > 0
+    }
+
+    /// Checks whether the client asks for citations of its documents.
+    pub(crate) fn wants_citations(&self) -> bool {
+        self.features().has_citations
+    }
+
+    pub(crate) fn output_schema(&self) -> Option<Node<'_>> {
+        self.has_schema()
+            .then(|| self.body.root().get("response_format")?.get("json_schema")?.get("schema"))?
     }
 
     pub(crate) fn reasoning_effort(&self) -> Option<Cow<'_, str>> {

@@ -60,6 +60,9 @@ impl ChatRequest {
     /// Sets the bound options for the next attempt.
     pub const fn set_bound_options(&mut self, options: BoundOptions) {
         self.bound_options = options;
+        if self.destination.is_search_optional && self.bound_options.default_calls.is_some() {
+            self.destination.maps_search = false;
+        }
     }
 
     /// Returns the bound options for the next attempt.

@@ -1,6 +1,8 @@
 //! Builds a buffered chat response in the internal format, for providers of other dialects.
 
+use super::citation::{Annotation, Citation};
 use super::default_id_and_model::ResponseMetadata;
+use super::finish_reason::Finish;
 use super::usage_builder::UsageBuilder;
 use bytes::Bytes;
 use serde::Serialize;
@@ -33,25 +35,33 @@ struct Choice<'a> {
 /// If the provider's reason is more specific, it is added in OpenRouter's field `native_finish_reason`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct FinishReason {
-    pub(crate) finish_reason: Cow<'static, str>,
+    pub(crate) finish_reason: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) native_finish_reason: Option<&'static str>,
+    pub(crate) native_finish_reason: Option<Cow<'static, str>>,
 }
 
 impl FinishReason {
     /// The finish at one of the client's stop sequences. OpenAI reports it as `stop`, like a normal end.
     pub(crate) const STOP_SEQUENCE: Self =
-        Self { finish_reason: Cow::Borrowed("stop"), native_finish_reason: Some("stop_sequence") };
+        Self { finish_reason: "stop", native_finish_reason: Some(Cow::Borrowed("stop_sequence")) };
 
-    /// Keeps a reason that OpenAI lacks under the provider's name, so that no client takes it for a normal end.
+    /// Converts a reason that OpenAI lacks. No client takes an unknown one for a normal end.
     pub(crate) fn other(reason: &str) -> Self {
-        Self { finish_reason: reason.to_ascii_lowercase().into(), native_finish_reason: None }
+        if reason.eq_ignore_ascii_case("error") {
+            return "error".into();
+        }
+        Self { finish_reason: Finish::of(reason, None).word(), ..Self::filtered(reason) }
+    }
+
+    /// Creates the finish by the content filter that the provider calls `reason`.
+    pub(crate) fn filtered(reason: &str) -> Self {
+        Self { finish_reason: "content_filter", native_finish_reason: Some(reason.to_owned().into()) }
     }
 }
 
 impl From<&'static str> for FinishReason {
     fn from(finish_reason: &'static str) -> Self {
-        Self { finish_reason: finish_reason.into(), native_finish_reason: None }
+        Self { finish_reason, native_finish_reason: None }
     }
 }
 
@@ -60,6 +70,11 @@ impl From<&'static str> for FinishReason {
 pub(crate) struct ResponseBuilder<'a> {
     role: &'static str,
     pub(crate) content: Option<String>,
+    /// The offset in `content` of the text that was added last.
+    #[serde(skip)]
+    last_text_at: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    annotations: Vec<Annotation>,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) refusal: String,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -79,6 +94,8 @@ impl Default for ResponseBuilder<'_> {
         Self {
             role: "assistant",
             content: None,
+            last_text_at: 0,
+            annotations: Vec::new(),
             refusal: String::new(),
             reasoning_content: String::new(),
             reasoning_details: Vec::new(),
@@ -90,7 +107,22 @@ impl Default for ResponseBuilder<'_> {
 
 impl<'a> ResponseBuilder<'a> {
     pub(crate) fn push_text(&mut self, text: &str) {
-        self.content.get_or_insert_default().push_str(text);
+        let content = self.content.get_or_insert_default();
+        if !text.is_empty() {
+            self.last_text_at = content.len();
+        }
+        content.push_str(text);
+    }
+
+    /// Adds citations whose offsets refer to the text that was added last.
+    pub(crate) fn cite(&mut self, citations: impl IntoIterator<Item = Citation>) {
+        let mut citations = citations.into_iter().peekable();
+        if citations.peek().is_some() {
+            let (before, last) = self.content.as_deref().unwrap_or_default().split_at(self.last_text_at);
+            let start = before.chars().count();
+            let block = start..start + last.chars().count();
+            self.annotations.extend(citations.map(|it| Annotation::new(it.placed_in(&block), None)));
+        }
     }
 
     /// Adds a reasoning block that was converted from another provider's format to Anthropic's.

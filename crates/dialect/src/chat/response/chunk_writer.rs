@@ -1,6 +1,7 @@
 //! Writes stream chunks in the internal format, for providers of other dialects.
 
 use super::builder::{Call, FinishReason, Function, ThinkingBlock};
+use super::citation::{Annotation, Citation, CitationList};
 use super::default_id_and_model::ResponseMetadata;
 use super::usage_builder::UsageBuilder;
 use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
@@ -8,6 +9,8 @@ use crate::wire::sse::{DONE, write_event, write_json_event, write_keep_alive};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
+use std::mem;
+use std::ops::Range;
 use std::sync::LazyLock;
 
 /// A placeholder chunk that stands for at least one output token, beside a native event that the client receives.
@@ -24,6 +27,12 @@ pub(crate) struct ChunkWriter {
     lacks_arguments: bool,
     /// Whether the open block is a tool call for the client. A hosted tool's input streams the same way.
     is_in_call: bool,
+    /// The characters of the last block that had text, within all text so far.
+    text_block: Range<usize>,
+    is_in_text: bool,
+    /// The citations of that block, which are written at its end.
+    citations: CitationList,
+    n_annotations: usize,
 }
 
 #[derive(Serialize)]
@@ -43,9 +52,9 @@ struct Chunk<'a> {
 struct Choice<'a> {
     index: u64,
     delta: ChunkDelta<'a>,
-    finish_reason: Option<Cow<'static, str>>,
+    finish_reason: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    native_finish_reason: Option<&'static str>,
+    native_finish_reason: Option<Cow<'static, str>>,
 }
 
 /// The content that a chunk adds to the response.
@@ -55,6 +64,8 @@ pub(crate) struct ChunkDelta<'a> {
     role: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     content: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    annotations: Option<&'a [Annotation]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -109,7 +120,16 @@ impl<'a> ChunkDelta<'a> {
 
 impl ChunkWriter {
     pub(crate) const fn new(metadata: ResponseMetadata) -> Self {
-        Self { metadata, n_calls: 0, lacks_arguments: false, is_in_call: false }
+        Self {
+            metadata,
+            n_calls: 0,
+            lacks_arguments: false,
+            is_in_call: false,
+            text_block: 0..0,
+            is_in_text: false,
+            citations: CitationList::EMPTY,
+            n_annotations: 0,
+        }
     }
 
     /// Checks whether the stream has a tool call.
@@ -123,17 +143,40 @@ impl ChunkWriter {
     }
 
     /// Writes the first chunk, which carries the role.
-    pub(crate) fn begin(&self, into: &mut Vec<u8>) {
+    pub(crate) fn begin(&mut self, into: &mut Vec<u8>) {
         self.write_delta(ChunkDelta { role: Some("assistant"), ..ChunkDelta::text("") }, into);
     }
 
-    pub(crate) fn write_delta(&self, delta: ChunkDelta<'_>, into: &mut Vec<u8>) {
+    pub(crate) fn write_delta(&mut self, delta: ChunkDelta<'_>, into: &mut Vec<u8>) {
+        if let Some(text) = delta.content.filter(|text| !text.is_empty()) {
+            if !mem::replace(&mut self.is_in_text, true) {
+                self.text_block.start = self.text_block.end;
+            }
+            self.text_block.end += text.chars().count();
+        }
         let choice = Choice { index: 0, delta, finish_reason: None, native_finish_reason: None };
         self.chunk(&[choice], None, into);
     }
 
+    /// Adds citations whose offsets refer to the open block's text, or to the last text if the block has none.
+    pub(crate) fn cite(&mut self, citations: impl IntoIterator<Item = Citation>, into: &mut Vec<u8>) {
+        self.citations.extend(citations);
+        write_keep_alive(into);
+    }
+
+    /// Ends a block's text, and writes its citations.
+    pub(crate) fn end_text(&mut self, into: &mut Vec<u8>) {
+        self.is_in_text = false;
+        if !self.citations.is_empty() {
+            let placed = self.citations.take().into_iter().map(|it| it.placed_in(&self.text_block));
+            let annotations = Annotation::numbered(placed, &mut self.n_annotations);
+            self.write_delta(ChunkDelta { annotations: Some(&annotations), ..ChunkDelta::default() }, into);
+        }
+    }
+
     /// Writes the start of a tool call.
     pub(crate) fn begin_tool_call(&mut self, id: &str, name: &str, into: &mut Vec<u8>) {
+        self.end_text(into);
         let call = Call { index: Some(self.n_calls), ..Call::complete(id.into(), name.into(), "".into()) };
         (self.n_calls, self.lacks_arguments, self.is_in_call) = (self.n_calls + 1, true, true);
         self.write_delta(ChunkDelta { tool_calls: Some([call]), ..ChunkDelta::default() }, into);
@@ -160,6 +203,7 @@ impl ChunkWriter {
 
     /// Ends a content block. `arguments` are written if it is a tool call that has streamed none.
     pub(crate) fn end_call(&mut self, arguments: &str, into: &mut Vec<u8>) {
+        self.end_text(into);
         let arguments = if arguments.is_empty() { "{}" } else { arguments };
         if self.lacks_arguments {
             self.write_arguments(arguments, into);
@@ -170,7 +214,8 @@ impl ChunkWriter {
     }
 
     /// Writes the finish reason.
-    pub(crate) fn end(&self, end: impl Into<FinishReason>, into: &mut Vec<u8>) {
+    pub(crate) fn end(&mut self, end: impl Into<FinishReason>, into: &mut Vec<u8>) {
+        self.end_text(into);
         let FinishReason { finish_reason, native_finish_reason } = end.into();
         let finish_reason = Some(finish_reason);
         let choice = Choice { index: 0, delta: ChunkDelta::default(), finish_reason, native_finish_reason };

@@ -1,6 +1,9 @@
 //! Decodes a response message's `content`: a string, or Mistral's list of text and thinking parts.
 
+use crate::wire::json_scan::borrowed_value::Node;
+use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 
 /// The text and reasoning of a message or of a delta.
 #[derive(Debug, Default)]
@@ -32,10 +35,12 @@ enum Part {
 impl<'a> Deserialize<'a> for MessageContent {
     fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
         let mut content = Self::default();
-        match Option::deserialize(deserializer)? {
-            None => {}
-            Some(WireContent::Text(text)) => content.text = Some(text),
-            Some(WireContent::Parts(parts)) => {
+        let Some(raw) = Option::<&RawValue>::deserialize(deserializer)? else { return Ok(content) };
+        match WireContent::read(Node::of_text(raw.get()))
+            .ok_or_else(|| D::Error::custom("unreadable content"))?
+        {
+            WireContent::Text(text) => content.text = Some(text),
+            WireContent::Parts(parts) => {
                 let [mut texts, mut reasoning] = [const { String::new() }; 2];
                 for part in parts {
                     match part {
@@ -52,6 +57,17 @@ impl<'a> Deserialize<'a> for MessageContent {
 }
 
 impl WireContent {
+    fn read(content: Node<'_>) -> Option<Self> {
+        if content.raw().starts_with('"') {
+            Some(Self::Text(content.text()?.into_owned()))
+        } else if content.is_list() && content.items().all(|part| part.get("type").is_some()) {
+            serde_json::from_str(content.raw()).ok()
+        } else {
+            // Cloudflare sends a text that is valid JSON without quotes.
+            Some(Self::Text(content.raw().to_owned()))
+        }
+    }
+
     fn add_to(self, reasoning: &mut String) {
         match self {
             Self::Text(text) => reasoning.push_str(&text),

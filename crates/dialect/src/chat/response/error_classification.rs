@@ -17,11 +17,15 @@ pub enum RejectionReason {
 /// OpenAI's code for an exceeded context window, on which its clients shorten a conversation.
 pub(crate) const CONTEXT_LENGTH_EXCEEDED: &str = "context_length_exceeded";
 
-const CONTEXT_WINDOW_CODES: [&str; 3] =
-    [CONTEXT_LENGTH_EXCEEDED, "exceed_context_size_error", "model_max_prompt_tokens_exceeded"];
+const CONTEXT_WINDOW_CODES: [&str; 4] = [
+    CONTEXT_LENGTH_EXCEEDED,
+    "exceed_context_size_error",
+    "model_max_prompt_tokens_exceeded",
+    "too_many_prompt_tokens",
+];
 
 /// Lower-case message fragments of providers that have no code for an exceeded context window.
-const CONTEXT_WINDOW_PHRASES: [&str; 15] = [
+const CONTEXT_WINDOW_PHRASES: &[&str] = &[
     "maximum context length",
     "exceeds the context window",
     "context window exceeds",
@@ -37,6 +41,27 @@ const CONTEXT_WINDOW_PHRASES: [&str; 15] = [
     "reduce the length of the messages",
     "input is too long for requested model",
     "number of tokens in the prompt cannot exceed",
+    // Bedrock. Its rate limit says "too many tokens" too.
+    "number of input tokens exceeds",
+    "input tokens exceeded:",
+    "too many input tokens",
+    // Cohere and AI21.
+    "too many tokens: size limit exceeded",
+    "prompt has too many tokens",
+    // Perplexity.
+    "total length of all messages is too long",
+    "tokens, which exceeds the max limit of",
+    // Z.ai and DashScope.
+    "prompt exceeds max length",
+    "range of input length should be",
+    // OpenAI.
+    "input tokens exceed the configured limit",
+    // Together, TGI, vLLM, LM Studio and Ollama.
+    "`inputs` tokens + `max_new_tokens` must be",
+    "longer than the maximum model length",
+    "greater than the context length",
+    "exceeds the context length",
+    "maximum context limit",
 ];
 
 const CONTENT_POLICY_CODES: [&str; 3] = ["content_filter", "content_policy_violation", "invalid_prompt"];
@@ -91,9 +116,39 @@ const UNPAID_MESSAGES: [(&str, &str); 7] = [
     ("account ", "is suspended, possibly due to reaching the monthly spending limit"),
 ];
 
+/// Error codes and types for a key that the provider does not know.
+const BAD_KEY_CODES: [&str; 5] =
+    ["API_KEY_INVALID", "InvalidApiKey", "invalid_api_key", "invalid_authentication_error", "wrong_api_key"];
+
+/// The lower-case sentences of the messages for such a key, at xAI, Google and others.
+const BAD_KEY_SENTENCES: [&str; 10] = [
+    "api key expired",
+    "api key not found",
+    "api key not valid",
+    "incorrect api key provided",
+    "invalid api key",
+    "invalid api token",
+    "please pass a valid api key",
+    "please renew the api key",
+    "you can obtain an api key from https://console.x.ai",
+    "you can obtain an api key from the console",
+];
+
+/// The end of Anthropic's message for an unknown field. It starts with the field's name, which the client chose.
+const UNKNOWN_FIELD_SUFFIX: &str = "Extra inputs are not permitted";
+
+/// Checks whether a message is about a bad key and nothing else. One that quotes the client has other words too.
+fn is_bad_key_message(message: &str) -> bool {
+    let is_masked_key = |word: &str| word.contains("**") && !word.contains(' ');
+    message.trim().trim_end_matches('.').to_ascii_lowercase().split(". ").all(|sentence| {
+        let without_key = sentence.split_once(": ").filter(|(_, key)| is_masked_key(key));
+        BAD_KEY_SENTENCES.contains(&without_key.map_or(sentence, |(words, _)| words))
+    })
+}
+
 impl ProviderError {
-    /// Checks whether the provider rejects the gateway's account rather than the request, whatever the
-    /// status.
+    /// Checks whether the provider rejects the gateway's key or account rather than the request, whatever
+    /// the status.
     #[must_use]
     pub fn is_account_error(&self) -> bool {
         let sentence = self.message.split(". ").next().unwrap_or_default().to_ascii_lowercase();
@@ -101,8 +156,12 @@ impl ProviderError {
             sentence.strip_prefix(start).is_some_and(|text| text.contains(rest))
         };
         let codes = [&self.code, &self.kind];
-        codes.into_iter().flatten().any(|code| UNPAID_CODES.contains(&&**code))
-            || UNPAID_MESSAGES.iter().any(matches_message)
+        codes
+            .into_iter()
+            .flatten()
+            .any(|code| UNPAID_CODES.contains(&&**code) || BAD_KEY_CODES.contains(&&**code))
+            || (UNPAID_MESSAGES.iter().any(matches_message) && !self.message.contains(UNKNOWN_FIELD_SUFFIX))
+            || is_bad_key_message(&self.message)
     }
 
     /// Checks whether the provider rejects a signature of earlier reasoning, which only it can verify.
@@ -130,7 +189,7 @@ impl ProviderError {
                 [&self.code, &self.kind].into_iter().flatten().any(|code| codes.contains(&&**code));
             has_code || phrases.iter().any(|phrase| message.contains(phrase))
         };
-        if matches_any(&CONTEXT_WINDOW_CODES, &CONTEXT_WINDOW_PHRASES) {
+        if matches_any(&CONTEXT_WINDOW_CODES, CONTEXT_WINDOW_PHRASES) {
             return Some(RejectionReason::ContextWindow);
         }
         matches_any(&CONTENT_POLICY_CODES, &CONTENT_POLICY_PHRASES).then_some(RejectionReason::ContentPolicy)
@@ -240,6 +299,34 @@ mod tests {
                 .iter()
                 .all(|dialect| !dialect.error_hints(quoted).refuses_us)
         );
+    }
+
+    #[test]
+    fn a_bad_key_is_recognised_only_in_the_providers_own_words() {
+        let is_account_error = |message: &str| ProviderError::of_stream(message).is_account_error();
+        for message in [
+            "Incorrect API key provided: xa***9z. You can obtain an API key from https://console.x.ai.",
+            "API key not valid. Please pass a valid API key.",
+            "API key expired. Please renew the API key.",
+            "Invalid API Key",
+        ] {
+            assert!(is_account_error(message), "{message}");
+            for quoted in [
+                format!("Unknown role: {message}"),
+                format!("{message}: unknown"),
+                format!("{message} is no model"),
+            ] {
+                assert!(!is_account_error(&quoted), "{quoted}");
+            }
+        }
+        assert!(!is_account_error(""));
+        assert!(!is_account_error("Your credit balance is too low. x: Extra inputs are not permitted"));
+    }
+
+    #[test]
+    fn bedrocks_rate_limit_is_no_overflow() {
+        let error = ProviderError::of_stream("Too many tokens, please wait before trying again.");
+        assert_eq!(error.rejection_reason(), None);
     }
 
     #[test]

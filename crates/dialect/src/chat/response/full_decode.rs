@@ -1,5 +1,7 @@
 //! Decodes chat responses and chunks fully, for translation to a client of another API.
 
+use super::citation::Citation;
+use super::collect_citations::CitationCollector;
 use super::decode_message_content::MessageContent;
 use super::provider_error::ProviderError;
 use crate::chat::request::decode_tools::CallForm;
@@ -21,6 +23,11 @@ pub(crate) struct Completion<'a> {
     pub(crate) choices: Vec<Choice<'a>>,
     #[serde(borrow, default)]
     pub(crate) usage: Option<&'a RawValue>,
+    /// The addresses of the sources, at Perplexity and xAI.
+    #[serde(borrow, default)]
+    pub(crate) citations: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    pub(crate) search_results: Option<&'a RawValue>,
 }
 
 #[derive(Default, Deserialize)]
@@ -39,6 +46,8 @@ pub(crate) struct Choice<'a> {
 /// The assistant message of a choice.
 #[derive(Default, Deserialize)]
 pub(crate) struct Message<'a> {
+    #[serde(borrow, default)]
+    annotations: Option<&'a RawValue>,
     #[serde(default)]
     pub(crate) content: MessageContent,
     #[serde(default)]
@@ -99,6 +108,11 @@ pub(crate) struct Chunk<'a> {
     pub(crate) choices: Vec<ChunkChoice>,
     #[serde(borrow, default)]
     pub(crate) usage: Option<&'a RawValue>,
+    /// The addresses of the sources, at Perplexity and xAI.
+    #[serde(borrow, default)]
+    pub(crate) citations: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    pub(crate) search_results: Option<&'a RawValue>,
     /// `None` if the field is missing or `null`.
     #[serde(borrow, default)]
     error: Option<&'a RawValue>,
@@ -121,6 +135,8 @@ pub(crate) struct ChunkChoice {
 /// The content that a chunk adds to a choice.
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct ParsedDelta {
+    #[serde(default)]
+    pub(crate) annotations: Option<Box<RawValue>>,
     #[serde(default)]
     pub(crate) content: MessageContent,
     #[serde(default)]
@@ -161,6 +177,15 @@ pub(crate) struct FunctionDelta {
     pub(crate) tool: CalledTool,
     #[serde(default)]
     pub(crate) arguments: Option<String>,
+}
+
+impl Completion<'_> {
+    /// Returns the citations of the first choice.
+    pub(crate) fn cited(&self) -> Vec<Citation> {
+        let Some(Choice { message, .. }) = self.choices.first() else { return Vec::new() };
+        let text = message.content.text.as_deref().unwrap_or_default();
+        CitationCollector::all_of(text, message.annotations, [self.citations, self.search_results])
+    }
 }
 
 impl<'a> Chunk<'a> {

@@ -38,12 +38,12 @@ pub(super) struct Envelope<'a> {
     #[serde(borrow, default)]
     error: Option<&'a RawValue>,
     #[serde(borrow, default)]
-    choices: Option<&'a RawValue>,
+    pub(super) choices: Option<&'a RawValue>,
     #[serde(borrow, default)]
     service_tier: Option<&'a RawValue>,
     /// The items of a Responses API response, among them the calls of hosted tools.
     #[serde(borrow, default)]
-    output: Option<&'a RawValue>,
+    pub(super) output: Option<&'a RawValue>,
     /// Those calls, already counted, in the last chunk of a translated Responses stream.
     #[serde(borrow, default)]
     server_tool_use: Option<&'a RawValue>,
@@ -58,18 +58,24 @@ pub(super) struct Envelope<'a> {
     duration: Option<&'a RawValue>,
     #[serde(borrow, default)]
     text: Option<&'a RawValue>,
+    /// The vectors of an embeddings response.
+    #[serde(default)]
+    pub(super) data: Option<serde::de::IgnoredAny>,
 }
 
 /// Summarises a buffered response. A body that is not JSON gives an empty summary.
 #[must_use]
 pub fn read_response(body: &[u8]) -> ResponseSummary {
-    let envelope = Envelope::read(body).unwrap_or_default();
-    let is_broken_off = envelope.endings().any(|ending| ending.is_broken_off());
-    let id = envelope.id.and_then(string_value).map(Cow::into_owned);
-    ResponseSummary { usage: envelope.usage(), error: envelope.error(), is_broken_off, id }
+    Envelope::read(body).unwrap_or_default().summary()
 }
 
 impl<'a> Envelope<'a> {
+    pub(super) fn summary(&self) -> ResponseSummary {
+        let is_broken_off = self.endings().any(|ending| ending.is_broken_off());
+        let id = self.id.and_then(string_value).map(Cow::into_owned);
+        ResponseSummary { usage: self.usage(), error: self.error(), is_broken_off, id }
+    }
+
     pub(super) fn read(json: &'a [u8]) -> Option<Self> {
         from_slice(json).ok()
     }

@@ -3,14 +3,16 @@
 //! Only complete events are forwarded, so a broken stream never leaves the client with half an event. Two
 //! events are withheld: the usage-only chunk if the client did not ask for it, and `[DONE]` after an
 //! incomplete response. `"usage":null` in other chunks stays, because SDKs treat it as a missing field.
+//! The only edit is that of a finish reason which SDKs would reject.
 
 use super::chunk_progress::{Choices, NewContent};
 use super::cutoff_events::ChunkHead;
+use super::finish_reason::{FINISH_KEY, is_standard, standardised};
 use super::model_and_finish_reasons::Generation;
 use super::parse_usage::ReportedUsage;
 use super::provider_error::ProviderError;
 use super::read_usage_and_error::{ERROR_KEY, Envelope};
-use crate::wire::sse::{Event, Splitter, is_comment};
+use crate::wire::sse::{Event, Splitter, is_comment, write_json_event};
 use bytes::{Bytes, BytesMut};
 use memchr::memmem::Finder;
 use quorate_domain::{ServiceTier, Tokens};
@@ -41,6 +43,8 @@ pub struct StreamReader {
     later_event: Bytes,
     /// The reason of each choice that has finished, by its index.
     ended: BTreeMap<u64, String>,
+    /// Whether a choice has ended with a reason that OpenAI's API lacks.
+    has_own_reason: bool,
     progress: StreamProgress,
 }
 
@@ -137,8 +141,6 @@ static USAGE: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""usag
 
 static EMPTY_STRING: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""""#));
 
-static FINISH: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""finish_reason""#));
-
 impl StreamReader {
     /// Creates a reader for a stream of `n_choices` choices that buffers at most `event_bytes_max` bytes.
     #[must_use]
@@ -152,6 +154,7 @@ impl StreamReader {
             first_event: Bytes::new(),
             later_event: Bytes::new(),
             ended: BTreeMap::new(),
+            has_own_reason: false,
             progress: StreamProgress::default(),
         }
     }
@@ -239,6 +242,7 @@ impl StreamReader {
         let (mut start, mut last) = (0, Bytes::new());
         loop {
             match self.read_event(buffer, start..end) {
+                EventAction::Pass if self.has_own_reason => forward.add_standardised(start..end),
                 EventAction::Pass => forward.add(start..end),
                 EventAction::Hide => {}
                 EventAction::Last => last = buffer.slice(start..end),
@@ -316,13 +320,14 @@ impl StreamReader {
     /// Parses only chunks that may finish a choice, that may start one without content, or that precede the
     /// first content.
     fn read_choices(&mut self, data: &[u8]) -> NewContent {
-        let is_end = has_key(&FINISH, data, |value| value == b'"');
+        let is_end = has_key(&FINISH_KEY, data, |value| value == b'"');
         if !is_end && self.progress.n_chunks >= self.n_choices && self.progress.has_content() {
             return NewContent::Possible;
         }
         let Some(choices) = Choices::read(data) else { return NewContent::Possible };
         self.ended.extend(choices.ended().map(|(index, reason)| (index, reason.to_owned())));
         self.progress.finished = self.ended.len() as u64 >= self.n_choices;
+        self.has_own_reason |= choices.ended().any(|(_, reason)| !is_standard(reason.as_bytes()));
         self.progress.is_broken_off |= choices.any_failed();
         choices.new_content()
     }
@@ -377,6 +382,17 @@ impl<'b> ForwardedRanges<'b> {
         }
         self.copied.extend_from_slice(&self.buffer[self.part.clone()]);
         self.part = part;
+    }
+
+    /// Adds an event, with OpenAI's words for its finish reasons.
+    #[cold]
+    fn add_standardised(&mut self, event: Range<usize>) {
+        let data = Event::read(&self.buffer[event.clone()]).data.filter(|data| Choices::read(data).is_some());
+        let Some(edited) = data.and_then(|data| standardised(&data)) else { return self.add(event) };
+        self.add(event.end..event.end);
+        let mut written = Vec::new();
+        write_json_event(&edited, &mut written);
+        self.copied.extend_from_slice(&written);
     }
 
     fn finish(mut self) -> Bytes {

@@ -188,7 +188,7 @@ impl<'a> MessageDecoder<'a> {
                 parts.extend(labels.map(Part::text).chain(self.parts(content)?));
                 parts.pop()
             }
-            ("document", None) => document(&source, block.title),
+            ("document", None) => document(&source, block),
             ("tool_reference", _) => tool_notice(block.name, "now"),
             (kind @ ("tool_addition" | "tool_removal"), _) => {
                 let tool: Block<'a> = block.tool.map(|tool| self.read(tool)).transpose()?.unwrap_or_default();
@@ -235,11 +235,16 @@ fn call<'a>(block: &Block<'a>) -> Result<Call<'a>, Untranslatable> {
     Ok(call)
 }
 
-fn document<'a>(source: &Source<'a>, title: Option<&'a RawValue>) -> Option<Part<'a>> {
+fn document<'a>(source: &Source<'a>, block: &Block<'a>) -> Option<Part<'a>> {
     if source.kind == "text" {
-        return source.data.and_then(Text::of).map(Part::text);
+        let document_title =
+            block.citations.map(|_| block.title.and_then(Text::of).unwrap_or_else(|| "".into()));
+        return Some(Part::Text { text: Text::of(source.data?)?, document_title, cache_control: None });
     }
-    Some(Part::file(File { filename: title.and_then(string_value), file_data: source.to_url()?.into() }))
+    Some(Part::file(File {
+        filename: block.title.and_then(string_value),
+        file_data: source.to_url()?.into(),
+    }))
 }
 
 impl Source<'_> {

@@ -4,11 +4,14 @@
 //! the kind of delta changes. Native Anthropic events pass through unchanged; the encoder only tracks their
 //! position, so that the gateway can end the stream itself.
 
+use super::citations;
 use super::error::ErrorResponse;
 use super::response::{Block, Message, empty_object, stop_reason};
 use super::usage::Usage;
+use crate::chat::response::collect_citations::{CitationCollector, Rest};
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::finish_reason::early_end;
 use crate::chat::response::full_decode::{Chunk, ParsedDelta, ThinkingDelta};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::attach_native_response;
@@ -25,7 +28,11 @@ pub(crate) struct Encoder {
     sequence: DeltaSequencer,
     has_called: bool,
     /// The stop reason, held until it is sent together with the usage.
-    stop_reason: Option<String>,
+    stop_reason: Option<&'static str>,
+    early_end: Option<String>,
+    citations: CitationCollector,
+    /// The offset of the last text block within all text.
+    text_start: usize,
     usage: Usage,
 }
 
@@ -71,12 +78,17 @@ enum Delta<'a> {
     Signature { signature: &'a str },
     #[serde(rename = "input_json_delta")]
     Input { partial_json: &'a str },
+    #[serde(rename = "citations_delta")]
+    Citation { citation: &'a serde_json::Value },
 }
 
 #[derive(Serialize)]
 struct MessageDelta<'a> {
     stop_reason: &'a str,
     stop_sequence: Option<&'static str>,
+    /// The provider's own word for an early end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    native_finish_reason: Option<&'a str>,
 }
 
 impl StreamEvent<'_> {
@@ -143,13 +155,17 @@ impl Encoder {
         if self.stage == Stage::NotStarted {
             self.begin(chunk.id.as_deref(), chunk.model.as_deref(), out);
         }
-        for choice in chunk.choices {
+        self.citations.set_lists([chunk.citations, chunk.search_results]);
+        for mut choice in chunk.choices {
+            self.citations.add_annotations(choice.delta.annotations.take().as_deref());
             for fragment in self.sequence.feed(choice.delta)? {
                 self.encode_fragment(fragment, out);
             }
             let (reason, native) = (choice.finish_reason.as_deref(), choice.native_finish_reason.as_deref());
-            self.stop_reason =
-                stop_reason(reason, native, self.has_called).map(str::to_owned).or(self.stop_reason.take());
+            if reason.is_some() {
+                self.stop_reason = stop_reason(reason, native, self.has_called);
+                self.early_end = early_end(reason, native);
+            }
         }
         Ok(())
     }
@@ -169,6 +185,7 @@ impl Encoder {
             model: model.unwrap_or_default(),
             content: Vec::new(),
             stop_reason: None,
+            native_finish_reason: None,
             stop_sequence: None,
             usage: self.usage,
         };
@@ -185,7 +202,8 @@ impl Encoder {
             self.finish_thinking(thought, out);
         }
         for text in [non_empty(content.text), non_empty(delta.refusal)].into_iter().flatten() {
-            self.open(OpenBlock::Text, || Block::Text { text: "".into() }, out);
+            self.open_text(out);
+            self.citations.add_text(&text);
             self.write_delta(Delta::Text { text: &text }, out);
         }
     }
@@ -226,6 +244,23 @@ impl Encoder {
         }
     }
 
+    fn open_text(&mut self, out: &mut Vec<u8>) {
+        if self.open != Some(OpenBlock::Text) {
+            self.open(OpenBlock::Text, || Block::Text { text: "".into(), citations: Vec::new() }, out);
+            self.text_start = self.citations.text().len();
+        }
+    }
+
+    /// Writes the citations of the last text block. If that is closed, they get an empty block.
+    fn write_citations(&mut self, rest: Rest, out: &mut Vec<u8>) {
+        let (start, end) = (self.text_start, self.citations.text().len());
+        for citation in self.citations.take(start, end, rest) {
+            self.open_text(out);
+            let citation = &citations::encode(&citation, &self.citations.text()[start..]);
+            self.write_delta(Delta::Citation { citation }, out);
+        }
+    }
+
     fn open<'b>(&mut self, kind: OpenBlock, block: impl FnOnce() -> Block<'b>, out: &mut Vec<u8>) {
         if self.open == Some(kind) {
             return;
@@ -239,6 +274,9 @@ impl Encoder {
     }
 
     fn close(&mut self, out: &mut Vec<u8>) {
+        if self.open == Some(OpenBlock::Text) {
+            self.write_citations(Rest::Kept, out);
+        }
         if self.open.take().is_some() {
             write_stream_event(
                 &StreamEvent::ContentBlockStop { index: self.n_blocks.saturating_sub(1) },
@@ -261,10 +299,14 @@ impl Encoder {
         for fragment in self.sequence.end()? {
             self.encode_fragment(fragment, out);
         }
+        if !self.citations.text().is_empty() {
+            self.write_citations(Rest::Included, out);
+        }
         self.close(out);
         if self.stage == Stage::Started {
             let delta = MessageDelta {
-                stop_reason: self.stop_reason.as_deref().unwrap_or("end_turn"),
+                stop_reason: self.stop_reason.unwrap_or("end_turn"),
+                native_finish_reason: self.early_end.as_deref(),
                 stop_sequence: None,
             };
             write_stream_event(&StreamEvent::MessageDelta { delta, usage: self.usage }, out);

@@ -1,5 +1,6 @@
 //! Encodes a chat response as a legacy completion.
 
+use crate::chat::response::finish_reason::early_end;
 use crate::chat::response::full_decode::ParsedDelta;
 use crate::wire::object_reader::ObjectReader;
 use bytes::Bytes;
@@ -13,6 +14,7 @@ struct ChatChoice {
     #[serde(alias = "message")]
     delta: ParsedDelta,
     finish_reason: Option<String>,
+    native_finish_reason: Option<String>,
 }
 
 /// A legacy completion. Buffered responses and chunks have the same shape.
@@ -30,6 +32,9 @@ struct Choice {
     text: String,
     logprobs: (),
     finish_reason: Option<String>,
+    /// The provider's own word for an early end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    native_finish_reason: Option<String>,
 }
 
 impl<'a> Completion<'a> {
@@ -49,8 +54,15 @@ impl<'a> Completion<'a> {
 }
 
 impl From<ChatChoice> for Choice {
-    fn from(ChatChoice { index, delta, finish_reason }: ChatChoice) -> Self {
-        Self { index, text: delta.content.text.unwrap_or_default(), logprobs: (), finish_reason }
+    fn from(ChatChoice { index, delta, finish_reason, native_finish_reason }: ChatChoice) -> Self {
+        let native_finish_reason = early_end(finish_reason.as_deref(), native_finish_reason.as_deref());
+        Self {
+            index,
+            text: delta.content.text.unwrap_or_default(),
+            logprobs: (),
+            finish_reason,
+            native_finish_reason,
+        }
     }
 }
 

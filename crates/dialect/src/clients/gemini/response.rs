@@ -1,8 +1,9 @@
 //! Encodes a buffered response for a Gemini API client. The stream encoder reuses its wire types.
 
+use super::grounding;
 use super::usage::Usage;
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
-use crate::chat::response::finish_reason::Finish;
+use crate::chat::response::finish_reason::{Finish, early_end};
 use crate::chat::response::full_decode::{Completion, Message, call_id};
 use crate::providers::gemini::logprobs::LogprobsResult;
 use bytes::Bytes;
@@ -26,6 +27,11 @@ pub(super) struct Candidate {
     pub(super) content: Content,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) finish_reason: Option<&'static str>,
+    /// The provider's own word for an early end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) finish_message: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) grounding_metadata: Option<serde_json::Value>,
     pub(super) index: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) logprobs_result: Option<LogprobsResult>,
@@ -88,12 +94,14 @@ impl Part {
     }
 }
 
-pub(super) fn finish_reason(reason: &str) -> &'static str {
-    match Finish::of(reason) {
+pub(super) fn finish_reason(reason: &str, native: Option<&str>) -> &'static str {
+    match Finish::of(reason, native) {
         Finish::Stop | Finish::ToolCalls => "STOP",
         Finish::Length => "MAX_TOKENS",
         Finish::ContentFilter => "SAFETY",
-        Finish::Other("malformed_tool_use" | "malformed_function_call") => "MALFORMED_FUNCTION_CALL",
+        Finish::Other("malformed_tool_use" | "malformed_function_call" | "MALFORMED_FUNCTION_CALL") => {
+            "MALFORMED_FUNCTION_CALL"
+        }
         Finish::Other(_) => "OTHER",
     }
 }
@@ -107,10 +115,13 @@ pub(super) fn finish_reason_for_partial_call(reason: &'static str) -> &'static s
 /// Encodes a buffered chat completion. Returns `None` if the body is not one.
 pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
+    let cited = completion.cited();
     let choice = completion.choices.into_iter().next().unwrap_or_default();
     let (mut token, id) = (choice.message.reasoning_token(), completion.id.as_deref().unwrap_or_default());
     let Message { content, refusal, reasoning_content, reasoning, tool_calls, .. } = choice.message;
     let thought = Part::thought(first_reasoning([reasoning_content, reasoning, content.thought]));
+    let grounding_metadata =
+        grounding::encode(&cited, content.text.as_deref().unwrap_or_default(), thought.is_some().into());
     let texts = [thought, Part::text(content.text), Part::text(refusal)].into_iter().flatten();
     let calls = tool_calls.unwrap_or_default().into_iter().enumerate();
     let calls = calls.map(|(index, call)| {
@@ -118,7 +129,9 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
         Some(part.signed(token.take()))
     });
     let calls: Vec<_> = calls.collect();
-    let reason = finish_reason(choice.finish_reason.as_deref().unwrap_or_default());
+    let (reason, native) = (choice.finish_reason.as_deref(), choice.native_finish_reason.as_deref());
+    let (reason, finish_message) =
+        (finish_reason(reason.unwrap_or_default(), native), early_end(reason, native));
     let reason =
         if calls.iter().all(Option::is_some) { reason } else { finish_reason_for_partial_call(reason) };
     let response = Response {
@@ -128,6 +141,8 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
                 role: "model",
             },
             finish_reason: Some(reason),
+            finish_message,
+            grounding_metadata,
             index: 0,
             logprobs_result: LogprobsResult::read(choice.logprobs),
         }],

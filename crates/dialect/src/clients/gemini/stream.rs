@@ -3,10 +3,13 @@
 //! A tool call is sent only when it is complete, because this API cannot express a partial call.
 
 use super::error::ErrorResponse;
+use super::grounding;
 use super::response::{Candidate, Content, Part, Response, finish_reason, finish_reason_for_partial_call};
 use super::usage::Usage;
+use crate::chat::response::collect_citations::{CitationCollector, Rest};
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::finish_reason::early_end;
 use crate::chat::response::full_decode::Chunk;
 use crate::chat::response::provider_error::ProviderError;
 use crate::providers::gemini::logprobs::LogprobsResult;
@@ -26,6 +29,8 @@ pub(crate) struct Encoder {
     token: Option<String>,
     has_partial_call: bool,
     finish_reason: Option<&'static str>,
+    early_end: Option<String>,
+    citations: CitationCollector,
     usage: Option<Usage>,
     /// Whether native events are passing through. They carry their own finish reason.
     is_native: bool,
@@ -59,14 +64,21 @@ impl Encoder {
         non_empty(chunk.id).into_iter().for_each(|id| self.sequence.response_id = id);
         self.model = non_empty(chunk.model).unwrap_or_else(|| mem::take(&mut self.model));
         self.usage = Usage::of(chunk.usage).or(self.usage);
-        for choice in chunk.choices {
+        self.citations.set_lists([chunk.citations, chunk.search_results]);
+        for mut choice in chunk.choices {
+            self.citations.add_annotations(choice.delta.annotations.take().as_deref());
+            self.citations.add_text(choice.delta.content.text.as_deref().unwrap_or_default());
             let fragments = self.sequence.feed(choice.delta)?;
             let parts = self.parts(fragments);
             let logprobs = LogprobsResult::read(choice.logprobs.as_deref());
             if !parts.is_empty() || logprobs.is_some() {
                 self.write_response(parts, logprobs, None, out);
             }
-            self.finish_reason = choice.finish_reason.as_deref().map(finish_reason).or(self.finish_reason);
+            if let Some(reason) = choice.finish_reason.as_deref() {
+                let native = choice.native_finish_reason.as_deref();
+                (self.finish_reason, self.early_end) =
+                    (Some(finish_reason(reason, native)), early_end(Some(reason), native));
+            }
         }
         Ok(())
     }
@@ -131,15 +143,28 @@ impl Encoder {
     }
 
     fn write_response(
-        &self,
+        &mut self,
         parts: Vec<Part>,
         logprobs_result: Option<LogprobsResult>,
         finish_reason: Option<&'static str>,
         out: &mut Vec<u8>,
     ) {
         let content = Content { parts, role: "model" };
+        let (mut finish_message, mut grounding_metadata) = (None, None);
+        if finish_reason.is_some() {
+            let cited = self.citations.take(0, usize::MAX, Rest::Included);
+            (finish_message, grounding_metadata) =
+                (self.early_end.take(), grounding::encode(&cited, self.citations.text(), 0));
+        }
         let response = Response {
-            candidates: [Candidate { content, finish_reason, index: 0, logprobs_result }],
+            candidates: [Candidate {
+                content,
+                finish_reason,
+                finish_message,
+                grounding_metadata,
+                index: 0,
+                logprobs_result,
+            }],
             usage_metadata: self.usage.filter(|_| finish_reason.is_some()),
             model_version: &self.model,
             response_id: &self.sequence.response_id,

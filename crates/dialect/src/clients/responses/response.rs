@@ -4,9 +4,11 @@ use super::call_item::{CallItem, NO_ARGUMENTS, id_prefix};
 use super::error::ResponseError;
 use super::logprobs::Logprob;
 use super::usage::Usage;
+use crate::chat::response::citation::Citation;
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
-use crate::chat::response::finish_reason::Finish;
+use crate::chat::response::finish_reason::{Finish, early_end};
 use crate::chat::response::full_decode::{Completion, Message, call_id};
+use crate::chat::sealed_reasoning_state::CITATION_MARK;
 use bytes::Bytes;
 use serde::Serialize;
 
@@ -19,6 +21,9 @@ pub(super) struct Response<'a> {
     pub(super) status: &'static str,
     pub(super) error: Option<ResponseError>,
     pub(super) incomplete_details: Option<Incomplete>,
+    /// The provider's own word for an early end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) native_finish_reason: Option<&'a str>,
     pub(super) model: &'a str,
     pub(super) output: &'a [Item],
     pub(super) usage: Option<Usage>,
@@ -66,13 +71,30 @@ pub(super) enum Part {
     },
     OutputText {
         text: String,
-        annotations: [u8; 0],
+        annotations: Vec<Annotation>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         logprobs: Vec<Logprob>,
     },
     Refusal {
         refusal: String,
     },
+}
+
+/// A citation in an output text.
+#[derive(Clone, Debug, Serialize)]
+#[serde(tag = "type", rename = "url_citation")]
+pub(super) struct Annotation {
+    #[serde(flatten)]
+    citation: Citation,
+    /// Marks a citation with the source's words, for which OpenAI has no field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    encrypted_index: Option<&'static str>,
+}
+
+impl From<Citation> for Annotation {
+    fn from(citation: Citation) -> Self {
+        Self { encrypted_index: (!citation.content.is_empty()).then_some(CITATION_MARK), citation }
+    }
 }
 
 /// The status of a response.
@@ -89,8 +111,8 @@ pub(super) enum Status {
 }
 
 impl Status {
-    pub(super) fn of(finish_reason: &str) -> Self {
-        match Finish::of(finish_reason) {
+    pub(super) fn of(finish_reason: &str, native: Option<&str>) -> Self {
+        match Finish::of(finish_reason, native) {
             Finish::Stop | Finish::ToolCalls => Self::Complete,
             Finish::Length => Self::Truncated,
             Finish::ContentFilter => Self::Filtered,
@@ -125,6 +147,7 @@ impl<'a> Response<'a> {
             status: status.name(),
             error: None,
             incomplete_details: status.incomplete(),
+            native_finish_reason: None,
             model,
             output: &[],
             usage: None,
@@ -137,29 +160,32 @@ impl<'a> Response<'a> {
     }
 }
 
-impl Part {
-    pub(super) const fn output(text: String, logprobs: Vec<Logprob>) -> Self {
-        Self::OutputText { text, annotations: [], logprobs }
-    }
-}
-
 /// Encodes a buffered chat completion. Returns `None` if the body is not one.
 pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
+    let annotations = completion.cited().into_iter().map(Annotation::from).collect();
     let choice = completion.choices.into_iter().next().unwrap_or_default();
-    let status = Status::of(choice.finish_reason.as_deref().unwrap_or_default());
+    let (reason, native) = (choice.finish_reason.as_deref(), choice.native_finish_reason.as_deref());
+    let (status, early_end) = (Status::of(reason.unwrap_or_default(), native), early_end(reason, native));
     let id = completion.id.unwrap_or_default();
-    let output = items(choice.message, Logprob::all_of(choice.logprobs), &id, status.name());
+    let output = items(choice.message, annotations, Logprob::all_of(choice.logprobs), &id, status.name());
     let model = completion.model.unwrap_or_default();
     let response = Response {
         output: &output,
+        native_finish_reason: early_end.as_deref(),
         usage: Usage::of(completion.usage),
         ..Response::new(&id, &model, completion.created.unwrap_or(0), status)
     };
     serde_json::to_vec(&response).ok().map(Bytes::from)
 }
 
-fn items(message: Message<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str) -> Vec<Item> {
+fn items(
+    message: Message<'_>,
+    annotations: Vec<Annotation>,
+    logprobs: Vec<Logprob>,
+    id: &str,
+    status: &'static str,
+) -> Vec<Item> {
     let encrypted_content = message.reasoning_token();
     let thought = first_reasoning([message.reasoning_content, message.reasoning, message.content.thought]);
     let thought = (thought.is_some() || encrypted_content.is_some()).then(|| Item::Reasoning {
@@ -169,7 +195,7 @@ fn items(message: Message<'_>, logprobs: Vec<Logprob>, id: &str, status: &'stati
         status,
     });
     let content: Vec<_> = [
-        non_empty(message.content.text).map(|text| Part::output(text, logprobs)),
+        non_empty(message.content.text).map(|text| Part::OutputText { text, annotations, logprobs }),
         non_empty(message.refusal).map(|refusal| Part::Refusal { refusal }),
     ]
     .into_iter()

@@ -6,11 +6,14 @@
 use super::call_item::{CallItem, NO_ARGUMENTS, custom_input, id_prefix};
 use super::error::ResponseError;
 use super::logprobs::Logprob;
-use super::response::{Item, Part, Response, Status};
+use super::response::{Annotation, Item, Part, Response, Status};
 use super::usage::Usage;
 use crate::chat::request::decode_tools::CallForm;
+use crate::chat::response::citation::Citation;
+use crate::chat::response::collect_citations::{CitationCollector, Rest};
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::finish_reason::early_end;
 use crate::chat::response::full_decode::{CalledTool, Chunk, ParsedDelta};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::attach_native_response;
@@ -33,6 +36,8 @@ pub(crate) struct Encoder {
     model: String,
     created_at: u64,
     status: Status,
+    early_end: Option<String>,
+    citations: CitationCollector,
     usage: Option<Usage>,
     output: Vec<Item>,
     open: Option<OpenItem>,
@@ -57,6 +62,7 @@ struct OpenItem {
     id: String,
     text: String,
     logprobs: Vec<Logprob>,
+    annotations: Vec<Annotation>,
     /// The token that ends a reasoning item.
     token: Option<String>,
 }
@@ -90,6 +96,10 @@ struct StreamEvent<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     part: Option<Part>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    annotation_index: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    annotation: Option<&'a Annotation>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     delta: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<&'a str>,
@@ -121,6 +131,8 @@ impl Default for Encoder {
             model: String::new(),
             created_at: 0,
             status: Status::InProgress,
+            early_end: None,
+            citations: CitationCollector::default(),
             usage: None,
             output: Vec::new(),
             open: None,
@@ -178,7 +190,11 @@ impl OpenItem {
         let text = self.text.clone();
         match self.kind {
             ItemKind::Reasoning => Some(Part::SummaryText { text }),
-            ItemKind::Text => Some(Part::output(text, self.logprobs.clone())),
+            ItemKind::Text => Some(Part::OutputText {
+                text,
+                annotations: self.annotations.clone(),
+                logprobs: self.logprobs.clone(),
+            }),
             ItemKind::Refusal => Some(Part::Refusal { refusal: text }),
             ItemKind::Call { .. } => None,
         }
@@ -262,7 +278,9 @@ impl Encoder {
             self.created_at = chunk.created.unwrap_or(0);
             self.begin(out);
         }
-        for choice in chunk.choices {
+        self.citations.set_lists([chunk.citations, chunk.search_results]);
+        for mut choice in chunk.choices {
+            self.citations.add_annotations(choice.delta.annotations.take().as_deref());
             if choice.delta.is_text() {
                 self.buffer_logprobs(choice.logprobs.as_deref())?;
             } else if self.open.as_ref().is_some_and(|open| open.kind == ItemKind::Reasoning) {
@@ -272,7 +290,10 @@ impl Encoder {
             for fragment in self.sequence.feed(choice.delta)? {
                 self.encode_fragment(fragment, out);
             }
-            self.status = choice.finish_reason.as_deref().map_or(self.status, Status::of);
+            if let Some(reason) = choice.finish_reason.as_deref() {
+                let native = choice.native_finish_reason.as_deref();
+                (self.status, self.early_end) = (Status::of(reason, native), early_end(Some(reason), native));
+            }
         }
         Ok(())
     }
@@ -329,6 +350,9 @@ impl Encoder {
     fn write_delta(&mut self, suffix: &str, out: &mut Vec<u8>) {
         let Some(mut open) = self.open.take() else { return };
         open.text.push_str(suffix);
+        if open.kind == ItemKind::Text {
+            self.citations.add_text(suffix);
+        }
         if !suffix.is_empty() && !open.kind.is_converted_call() {
             let logprobs =
                 if open.kind == ItemKind::Text { mem::take(&mut self.logprobs) } else { Vec::new() };
@@ -343,7 +367,14 @@ impl Encoder {
         self.close(out);
         let index = self.output.len();
         let id = format!("{}_{}_{index}", kind.id_prefix(), self.id);
-        let open = OpenItem { id, kind, text: String::new(), logprobs: Vec::new(), token: None };
+        let open = OpenItem {
+            id,
+            kind,
+            text: String::new(),
+            logprobs: Vec::new(),
+            annotations: Vec::new(),
+            token: None,
+        };
         self.emit_item("response.output_item.added", &open.item(Vec::new(), Status::InProgress), out);
         if let Some(part) = open.kind.event_prefixes().0 {
             self.emit(StreamEvent { part: open.part(), ..open.event(index, part, "added") }, out);
@@ -384,6 +415,10 @@ impl Encoder {
         if open.kind == ItemKind::Text {
             // These belong to trailing tokens that produced no text.
             open.logprobs.append(&mut self.logprobs);
+            self.annotate_earlier(Rest::Kept, out);
+            let end = self.citations.text().len();
+            let cited = self.citations.take(end.saturating_sub(open.text.len()), end, Rest::Kept);
+            self.annotate((index, &open.id), &mut open.annotations, cited, out);
         }
         let done = open.event(index, text, "done");
         let full_text = Some(open.text.as_str());
@@ -404,6 +439,48 @@ impl Encoder {
         }
     }
 
+    /// Adds citations to the text of an item, and emits their events.
+    fn annotate(
+        &mut self,
+        (index, id): (usize, &str),
+        annotations: &mut Vec<Annotation>,
+        cited: Vec<Citation>,
+        out: &mut Vec<u8>,
+    ) {
+        for annotation in cited.into_iter().map(Annotation::from) {
+            let event = StreamEvent {
+                kind: "response.output_text.annotation.added".to_owned(),
+                item_id: Some(id),
+                output_index: Some(index),
+                content_index: Some(0),
+                annotation_index: Some(annotations.len()),
+                annotation: Some(&annotation),
+                ..StreamEvent::default()
+            };
+            self.emit(event, out);
+            annotations.push(annotation);
+        }
+    }
+
+    /// Adds the citations that arrived after their item was closed. The last event has the items with them.
+    fn annotate_earlier(&mut self, rest: Rest, out: &mut Vec<u8>) {
+        if self.citations.is_empty() {
+            return;
+        }
+        let (mut output, mut start) = (mem::take(&mut self.output), 0);
+        for (index, item) in output.iter_mut().enumerate() {
+            if let Item::Message { id, content, .. } = item
+                && let [Part::OutputText { text, annotations, .. }] = content.as_mut_slice()
+            {
+                let end = start + text.len();
+                let rest = if end < self.citations.text().len() { Rest::Kept } else { rest };
+                let cited = self.citations.take(mem::replace(&mut start, end), end, rest);
+                self.annotate((index, id.as_str()), annotations, cited, out);
+            }
+        }
+        self.output = output;
+    }
+
     fn end(&mut self, out: &mut Vec<u8>) -> Result<(), ProviderError> {
         if self.stage == Stage::NotStarted {
             self.begin(out);
@@ -413,6 +490,7 @@ impl Encoder {
         }
         // A client must not run a call whose arguments were cut off.
         self.close_as(if self.status == Status::InProgress { Status::Complete } else { self.status }, out);
+        self.annotate_earlier(Rest::Included, out);
         self.stage = Stage::Finished;
         match self.status {
             Status::InProgress | Status::Complete => {
@@ -449,6 +527,7 @@ impl Encoder {
     fn emit_response(&mut self, kind: &str, status: Status, out: &mut Vec<u8>) {
         let response = Response {
             output: &self.output,
+            native_finish_reason: self.early_end.as_deref(),
             usage: self.usage.filter(|_| status != Status::InProgress),
             ..Response::new(&self.id, &self.model, self.created_at, status)
         };

@@ -47,7 +47,8 @@ pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) -> Result<(), Untra
     Ok(())
 }
 
-/// Drops the thinking blocks of other models, or all after a rejected signature. Returns whether there were any.
+/// Drops the citations and thinking blocks of other models, or all thinking after a rejected signature. Returns
+/// whether it dropped any thinking.
 ///
 /// Releases without reasoning tokens gave such blocks an empty signature, which Claude rejects too.
 fn drop_foreign_thinking(fit: &mut Fit<'_>, request: &mut Json<'_>) -> bool {
@@ -68,7 +69,12 @@ fn drop_foreign_thinking(fit: &mut Fit<'_>, request: &mut Json<'_>) -> bool {
             let Some(content) = message.get("content") else { return true };
             let is_edited = content.retain(is_own);
             has_dropped |= is_edited;
-            !(is_edited && content.is_empty())
+            let had_empty_text = content.retain(|block| {
+                let is_cited = block.items_of("citations").any(|it| has_token(it, "encrypted_index"));
+                fit.ignore_if(is_cited && block.remove("citations").is_some(), "messages.content.citations");
+                !(is_cited && block.is("text", ""))
+            });
+            !((is_edited || had_empty_text) && content.is_empty())
         });
     }
     fit.ignore_if(has_dropped, "messages.thinking_blocks");

@@ -17,6 +17,13 @@ pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) -> Result<(), Untra
     {
         let has_dropped = items.retain(|item| !has_token(item, "encrypted_content"));
         fit.ignore_if(has_dropped, "messages.thinking_blocks");
+        let parts = items.items().flat_map(|item| item.items_of("content"));
+        for annotation in parts.flat_map(|part| part.items_of("annotations")) {
+            if has_token(annotation, "encrypted_index") {
+                annotation.remove("encrypted_index");
+                annotation.remove("content");
+            }
+        }
     }
     Ok(())
 }

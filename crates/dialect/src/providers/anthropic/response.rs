@@ -2,11 +2,20 @@
 
 use super::usage::Usage;
 use crate::chat::response::builder::{self, FinishReason};
+use crate::chat::response::citation::Citation;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
+use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
+
+/// The ways to cite a document: the unit in its URI, the citation's type, and the fields of the range.
+pub(crate) const DOCUMENT_PLACES: [[&str; 4]; 3] = [
+    ["char", "char_location", "start_char_index", "end_char_index"],
+    ["page", "page_location", "start_page_number", "end_page_number"],
+    ["block", "content_block_location", "start_block_index", "end_block_index"],
+];
 
 #[derive(Deserialize)]
 struct Message<'a> {
@@ -35,6 +44,8 @@ struct Block<'a> {
     name: String,
     #[serde(borrow, default)]
     input: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    citations: Option<&'a RawValue>,
 }
 
 /// Decodes a buffered response into a chat completion. Returns `None` if the body cannot be parsed.
@@ -44,7 +55,12 @@ pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
     for raw in message.content {
         let block: Block<'_> = serde_json::from_str(raw.get()).ok()?;
         match &*block.kind {
-            "text" => completion.push_text(&block.text),
+            "text" => {
+                completion.push_text(&block.text);
+                if let Some(citations) = block.citations {
+                    completion.cite(Node::of_text(citations.get()).items().map(citation));
+                }
+            }
             "thinking" | "redacted_thinking" => {
                 completion.reasoning_content.push_str(&block.thinking);
                 completion.thinking_blocks.push(Cow::Borrowed(raw));
@@ -65,12 +81,23 @@ pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
     Some(completion.build(finish_reason, &metadata, message.usage.to_openai()))
 }
 
+/// Reads a citation of any type. It applies to its whole block.
+pub(super) fn citation(wire: Node<'_>) -> Citation {
+    let number = |name: &str| wire.get(name)?.count();
+    let place =
+        DOCUMENT_PLACES.iter().find_map(|[unit, _, start, end]| Some((*unit, number(start)?, number(end)?)));
+    let mut citation = Citation::of_source(wire).spanning_block();
+    if let Some(source) = wire.text_at("source") {
+        citation.url = source.into_owned();
+    }
+    citation.or_document(&number("document_index").unwrap_or(0).to_string(), place)
+}
+
 /// Converts a stop reason to OpenAI's finish reason.
 pub(super) fn finish_reason(stop_reason: &str) -> FinishReason {
     match stop_reason {
-        "max_tokens" | "model_context_window_exceeded" => "length".into(),
+        "max_tokens" => "length".into(),
         "tool_use" => "tool_calls".into(),
-        "refusal" => "content_filter".into(),
         "stop_sequence" => FinishReason::STOP_SEQUENCE,
         "end_turn" | "" => "stop".into(),
         other => FinishReason::other(other),

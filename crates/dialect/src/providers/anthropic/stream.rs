@@ -1,10 +1,11 @@
 //! Decodes Anthropic's stream events into chat chunks.
 
 use super::error::ErrorResponse;
-use super::response::finish_reason;
+use super::response::{self, finish_reason};
 use super::usage::Usage;
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::sse::{Event, write_event, write_keep_alive};
 use memchr::memmem::Finder;
 use serde::Deserialize;
@@ -76,6 +77,8 @@ enum Delta {
     Signature { signature: String },
     #[serde(rename = "input_json_delta")]
     Input { partial_json: String },
+    #[serde(rename = "citations_delta")]
+    Citation { citation: serde_json::Value },
     #[serde(other)]
     Other,
 }
@@ -161,6 +164,9 @@ impl Decoder {
             Delta::Thinking { thinking } => ChunkDelta::thinking(thinking),
             Delta::Signature { signature } => ChunkDelta::signature(signature),
             Delta::Input { partial_json } => return self.chunks.write_arguments(partial_json, out),
+            Delta::Citation { citation } => {
+                return self.chunks.cite([response::citation(Node::of_text(&citation.to_string()))], out);
+            }
             Delta::Other => return,
         };
         self.chunks.write_delta(chunk_delta, out);

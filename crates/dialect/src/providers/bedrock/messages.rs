@@ -55,6 +55,7 @@ pub(super) struct Messages<'a> {
     /// The fields that were dropped because Bedrock does not support them.
     pub(super) ignored: BTreeSet<&'static str>,
     n_documents: usize,
+    cites_documents: bool,
     /// Whether the model accepts an error status on a tool result.
     supports_error_status: bool,
 }
@@ -69,8 +70,12 @@ struct Thinking {
 }
 
 impl<'a> Messages<'a> {
-    pub(super) fn of(supports_error_status: bool, turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
-        let mut conversation = Self { supports_error_status, ..Self::default() };
+    pub(super) fn of(
+        supports_error_status: bool,
+        cites_documents: bool,
+        turns: Vec<Turn<'a>>,
+    ) -> Result<Self, Untranslatable> {
+        let mut conversation = Self { supports_error_status, cites_documents, ..Self::default() };
         turns.into_iter().try_for_each(|turn| conversation.add_turn(turn))?;
         conversation.messages.iter_mut().for_each(Message::ensure_text_with_document);
         Ok(conversation)
@@ -159,6 +164,7 @@ impl<'a> Messages<'a> {
                 Part::File { source, name } => {
                     let mut document = Media::document(source)?;
                     document.name = Some(self.document_name(name.as_deref().unwrap_or_default()));
+                    document.citations = self.cites_documents.then_some(Citations { enabled: true });
                     blocks.push(Block::Document(document));
                 }
             }
@@ -205,6 +211,13 @@ pub(super) struct Media<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) name: Option<String>,
     source: MediaSource<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    citations: Option<Citations>,
+}
+
+#[derive(Debug, Serialize)]
+struct Citations {
+    enabled: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -306,7 +319,7 @@ impl<'a> Media<'a> {
             // able to read.
             Source::Url(_) => return Err(Untranslatable::Unsupported { field }),
         };
-        Ok(Self { format, name: None, source })
+        Ok(Self { format, name: None, source, citations: None })
     }
 
     /// Converts an inline file. Text of a format that Bedrock does not know, such as JSON, is plain text.

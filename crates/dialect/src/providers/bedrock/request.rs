@@ -41,11 +41,12 @@ struct Tier {
 pub(crate) fn encode(
     mut parsed: ParsedRequest<'_>,
     is_claude: bool,
+    cites_documents: bool,
 ) -> Result<TranslatedRequest, Untranslatable> {
     parsed.rest.reject("logprobs")?;
     let supports_error_status = is_claude || parsed.model.contains("amazon.nova");
     let Messages { system, messages, ignored, .. } =
-        Messages::of(supports_error_status, mem::take(&mut parsed.turns))?;
+        Messages::of(supports_error_status, cites_documents, mem::take(&mut parsed.turns))?;
     let is_sequential = parsed.rest.take("parallel_tool_calls")? == Some(false);
     let tier = parsed.rest.take::<Cow<'_, str>>("service_tier")?;
     let claude_fields = if is_claude { ClaudeFields::take(&mut parsed) } else { ClaudeFields::default() };

@@ -2,7 +2,9 @@
 
 use super::usage::{ServiceTier, Usage};
 use crate::chat::response::builder::{self, FinishReason};
+use crate::chat::response::citation::Citation;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
+use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -41,6 +43,9 @@ struct Block<'a> {
     tool_use: Option<ToolUse<'a>>,
     #[serde(default)]
     reasoning_content: Option<ReasoningContent>,
+    /// A text with its citations. Nova's has only citations, which belong to the text before it.
+    #[serde(borrow, default)]
+    citations_content: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize)]
@@ -84,6 +89,10 @@ pub(crate) fn decode(body: &[u8], metadata: &ResponseMetadata) -> Option<Bytes> 
         if let Some(text) = block.text {
             completion.push_text(&text);
         }
+        if let Some(cited) = block.citations_content.map(|it| Node::of_text(it.get())) {
+            completion.push_text(&texts_in(cited, "content"));
+            completion.cite(cited.all("citations").flat_map(Node::items).map(citation));
+        }
         if let Some(ToolUse { tool_use_id, name, input, kind }) = block.tool_use
             && is_clients_call(kind.as_deref())
         {
@@ -96,6 +105,31 @@ pub(crate) fn decode(body: &[u8], metadata: &ResponseMetadata) -> Option<Bytes> 
     let finish_reason = finish_reason(&response.stop_reason, !completion.tool_calls.is_empty());
     let usage = response.usage.map(|usage| usage.into_openai(response.service_tier.as_ref()));
     Some(completion.build(finish_reason, metadata, usage))
+}
+
+/// Joins the texts of the list in a field.
+pub(super) fn texts_in(owner: Node<'_>, field: &str) -> String {
+    owner.all(field).flat_map(Node::items).filter_map(|part| part.text_at("text")).collect()
+}
+
+/// Reads a citation of a web page, a search result or a document. It applies to its whole block.
+pub(super) fn citation(wire: Node<'_>) -> Citation {
+    let (kind, location) = wire.all("location").flat_map(Node::fields).next().unwrap_or_default();
+    let number = |name: &str| location.get(name)?.count();
+    let unit = match &*kind {
+        "documentChar" => "char",
+        "documentPage" => "page",
+        _ => "block",
+    };
+    let place = number("start").zip(number("end")).map(|(start, end)| (unit, start, end));
+    let page = Citation::of_source(location);
+    let citation = Citation {
+        url: location.text_at("url").or_else(|| wire.text_at("source")).unwrap_or_default().into_owned(),
+        title: wire.text_at("title").map_or(page.title, String::from),
+        content: texts_in(wire, "sourceContent"),
+        ..Citation::default()
+    };
+    citation.spanning_block().or_document(&number("documentIndex").unwrap_or(0).to_string(), place)
 }
 
 fn push_reasoning(reasoning: &ReasoningContent, completion: &mut builder::ResponseBuilder<'_>) {
@@ -117,9 +151,8 @@ fn push_reasoning(reasoning: &ReasoningContent, completion: &mut builder::Respon
 /// Converts a stop reason to OpenAI's finish reason.
 pub(super) fn finish_reason(stop_reason: &str, has_called: bool) -> FinishReason {
     match stop_reason {
-        "max_tokens" | "model_context_window_exceeded" => "length".into(),
+        "max_tokens" => "length".into(),
         "tool_use" => "tool_calls".into(),
-        "guardrail_intervened" | "content_filtered" => "content_filter".into(),
         // Some models report a normal stop after a tool call.
         "end_turn" | "stop_sequence" if has_called => "tool_calls".into(),
         "stop_sequence" => FinishReason::STOP_SEQUENCE,

@@ -1,14 +1,16 @@
 //! Decodes Bedrock's stream events into chat chunks.
 
 use super::error;
-use super::response::{finish_reason, is_clients_call};
+use super::response::{citation, finish_reason, is_clients_call, texts_in};
 use super::usage::{ServiceTier, Usage};
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event_error};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::aws_event_stream::Message;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{write_json_event, write_keep_alive};
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 /// The state of a stream being decoded.
 #[derive(Debug)]
@@ -53,6 +55,10 @@ struct Delta {
     tool_use: Option<ToolUseDelta>,
     #[serde(default)]
     reasoning_content: Option<ReasoningDelta>,
+    #[serde(default)]
+    citation: Option<Box<RawValue>>,
+    #[serde(default)]
+    citations_content: Option<Box<RawValue>>,
 }
 
 #[derive(Deserialize)]
@@ -148,6 +154,13 @@ impl Decoder {
         ];
         let before = out.len();
         deltas.into_iter().flatten().for_each(|delta| self.chunks.write_delta(delta, out));
+        if let Some(wire) = &delta.citation {
+            self.chunks.cite([citation(Node::of_text(wire.get()))], out);
+        }
+        if let Some(cited) = delta.citations_content.as_ref().map(|it| Node::of_text(it.get())) {
+            self.chunks.write_delta(ChunkDelta::text(&texts_in(cited, "content")), out);
+            self.chunks.cite(cited.all("citations").flat_map(Node::items).map(citation), out);
+        }
         if let Some(ToolUseDelta { input }) = &delta.tool_use {
             self.chunks.write_arguments(input, out);
         }

@@ -3,9 +3,12 @@
 use super::error;
 use super::usage::Usage;
 use crate::chat::response::builder::{FinishReason, ResponseBuilder};
+use crate::chat::response::citation::Citation;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
+use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 #[derive(Deserialize)]
 struct ChatResponse<'a> {
@@ -25,6 +28,8 @@ struct Message {
     tool_plan: Option<String>,
     #[serde(default)]
     tool_calls: Option<Vec<Call>>,
+    #[serde(default)]
+    citations: Option<Box<RawValue>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -58,19 +63,38 @@ pub(crate) fn decode(body: &[u8], metadata: ResponseMetadata) -> Option<Bytes> {
         return Some(error::failed_generation(&reason, None, usage));
     };
     let mut completion = ResponseBuilder::default();
-    for Content { text, thinking } in message.content.into_iter().flatten() {
+    let mut cited: Vec<_> =
+        message.citations.iter().flat_map(|list| Node::of_text(list.get()).items()).collect();
+    for (index, Content { text, thinking }) in (0_u64..).zip(message.content.into_iter().flatten()) {
         if let Some(text) = text {
             completion.push_text(&text);
+            let is_of_block = |wire: &mut Node<'_>| {
+                wire.text_at("type").as_deref() != Some("PLAN")
+                    && wire.get("content_index").and_then(Node::count).unwrap_or(0) <= index
+            };
+            completion.cite(cited.extract_if(.., is_of_block).flat_map(citations));
         }
         completion.reasoning_content.push_str(&thinking.unwrap_or_default());
     }
     if let Some(plan) = message.tool_plan.filter(|plan| !plan.is_empty()) {
         completion.push_text(&plan);
     }
+    completion.cite(cited.into_iter().flat_map(citations));
     for Call { id, function } in message.tool_calls.into_iter().flatten() {
         completion.push_tool_call(id.into(), function.name.into(), function.arguments.into());
     }
     Some(completion.build(reason, &metadata, usage))
+}
+
+/// Reads a cited span, with one citation for each document or tool result that supports it.
+pub(super) fn citations(wire: Node<'_>) -> impl Iterator<Item = Citation> {
+    let is_in_text = wire.text_at("type").as_deref() != Some("THINKING_CONTENT");
+    wire.all("sources").flat_map(Node::items).map(move |source| {
+        let fields = source.get("document").or_else(|| source.get("tool_output")).unwrap_or_default();
+        let citation =
+            Citation::of_source(fields).or_document(&source.text_at("id").unwrap_or_default(), None);
+        if is_in_text { citation.spanning(wire, ["start", "end"]) } else { citation }
+    })
 }
 
 /// Converts a finish reason to OpenAI's. Returns `None` if the generation failed.

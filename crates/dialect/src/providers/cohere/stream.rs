@@ -1,11 +1,12 @@
 //! Decodes Cohere's stream events into chat chunks.
 
 use super::error::{self, failed_generation};
-use super::response::{Call, Content, finish_reason};
+use super::response::{Call, Content, citations, finish_reason};
 use super::usage::Usage;
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event_error};
 use crate::chat::response::decode_message_content::non_empty;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::sse::{Event, write_json_event, write_keep_alive};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -109,8 +110,13 @@ impl Decoder {
                     .write_arguments(&read::<ToolCallDelta>(delta)?.tool_calls.function.arguments, out);
             }
             "message-end" => self.end(serde_json::from_str(delta?.get()).ok()?, out),
-            "tool-call-end" => self.chunks.end_part(out),
-            // The ends of other parts, citations, and event types added later.
+            "citation-start" => {
+                let message =
+                    delta.and_then(|delta| Node::of_text(delta.get()).get("message")).unwrap_or_default();
+                self.chunks.cite(message.all("citations").flat_map(Node::items).flat_map(citations), out);
+            }
+            "content-end" | "tool-call-end" => self.chunks.end_part(out),
+            // The ends of other parts, and event types added later.
             _ => write_keep_alive(out),
         }
         Some(())

@@ -64,6 +64,9 @@ impl<'a> Messages<'a> {
                     }
                     Some(_) | None => encoded.extend(self.calls(calls, signature)),
                 }
+                if !reasoning.details.is_empty() {
+                    encoded.splice(..0, reasoning.details.into_iter().map(Part::SearchStep));
+                }
                 (Role::Model, encoded)
             }
             Turn::Tool(ToolResult { call, parts, is_error }) => {
@@ -102,7 +105,11 @@ impl<'a> Messages<'a> {
         for part in self.parts(parts) {
             match part {
                 Part::Text { text, .. } => output.push_str(&text.decoded()),
-                Part::Inline { .. } | Part::File { .. } | Part::Call { .. } | Part::Result { .. } => {
+                Part::Inline { .. }
+                | Part::File { .. }
+                | Part::Call { .. }
+                | Part::Result { .. }
+                | Part::SearchStep(_) => {
                     others.push(part);
                 }
             }
@@ -167,6 +174,8 @@ pub(super) enum Part<'a> {
     Result {
         function_response: FunctionResponse<'a>,
     },
+    /// A `toolCall` or `toolResponse` of an earlier response.
+    SearchStep(Box<RawValue>),
 }
 
 /// Inline media, encoded as base64.

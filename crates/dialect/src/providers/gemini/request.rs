@@ -4,7 +4,7 @@ use super::messages::{Content, Messages, Part};
 use super::params::{GenerationConfig, LogprobsConfig};
 use super::tools::{ToolConfig, Tools, encode_tool_choice, encode_tools};
 use super::url_path::method_path;
-use crate::chat::request::full_decode::ParsedRequest;
+use crate::chat::request::full_decode::{ParsedRequest, Turn};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
@@ -55,10 +55,22 @@ struct GoogleOptions<'a> {
 ///
 /// # Errors
 /// The request uses a feature that Gemini does not support.
-pub(crate) fn encode(mut parsed: ParsedRequest<'_>) -> Result<TranslatedRequest, Untranslatable> {
+pub(crate) fn encode(
+    mut parsed: ParsedRequest<'_>,
+    is_vertex: bool,
+) -> Result<TranslatedRequest, Untranslatable> {
     let logprobs = LogprobsConfig::take(&mut parsed.rest)?;
     let options = take_google_options(&mut parsed.rest)?;
     let generation_config = GenerationConfig::take(&mut parsed, options.thinking_config, logprobs)?;
+    // The Gemini API requires the steps for a search beside functions, and Vertex AI rejects the option.
+    let shows_search_steps = parsed.web_search.is_some() && !parsed.tools.is_empty() && !is_vertex;
+    if !shows_search_steps {
+        parsed
+            .turns
+            .iter_mut()
+            .filter_map(Turn::as_assistant)
+            .for_each(|turn| turn.reasoning.details.clear());
+    }
     let Messages { system, contents, ignored, .. } = Messages::of(mem::take(&mut parsed.turns))?;
     let hints = ignored_hints(&mut parsed)?;
     let ignored =
@@ -66,7 +78,7 @@ pub(crate) fn encode(mut parsed: ParsedRequest<'_>) -> Result<TranslatedRequest,
     let request = Request {
         system_instruction: (!system.is_empty()).then_some(SystemInstruction { parts: system }),
         contents,
-        tool_config: encode_tool_choice(parsed.tool_choice, &parsed.tools),
+        tool_config: encode_tool_choice(parsed.tool_choice, &parsed.tools, shows_search_steps),
         tools: encode_tools(parsed.tools, parsed.web_search.is_some()),
         safety_settings: options.safety_settings,
         generation_config,

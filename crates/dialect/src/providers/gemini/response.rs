@@ -1,17 +1,19 @@
 //! Decodes Gemini's responses into the internal format. Each stream event has the shape of a buffered
 //! response.
 
+use super::citations::Grounding;
 use super::error;
 use super::grounding_usage;
 use super::logprobs::{Logprobs, LogprobsResult};
 use super::thought_signature::ExtraContent;
 use super::usage::Usage;
 use crate::chat::response::builder::FinishReason;
+use crate::chat::response::citation::Annotation;
 use bytes::Bytes;
 use quorate_domain::ToolCalls;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use std::borrow::Cow;
+use serde_json::{Value, json};
 use std::collections::VecDeque;
 
 /// A buffered response, or one event of a stream.
@@ -45,6 +47,8 @@ struct Candidate<'a> {
     logprobs_result: Option<LogprobsResult>,
     #[serde(borrow, default)]
     grounding_metadata: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    citation_metadata: Option<&'a RawValue>,
 }
 
 #[derive(Default, Deserialize)]
@@ -66,6 +70,11 @@ struct Part<'a> {
     function_call: Option<FunctionCall<'a>>,
     #[serde(default)]
     inline_data: Option<InlineData>,
+    /// A step of Google's own search.
+    #[serde(borrow, default)]
+    tool_call: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    tool_response: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize)]
@@ -114,7 +123,8 @@ struct Choice<'a> {
     message: Message<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     logprobs: Option<Logprobs>,
-    finish_reason: Cow<'static, str>,
+    #[serde(flatten)]
+    end: FinishReason,
 }
 
 /// An assistant message, or a delta of one.
@@ -123,6 +133,11 @@ pub(super) struct Message<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) role: Option<&'static str>,
     content: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) annotations: Vec<Annotation>,
+    /// The steps of a search beside functions, which the model needs back like its reasoning.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    reasoning_details: Vec<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -173,15 +188,19 @@ pub(super) struct DecodedCandidate<'a> {
     pub(super) index: u64,
     pub(super) message: Message<'a>,
     pub(super) logprobs: Option<Logprobs>,
-    pub(super) finish_reason: Option<Cow<'static, str>>,
+    pub(super) finish_reason: Option<FinishReason>,
 }
 
-const CONTENT_FILTER: Cow<'static, str> = Cow::Borrowed("content_filter");
+const CONTENT_FILTER: &str = "content_filter";
 
 impl<'a> Response<'a> {
     /// Takes and decodes the next candidate. Returns `None` if none is left. `n_calls` counts the tool calls
     /// so far.
-    pub(super) fn next_candidate(&mut self, n_calls: &mut u64) -> Option<DecodedCandidate<'a>> {
+    pub(super) fn next_candidate(
+        &mut self,
+        n_calls: &mut u64,
+        grounding: &mut Grounding,
+    ) -> Option<DecodedCandidate<'a>> {
         let Some(candidate) = self.candidates.pop_front() else {
             return self.prompt_feedback.take()?.into_candidate();
         };
@@ -189,8 +208,14 @@ impl<'a> Response<'a> {
         for part in candidate.content.parts {
             message.add(part, &self.response_id, n_calls);
         }
+        grounding.add_text(message.content.as_deref().unwrap_or_default());
+        for metadata in [candidate.grounding_metadata, candidate.citation_metadata].into_iter().flatten() {
+            grounding.add_metadata(metadata);
+        }
         let finish_reason = candidate.finish_reason.map(|reason| finish_reason(&reason, *n_calls > 0));
-        message.refusal = candidate.finish_message.filter(|_| finish_reason == Some(CONTENT_FILTER));
+        message.refusal = candidate
+            .finish_message
+            .filter(|_| finish_reason.as_ref().is_some_and(|end| end.finish_reason == CONTENT_FILTER));
         Some(DecodedCandidate {
             index: candidate.index,
             message,
@@ -237,12 +262,13 @@ impl<C> Completion<'_, C> {
 impl PromptFeedback {
     fn into_candidate<'a>(self) -> Option<DecodedCandidate<'a>> {
         let reason = self.block_reason?;
+        let finish_reason = Some(FinishReason::filtered(&reason));
         let refusal = Some(self.block_reason_message.unwrap_or(reason));
         Some(DecodedCandidate {
             index: 0,
             message: Message { refusal, ..Message::default() },
             logprobs: None,
-            finish_reason: Some(CONTENT_FILTER),
+            finish_reason,
         })
     }
 }
@@ -250,6 +276,14 @@ impl PromptFeedback {
 impl<'a> Message<'a> {
     /// Adds a part. Other part types come from hosted tools, which the provider has already run.
     fn add(&mut self, part: Part<'a>, response_id: &str, n_calls: &mut u64) {
+        let step =
+            part.tool_call.map(|it| ("toolCall", it)).or(part.tool_response.map(|it| ("toolResponse", it)));
+        if let Some((kind, step)) = step {
+            let step = serde_json::from_str::<Value>(step.get()).unwrap_or_default();
+            return self
+                .reasoning_details
+                .push(json!({ kind: step, "thoughtSignature": part.thought_signature }));
+        }
         let signature = part.thought_signature.map(|signature| ExtraContent::of(signature.into()));
         if let Some(FunctionCall { id, name, args }) = part.function_call {
             let id =
@@ -275,23 +309,25 @@ impl<'a> Message<'a> {
     }
 }
 
-fn finish_reason(reason: &str, has_calls: bool) -> Cow<'static, str> {
+fn finish_reason(reason: &str, has_calls: bool) -> FinishReason {
     match reason {
         "STOP" if has_calls => "tool_calls".into(),
         "STOP" => "stop".into(),
         "MAX_TOKENS" => "length".into(),
         "SAFETY" | "RECITATION" | "BLOCKLIST" | "PROHIBITED_CONTENT" | "SPII" | "MODEL_ARMOR" => {
-            CONTENT_FILTER
+            FinishReason::filtered(reason)
         }
-        "IMAGE_SAFETY" | "IMAGE_PROHIBITED_CONTENT" | "IMAGE_RECITATION" => CONTENT_FILTER,
-        other => FinishReason::other(other).finish_reason,
+        "IMAGE_SAFETY" | "IMAGE_PROHIBITED_CONTENT" | "IMAGE_RECITATION" => FinishReason::filtered(reason),
+        other => FinishReason::other(other),
     }
 }
 
 /// Decodes a buffered response into a chat completion. Returns `None` if the body cannot be parsed.
 pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
     let mut response: Response<'_> = serde_json::from_slice(body).ok()?;
-    let (usage, candidate) = (response.usage(response.tool_calls()), response.next_candidate(&mut 0));
+    let mut grounding = Grounding::default();
+    let (usage, candidate) =
+        (response.usage(response.tool_calls()), response.next_candidate(&mut 0, &mut grounding));
     let candidate = match (candidate, &usage) {
         (Some(candidate), _) => candidate,
         // The request was billed but produced no candidate.
@@ -299,17 +335,18 @@ pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
             index: 0,
             message: Message::default(),
             logprobs: None,
-            finish_reason: Some(CONTENT_FILTER),
+            finish_reason: Some(CONTENT_FILTER.into()),
         },
         (None, None) => return error::decode(body),
     };
     let mut message = Message { role: Some("assistant"), ..candidate.message };
+    message.annotations.extend(grounding.take().map(|citation| Annotation::new(citation, None)));
     message.tool_calls.iter_mut().for_each(|call| call.index = None);
     let choice = Choice {
         index: 0,
         message,
         logprobs: candidate.logprobs,
-        finish_reason: candidate.finish_reason.unwrap_or(Cow::Borrowed("stop")),
+        end: candidate.finish_reason.unwrap_or_else(|| "stop".into()),
     };
     let completion = response.to_completion("chat.completion", created, [choice]).with_usage(usage);
     serde_json::to_vec(&completion).ok().map(Bytes::from)

@@ -2,10 +2,12 @@
 //!
 //! The stream has no final event. It ends when the connection closes, which the stream reader handles.
 
+use super::citations::Grounding;
 use super::error;
 use super::logprobs::Logprobs;
 use super::response::{Message, Response};
 use crate::chat::response::chunk_writer::unreadable_event;
+use crate::chat::response::citation::Annotation;
 use crate::wire::sse::{DONE, Event, write_event, write_json_event, write_keep_alive};
 use quorate_domain::ToolCalls;
 use serde::Serialize;
@@ -14,7 +16,7 @@ use std::borrow::Cow;
 const CHUNK: &str = "chat.completion.chunk";
 
 /// The state of a stream being decoded.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Decoder {
     created: u64,
     /// The number of function calls so far.
@@ -23,6 +25,8 @@ pub(crate) struct Decoder {
     tool_calls: ToolCalls,
     has_begun: bool,
     has_ended: bool,
+    grounding: Grounding,
+    n_annotations: usize,
 }
 
 #[derive(Serialize)]
@@ -31,12 +35,14 @@ struct Choice<'a> {
     delta: Message<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     logprobs: Option<Logprobs>,
-    finish_reason: Option<Cow<'static, str>>,
+    finish_reason: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    native_finish_reason: Option<Cow<'static, str>>,
 }
 
 impl Decoder {
-    pub(crate) const fn new(created: u64) -> Self {
-        Self { created, n_calls: 0, tool_calls: ToolCalls::NONE, has_begun: false, has_ended: false }
+    pub(crate) fn new(created: u64) -> Self {
+        Self { created, ..Self::default() }
     }
 
     pub(crate) fn decode(&mut self, event: &Event<'_>, out: &mut Vec<u8>) {
@@ -60,14 +66,19 @@ impl Decoder {
     fn decode_event(&mut self, mut response: Response<'_>, out: &mut Vec<u8>) {
         let is_blocked = response.is_blocked();
         self.tool_calls = self.tool_calls.max(response.tool_calls());
-        while let Some(mut candidate) = response.next_candidate(&mut self.n_calls) {
+        while let Some(mut candidate) = response.next_candidate(&mut self.n_calls, &mut self.grounding) {
             candidate.message.role = (!self.has_begun).then_some("assistant");
             (self.has_begun, self.has_ended) = (true, self.has_ended || candidate.finish_reason.is_some());
+            if self.has_ended {
+                candidate.message.annotations =
+                    Annotation::numbered(self.grounding.take(), &mut self.n_annotations);
+            }
             let choice = Choice {
                 index: candidate.index,
                 delta: candidate.message,
                 logprobs: candidate.logprobs,
-                finish_reason: candidate.finish_reason,
+                finish_reason: candidate.finish_reason.as_ref().map(|end| end.finish_reason),
+                native_finish_reason: candidate.finish_reason.and_then(|end| end.native_finish_reason),
             };
             write_event(&response.to_completion(CHUNK, self.created, [choice]), out);
         }

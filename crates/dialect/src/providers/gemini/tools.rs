@@ -26,6 +26,8 @@ pub(super) struct FunctionDeclaration<'a> {
 #[serde(rename_all = "camelCase")]
 pub(super) struct ToolConfig<'a> {
     function_calling_config: FunctionCallingConfig<'a>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    include_server_side_tool_invocations: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -51,16 +53,21 @@ impl<'a> From<Tool<'a>> for FunctionDeclaration<'a> {
 pub(super) fn encode_tool_choice<'a>(
     choice: Option<ToolChoice<'a>>,
     tools: &[Tool<'_>],
+    shows_search_steps: bool,
 ) -> Option<ToolConfig<'a>> {
     let is_strict = tools.iter().any(Tool::is_strict);
     let (mode, allowed_function_names) = match choice {
         _ if tools.is_empty() => return None,
         // `VALIDATED` enforces the schemas for optional calls. Forced calls are always validated.
-        None | Some(ToolChoice::Auto) if is_strict => ("VALIDATED", None),
+        // It also replaces `AUTO` beside a search.
+        None | Some(ToolChoice::Auto) if is_strict || shows_search_steps => ("VALIDATED", None),
         None | Some(ToolChoice::Auto) => return None,
         Some(ToolChoice::None) => ("NONE", None),
         Some(ToolChoice::Any) => ("ANY", None),
         Some(ToolChoice::Only(tool)) => ("ANY", Some([tool.name])),
     };
-    Some(ToolConfig { function_calling_config: FunctionCallingConfig { mode, allowed_function_names } })
+    Some(ToolConfig {
+        function_calling_config: FunctionCallingConfig { mode, allowed_function_names },
+        include_server_side_tool_invocations: shows_search_steps,
+    })
 }

@@ -1,10 +1,12 @@
 //! Decodes the response objects of the Responses API into the internal format.
 
 use crate::chat::response::builder::{FinishReason, ResponseBuilder};
+use crate::chat::response::citation::Citation;
 use crate::chat::response::count_hosted_calls;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::chat::response::usage_extensions::ServerToolUse;
 use crate::wire::editable_json::Json;
+use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -106,7 +108,10 @@ pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
     for item in serde_json::from_str::<Vec<Item>>(response.output?.get()).ok()? {
         match item.kind.as_str() {
             "message" => {
-                item.texts("text").for_each(|text| message.push_text(text));
+                for part in item.content.iter().flatten() {
+                    part["text"].as_str().into_iter().for_each(|text| message.push_text(text));
+                    message.cite(part["annotations"].as_array().into_iter().flatten().filter_map(citation));
+                }
                 message.refusal.extend(item.texts("refusal"));
             }
             "reasoning" => {
@@ -127,4 +132,9 @@ pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
     let mut completion = Json::of(&without_usage);
     response.add_usage_and_error(&mut completion);
     Some(completion.to_string().into())
+}
+
+/// Reads an annotation, if it cites something.
+pub(super) fn citation(annotation: &Value) -> Option<Citation> {
+    Citation::of_annotation(Node::of_text(&annotation.to_string()))
 }

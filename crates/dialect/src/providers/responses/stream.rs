@@ -1,6 +1,6 @@
 //! Decodes the stream events of the Responses API into chat chunks.
 
-use super::response::{Item, Response};
+use super::response::{Item, Response, citation};
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::editable_json::Json;
@@ -26,6 +26,7 @@ struct StreamEvent<'a> {
     response: Response<'a>,
     item: Item,
     delta: Value,
+    annotation: Value,
     summary_index: u64,
     #[serde(borrow)]
     error: Option<&'a RawValue>,
@@ -61,6 +62,8 @@ impl Decoder {
         let (delta, is_call) = (event.delta.as_str().unwrap_or_default(), item.kind == "function_call");
         match event.kind.trim_start_matches("response.") {
             "output_text.delta" => self.chunks.write_delta(ChunkDelta::text(delta), out),
+            "output_text.annotation.added" => self.chunks.cite(citation(&event.annotation), out),
+            "content_part.done" => self.chunks.end_text(out),
             "refusal.delta" => self.chunks.write_delta(ChunkDelta::refusal(delta), out),
             "reasoning_summary_text.delta" | "reasoning_text.delta" => {
                 self.chunks.write_delta(ChunkDelta::reasoning(delta), out);
@@ -85,7 +88,7 @@ impl Decoder {
         }
     }
 
-    fn end(&self, response: &Response<'_>, out: &mut Vec<u8>) {
+    fn end(&mut self, response: &Response<'_>, out: &mut Vec<u8>) {
         if response.error.is_none() {
             self.chunks.end(response.finish_reason(self.chunks.has_called()), out);
         }

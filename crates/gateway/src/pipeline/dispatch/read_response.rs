@@ -12,7 +12,7 @@ use crate::request::{Charged, FailedAttempt, Inference, is_event_stream, respons
 use crate::telemetry::Phase;
 use http::HeaderValue;
 use http::header::CONTENT_TYPE;
-use quorate_dialect::chat::{Generation, error_event_to_body, read_response};
+use quorate_dialect::chat::{Generation, check_response, error_event_to_body};
 use quorate_routing::Cause;
 use quorate_upstream::{AttemptError, ResponseKind, UpstreamResponse};
 
@@ -101,7 +101,8 @@ async fn read_buffered(
         }
     };
     state.exchange.skip_wait();
-    let summary = read_response(&body);
+    let (summary, is_readable) =
+        check_response(&mut body, state.exchange.api, state.request.inference.operation());
     let did_work = summary.error.is_none() || summary.is_broken_off;
     let without_usage = if did_work { WithoutUsage::BOUND } else { WithoutUsage::Nothing };
     let charged = services.settler.settle(reserved, summary.usage, &target, without_usage).await;
@@ -110,6 +111,9 @@ async fn read_buffered(
     }
     if summary.is_broken_off {
         return Err(settle_failure::aborted(&target, charged));
+    }
+    if !is_readable {
+        return Err(settle_failure::invalid_response(&target, Cause::Broken, charged));
     }
     if let Inference::Form(form) = &state.request.inference
         && let Some(transcript) = form.render_transcript(&body)

@@ -10,7 +10,7 @@ use axum::response::IntoResponse;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
 use quorate_catalog::RetryRule;
-use quorate_dialect::chat::{ProviderError, ResponseSummary, read_response};
+use quorate_dialect::chat::{ProviderError, ResponseSummary, read_response, with_overflow_code};
 use quorate_routing::{AttemptFailure, Cause};
 use quorate_upstream::{AttemptError, ErrorResponse, ResponseKind, UpstreamResponse};
 use std::time::Duration;
@@ -97,11 +97,12 @@ async fn provider_error(
         return credentials_rejected(services, target, reserved, status).with_fault(fault);
     }
     mark_as_providers(&mut headers, retry_after);
+    let may_be_overflow = matches!(status.as_u16(), 400 | 413 | 422) && target.provider.dialect().is_openai();
+    let body = if may_be_overflow { with_overflow_code(body) } else { body };
     let ResponseSummary { usage, error, .. } = read_response(&body);
-    let in_body = error
-        .as_ref()
-        .and_then(classify_failure::cause_in_body)
-        .filter(|_| matches!(status.as_u16(), 400 | 413 | 422));
+    let in_body = error.as_ref().and_then(classify_failure::cause_in_body).filter(|cause| {
+        matches!((status.as_u16(), cause), (400 | 413 | 422, _) | (404, Cause::OtherAccount))
+    });
     let by_rule = || target.config.spec.retry.of(status.as_u16()).map(Cause::Ruled);
     let cause = is_rejected
         .then_some(CALLER_REJECTED)

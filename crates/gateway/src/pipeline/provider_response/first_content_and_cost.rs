@@ -87,6 +87,14 @@ impl EventStream {
             self.final_event = events.last;
             let seen = self.reader.progress();
             match (seen.has_content(), &seen.error) {
+                // `[DONE]` came without any content, finish reason or usage.
+                (true, _)
+                    if !seen.finished
+                        && seen.min_tokens() == Tokens::ZERO
+                        && seen.usage == ReportedUsage::Absent =>
+                {
+                    return Err(NoContent::Empty);
+                }
                 (true, _) => return Ok(()),
                 (false, Some(_)) => return Err(NoContent::ErrorEvent),
                 (false, None) if seen.is_broken_off && (is_end || seen.done) => {
