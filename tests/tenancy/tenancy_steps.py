@@ -165,7 +165,7 @@ class Driver:
     def update(self, actor, subject, **changes):
         """Writes a tenant back with these changes. `None` removes a field."""
         fields = self.admin(ADMIN, "GET", self.path(subject)).json() | changes
-        fields |= dict.fromkeys(("created_at", "updated_at", "revision", "disabled_by"))
+        fields |= dict.fromkeys(("created_at", "updated_at", "revision"))
         return self.admin(actor, "PUT", self.path(subject), {k: v for k, v in fields.items() if v is not None})
 
     def create(self, actor, subject, parent=None):
