@@ -111,6 +111,12 @@ def test_nothing_is_stored_against_the_wish_of_a_request_or_a_key(cluster, serve
         assert_unknown(ask(node, caller, model.name, *items, "b"), cause)
 
 
+def test_nothing_is_stored_on_a_route_that_forces_store_off(cluster, serve):
+    model, node, key = serve(parameters={"forced": {"store": False}}), cluster.nodes[0], cluster.admin.key()
+    items = references(ask(node, key, model.name, "a"))
+    assert_unknown(ask(node, key, model.name, *items, "b"), "was not stored")
+
+
 @pytest.mark.campaign
 def test_budgets_counts_and_the_size_limit_cover_referenced_items(cluster, serve):
     model, node = serve(), cluster.nodes[0]

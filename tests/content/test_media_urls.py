@@ -165,6 +165,13 @@ def test_nothing_is_fetched_until_an_operator_lists_the_host(gateway, files, pro
     assert len(files.requests) == 1
 
 
+def test_nothing_is_fetched_for_a_key_with_an_empty_budget(gateway, files, provider):
+    route = declare(gateway, provider.url, [files.host])
+    key = gateway.admin.key(budgets=[{"unit": "requests", "limit": 1}])
+    first, second = (ask(gateway, route, image(files.link("png")), key=key) for _ in range(2))
+    assert (first.status_code, second.is_client_error, len(files.requests)) == (200, True, 1)
+
+
 def test_a_refused_url_names_its_cause_costs_nothing_and_keeps_its_query_secret(gateway, files, provider):
     key = budgeted_key(gateway.admin)
     with Files() as other:

@@ -351,7 +351,7 @@ def test_clients_connect_and_agents_get_the_settings_that_their_tests_use(reader
 
 
 @with_nodes
-@runs("docs/routing.md", 9)
+@runs("docs/routing.md", 11)
 def test_the_routes_of_the_routing_page_choose_their_targets(reader):
     reader.start_provider()
     admin = reader.start_node()
@@ -364,8 +364,11 @@ def test_the_routes_of_the_routing_page_choose_their_targets(reader):
 
     reader.sh(f"quorate apply {reader.save('[routes.fallbacks]', 'routes.toml')}")
     assert target("chat") == "openai/gpt-6.1-sol"
-    reader.run("--strategy weighted")
+    reader.run("route create canary")
     assert [target["weight"] for target in admin.get("/routes/canary")["targets"]] == [95, 5]
+    reader.run("priority:1")
+    reader.run("--force-parameter")
+    assert target("reserve", logprobs=True) != "openai/gpt-6-luna"
     reader.run("--health-check")
     assert admin.get("/providers/openai")["health_check"]["path"] == "models"
     reader.run("quorate budget create")

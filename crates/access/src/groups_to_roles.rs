@@ -28,6 +28,8 @@ pub struct RoleMapping {
     /// The team in which the role holds.
     pub team: Option<Name>,
     /// The routes that the members' JWTs and keys may use. By default all.
+    #[serde(default, deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+    #[schemars(with = "Option<Vec<quorate_domain::RouteName>>")]
     pub allowed_models: Option<BTreeSet<Name>>,
     /// Whether the members may read the bodies of requests.
     #[serde(default)]

@@ -56,8 +56,9 @@ pub enum Command {
 impl Command {
     /// Returns whether the command needs cluster level 4.
     #[must_use]
-    pub const fn needs_level_4(&self) -> bool {
+    pub fn needs_level_4(&self) -> bool {
         matches!(self, Self::Observe { .. } | Self::PutSoftBudgetIn(..))
+            || matches!(self, Self::PutSoftBudget(budget) if budget.subject.needs_level_4())
     }
 }
 

@@ -169,7 +169,12 @@ impl Transaction<'_> {
             Change::DeleteProvider { expected, name } => self.delete::<crate::ProviderSpec>(expected, name),
             Change::PutModel { expected, spec } => self.put(expected, spec),
             Change::DeleteModel { expected, name } => self.delete::<crate::ModelSpec>(expected, name),
-            Change::PutRoute { expected, spec } => self.put(expected, spec),
+            Change::PutRoute { expected, spec } => {
+                if self.catalog.tenancy.is_none() {
+                    spec.check_target_count(crate::RouteSpec::TARGETS_MAX_AT_LEVEL_3)?;
+                }
+                self.put(expected, spec)
+            }
             Change::DeleteRoute { expected, name } => self.delete::<crate::RouteSpec>(expected, name),
             Change::PutOrganisation { expected, spec } => {
                 check_markup(spec.markup, ObjectId::Organisation(spec.name.clone()))?;

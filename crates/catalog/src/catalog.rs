@@ -112,7 +112,7 @@ impl Catalog {
         let of_prefix = || {
             let ends = (1..=name.len().min(Name::LENGTH_MAX)).rev();
             let mut routes = ends.filter_map(|end| self.routes.get(name.get(..end)?));
-            routes.find(|route| route.spec.prefix)
+            routes.find(|route| route.spec.prefix).or_else(|| self.routes.get(Name::CATCH_ALL_ROUTE))
         };
         let route = self.routes.get(name).or_else(of_prefix);
         route.filter(|route| route.spec.without_prefix(name).is_some()).cloned()

@@ -299,7 +299,14 @@ impl Change {
             Self::PutOrganisation { spec, .. } => spec.level(),
             Self::PutTeam { spec, .. } => spec.level(),
             Self::PutUser { spec, .. } => spec.level(),
+            Self::Access(AccessChange::CreateTokenKey(_, key)) => key.spec.level().max(LEVEL_JSON),
             Self::Access(change) => change.level(),
+            Self::DeleteRoute { name: route, .. }
+            | Self::PurgeCache { target: Some(ObjectId::Route(route)) }
+            | Self::EditPrompt {
+                edit: PromptEdit::Write(crate::PromptDraft { model: Some(route), .. }),
+                ..
+            } if route.is_for_routes_only() => LEVEL_TENANCY,
             Self::PutReceiver { .. }
             | Self::DeleteReceiver { .. }
             | Self::PutMcpServer { .. }

@@ -20,6 +20,7 @@ mod key;
 mod mcp;
 mod model;
 mod organisation_team_and_user_specs;
+mod parameters;
 mod price;
 mod prompt;
 mod provider;
@@ -65,8 +66,12 @@ pub use mcp::pins_and_grants::{
 pub use mcp::server::{McpOAuth, McpServer, McpServerSpec, McpTimeouts, OAuthGrantType};
 pub use model::ability::Ability;
 pub use model::price_list_entry::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
-pub use model::{MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer};
+pub use model::{
+    CooldownPolicy, MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer,
+    UnlistedModels,
+};
 pub use organisation_team_and_user_specs::{Organisation, OrganisationSpec, Team, TeamSpec, User, UserSpec};
+pub use parameters::Parameters;
 pub use price::{
     BillableUsage, ContextTier, ContextTiers, ContextTiersError, MissingRate, MissingRates, Multiplier,
     MultiplierError, Priced, Prices, RegionPrices, ServiceTierPrice, ServiceTierPrices, TokenClass, ToolFees,
@@ -82,6 +87,7 @@ pub use provider::cloud_auth_settings::{Auth, AwsAuth, AwsName, AwsNameError, Aw
 pub use provider::credential::{Credential, CredentialError, Reference};
 pub use provider::credential_pool::{CredentialPool, CredentialPoolError};
 pub use provider::health_check_settings::{CheckPath, CheckPathError, HealthCheck};
+pub use provider::media_host::{MediaHost, MediaHostError};
 pub use provider::passthrough_paths::PassthroughPath;
 pub use provider::{
     Dialect, Provider, ProviderSpec, ProviderTls, RetryRule, RetryRules, Timeouts, WhenClientLeaves,

@@ -3,8 +3,8 @@
 pub(crate) mod ability;
 pub(crate) mod price_list_entry;
 
-use crate::{Ability, Completion, Object, ObjectId, Prices, Rejection, Text};
-use quorate_domain::{Name, RequestRules, Tokens};
+use crate::{Ability, Completion, Object, ObjectId, Parameters, Prices, Rejection, Text};
+use quorate_domain::{Name, PicoUsdPerToken, RequestRules, Span, Tokens};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 /// A stored model. Its revision is also the version of its prices.
 pub type Model = Object<ModelSpec>;
 
-/// The upstream name of a model that stands for all models of its provider.
+/// The end of the upstream name of a model that stands for many models of its provider.
 const ANY: &str = "*";
 
 /// A model at a provider. The model catalogue fills in prices and limits, so a listed model needs only
@@ -28,7 +28,7 @@ pub struct ModelSpec {
     /// The provider that serves the model.
     pub provider: Name,
     /// The provider's name for the model. `"*"` passes on the name that the client sent, without the route's
-    /// prefix.
+    /// prefix. `"gpt-*"` also puts `gpt-` before it.
     pub upstream_model: Text,
     /// The model's prices. They are required unless the model catalogue has them.
     #[schemars(with = "Option<crate::price::WrittenPrices>")]
@@ -68,10 +68,52 @@ pub struct ModelSpec {
     /// Overrides the built-in rules for the requests that the model accepts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_rules: Option<Box<RequestRules>>,
+    /// The parameters that are set or removed in each request to the model.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parameters: Option<Box<Parameters>>,
+    /// Pauses the model after a number of failures, even if other requests succeed in between.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cooldown: Option<CooldownPolicy>,
+    /// For a wildcard model, the price and context window of the names that the model catalogue lacks. By
+    /// default, such names are rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unlisted: Option<Box<UnlistedModels>>,
     /// The fields that the operator left out, and the catalogue entries that supply them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub completion: Option<Box<Completion>>,
+}
+
+/// The rule by which a model that fails often is paused on all nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CooldownPolicy {
+    /// The failures that one node may see within a minute. The next one starts the pause.
+    pub failures_max: u32,
+    /// The length of the pause, which is at most a minute.
+    #[serde(rename = "pause_ms")]
+    pub pause: Span,
+}
+
+impl CooldownPolicy {
+    /// The longest pause that a circuit breaker keeps.
+    pub const PAUSE_MAX: Span = Span::from_millis(60_000);
+}
+
+/// The values for the names of a wildcard model that the model catalogue lacks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UnlistedModels {
+    /// The price of a million prompt tokens, in dollars.
+    #[serde(with = "crate::price::serde_usd_per_million")]
+    #[schemars(with = "String")]
+    pub input: PicoUsdPerToken,
+    /// The price of a million output tokens, in dollars.
+    #[serde(with = "crate::price::serde_usd_per_million")]
+    #[schemars(with = "String")]
+    pub output: PicoUsdPerToken,
+    /// The context window.
+    pub context_tokens: std::num::NonZeroU32,
 }
 
 /// The most tokens that one non-text part of a prompt can cost.
@@ -138,20 +180,34 @@ impl ModelSpec {
         if self.media_tokens_max.audio.is_some() && self.price.audio_input.is_none() {
             return Err(Rejection::NoPriceOfSound { model: self.name.clone() });
         }
-        Ok(())
+        let invalid = |problem| Rejection::Invalid { object: ObjectId::Model(self.name.clone()), problem };
+        if self.cooldown.is_some_and(|it| it.pause > CooldownPolicy::PAUSE_MAX) {
+            return Err(invalid("cooldown.pause_ms may be at most a minute".to_owned()));
+        }
+        if self.unlisted.is_some() && !self.is_wildcard() {
+            return Err(invalid("unlisted needs an upstream_model that ends in *".to_owned()));
+        }
+        self.parameters.as_deref().map_or(Ok(()), Parameters::check).map_err(invalid)
     }
 
     /// Returns whether it stands for any model that a client names.
     #[must_use]
     pub fn is_wildcard(&self) -> bool {
-        self.upstream_model.as_str() == ANY
+        self.upstream_model.as_str().ends_with(ANY)
+    }
+
+    /// Returns the part of a provider's model name that the `*` stands for, if this is a wildcard that matches.
+    #[must_use]
+    pub fn wildcard_part<'a>(&self, upstream_name: &'a str) -> Option<&'a str> {
+        upstream_name.strip_prefix(self.upstream_model.as_str().strip_suffix(ANY)?)
     }
 
     /// Returns a copy of a wildcard model with the client's name as its upstream name. Returns `None` for
     /// other models, and for an invalid name.
     #[must_use]
     pub fn named(&self, by_client: &str) -> Option<Self> {
-        let upstream_model = Text::parse(by_client).ok().filter(|_| self.is_wildcard())?;
+        let start = self.upstream_model.as_str().strip_suffix(ANY)?;
+        let upstream_model = Text::parse(&format!("{start}{by_client}")).ok()?;
         Some(Self { upstream_model, ..self.clone() })
     }
 

@@ -28,6 +28,8 @@ macro_rules! tenant_spec {
             pub display_name: Option<Text>,
             /// The only routes that the tenant's keys may use. By default, they may use all routes.
             #[serde(default, skip_serializing_if = "Option::is_none")]
+            #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+            #[schemars(with = "Option<Vec<quorate_domain::RouteName>>")]
             pub allowed_models: Option<BTreeSet<Name>>,
             /// Whether the tenant's keys, logins and JWTs are rejected. The default is `false`. See
             /// `docs/tenants.md#limit-a-tenant`.

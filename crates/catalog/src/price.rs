@@ -7,7 +7,7 @@ mod assumed_rate_flags;
 mod context_tiers;
 mod multiplier;
 mod operator_written_prices;
-mod serde_usd_per_million;
+pub(crate) mod serde_usd_per_million;
 mod service_tier_and_region_multipliers;
 mod token_class;
 mod tool_fees;

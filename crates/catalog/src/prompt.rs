@@ -48,6 +48,7 @@ pub struct PromptVersion {
     /// The values of variables that a client may leave out.
     pub defaults: BTreeMap<String, String>,
     /// The model for requests that name none.
+    #[serde(default, deserialize_with = "quorate_domain::RouteName::deserialize_field")]
     pub model: Option<Name>,
 }
 
@@ -101,6 +102,8 @@ pub struct PromptDraft {
     pub defaults: BTreeMap<String, String>,
     /// The model for requests that name none.
     #[serde(default)]
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+    #[schemars(with = "Option<quorate_domain::RouteName>")]
     pub model: Option<Name>,
     /// The labels that will point to this version.
     #[serde(default)]

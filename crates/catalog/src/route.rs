@@ -5,13 +5,16 @@ pub(crate) mod cache_policy;
 pub(crate) mod target_conditions;
 
 use crate::{
-    CachePolicy, Conditions, FieldPath, Object, ObjectId, PublicHeader, Rejection, RequestAttributes,
-    guardrail,
+    CachePolicy, Conditions, FieldPath, Object, ObjectId, Parameters, PublicHeader, Rejection,
+    RequestAttributes, guardrail,
 };
 use quorate_domain::{Name, Span, Tags};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+
+/// The longest model name that a prefix route passes on. Bedrock's ARNs are longer than a [`Name`].
+const WILDCARD_BYTES_MAX: usize = 256;
 
 /// A stored route.
 pub type Route = Object<RouteSpec>;
@@ -21,14 +24,17 @@ pub type Route = Object<RouteSpec>;
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
 #[schemars(rename = "RouteSpec")]
 pub struct RouteSpec {
-    /// The model name that clients send. In a file, a name such as `claude-*` or `*` stands for one route for
-    /// each matching model of the catalogue. Its target is then `PROVIDER/*`.
+    /// The model name that clients send. It may have spaces and brackets. With `prefix`, the name `*` matches
+    /// every model name. Otherwise, in a file, a name such as `claude-*` or `*` stands for one route for each
+    /// matching model of the catalogue. Its target is then `PROVIDER/*`.
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+    #[schemars(with = "quorate_domain::RouteName")]
     pub name: Name,
     /// The load balancing strategy, which chooses the first target: `ordered`, `weighted`, `least_latency`,
     /// `least_busy`, `cheapest` or `consistent`.
     #[serde(default)]
     pub strategy: Strategy,
-    /// The 1 to 16 models that serve the route. Each is a model's name or a table. If the first choice fails,
+    /// The 1 to 64 models that serve the route. Each is a model's name or a table. If the first choice fails,
     /// the other targets are its fallbacks.
     pub targets: Vec<Target>,
     /// The models to try when a request is rejected for its length, its content or its cost.
@@ -58,6 +64,17 @@ pub struct RouteSpec {
     /// The guardrails that screen all of the route's requests. See `docs/guardrails.md`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub guardrails: BTreeSet<Name>,
+    /// The retries within each priority group before the next group is tried, from 0 to 10. They replace
+    /// `limits.attempts_max`. See `docs/routing.md#priority-groups`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retries: Option<u8>,
+    /// Whether errors such as a provider's 400 or 404 also move a request to the next priority group. The
+    /// default is `false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fall_back_on_any_error: bool,
+    /// The parameters that are set or removed in each request to the route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parameters: Option<Box<Parameters>>,
 }
 
 /// A model that receives copies of requests. Its responses are discarded, and no client pays for them.
@@ -128,6 +145,10 @@ pub struct Target {
     /// other targets first.
     #[serde(default)]
     pub difficulty_max: Option<u8>,
+    /// The target's priority group. The strategy balances among the healthy targets with the lowest number. The
+    /// default is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub priority: Option<u8>,
 }
 
 impl Target {
@@ -141,6 +162,7 @@ impl Target {
             headers: Conditions::default(),
             fields: Conditions::default(),
             difficulty_max: None,
+            priority: None,
         }
     }
 
@@ -158,8 +180,12 @@ const fn one() -> u32 {
 }
 
 impl RouteSpec {
-    /// The most targets of a route. Each target is one more attempt that a client may have to wait for.
-    pub const TARGETS_MAX: usize = 16;
+    /// The most targets of a route, and the most models in each list of its fallbacks.
+    pub const TARGETS_MAX: usize = 64;
+    /// The same limit below cluster level 4. Replaying an older log must reject the same routes.
+    pub(crate) const TARGETS_MAX_AT_LEVEL_3: usize = 16;
+    /// The highest value of `retries`.
+    pub const RETRIES_MAX: u8 = 10;
 
     /// Creates a route with a single target.
     #[must_use]
@@ -172,6 +198,9 @@ impl RouteSpec {
             prefix: false,
             hedge: None,
             shadow: None,
+            retries: None,
+            fall_back_on_any_error: false,
+            parameters: None,
             auto_cache_marks: false,
             record_bodies: false,
             cache: None,
@@ -179,18 +208,21 @@ impl RouteSpec {
         }
     }
 
+    pub(crate) fn check_target_count(&self, max: usize) -> Result<(), Rejection> {
+        let Fallbacks { context_window, content_policy, budget } = &self.fallbacks;
+        let lengths = [self.targets.len(), context_window.len(), content_policy.len(), budget.len()];
+        if self.targets.is_empty() || lengths.into_iter().any(|length| length > max) {
+            return Err(Rejection::TargetCount { route: self.name.clone(), max: max as u64 });
+        }
+        Ok(())
+    }
+
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         let route = || self.name.clone();
-        if self.targets.is_empty() || self.targets.len() > Self::TARGETS_MAX {
-            return Err(Rejection::TargetCount { route: route(), max: Self::TARGETS_MAX as u64 });
-        }
+        self.check_target_count(Self::TARGETS_MAX)?;
         let mut seen = BTreeSet::new();
         if let Some(twice) = self.targets.iter().find(|target| !seen.insert(&target.model)) {
             return Err(Rejection::TargetTwice { route: route(), model: twice.model.clone() });
-        }
-        let Fallbacks { context_window, content_policy, budget } = &self.fallbacks;
-        if [context_window, content_policy, budget].iter().any(|models| models.len() > Self::TARGETS_MAX) {
-            return Err(Rejection::TargetCount { route: route(), max: Self::TARGETS_MAX as u64 });
         }
         if self.strategy != Strategy::Ordered && self.targets.iter().all(|target| target.weight == 0) {
             return Err(Rejection::NoWeight { route: route() });
@@ -199,6 +231,13 @@ impl RouteSpec {
             return Err(Rejection::ShadowPercent { route: route() });
         }
         let invalid = |problem| Rejection::Invalid { object: ObjectId::Route(route()), problem };
+        if self.retries > Some(Self::RETRIES_MAX) {
+            return Err(invalid(format!("retries may be at most {}", Self::RETRIES_MAX)));
+        }
+        if self.is_catch_all() && !self.prefix {
+            return Err(invalid("the name * needs prefix = true".to_owned()));
+        }
+        self.parameters.as_deref().map_or(Ok(()), Parameters::check).map_err(invalid)?;
         self.cache.as_ref().map_or(Ok(()), CachePolicy::check).map_err(invalid)
     }
 
@@ -210,9 +249,19 @@ impl RouteSpec {
         if !self.prefix {
             return Some(requested);
         }
-        let rest = requested.strip_prefix(self.name.as_str())?;
-        // Some providers take the name as part of a URL path.
-        (Name::parse(rest).is_ok() && !rest.contains("..")).then_some(rest)
+        let rest =
+            if self.is_catch_all() { requested } else { requested.strip_prefix(self.name.as_str())? };
+        // Some providers take the name in a URL path, where it is escaped, and may decode it more than once.
+        let is_valid = rest.len() <= WILDCARD_BYTES_MAX
+            && rest.contains(char::is_alphanumeric)
+            && rest.trim() == rest
+            && !rest.contains("..")
+            && !rest.contains(|it: char| it.is_control() || "\"%*?\\".contains(it));
+        is_valid.then_some(rest)
+    }
+
+    fn is_catch_all(&self) -> bool {
+        self.name.as_str() == Name::CATCH_ALL_ROUTE
     }
 
     /// Returns the models of the targets and then those of the fallbacks. Routing identifies a model by its

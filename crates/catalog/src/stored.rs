@@ -21,7 +21,7 @@
 //!
 //! The same steps cover fields of `Prices`, `PromptOverhead` and `MediaTokensMax`. A new variant of an enum
 //! listed in a `frozen_enum!` needs no further work. Never change a `…V1` type. Other nested types, such as
-//! `Timeouts` and `Target`, are still shared with V1. Copy such a type into the spec's V1 file before you
+//! `Timeouts` and `Shadow`, are still shared with V1. Copy such a type into the spec's V1 file before you
 //! change it.
 //!
 //! Two rules apply to the code around a new field:
@@ -177,8 +177,8 @@ macro_rules! stored_spec {
             #[must_use]
             pub fn level(&self) -> u32 {
                 match self.exact_v1() {
+                    _ if self.needs_tenancy() => super::LEVEL_TENANCY,
                     Some(_) => 1,
-                    None if self.needs_tenancy() => super::LEVEL_TENANCY,
                     None => super::LEVEL_JSON,
                 }
             }

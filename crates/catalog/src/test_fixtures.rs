@@ -92,6 +92,7 @@ pub(crate) fn provider(provider: &str, credential: Option<&str>) -> ProviderSpec
         tls: None,
         price_factor: None,
         forward_credential: false,
+        media_hosts: Vec::new(),
         passthrough: Vec::new(),
     }
 }
@@ -104,6 +105,9 @@ pub(crate) fn put_model(model: &str, provider: &str) -> Change {
     let free = PicoUsdPerToken::FREE;
     let spec = ModelSpec {
         request_rules: None,
+        parameters: None,
+        cooldown: None,
+        unlisted: None,
         completion: None,
         name: name(model),
         provider: name(provider),

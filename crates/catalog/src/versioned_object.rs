@@ -32,7 +32,7 @@ pub enum ObjectId {
     /// A model of a provider.
     Model(Name),
     /// A route.
-    Route(Name),
+    Route(#[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")] Name),
     /// An organisation.
     Organisation(Name),
     /// A team.

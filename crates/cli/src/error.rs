@@ -79,6 +79,9 @@ pub(crate) enum CliError {
     /// A bill differs from the spend, or could not be compared.
     #[error("{1}")]
     BillCheck(u8, String),
+    /// An import printed a configuration that lacks this many models.
+    #[error("the configuration was written, but {0} of the models are left out")]
+    ModelsLeftOut(usize),
     /// A node stopped because of a fault, or its data cannot be used.
     #[error("{message}")]
     Node { message: String, next: &'static str, exit: u8 },
@@ -159,6 +162,9 @@ impl CliError {
             Self::Unsafe(_) => "check quorate cluster status",
             Self::Stopped { .. } => "once the cluster is healthy, resume with --from and that node's name",
             Self::Document(_) => "nothing was changed: correct that, and run the command again",
+            Self::ModelsLeftOut(_) => {
+                "look for `left out` in the report, correct those entries, and import again"
+            }
             Self::Usage(_) => "see --help",
             Self::Config(_) => "correct the file, then run `quorate config validate FILE`",
             Self::Io { .. } | Self::NotReady { .. } | Self::BillCheck(..) => "",
@@ -181,6 +187,7 @@ impl CliError {
             Self::Refused { status, code, .. } => refusal_code(*status, code),
             Self::NotReady { .. } => 7,
             Self::DoctorFindings(exit, _) | Self::BillCheck(exit, _) => *exit,
+            Self::ModelsLeftOut(_) => 14,
             Self::Config(_) => 78,
             Self::Node { exit, .. } => *exit,
             Self::NotANode { .. } | Self::CutOff { .. } | Self::Io { .. } => 1,

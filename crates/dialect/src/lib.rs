@@ -53,6 +53,7 @@ pub use clients::gemini::embeddings::{EmbedContent, EmbedMethod};
 pub use clients::url_model_and_stream::UrlParams;
 pub use translate::build_target_request::PreparedRequest;
 pub use translate::decode_provider_stream::{EventTooLong, StreamDecoder};
+pub use translate::edit_parameters::ParameterEditor;
 pub use translate::encode_client_stream::StreamEncoder;
 pub use translate::native_or_translated::NativeRequest;
 pub use translate::restore_tools_and_reasoning::Translation;

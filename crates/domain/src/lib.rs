@@ -15,6 +15,7 @@ mod model_request_rule_types;
 mod money;
 mod name;
 mod non_token_billing_types;
+mod route_name;
 mod secret;
 mod subject;
 mod tags;
@@ -38,6 +39,7 @@ pub use model_request_rule_types::{
 pub use money::{NanoUsd, ParseMoneyError, PicoUsdPerToken, Tokens, UnitPrice};
 pub use name::{Name, NameError};
 pub use non_token_billing_types::{BilledUnits, HostedTool, InferenceRegion, ServiceTier, ToolCalls};
+pub use route_name::{RouteName, RouteNames};
 pub use secret::Secret;
 pub use subject::{ParseSubjectError, Subject};
 pub use tags::{TAGS_MAX, Tags, TagsError};

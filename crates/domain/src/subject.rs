@@ -1,7 +1,7 @@
 //! Who a budget is for.
 
 use crate::end_user::EVERYBODY;
-use crate::{EndUserId, EndUserIdError, KeyId, Name, NameError};
+use crate::{EndUserId, EndUserIdError, KeyId, Name, NameError, RouteName};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::num::NonZeroU8;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// The one whose spending a budget limits. Written `key:17`, `user:ann`, `team:search`, `org:acme`,
 /// `key:17/model:gpt-4o`, `tag:batch`, `end-user:acme/u-1`, `end-user:acme/*`, `end-user:acme/u-1/model:gpt-4o`,
-/// `provider:openai`, `model:gpt-4o-eu`, `credential:openai/2`, `mcp:github`, `mcp:github/search`.
+/// `provider:openai`, `model:gpt-4o-eu`, `credential:openai/2`, `mcp:github`, `mcp:github/search`, `cluster`.
 ///
 /// The order of variants is a stored format: add at the end, never reorder.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub enum Subject {
     /// One API key.
     Key(KeyId),
     /// One API key through one route, by the route's name.
-    KeyModel(KeyId, Name),
+    KeyModel(KeyId, #[serde(deserialize_with = "RouteName::deserialize_field")] Name),
     /// Every request that bears a tag, in the whole cluster.
     Tag(Name),
     /// One end user of an organisation, by what requests say.
@@ -39,9 +39,11 @@ pub enum Subject {
     /// Every attempt by one credential of a provider, by its number in the provider's list: what that account can take.
     Credential(Name, NonZeroU8),
     /// One end user of an organisation through one route, by the route's name. Needs cluster level 4.
-    EndUserModel(Name, EndUserId, Name),
+    EndUserModel(Name, EndUserId, #[serde(deserialize_with = "RouteName::deserialize_field")] Name),
     /// Every tool call at an MCP server, or every call of one of its tools. Needs cluster level 4.
     Mcp(Name, Option<Arc<str>>),
+    /// Every request of every key. Needs cluster level 4.
+    Cluster,
 }
 
 /// Between a key or an end user and the route it is limited on.
@@ -54,7 +56,7 @@ pub enum ParseSubjectError {
     #[error(
         "{0:?} is not a subject: write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, \
          end-user:ORG/ID, end-user:ORG/ID/model:ROUTE, end-user:ORG/*, provider:NAME, model:NAME, \
-         mcp:SERVER, mcp:SERVER/TOOL or credential:PROVIDER/NUMBER"
+         mcp:SERVER, mcp:SERVER/TOOL, credential:PROVIDER/NUMBER or cluster"
     )]
     UnknownKind(String),
     /// The part after the colon is not a name.
@@ -71,6 +73,13 @@ pub enum ParseSubjectError {
 }
 
 impl Subject {
+    /// Returns whether releases before cluster level 4 cannot decode the subject.
+    #[must_use]
+    pub fn needs_level_4(&self) -> bool {
+        matches!(self, Self::EndUserModel(..) | Self::Mcp(..) | Self::Cluster)
+            || matches!(self, Self::KeyModel(_, route) if route.is_for_routes_only())
+    }
+
     /// How it is shown where nobody's end users are to be seen: in logs.
     #[must_use]
     pub fn for_logs(&self) -> String {
@@ -89,6 +98,7 @@ impl Subject {
             | Self::Provider(_)
             | Self::Model(_)
             | Self::Mcp(..)
+            | Self::Cluster
             | Self::Credential(..) => self.to_string(),
         }
     }
@@ -98,6 +108,7 @@ impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Organisation(name) => write!(f, "org:{name}"),
+            Self::Cluster => f.write_str("cluster"),
             Self::Team(name) => write!(f, "team:{name}"),
             Self::User(name) => write!(f, "user:{name}"),
             Self::Key(id) => write!(f, "key:{id}"),
@@ -121,6 +132,9 @@ impl FromStr for Subject {
     type Err = ParseSubjectError;
 
     fn from_str(text: &str) -> Result<Self, ParseSubjectError> {
+        if text.eq_ignore_ascii_case("cluster") {
+            return Ok(Self::Cluster);
+        }
         let unknown = || ParseSubjectError::UnknownKind(text.to_owned());
         let (kind, rest) = text.split_once(':').ok_or_else(unknown)?;
         match kind.to_ascii_lowercase().as_str() {
@@ -159,7 +173,7 @@ fn is_tool_name(text: &str) -> bool {
 fn of_key(text: &str) -> Option<Result<Subject, ParseSubjectError>> {
     let (id, route) = text.split_once(ON_ROUTE).map_or((text, None), |(id, route)| (id, Some(route)));
     let id = id.parse().map(KeyId::new).ok()?;
-    let on = |route| Ok(Subject::KeyModel(id, Name::parse(route)?));
+    let on = |route| Ok(Subject::KeyModel(id, Name::parse_route(route)?));
     Some(route.map_or(Ok(Subject::Key(id)), on))
 }
 
@@ -170,7 +184,7 @@ fn of_end_user((organisation, id): (&str, &str)) -> Result<Subject, ParseSubject
     match id.split_once(ON_ROUTE) {
         Some((EVERYBODY, _)) => Err(ParseSubjectError::TemplateOnRoute),
         Some((id, route)) => {
-            Ok(Subject::EndUserModel(organisation, EndUserId::parse(id)?, Name::parse(route)?))
+            Ok(Subject::EndUserModel(organisation, EndUserId::parse(id)?, Name::parse_route(route)?))
         }
         None if id == EVERYBODY => Ok(Subject::EndUserDefault(organisation)),
         None => Ok(Subject::EndUser(organisation, EndUserId::parse(id)?)),
@@ -190,6 +204,8 @@ mod tests {
             "org:acme",
             "key:17/model:openai/gpt-4o:free",
             "tag:batch",
+            "cluster",
+            "key:17/model:Team Assistant [EU]",
             "end-user:acme/a/b",
             "end-user:acme/*",
             "provider:openai",

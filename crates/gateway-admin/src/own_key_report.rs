@@ -57,6 +57,8 @@ impl KeyReports {
         let servers = mcp.servers().filter_map(|(server, _)| Name::parse(&format!("mcp:{server}")).ok());
         let routes = models.iter().cloned().chain(servers);
         let subjects = routes.flat_map(|route| catalog.subjects_of(key, &claim(route)));
+        // The cluster's budget would show what other tenants spend.
+        let subjects = subjects.filter(|subject| *subject != Subject::Cluster);
         let subjects: BTreeSet<_> = subjects.chain([Subject::Key(key.id)]).collect();
         drop(catalog);
         let ledger = replica.ledger().read();

@@ -160,7 +160,9 @@ fn choice<'a>(word: &str, schemas: &[&'a Value]) -> Option<&'a str> {
 }
 
 fn string(text: &str, path: &str, field: &str) -> Result<String, String> {
-    let is_money = field.ends_with("usd") || field == "prices" || path.split('.').any(|part| part == "price");
+    let is_money = field.ends_with("usd")
+        || field == "prices"
+        || path.split('.').any(|part| part == "price" || part == "unlisted");
     Ok(match field {
         "vendor" => text.trim().to_ascii_lowercase(),
         "base_url" => address::url(text)

@@ -9,9 +9,12 @@ pub use tree::Document;
 
 use crate::collect_deserialize_errors::segments;
 use crate::text;
-use serde_json::Value;
+use serde_json::{Number, Value};
 use std::path::Path;
 use tree::Content;
+
+/// The tables whose values go to providers. No schema says which of them are numbers, so fractions stay numbers.
+const FREE_FORM_TABLES: [&str; 3] = ["parameters", "litellm_params", "default_litellm_params"];
 
 /// The syntax of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,10 +63,21 @@ impl Document {
     /// Returns the values. Of a key that occurs twice, the last counts.
     #[must_use]
     pub fn to_value(&self) -> Value {
+        self.value(false)
+    }
+
+    fn value(&self, is_free_form: bool) -> Value {
         match &self.content {
             Content::Scalar(value) => value.clone(),
-            Content::List(items) => items.iter().map(Self::to_value).collect(),
-            Content::Table(fields) => fields.iter().map(|(key, it)| (key.as_str(), it.to_value())).collect(),
+            Content::Decimal(text) => {
+                let number = text.parse().ok().filter(|_| is_free_form).and_then(Number::from_f64);
+                number.map_or_else(|| text.as_str().into(), Value::Number)
+            }
+            Content::List(items) => items.iter().map(|it| it.value(is_free_form)).collect(),
+            Content::Table(fields) => {
+                let is_free_form = |key: &str| is_free_form || FREE_FORM_TABLES.contains(&key);
+                fields.iter().map(|(key, it)| (key.as_str(), it.value(is_free_form(key)))).collect()
+            }
         }
     }
 
@@ -79,7 +93,7 @@ impl Document {
     fn child(&self, segment: &str) -> Option<&Self> {
         let is_named = |item: &&Self| item.child("name").is_some_and(|name| name.to_value() == segment);
         match &self.content {
-            Content::Scalar(_) => None,
+            Content::Scalar(_) | Content::Decimal(_) => None,
             Content::List(items) => {
                 segment.parse::<usize>().map_or_else(|_| items.iter().find(is_named), |at| items.get(at))
             }
@@ -115,6 +129,18 @@ mod tests {
                 (document.to_value(), document.line_of("a[0].usd.more")),
                 (json!({ "a": [item] }), Some(4))
             );
+        }
+    }
+
+    #[test]
+    fn a_parameter_keeps_its_type() {
+        for (format, text) in [
+            (Format::Toml, r#"parameters = { a = [0.5, "0.5", "v1.5"] }"#),
+            (Format::Yaml, "parameters: {a: [.5, '0.5', v1.5]}"),
+            (Format::Json, r#"{"parameters": {"a": [5e-1, "0.5", "v1.5"]}}"#),
+        ] {
+            let values = Document::parse(text, format).unwrap().to_value();
+            assert_eq!(values["parameters"]["a"], json!([0.5, "0.5", "v1.5"]));
         }
     }
 

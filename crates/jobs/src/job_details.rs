@@ -29,6 +29,7 @@ pub struct JobDetails {
     /// The start of the job's record: its owner, tags and request id.
     pub record: RequestRecord,
     /// The routes of its requests.
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
     pub routes: BTreeSet<Name>,
     /// The guardrails that its client asked for.
     #[serde(default)]
@@ -48,6 +49,7 @@ pub struct JobDetails {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestGroup {
     /// The route under which they are recorded.
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
     pub route: Name,
     /// Indices into [`JobDetails::models`]. If it is not known which of several serves the requests, the most
     /// expensive one counts. They are recorded under the first.
@@ -103,7 +105,14 @@ impl JobDetails {
 
     /// Returns the index of a model, and adds the model if it is new.
     pub fn add_model(&mut self, model: &ModelSpec) -> usize {
-        let model = ModelSpec { completion: None, request_rules: None, ..model.clone() };
+        let model = ModelSpec {
+            completion: None,
+            request_rules: None,
+            parameters: None,
+            cooldown: None,
+            unlisted: None,
+            ..model.clone()
+        };
         self.models.iter().position(|known| *known == model).unwrap_or_else(|| {
             self.models.push(model);
             self.models.len() - 1

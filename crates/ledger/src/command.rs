@@ -80,7 +80,7 @@ impl Command {
     /// Returns whether only a cluster at level 4 may write the command.
     #[must_use]
     pub fn needs_level_4(&self) -> bool {
-        let is_new = |spec: &BudgetSpec| matches!(spec.subject, Subject::EndUserModel(..) | Subject::Mcp(..));
+        let is_new = |spec: &BudgetSpec| spec.subject.needs_level_4();
         matches!(
             self,
             Self::MeetEndUserOf(..) | Self::OpenJob(_) | Self::AttachJob { .. } | Self::SettleJob(_)

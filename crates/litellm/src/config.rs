@@ -1,13 +1,17 @@
 //! Translates LiteLLM's `config.yaml`. Every setting ends up in the report. Pure.
 
 mod deployment;
+mod fallbacks;
 mod guardrails;
 mod mcp_servers;
+mod pricing;
 mod provider;
+mod request_settings;
 mod routing;
 mod settings;
 mod track_used_settings;
 mod vendors;
+mod wildcards;
 
 pub use track_used_settings::Environment;
 pub use vendors::key_variables;
@@ -15,6 +19,7 @@ pub use vendors::key_variables;
 use crate::mcp_server_rules::ServerRules;
 use crate::parse_loose_values::{free_name, items, push};
 use crate::report::Report;
+use request_settings::RouterDefaults;
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use track_used_settings::Section;
@@ -47,25 +52,29 @@ impl Output {
     fn read(&mut self, mut root: Section<'_>) -> Vec<ServerRules> {
         // The router's settings override the library's.
         let mut settings = [root.section("router_settings"), root.section("litellm_settings")];
-        let timeout_ms = settings
-            .iter_mut()
-            .zip(["timeout", "request_timeout"])
-            .map(|(it, key)| it.number(key, 3, "providers.timeouts"))
-            .fold(None, Option::or);
+        let defaults = RouterDefaults::read(&mut settings);
         let credentials =
             root.take("credential_list", "the providers of the models that name one").unwrap_or_default();
-        root.each("model_list", |entry| self.add_deployment(entry, &credentials, timeout_ms));
-        for model in self.0.get_mut("models").and_then(Value::as_array_mut).into_iter().flatten() {
-            model.as_object_mut().and_then(|fields| fields.remove("limits"));
+        let entries = root.fields.get("model_list").cloned().unwrap_or_default();
+        root.each("model_list", |entry| self.add_deployment(entry, &credentials, &defaults));
+        for entry in wildcards::entries_for_named_models(&entries, &settings) {
+            // The wildcard's settings are reported already. A failure is reported where the name is used.
+            let unused = RefCell::default();
+            _ = self.add_deployment(
+                Section::root(&entry, &unused, root.environment),
+                &credentials,
+                &defaults,
+            );
         }
-        self.set_strategy(&mut settings[0]);
-        self.add_fallbacks_and_retries(&mut settings);
+        self.set_balancing(&mut settings[0]);
+        let aliases = self.add_aliases(&mut settings);
+        self.add_fallbacks(&mut settings, &aliases, &entries);
+        self.finish_models();
+        self.add_cluster_budget(&mut settings[1]);
         self.add_cache(&mut settings[1]);
         let aliases = settings[1].take("mcp_aliases", "mcp_servers.name").unwrap_or_default();
         let rules = self.add_mcp_servers(root.section("mcp_servers"), &aliases);
         root.each("guardrails", |entry| self.add_guardrail(entry));
-        self.add_aliases(&mut settings[0], "model_group_alias");
-        self.add_aliases(&mut settings[1], "model_alias_map");
         self.add_callbacks(&mut settings[1]);
         self.add_general(root.section("general_settings"));
         if let Some(master) = self.0.pointer_mut("/keys/0").filter(|_| !rules.is_empty()) {

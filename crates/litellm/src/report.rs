@@ -30,6 +30,15 @@ pub struct Finding {
 pub struct Report(pub Vec<Finding>);
 
 impl Report {
+    /// Counts the entries of `model_list` that the result lacks.
+    #[must_use]
+    pub fn models_left_out(&self) -> usize {
+        self.0
+            .iter()
+            .filter(|it| it.setting.starts_with("model_list") && it.note.starts_with("left out"))
+            .count()
+    }
+
     pub(crate) fn add(&mut self, verdict: Verdict, setting: impl Into<String>, note: impl Into<String>) {
         self.0.push(Finding { verdict, setting: setting.into(), note: note.into() });
     }

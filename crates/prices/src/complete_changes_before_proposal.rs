@@ -114,7 +114,7 @@ fn attach(
     if is_free && level >= LEVEL_TENANCY {
         missing.retain(|field| *field == RequiredField::ContextTokens);
     }
-    if (has_no_table || (is_free && is_unlisted)) && !missing.is_empty() {
+    if (has_no_table || (is_free && is_unlisted)) && !missing.is_empty() && spec.unlisted.is_none() {
         return Err(Incomplete::new(missing, seller, spec.upstream_model.as_str(), false));
     }
     completion.keeps_max_tokens &= seller.wants_max_completion_tokens();

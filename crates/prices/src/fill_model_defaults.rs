@@ -4,7 +4,9 @@ use crate::derive_missing_rates::{Take, fill};
 use crate::json::{flatten, to_json};
 use crate::vendor_lookup_and_multipliers::{Seller, TOKEN_RATES};
 use crate::{builtin_price_table, family};
-use quorate_catalog::{Listing, ModelSpec, OutputLimitParameter, Prices, ProviderSpec, RequiredField};
+use quorate_catalog::{
+    Listing, ModelSpec, OutputLimitParameter, Prices, ProviderSpec, RequiredField, UnlistedModels,
+};
 use quorate_domain::{LogTime, PicoUsdPerToken, Tokens};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -71,7 +73,9 @@ pub fn complete(
     let name = spec.upstream_model.as_str().to_owned();
     // A model whose provider has changed its vendor keeps its replicated entry until the table has a better one.
     let former = || completion.listings.first().filter(|_| !stored.is_wildcard()).cloned();
-    let listing = seller.find(&name, &completion.listings).or_else(former);
+    // A proxy may serve any maker's models, which must not get the price of unknown ones.
+    let at_maker = || stored.unlisted.as_ref().filter(|_| seller.is_known).and_then(|_| closed_model(&name));
+    let listing = seller.find(&name, &completion.listings).or_else(former).or_else(at_maker);
 
     let mut done = Completed { spec, sources: BTreeMap::new(), listing: None, valid_until: None };
     let mut missing = completion.left_out.clone();
@@ -85,11 +89,14 @@ pub fn complete(
         }
         done.take_rates(&list, is_trusted);
         done.valid_until = listing.next_change(now);
-    } else if seller.serves_for_free(&name, &missing) {
+    } else if stored.unlisted.is_none() && seller.serves_for_free(&name, &missing) {
         // Decided here and not when the model is stored, so that it is not free after a move to a paid vendor.
         done.make_free(&mut missing);
     }
     let is_placeholder = stored.is_wildcard() && requested.is_none();
+    if let Some(unlisted) = done.spec.unlisted.take_if(|_| !is_placeholder) {
+        done.take_unlisted(&unlisted, std::mem::take(&mut missing));
+    }
     if !missing.is_empty() && !is_placeholder {
         return Err(Incomplete::new(missing, seller, &name, listing.is_some()));
     }
@@ -106,6 +113,16 @@ pub fn complete(
         });
     }
     Ok(Completed { listing, ..done })
+}
+
+/// Returns the maker's entry of a model that only its maker can run, under a reseller's name for it.
+fn closed_model(name: &str) -> Option<Listing> {
+    let makers = [("claude", "anthropic"), ("gemini", "gemini"), ("grok", "xai"), ("gpt-", "openai")];
+    let (start, maker) = makers.into_iter().find_map(|(family, maker)| Some((name.rfind(family)?, maker)))?;
+    let name = Some(name[start..].trim_end_matches("-v1:0")).filter(|it| !it.starts_with("gpt-oss"))?;
+    [name, &name.replace('.', "-")]
+        .into_iter()
+        .find_map(|name| builtin_price_table::embedded_listing(maker, name))
 }
 
 /// Returns a model's context window and output limit, unless they depend on the name that a client requests.
@@ -149,6 +166,23 @@ impl Completed {
             self.sources.insert(field.path().to_owned(), source);
             false
         });
+    }
+
+    fn take_unlisted(&mut self, unlisted: &UnlistedModels, missing: BTreeSet<RequiredField>) {
+        let (spec, is_listed) = (&mut self.spec, missing.is_empty());
+        for field in missing {
+            match field {
+                RequiredField::InputPrice => spec.price.input = unlisted.input,
+                RequiredField::OutputPrice => spec.price.output = unlisted.output,
+                RequiredField::ContextTokens => {
+                    spec.context_tokens = Tokens::new(unlisted.context_tokens.get().into());
+                }
+            }
+        }
+        // Without an output limit, a budget would reject requests that state none.
+        if !is_listed && !(Tokens::new(1)..spec.context_tokens).contains(&spec.output_tokens_max) {
+            spec.output_tokens_max = spec.context_tokens;
+        }
     }
 
     fn make_free(&mut self, missing: &mut BTreeSet<RequiredField>) {

@@ -53,7 +53,8 @@ pub fn update(catalog: &Catalog, file: Option<&PriceFile>, now: LogTime) -> Resu
             if old.is_wildcard() { of_wildcard(old, seller, file) } else { of_model(old, seller, file) };
         update.unpriced.extend(file.into_iter().flat_map(|file| unpriced(old, seller, file)));
         let names: BTreeSet<_> = if old.is_wildcard() {
-            listings.iter().chain(listings_of(old)).map(|listing| listing.name.clone()).collect()
+            let all = listings.iter().chain(listings_of(old)).map(|listing| listing.name.clone());
+            all.filter(|name| old.wildcard_part(name).is_some()).collect()
         } else {
             [old.upstream_model.as_str().to_owned()].into()
         };
@@ -62,10 +63,11 @@ pub fn update(catalog: &Catalog, file: Option<&PriceFile>, now: LogTime) -> Resu
             .map_err(|cause| Unprepared { model: old.name.clone(), cause })?;
         let count = update.differences.len();
         for name in names {
-            if complete(&new, &provider.spec, Some(&name), now).is_err() {
+            let requested = old.wildcard_part(&name).unwrap_or(&name);
+            if complete(&new, &provider.spec, Some(requested), now).is_err() {
                 update.incomplete.insert(format!("{}/{name}", seller.vendor));
             }
-            let [before, after] = [old, &new].map(|spec| values(spec, &provider.spec, &name, now));
+            let [before, after] = [old, &new].map(|spec| values(spec, &provider.spec, requested, now));
             let fields: BTreeSet<_> = before.keys().chain(after.keys()).collect();
             let changed = fields.into_iter().filter(|field| before.get(*field) != after.get(*field));
             update.differences.extend(changed.map(|field| Difference {

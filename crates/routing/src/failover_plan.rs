@@ -3,6 +3,7 @@
 use crate::circuit_breaker::CoolDown;
 use crate::classify_attempt_failure::{Reason, Remedy};
 use crate::load_balancing_order::TargetOrder;
+use crate::priority_groups::PriorityGroups;
 use crate::{AttemptFailure, Breadth, Cause, RetryBudget, SeededRng, TargetChoice, TargetStats};
 use quorate_catalog::RouteSpec;
 use quorate_domain::Name;
@@ -29,6 +30,9 @@ impl Default for Policy {
 const JITTER: u64 = 4;
 /// The shortest wait for a cool-down. Checking again sooner is not worthwhile.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
+
+/// The most attempts on a route that sets its own `retries`.
+const ROUTE_ATTEMPTS_MAX: u8 = 64;
 
 /// The caller's next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,19 +76,35 @@ pub struct Plan {
     forbidden: TargetOrder,
     cheaper: TargetOrder,
     n_tried: usize,
-    /// One bit for each index to which the request has been sent.
-    sent_mask: u64,
+    /// The indices to which the request has been sent.
+    sent: IndexSet,
+    groups: Option<Box<PriorityGroups>>,
     n_attempts: u8,
     current: usize,
     last: Option<AttemptFailure>,
     /// The result if no further attempt is possible.
     end: GiveUp,
-    /// Whether the target that just failed is retried at once with another credential.
+    /// Whether the target that just failed is retried next, with another credential or after a backoff.
     retry_same_target: bool,
     /// The target to try once more after all others have failed.
     retry: Option<Retry>,
     /// The target that was skipped because the request's hedge was using it.
     deferred: Option<usize>,
+}
+
+/// One bit for each index of [`RouteSpec::models`].
+#[derive(Clone, Copy, Debug, Default)]
+struct IndexSet([u64; 4]);
+
+impl IndexSet {
+    const fn set(&mut self, index: usize, is_member: bool) {
+        let (word, bit) = (&mut self.0[index / 64], 1 << (index % 64));
+        *word = if is_member { *word | bit } else { *word & !bit };
+    }
+
+    fn contains(&self, index: u8) -> bool {
+        self.0[usize::from(index / 64)] >> (index % 64) & 1 == 1
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,6 +141,7 @@ impl Plan {
     ) -> Self {
         let order = choice.order(&route.targets, &stats);
         let fallbacks = |models: &[Name]| match choice.breadth {
+            _ if models.is_empty() => TargetOrder::default(),
             Breadth::All => {
                 let fits = |model: &&Name| stats(model).is_some_and(|stats| !stats.is_too_small);
                 TargetOrder::of_fallbacks(route, models.iter().filter(fits))
@@ -135,12 +156,12 @@ impl Plan {
         let is_too_weak =
             |index: u8| route.targets.get(usize::from(index)).is_some_and(|target| choice.excess(target) > 0);
         let hedged = if route.hedge.is_some() {
-            order.but_first().without(is_too_weak)
+            order.skipping(1).without(is_too_weak)
         } else {
             TargetOrder::default()
         };
         Self {
-            policy,
+            policy: route.retries.map_or(policy, |_| Policy { attempts_max: ROUTE_ATTEMPTS_MAX, ..policy }),
             rng: choice.lots,
             order,
             hedged,
@@ -148,7 +169,8 @@ impl Plan {
             forbidden: fallbacks(&route.fallbacks.content_policy),
             cheaper: fallbacks(&route.fallbacks.budget),
             n_tried: 0,
-            sent_mask: 0,
+            sent: IndexSet::default(),
+            groups: PriorityGroups::of(route),
             n_attempts: 0,
             current: 0,
             last: None,
@@ -185,6 +207,10 @@ impl Plan {
         if std::mem::take(&mut self.retry_same_target) {
             return self.send(self.current);
         }
+        if let Some((target, pause)) = self.take_repeat() {
+            (self.current, self.retry_same_target) = (target, true);
+            return Step::Wait(self.with_jitter(pause));
+        }
         if let Some(next) = self.order.indices().get(self.n_tried) {
             let target = usize::from(*next);
             self.n_tried += 1;
@@ -219,7 +245,10 @@ impl Plan {
         } else {
             GiveUp::Exhausted(failure)
         });
+        self.count_in_group(failure);
         match failure.remedy() {
+            Remedy::AnyTarget { .. }
+                if self.groups.as_deref().is_some_and(PriorityGroups::has_own_retries) => {}
             Remedy::OtherCredential => self.retry_same_target = true,
             Remedy::AnyTarget { pause } => self.schedule_retry(pause, Delay::Repeat),
             Remedy::Fallback(Reason::ContextWindow) => self.switch_to(self.too_long),
@@ -227,6 +256,34 @@ impl Plan {
             Remedy::Fallback(Reason::Budget) => self.switch_to_cheaper(),
             Remedy::OtherTarget | Remedy::None => {}
         }
+    }
+
+    /// Leaves out the rest of a group that has had its attempts, and lets the next one follow a rejection.
+    fn count_in_group(&mut self, failure: AttemptFailure) {
+        let was_sent = !matches!(failure.cause, Cause::Unsuited | Cause::Unusable | Cause::OverBudget);
+        let Some(groups) = self.groups.as_mut().filter(|_| was_sent) else { return };
+        groups.failed(self.current, failure);
+        if groups.is_exhausted() {
+            self.order = self.order.skipping(self.n_tried).without(|index| groups.is_current(index));
+            self.n_tried = 0;
+        }
+        let is_rejection = matches!(failure.cause, Cause::Status(_) | Cause::ErrorInside(_));
+        if groups.falls_back_on_any_error && is_rejection && !self.order.is_empty() {
+            self.last = None;
+        }
+    }
+
+    /// Returns the target to try again and the pause before that, unless the next target is in the same group.
+    fn take_repeat(&mut self) -> Option<(usize, Duration)> {
+        let (groups, next) = (self.groups.as_mut()?, self.order.indices().get(self.n_tried));
+        if next.is_some_and(|next| groups.is_current(*next)) { None } else { groups.take_repeat() }
+    }
+
+    /// Returns whether the client gets the error of the first priority group, and not that of the last failure.
+    /// A fallback's outage must not hide why the first choice rejected the request.
+    #[must_use]
+    pub fn keeps_earlier_error(&self) -> bool {
+        self.groups.as_deref().is_some_and(PriorityGroups::keeps_earlier_error)
     }
 
     /// Records that the last failure came too late for another attempt on any route.
@@ -253,7 +310,7 @@ impl Plan {
     /// Skips the target that [`Plan::next_step`] returned, because the hedge is using it. Nothing was sent.
     pub const fn defer(&mut self) {
         self.n_attempts -= 1;
-        self.sent_mask &= !(1 << self.current);
+        self.sent.set(self.current, false);
         self.deferred = Some(self.current);
     }
 
@@ -270,14 +327,24 @@ impl Plan {
         if pause > self.policy.patience || self.retry.is_some_and(|other| other.delay.pause() <= pause) {
             return;
         }
-        let jitter_max = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX) / JITTER;
-        let pause = pause + Duration::from_millis(self.rng.below(jitter_max + 1));
+        let pause = self.with_jitter(pause);
         self.retry = Some(Retry { target: self.current, delay: delay(pause.min(self.policy.patience)) });
     }
 
-    /// Continues with only these fallbacks, because the remaining targets would reject the request too.
-    fn switch_to(&mut self, fallbacks: TargetOrder) {
-        self.order = fallbacks.without(|index| self.sent_mask >> index & 1 == 1);
+    fn with_jitter(&mut self, pause: Duration) -> Duration {
+        let jitter_max = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX) / JITTER;
+        pause + Duration::from_millis(self.rng.below(jitter_max + 1))
+    }
+
+    /// Continues with these fallbacks. The remaining targets would reject the request too, so they follow only
+    /// on a route that falls back on any error.
+    fn switch_to(&mut self, mut fallbacks: TargetOrder) {
+        if self.groups.as_ref().is_some_and(|groups| groups.falls_back_on_any_error) {
+            let rest =
+                self.order.skipping(self.n_tried).without(|index| fallbacks.indices().contains(&index));
+            fallbacks = fallbacks.then(rest.indices().iter().copied());
+        }
+        self.order = fallbacks.without(|index| self.sent.contains(index));
         (self.n_tried, self.retry, self.deferred) = (0, None, None);
     }
 
@@ -285,10 +352,10 @@ impl Plan {
     /// that the budget covers.
     fn switch_to_cheaper(&mut self) {
         self.n_attempts -= 1;
-        self.sent_mask &= !(1 << self.current);
-        let is_left = |(n, index): &(usize, &u8)| *n >= self.n_tried || usize::from(**index) == self.current;
-        let left = self.order.indices().iter().enumerate().filter(is_left).map(|(_, index)| *index);
-        self.order = self.cheaper.without(|index| self.sent_mask >> index & 1 == 1).then(left);
+        self.sent.set(self.current, false);
+        let untried = self.order.indices().iter().copied().skip(self.n_tried);
+        let left = u8::try_from(self.current).into_iter().chain(untried);
+        self.order = self.cheaper.without(|index| self.sent.contains(index)).then(left);
         self.n_tried = 0;
     }
 
@@ -307,7 +374,7 @@ impl Plan {
 
     fn send(&mut self, target: usize) -> Step {
         self.current = target;
-        self.sent_mask |= 1 << target;
+        self.sent.set(target, true);
         self.n_attempts += 1;
         Step::Send(target)
     }

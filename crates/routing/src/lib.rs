@@ -22,6 +22,7 @@ mod failover_plan;
 mod latency_average;
 mod load_balancing_order;
 mod openrouter_provider_preferences;
+mod priority_groups;
 mod retry_budget;
 mod seeded_rng;
 mod session_affinity;

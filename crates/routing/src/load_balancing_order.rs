@@ -38,12 +38,18 @@ pub struct TargetChoice {
 const EXPLORE_ONE_IN: u64 = 16;
 
 /// Indices into [`RouteSpec::models`], the best first.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct TargetOrder {
     indices: [u8; RouteSpec::TARGETS_MAX],
     length: usize,
     /// Whether the prompt certainly exceeds the context window of all of them.
     pub(crate) is_too_small: bool,
+}
+
+impl Default for TargetOrder {
+    fn default() -> Self {
+        Self { indices: [0; RouteSpec::TARGETS_MAX], length: 0, is_too_small: false }
+    }
 }
 
 impl TargetOrder {
@@ -57,8 +63,9 @@ impl TargetOrder {
 
     /// Returns the indices of `models` in the route, in the given order.
     pub(crate) fn of_fallbacks<'a>(route: &RouteSpec, models: impl Iterator<Item = &'a Name>) -> Self {
-        let index_of =
-            |model| (0..).zip(route.models()).find_map(|(index, other)| (other == model).then_some(index));
+        let index_of = |model| {
+            (0..=u8::MAX).zip(route.models()).find_map(|(index, other)| (other == model).then_some(index))
+        };
         Self::of(models.filter_map(index_of))
     }
 
@@ -72,9 +79,9 @@ impl TargetOrder {
         Self::of(self.indices().iter().copied().chain(others))
     }
 
-    /// Returns this order without its first index.
-    pub(crate) fn but_first(&self) -> Self {
-        Self::of(self.indices().iter().copied().skip(1))
+    /// Returns this order without its first `count` indices.
+    pub(crate) fn skipping(&self, count: usize) -> Self {
+        Self::of(self.indices().iter().copied().skip(count))
     }
 
     /// Returns only the first index.
@@ -100,6 +107,7 @@ struct Candidate {
     rank: usize,
     /// The amount by which the prompt's difficulty exceeds the target's maximum.
     excess: u8,
+    priority: u8,
     score: Score,
     index: u8,
 }
@@ -115,7 +123,7 @@ enum Score {
 
 impl TargetChoice {
     /// Orders the targets for which `stats` returns a value: by health, then by the request's preference,
-    /// then by fitness for the prompt's difficulty, and then by the strategy.
+    /// then by fitness for the prompt's difficulty, then by priority, and then by the strategy.
     ///
     /// Targets whose context window is certainly too small are left out, unless all of them are.
     pub(crate) fn order(
@@ -125,28 +133,32 @@ impl TargetChoice {
     ) -> TargetOrder {
         let affinity = self.affinity.unwrap_or_else(|| Affinity::from_random(self.lots.draw()));
         let (standing, score) = (TargetStatus::Healthy, Score::Unknown);
-        let blank = Candidate { is_too_small: false, standing, rank: 0, excess: 0, score, index: 0 };
-        let mut candidates = [blank; RouteSpec::TARGETS_MAX];
+        let blank =
+            Candidate { is_too_small: false, standing, rank: 0, excess: 0, priority: 0, score, index: 0 };
+        // Most routes have few targets, and need no allocation.
+        let candidates: &mut [_] =
+            if targets.len() <= 8 { &mut [blank; 8] } else { &mut vec![blank; targets.len()] };
         let mut length = 0;
         for (index, target) in (0..).zip(targets).take(RouteSpec::TARGETS_MAX) {
             let Some(TargetStats { is_too_small, standing, rank, measure }) = stats(&target.model) else {
                 continue;
             };
             let standing = if self.is_bound_to_first() { TargetStatus::Healthy } else { standing };
-            let excess = self.excess(target);
+            let (excess, priority) = (self.excess(target), target.priority.unwrap_or(0));
             let score = self.score(target, measure, affinity);
-            candidates[length] = Candidate { is_too_small, standing, rank, excess, score, index };
+            candidates[length] = Candidate { is_too_small, standing, rank, excess, priority, score, index };
             length += 1;
         }
         candidates[..length].sort_unstable();
         let n_fit = candidates[..length].iter().take_while(|candidate| !candidate.is_too_small).count();
         let candidates = &mut candidates[..if n_fit > 0 { n_fit } else { length }];
-        let group = |candidate: &Candidate| (candidate.standing, candidate.rank, candidate.excess);
-        let n_first = candidates.iter().take_while(|other| group(other) == group(&candidates[0])).count();
-        match self.strategy {
-            Strategy::Weighted => self.draw_first(targets, &mut candidates[..n_first]),
-            Strategy::LeastLatency => self.draw_two(&mut candidates[..n_first]),
-            Strategy::Ordered | Strategy::LeastBusy | Strategy::Cheapest | Strategy::Consistent => {}
+        let group = |it: &Candidate| (it.standing, it.rank, it.excess, it.priority);
+        for equals in candidates.chunk_by_mut(|one, other| group(one) == group(other)) {
+            match self.strategy {
+                Strategy::Weighted => self.draw_first(targets, equals),
+                Strategy::LeastLatency => self.draw_two(equals),
+                Strategy::Ordered | Strategy::LeastBusy | Strategy::Cheapest | Strategy::Consistent => {}
+            }
         }
         let order = TargetOrder::of(candidates.iter().map(|candidate| candidate.index));
         TargetOrder { is_too_small: n_fit == 0 && length > 0, ..order }

@@ -4,6 +4,7 @@ use crate::choose_credential::CredentialBreakers;
 use crate::circuit_breaker::{Breaker, CoolDown, StreamPart};
 use crate::classify_attempt_failure::Blame;
 use crate::{Affinity, AttemptFailure, Cause, CredentialCriteria};
+use quorate_catalog::CooldownPolicy;
 use quorate_domain::{CredentialId, MonoTime, Name, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -39,6 +40,8 @@ pub struct Health {
     credentials: CredentialBreakers,
     /// The number of consecutive health checks that each provider has failed.
     failed_checks: BTreeMap<Name, u8>,
+    /// For models with a [`CooldownPolicy`], the end of the current window and the failures in it.
+    recent_failures: BTreeMap<Name, (MonoTime, u32)>,
 }
 
 /// The effects of recording a failure.
@@ -77,6 +80,9 @@ const SHARED_REJECTION_MAX: Span = Span::from_millis(10_000);
 
 /// The consecutive failed checks after which a provider is down. A single failure may be chance.
 const FAILED_CHECKS_MIN: u8 = 2;
+
+/// The time over which a [`CooldownPolicy`] counts failures.
+const COOLDOWN_WINDOW: Span = Span::from_millis(60_000);
 
 impl Health {
     /// Returns a target's health at `now`.
@@ -190,6 +196,28 @@ impl Health {
         let longest = if failure.cause.is_auth_rejection() { SHARED_REJECTION_MAX } else { Span::FOREVER };
         let pause = breaker.take_notice(now).map(|pause| pause.min(longest));
         FailureEffects { opens, notice: pause.map(|pause| CooldownNotice { about, pause }) }
+    }
+
+    /// Counts a failure against a model's own policy. Returns the notice for other nodes if that pauses it.
+    pub fn count_towards_cooldown(
+        &mut self,
+        (model, policy): (&Name, CooldownPolicy),
+        failure: AttemptFailure,
+        now: MonoTime,
+    ) -> Option<CooldownNotice> {
+        // A connection may fail from this node alone.
+        if failure.blame() == Blame::Nobody || failure.has_spare || failure.cause == Cause::Connect {
+            return None;
+        }
+        self.recent_failures.retain(|_, (end, _)| now < *end);
+        let (_, count) = self.recent_failures.entry(model.clone()).or_insert((now.plus(COOLDOWN_WINDOW), 0));
+        *count = count.saturating_add(1);
+        (*count > policy.failures_max).then(|| {
+            let notice = CooldownNotice { about: NoticeSubject::Model(model.clone()), pause: policy.pause };
+            self.recent_failures.remove(model);
+            self.apply_notice(&notice, now);
+            notice
+        })
     }
 
     /// Applies a cool-down that another node reported.

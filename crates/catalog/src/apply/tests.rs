@@ -183,9 +183,9 @@ fn a_request_spends_the_budgets_of_the_key_and_of_all_above_it() {
         Attribution { route: "r".parse().unwrap(), tags: Tags::default(), end_user: EndUser::Unsaid };
     let subjects: Vec<String> =
         catalog.subjects_of(&key, &attribution).iter().map(ToString::to_string).collect();
-    assert_eq!(subjects, ["key:5", "key:5/model:r", "user:ann", "team:red", "org:acme"]);
+    assert_eq!(subjects, ["key:5", "key:5/model:r", "user:ann", "team:red", "org:acme", "cluster"]);
     let admin = catalog.key(ADMIN).unwrap();
-    assert_eq!(catalog.subjects_of(&admin, &attribution).len(), 2);
+    assert_eq!(catalog.subjects_of(&admin, &attribution).len(), 3);
 }
 
 #[test]
@@ -203,7 +203,12 @@ fn an_end_user_belongs_to_the_organisation_of_the_key() {
     let attribution = Attribution { route: "r".parse().unwrap(), tags: Tags::default(), end_user };
     let last = |id| {
         let key = catalog.key(KeyId::new(id)).unwrap();
-        catalog.subjects_of(&key, &attribution).last().unwrap().to_string()
+        catalog
+            .subjects_of(&key, &attribution)
+            .iter()
+            .rfind(|it| **it != Subject::Cluster)
+            .unwrap()
+            .to_string()
     };
     assert_eq!(last(5), "end-user:acme/u/1/model:r");
     assert_eq!(last(6), "key:6/model:r", "a key outside organisations has no end users");
@@ -380,8 +385,8 @@ fn no_secret_appears_in_debug_or_masked_output() {
 
 #[test]
 fn an_unknown_field_is_refused_by_name() {
-    let error = serde_json::from_str::<RouteSpec>(r#"{"name":"r","targets":[],"retries":3}"#).unwrap_err();
-    assert!(error.to_string().contains("`retries`"), "{error}");
+    let error = serde_json::from_str::<RouteSpec>(r#"{"name":"r","targets":[],"retires":3}"#).unwrap_err();
+    assert!(error.to_string().contains("`retires`"), "{error}");
 }
 
 #[test]

@@ -43,6 +43,7 @@ impl BudgetTransfers {
             | Subject::EndUserDefault(_)
             | Subject::Tag(_)
             | Subject::Provider(_)
+            | Subject::Cluster
             | Subject::Mcp(..)
             | Subject::Model(_)
             | Subject::Credential(..) => None,

@@ -43,6 +43,11 @@ fn has_end_users(organisation: &Name) -> bool {
 }
 
 impl Catalog {
+    /// The organisation whose end-user budgets apply to the requests of every key, as LiteLLM's customers do.
+    pub const SHARED_END_USERS: &str = "litellm-customers";
+    /// Begins the tags by which a key refers to one of LiteLLM's named budgets.
+    pub const NAMED_BUDGET_PREFIX: &str = "litellm-budget:";
+
     /// Returns the tags of the key and of the request, sorted and without duplicates.
     ///
     /// The order is fixed, because requests that reserve the same budgets in different orders could deadlock.
@@ -61,7 +66,8 @@ impl Catalog {
     /// Returns the subjects whose budgets a request spends.
     ///
     /// They are, in order: the key, the key on this route, its user, team and organisation, the tags, the end
-    /// user, and the end user on this route.
+    /// user, the end user on this route, and the cluster. An end user counts in the key's organisation, and
+    /// then in [`Self::SHARED_END_USERS`].
     #[must_use]
     pub fn subjects_of(&self, key: &ApiKey, attribution: &Attribution) -> Vec<Subject> {
         let tenants = self.tenants_of(&key.spec.owner);
@@ -73,12 +79,19 @@ impl Catalog {
         subjects.extend(tenants.team.map(|it| Subject::Team(it.spec.name.clone())));
         subjects.extend(organisation.cloned().map(Subject::Organisation));
         subjects.extend(Self::tags_of(&key.spec, attribution));
-        if let EndUser::Is(id) = &attribution.end_user
-            && let Some(organisation) = organisation.filter(|name| has_end_users(name))
-        {
-            subjects.push(Subject::EndUser(organisation.clone(), id.clone()));
-            subjects.push(Subject::EndUserModel(organisation.clone(), id.clone(), attribution.route.clone()));
+        if let EndUser::Is(id) = &attribution.end_user {
+            let shared = self.organisations.get(Self::SHARED_END_USERS).map(|it| &it.spec.name);
+            let own = organisation.filter(|name| has_end_users(name) && Some(*name) != shared);
+            for organisation in own.into_iter().chain(shared) {
+                subjects.push(Subject::EndUser(organisation.clone(), id.clone()));
+                subjects.push(Subject::EndUserModel(
+                    organisation.clone(),
+                    id.clone(),
+                    attribution.route.clone(),
+                ));
+            }
         }
+        subjects.push(Subject::Cluster);
         subjects
     }
 
@@ -97,7 +110,7 @@ impl Catalog {
             Subject::User(name) => self.users.contains_key(name),
             Subject::Key(id) => self.keys.contains_key(id),
             // A tag needs no declaration.
-            Subject::Tag(_) => true,
+            Subject::Tag(_) | Subject::Cluster => true,
             Subject::Provider(name) => self.providers.contains_key(name),
             Subject::Credential(provider, _) => self.subjects_of_provider(provider).contains(subject),
             Subject::Mcp(server, _) => self.mcp.servers.contains_key(server),

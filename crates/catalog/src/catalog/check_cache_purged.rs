@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CacheOrigin {
     revision: Revision,
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
     route: Name,
     key: KeyId,
     user: Option<Name>,

@@ -49,6 +49,7 @@ impl Catalog {
             | Subject::Provider(_)
             | Subject::Model(_)
             | Subject::Credential(..)
+            | Subject::Cluster
             | Subject::Mcp(..) => None,
         }
     }

@@ -147,7 +147,7 @@ pub enum AllowedModels {
     #[default]
     All,
     /// Only these routes.
-    Only(BTreeSet<Name>),
+    Only(#[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")] BTreeSet<Name>),
 }
 
 /// The lifecycle state of a key.

@@ -5,11 +5,11 @@ use quorate_domain::PicoUsdPerToken;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub(super) fn serialize<S: Serializer>(price: &PicoUsdPerToken, out: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(price: &PicoUsdPerToken, out: S) -> Result<S::Ok, S::Error> {
     if out.is_human_readable() { price.usd_per_million().serialize(out) } else { price.serialize(out) }
 }
 
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<PicoUsdPerToken, D::Error> {
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<PicoUsdPerToken, D::Error> {
     if !input.is_human_readable() {
         return PicoUsdPerToken::deserialize(input);
     }

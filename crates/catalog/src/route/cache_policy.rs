@@ -47,6 +47,8 @@ pub enum CacheScope {
 #[serde(deny_unknown_fields)]
 pub struct SemanticPolicy {
     /// The route that embeds questions.
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+    #[schemars(with = "quorate_domain::RouteName")]
     pub embedding_route: Name,
     /// The share of questions that may get a wrong response, written as `0.01` or `"1%"`. It must be above 0
     /// and at most 0.25. The default is 1%.
@@ -60,6 +62,8 @@ pub struct SemanticPolicy {
     pub similarity_min: Fraction,
     /// The route that decides whether two responses agree. Without one, their texts must be equal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+    #[schemars(with = "Option<quorate_domain::RouteName>")]
     pub judge_route: Option<Name>,
     /// Whether the semantic cache only reports its hits, without serving them.
     #[serde(default)]

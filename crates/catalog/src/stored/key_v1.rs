@@ -76,6 +76,9 @@ impl Layout for KeySpec {
     }
 
     fn needs_tenancy(&self) -> bool {
-        !self.allowed_addresses.is_empty() || self.created_by.is_some() || self.mcp.is_some()
+        !self.allowed_addresses.is_empty()
+            || self.created_by.is_some()
+            || self.mcp.is_some()
+            || matches!(&self.allowed_models, AllowedModels::Only(routes) if routes.iter().any(Name::is_for_routes_only))
     }
 }

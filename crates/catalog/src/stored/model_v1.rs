@@ -61,6 +61,13 @@ impl Layout for ModelSpec {
         String::new()
     }
 
+    fn needs_tenancy(&self) -> bool {
+        self.parameters.is_some()
+            || self.cooldown.is_some()
+            || self.unlisted.is_some()
+            || (self.is_wildcard() && self.upstream_model.as_str() != "*")
+    }
+
     fn to_v1(&self) -> Option<(String, ModelSpecV1)> {
         let rest = ModelSpecV1 {
             provider: self.provider.clone(),
@@ -134,6 +141,9 @@ impl Layout for ModelSpec {
             region: v1.region,
             zero_retention: v1.zero_retention,
             request_rules: None,
+            parameters: None,
+            cooldown: None,
+            unlisted: None,
             completion: None,
         })
     }

@@ -54,7 +54,7 @@ pub(crate) enum SoftBudgetVerb {
     Set {
         /// The subject whose spending is watched.
         ///
-        /// Write key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, provider:NAME,
+        /// Write cluster, key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, provider:NAME,
         /// model:NAME, mcp:SERVER or mcp:SERVER/TOOL.
         subject: NamedSubject,
         /// The limit and its window.

@@ -26,7 +26,7 @@ pub(crate) enum BudgetVerb {
     Create {
         /// The subject that the limit applies to.
         ///
-        /// Write key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID,
+        /// Write cluster, key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID,
         /// end-user:ORG/* (each end user separately), provider:NAME, model:NAME, mcp:SERVER, mcp:SERVER/TOOL or
         /// credential:PROVIDER/NUMBER. A key's id works in place of its label.
         subject: NamedSubject,

@@ -24,6 +24,7 @@ pub(crate) enum CacheVerb {
 pub(crate) struct PurgeTarget {
     /// Purge the responses of this route.
     #[arg(long)]
+    #[arg(value_parser = Name::parse_route)]
     route: Option<Name>,
     /// Purge the responses that were stored for the key with this label or id.
     #[arg(long)]

@@ -2,6 +2,7 @@
 
 use crate::output::{Column, Output};
 use crate::support::crud_subcommands::{FieldMap, Fields};
+use crate::support::parameter_flags::ParameterFlags;
 use crate::support::readable_values::show_settings;
 use clap::Args;
 use quorate_domain::Name;
@@ -112,6 +113,24 @@ pub(crate) struct ModelFields {
     /// removes all.
     #[arg(long, value_parser = request_rules, help_heading = "Capabilities")]
     request_rules: Option<Value>,
+    /// Pause the model after more than this many failures in a minute, such as 3,30s.
+    #[arg(long, value_name = "FAILURES,PAUSE", value_parser = |it: &str| table(it, &["failures_max", "pause_ms"]))]
+    cooldown: Option<Value>,
+    /// For a wildcard model, the prices and context window of names that the catalogue lacks, such as 3,15,128k.
+    #[arg(long, value_name = "INPUT,OUTPUT,CONTEXT", help_heading = "Other prices")]
+    #[arg(value_parser = |it: &str| table(it, &["input", "output", "context_tokens"]))]
+    unlisted: Option<Value>,
+    #[command(flatten)]
+    parameters: ParameterFlags,
+}
+
+/// Pairs comma-separated values with the names of their fields. The cluster reads their units.
+fn table(text: &str, fields: &[&str]) -> Result<Value, String> {
+    match text.split(',').map(str::trim) {
+        _ if text == "-" => Ok(json!("-")),
+        values if values.clone().count() == fields.len() => Ok(fields.iter().copied().zip(values).collect()),
+        _ => Err(format!("write {} values with commas between them", fields.len())),
+    }
 }
 
 fn request_rules(text: &str) -> Result<Value, String> {
@@ -219,6 +238,9 @@ impl Fields for ModelFields {
             .with("region", self.region.clone())
             .with("zero_retention", self.zero_retention)
             .with("request_rules", self.request_rules.clone())
+            .with("cooldown", self.cooldown.clone())
+            .with("unlisted", self.unlisted.clone())
+            .nested("parameters", self.parameters.given())
     }
 
     fn list(models: &Value, output: &Output) {

@@ -3,9 +3,10 @@
 use crate::commands::cache_purge_and_route_cache_flags::CacheFlags;
 use crate::output::{Column, cell};
 use crate::support::crud_subcommands::{FieldMap, Fields, listed};
+use crate::support::parameter_flags::ParameterFlags;
 use crate::support::readable_values::drop_switches_that_are_off;
 use clap::{Args, ValueEnum};
-use quorate_domain::Name;
+use quorate_domain::{Name, NameError};
 use serde_json::{Value, json};
 
 /// The fields of a route.
@@ -17,7 +18,7 @@ pub(crate) struct RouteFields {
     ///
     /// Conditions restrict a target to matching requests. Append them with commas: tag:TAG,
     /// header:NAME=VALUE, field:PATH=VALUE. A request needs one of the tags, and one of the values given for
-    /// each header and field.
+    /// each header and field. Append priority:NUMBER to put the target into a priority group.
     ///
     /// Example: azure/gpt-4o=3,tag:prod,header:x-plan=gold,header:x-plan=platinum
     #[arg(long, value_parser = target)]
@@ -68,6 +69,14 @@ pub(crate) struct RouteFields {
     /// `docs/guardrails.md`.
     #[arg(long)]
     guardrail: Vec<String>,
+    /// The retries within each priority group, from 0 to 10.
+    #[arg(long)]
+    retries: Option<String>,
+    /// Also move to the next priority group after errors such as a provider's 400 or 404.
+    #[arg(long)]
+    fall_back_on_any_error: Option<bool>,
+    #[command(flatten)]
+    parameters: ParameterFlags,
     #[command(flatten)]
     cache: CacheFlags,
 }
@@ -104,6 +113,11 @@ fn easy_target(text: &str) -> Result<Value, String> {
 fn with_condition(mut target: Value, condition: &str) -> Result<Value, String> {
     let (kind, rest) = condition.split_once(':').unwrap_or_default();
     let (values, value) = match (kind, rest.split_once('=')) {
+        ("priority", None) => {
+            target["priority"] =
+                rest.parse::<u8>().map_err(|_| "a priority is a whole number up to 255")?.into();
+            return Ok(target);
+        }
         ("tag", None) => (&mut target["tags"], rest),
         ("header", Some((name, value))) => (&mut target["headers"][name.to_ascii_lowercase()], value),
         ("field", Some((path, value))) => (&mut target["fields"][path], value),
@@ -152,6 +166,10 @@ impl Fields for RouteFields {
     const COLUMNS: &'static [Column] =
         &[("NAME", "/name"), ("STRATEGY", "/strategy"), ("TARGETS", "/targets")];
 
+    fn parse_name(text: &str) -> Result<Name, NameError> {
+        Name::parse_route(text)
+    }
+
     fn reword(route: &mut Value) {
         drop_switches_that_are_off(route);
         route["targets"] = route["targets"].as_array().into_iter().flatten().map(describe_target).collect();
@@ -183,6 +201,9 @@ impl Fields for RouteFields {
             .with("record_bodies", self.record_bodies)
             .with("guardrails", listed(&self.guardrail))
             .with("cache", self.cache.given())
+            .with("retries", self.retries.clone())
+            .with("fall_back_on_any_error", self.fall_back_on_any_error)
+            .nested("parameters", self.parameters.given())
             .nested("fallbacks", fallbacks)
     }
 }

@@ -6,18 +6,19 @@ use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::readable_values::{drop_switches_that_are_off, show_settings};
 use clap::{Args, Subcommand};
-use quorate_domain::Name;
+use quorate_domain::{Name, NameError};
 use serde_json::{Map, Value, json};
 
 /// The subcommands for one kind of named object, whose options are `F`.
 #[derive(Subcommand)]
-pub(crate) enum Verb<F: Args> {
+pub(crate) enum Verb<F: Fields> {
     /// Create an object of this kind.
     ///
     /// The name must not be in use yet.
     #[command(alias = "add")]
     Create {
         /// The object's name.
+        #[arg(value_parser = F::parse_name)]
         name: Name,
         #[command(flatten)]
         fields: F,
@@ -27,6 +28,7 @@ pub(crate) enum Verb<F: Args> {
     /// Show one object.
     Show {
         /// The object's name.
+        #[arg(value_parser = F::parse_name)]
         name: Name,
     },
     /// Change an object's settings.
@@ -34,6 +36,7 @@ pub(crate) enum Verb<F: Args> {
     /// Only the options that you give are changed, and the value `-` clears one.
     Set {
         /// The object's name.
+        #[arg(value_parser = F::parse_name)]
         name: Name,
         #[command(flatten)]
         fields: F,
@@ -41,12 +44,13 @@ pub(crate) enum Verb<F: Args> {
     /// Delete an object that is not in use.
     Delete {
         /// The object's name.
+        #[arg(value_parser = F::parse_name)]
         name: Name,
     },
 }
 
 /// The command-line options of one kind of object.
-pub(crate) trait Fields: Args {
+pub(crate) trait Fields: Args + 'static {
     /// The collection's path in the admin API.
     const PATH: &'static str;
     /// The name of the kind, for messages.
@@ -55,6 +59,11 @@ pub(crate) trait Fields: Args {
     const COLUMNS: &'static [Column];
     /// The fields that are maps, from which `NAME=-` removes an entry.
     const MAPS: &'static [&'static str] = &[];
+
+    /// Reads the name of an object of this kind.
+    fn parse_name(text: &str) -> Result<Name, NameError> {
+        Name::parse(text)
+    }
 
     /// Returns the fields that were given on the command line.
     fn given(&self) -> FieldMap;
@@ -161,6 +170,12 @@ async fn set<F: Fields>(client: &Client, path: &str, given: FieldMap) -> Result<
             let given = Value::Object(given.clone());
             completed
                 .retain(|path, _| path.split('.').try_fold(&given, |value, key| value.get(key)).is_none());
+        }
+        // A parameter's value is replaced as a whole, even if it is an object.
+        for list in ["default", "forced"] {
+            if let Some(Value::Object(old)) = fields.get_mut("parameters").and_then(|it| it.get_mut(list)) {
+                old.retain(|name, _| given.get("parameters").is_none_or(|it| it[list].get(name).is_none()));
+            }
         }
         overlay(fields, given);
         for name in F::MAPS {

@@ -100,5 +100,7 @@ export async function recordOf(id) {
  */
 export async function usableRoutes() {
   const routes = (await items("/routes", { limit: 1000 })).filter(({ name }) => mayUse(name));
-  return routes.sort((a, b) => a.prefix - b.prefix).map(({ name, prefix }) => (prefix ? `${name}*` : name));
+  return routes
+    .sort((a, b) => a.prefix - b.prefix)
+    .map(({ name, prefix }) => (prefix && name !== "*" ? `${name}*` : name));
 }

@@ -128,7 +128,13 @@ impl ItemCollector {
 
     fn collect(&mut self, item: Node<'_>, index: u64) {
         let Some(id) = self.new_id((item, "id"), index) else {
-            let own = item.text_at("id").map(|id| OutputItem { id: id.into(), json: item.raw().to_owned() });
+            // The provider would look for the id of reasoning that it has not stored.
+            let is_lost = self.unstored_id.is_some()
+                && item.text_at("type").is_some_and(|kind| kind == "reasoning")
+                && item.get("encrypted_content").is_none()
+                && item.get("content").is_none_or(|parts| parts.items().next().is_none());
+            let json = if is_lost { String::new() } else { item.raw().to_owned() };
+            let own = item.text_at("id").map(|id| OutputItem { id: id.into(), json });
             return self.finished.extend(own);
         };
         let mut item = Json::of_node(item);
@@ -156,6 +162,19 @@ mod tests {
             format!(r#"{{"response":{{"id":"c","store":{store},"output":[{{"id":"{id}"}}]}}}}"#),
         ];
         events.map(|data| format!("event: e\ndata: {data}\n\n: comment\n\n")).concat() + "data: {"
+    }
+
+    #[test]
+    fn a_providers_reasoning_is_left_out_if_it_is_neither_stored_nor_complete() {
+        for (store, more, is_left_out) in
+            [(false, "", true), (true, "", false), (false, r#","encrypted_content":"e""#, false)]
+        {
+            let item = format!(r#"{{"type":"reasoning","id":"rs_1"{more}}}"#);
+            let body = Bytes::from(format!(r#"{{"id":"c","store":{store},"output":[{item}]}}"#));
+            let mut collector = ItemCollector::new(1);
+            assert_eq!(collector.read_response(&body), body);
+            assert_eq!(collector.take_finished()[0].json.is_empty(), is_left_out);
+        }
     }
 
     #[test]

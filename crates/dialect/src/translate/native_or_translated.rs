@@ -74,6 +74,12 @@ impl NativeRequest {
         self.api == ClientApi::Responses && self.has_responses
     }
 
+    /// Checks whether the client may refer to the response's items later.
+    #[must_use]
+    pub const fn wants_storage(&self) -> bool {
+        self.stored_state.wants_storage
+    }
+
     /// Checks whether the request asks for a background response.
     #[must_use]
     pub const fn is_background(&self) -> bool {

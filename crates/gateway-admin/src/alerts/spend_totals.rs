@@ -20,6 +20,7 @@ pub(super) fn selector(subject: &Subject) -> Option<(Vec<Field>, Values)> {
     let text = |value: &dyn ToString| Some(Text::copy(&value.to_string()));
     let one = |field, value: &dyn ToString| Some((vec![field], vec![text(value)]));
     match subject {
+        Subject::Cluster => Some((Vec::new(), Vec::new())),
         Subject::Organisation(name) => one(Field::Organisation, name),
         Subject::Team(name) => one(Field::Team, name),
         Subject::User(name) => one(Field::User, name),

@@ -35,6 +35,8 @@ pub struct KeyEntry {
     /// The user that owns the key. The key spends the user's budgets.
     pub user: Option<Name>,
     /// The routes that the key may use. By default, it may use all routes.
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+    #[schemars(with = "Option<Vec<quorate_domain::RouteName>>")]
     pub allowed_models: Option<Vec<Name>>,
     /// The time at which the key stops working. By default, it does not expire.
     pub expires_at: Option<String>,

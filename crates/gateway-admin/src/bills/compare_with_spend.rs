@@ -54,7 +54,14 @@ pub(super) async fn compare(
         }
         let specs = catalog.models().values().map(|model| &model.spec);
         let specs = specs.filter(|spec| bill.providers.contains(&spec.provider));
-        specs.map(|spec| (spec.name.to_string(), spec.upstream_model.as_str().to_owned())).collect()
+        specs
+            .map(|spec| {
+                (
+                    spec.name.to_string(),
+                    if spec.is_wildcard() { "*" } else { spec.upstream_model.as_str() }.to_owned(),
+                )
+            })
+            .collect()
     };
     let spend = Spend {
         charges: rows.iter().filter(|row| row.amounts.usage.is_charged()).map(charge).collect(),

@@ -11,7 +11,7 @@ use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::request::page::{Order, Page, values_text};
-use crate::request::path_params::PathName;
+use crate::request::path_params::PathNames;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -212,8 +212,9 @@ pub(crate) fn page_of<R: Resource>(
 pub(crate) async fn show<R: Resource>(
     State(admin): State<Arc<Admin>>,
     ConsistentReader(caller): ConsistentReader,
-    PathName(name): PathName,
+    PathNames(name): PathNames<String>,
 ) -> Result<impl IntoResponse, AdminError> {
+    let name = parse_name::<R>(&name)?;
     let catalog = admin.replica()?.catalog().read();
     let object = find::<R>(&catalog, &name)?;
     caller.rights.check_inside(object.spec.is_in(&caller.rights.scope, &catalog))?;
@@ -238,9 +239,10 @@ pub(crate) async fn create<R: Resource>(
 pub(crate) async fn set<R: Resource>(
     State(admin): State<Arc<Admin>>,
     ConditionalWriter { caller, precondition }: ConditionalWriter,
-    PathName(name): PathName,
+    PathNames(name): PathNames<String>,
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
+    let name = parse_name::<R>(&name)?;
     let spec = R::read(body.with_name(&name)?)?;
     complete_and_commit(&admin, &caller, vec![R::put(precondition.into(), spec)]).await?;
     let unconfirmed = match R::SUBJECT {
@@ -253,8 +255,9 @@ pub(crate) async fn set<R: Resource>(
 pub(crate) async fn remove<R: Resource>(
     State(admin): State<Arc<Admin>>,
     ConditionalWriter { caller, precondition }: ConditionalWriter,
-    PathName(name): PathName,
+    PathNames(name): PathNames<String>,
 ) -> Result<impl IntoResponse, AdminError> {
+    let name = parse_name::<R>(&name)?;
     admin.commit_catalog(&caller, vec![R::delete(precondition.into(), name)]).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -302,6 +305,11 @@ fn respond<R: Resource>(
     let catalog = admin.replica()?.catalog().read();
     let object = find::<R>(&catalog, name)?;
     Ok(json_response::with_etag(status, object.revision, object_json(object, &catalog, admin.clock.wall())))
+}
+
+fn parse_name<R: Resource>(text: &str) -> Result<Name, AdminError> {
+    let parse = if R::KIND == RouteSpec::KIND { Name::parse_route } else { Name::parse };
+    parse(text).map_err(|error| AdminError::Request(error.to_string()))
 }
 
 fn find<'a, R: Resource>(catalog: &'a Catalog, name: &Name) -> Result<&'a Arc<Object<R>>, AdminError> {

@@ -83,7 +83,7 @@ pub(crate) struct NewKeyInput {
 #[serde(untagged, expecting = "allowed_models: expected \"all\" or a list of route names")]
 pub(crate) enum AllowedModelsInput {
     Keyword(AllKeyword),
-    Only(BTreeSet<Name>),
+    Only(Vec<quorate_domain::RouteName>),
 }
 
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
@@ -115,7 +115,9 @@ impl KeyInput {
     pub(super) fn into_spec(self, now: LogTime) -> Result<KeySpec, AdminError> {
         let allowed_models = match self.allowed_models {
             AllowedModelsInput::Keyword(AllKeyword::All) => AllowedModels::All,
-            AllowedModelsInput::Only(routes) => AllowedModels::Only(routes),
+            AllowedModelsInput::Only(routes) => {
+                AllowedModels::Only(routes.into_iter().map(|it| it.0).collect())
+            }
         };
         let expires_at = match (self.expires_at, self.expires_in_ms) {
             (None, None) => None,

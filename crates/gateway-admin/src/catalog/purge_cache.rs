@@ -16,6 +16,8 @@ use std::sync::Arc;
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct PurgeRequest {
+    #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+    #[schemars(with = "Option<quorate_domain::RouteName>")]
     route: Option<Name>,
     #[schemars(with = "Option<u64>")]
     key: Option<KeyId>,

@@ -1,8 +1,8 @@
 //! Provider definitions, with omitted fields filled in from the vendor's preset.
 
 use quorate_catalog::{
-    Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, Multiplier, PassthroughPath,
-    ProviderSpec, ProviderTls, RetryRules, Timeouts, WhenClientLeaves,
+    Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, MediaHost, Multiplier,
+    PassthroughPath, ProviderSpec, ProviderTls, RetryRules, Timeouts, WhenClientLeaves,
 };
 use quorate_dialect::Vendor;
 use quorate_dialect::chat::CostField;
@@ -25,7 +25,8 @@ pub(crate) struct ResolvedProvider(pub(crate) ProviderSpec);
 pub struct ProviderInput {
     /// The name by which models and guardrails refer to the provider.
     name: Name,
-    /// A name from `quorate vendors`. The vendor supplies `base_url` and `dialect`.
+    /// A name from `quorate vendors`. The vendor supplies `base_url` and `dialect`. If `dialect` is omitted too,
+    /// a hosted vendor with OpenAI's API is recognised by its `base_url`.
     #[serde(default)]
     vendor: Option<Name>,
     /// The provider's API format: `openai`, `anthropic`, `gemini`, `bedrock` or `cohere`. The default is the
@@ -81,6 +82,13 @@ pub struct ProviderInput {
     /// If there are any, the same goes for all keys. See `docs/charging.md#passthrough`.
     #[serde(default)]
     passthrough: Vec<PassthroughPath>,
+    /// Up to 64 hosts from which the gateway fetches images and documents for this provider, such as
+    /// `cdn.example.com`, `*.example.com` or `*`. Add `:PORT` for a port other than 80 and 443. A host may have a
+    /// private address only if it is named in full. Behind an egress proxy, the proxy must enforce that. See
+    /// `docs/providers.md#media-by-url`.
+    #[serde(default)]
+    #[schemars(with = "Vec<String>")]
+    media_hosts: Vec<MediaHost>,
 }
 
 /// An error in applying a vendor's defaults.
@@ -123,7 +131,10 @@ pub fn deserialize_providers<'de, D: Deserializer<'de>>(
 impl TryFrom<ProviderInput> for ResolvedProvider {
     type Error = ProviderError;
 
-    fn try_from(input: ProviderInput) -> Result<Self, ProviderError> {
+    fn try_from(mut input: ProviderInput) -> Result<Self, ProviderError> {
+        if let (None, None, Some(url)) = (&input.vendor, input.dialect, &input.base_url) {
+            input.vendor = Vendor::at_address(url.as_str()).and_then(|vendor| vendor.name.parse().ok());
+        }
         let vendor = input.vendor.as_ref().map(vendor).transpose()?;
         let dialect = vendor.map(dialect);
         if let (Some(vendor), Some(given)) = (vendor, input.dialect)
@@ -159,6 +170,7 @@ impl TryFrom<ProviderInput> for ResolvedProvider {
             tls,
             price_factor: input.price_factor,
             forward_credential: input.forward_credential,
+            media_hosts: input.media_hosts,
             passthrough: input.passthrough,
         }))
     }

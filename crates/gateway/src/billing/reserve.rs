@@ -13,7 +13,7 @@ use crate::request::{Admitted, Charged, Client, FailedAttempt};
 use crate::targets::Target;
 use quorate_catalog::Model;
 use quorate_dialect::chat::ChatRequest;
-use quorate_domain::{Span, Tokens, Unit};
+use quorate_domain::{NanoUsd, Span, Tokens, Unit};
 use quorate_routing::Cause;
 use quorate_wallet::{Cost, Need, Reservation};
 use std::sync::Arc;
@@ -76,6 +76,29 @@ impl Reserver {
     ) -> Result<(), FailedAttempt> {
         let reserved = self.reserve_for_payer(request, target, client).await;
         self.node.funds.cancel(reserved.map_err(|reason| self.not_reserved(request, reason))?.reservation);
+        Ok(())
+    }
+
+    /// Checks that none of the request's own budgets is empty, before its size is known. It keeps its permits.
+    pub(crate) async fn check_not_empty(
+        &self,
+        request: &mut Admitted,
+        model: &Model,
+        client: &mut Client,
+    ) -> Result<(), FailedAttempt> {
+        // A free model needs no money.
+        let most = self.need(request, model, size_of(request, &model.spec).ok().flatten()).most;
+        let need = Need::from(Cost { tokens: Tokens::new(1), money: NanoUsd::new(most.money.get().min(1)) });
+        let queued = if let Some(reservation) = self.queue.try_reserve(&request.payer, &need) {
+            Ok(Queued::Reserved(reservation))
+        } else {
+            let deadline = self.node.now().plus(Span::of(request.options.budget_wait));
+            self.queue.wait(request.payer_and_model(), &need, deadline, client.gone()).await
+        };
+        if let Queued::Reserved(mut reservation) = queued.map_err(|it| self.not_reserved(request, it))? {
+            request.payer.permits.take_from(&mut reservation, &self.node.funds);
+            self.node.funds.cancel(reservation);
+        }
         Ok(())
     }
 

@@ -132,6 +132,7 @@ impl Denial {
             | Subject::EndUser(..)
             | Subject::EndUserModel(..)
             | Subject::EndUserDefault(_)
+            | Subject::Cluster
             | Subject::Mcp(..)
             // A request that finds these spent fails over to another target, and is not rejected.
             | Subject::Provider(_)

@@ -3,7 +3,9 @@
 use super::parse::Parsed;
 use crate::admission::{Admission, Keys};
 use crate::error::RequestError;
-use crate::request::{Admitted, Exchange, IdempotencyKey, Inference, Kind, Payer, Preferences, attribution};
+use crate::request::{
+    Admitted, Exchange, FetchedMedia, IdempotencyKey, Inference, Kind, Payer, Preferences, attribution,
+};
 use crate::targets::ReasoningOrigins;
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
@@ -60,9 +62,11 @@ pub(crate) async fn authorize(
         preferences,
         idempotency_key,
         model_override,
+        media: FetchedMedia::default(),
         may_use_cheaper: true,
         was_sent: false,
         drops_signatures: false,
+        ignored_parameters: None,
         has_left_route: false,
     }))
 }
@@ -82,7 +86,7 @@ impl Routing {
         // A suffix that is part of a route's own name does not sort.
         let (model_override, sort) = Sort::of_suffix(model)
             .filter(|_| !keys.is_route_name(model))
-            .and_then(|(name, sort)| Some((Name::parse(name).ok()?, sort)))
+            .and_then(|(name, sort)| Some((Name::parse_route(name).ok()?, sort)))
             .unzip();
         let route = keys.route(key, model_override.as_ref().map_or(model, Name::as_str))?;
         let mut preferences = Preferences::read(inference)?.map(Box::new);

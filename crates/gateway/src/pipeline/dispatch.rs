@@ -1,10 +1,12 @@
 //! The stage that gets a response from one of the route's targets, with retries, fallbacks, hedges and
 //! shadows.
 
+mod apply_parameters;
 mod attempt;
 pub(crate) mod classify_failure;
 mod embed_in_parts;
 mod failover;
+mod fetch_media;
 mod hedge;
 mod hedge_leg_coordination;
 pub(crate) mod no_target_error;

@@ -17,7 +17,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::unfold;
 use http::header::CONTENT_LENGTH;
 use quorate_cache::{Cache, Entry, Head, Key};
-use quorate_catalog::ApiKey;
+use quorate_catalog::{ApiKey, RouteSpec};
 use quorate_dialect::content::{ItemCollector, OutputItem};
 use quorate_dialect::operations::{referenced_items, replace_item_references};
 use quorate_dialect::wire::{InvalidRequest, JsonBody};
@@ -96,12 +96,18 @@ fn item_key(owner: &str, id: &str) -> Key {
     Key::of(["item", owner, id].map(str::as_bytes))
 }
 
+/// A model's forced `store` concerns only its provider.
+fn forbids_storage(route: &RouteSpec) -> bool {
+    route.parameters.as_ref().and_then(|it| it.forced.get("store")?.as_bool()) == Some(false)
+}
+
 impl ItemWriter {
     /// Returns a writer if the client expects its response to be stored, and nothing asks for zero retention.
     pub(super) fn of(services: &Services, exchange: &Exchange, request: &Admitted) -> Option<Box<Self>> {
         if !request.native.as_ref()?.wants_storage()
             || request.is_compaction()
             || request.needs().zero_retention
+            || forbids_storage(&request.route.spec)
         {
             return None;
         }

@@ -3,6 +3,7 @@
 use super::compaction_and_gemini_embeddings::NativeCall;
 use super::concurrency_permits::Permits;
 use super::decoded_inference::Inference;
+use super::fetched_media::FetchedMedia;
 use super::guardrail_prompt_cache_outcomes::Directives;
 use super::header_options::RequestOptions;
 use super::id_and_log_label::{Label, X_REQUEST_ID};
@@ -34,6 +35,7 @@ pub(crate) struct Admitted {
     pub(crate) native: Option<Box<NativeRequest>>,
     /// The body to send instead, if the endpoint has a wire format of its own.
     pub(crate) native_call: Option<Box<NativeCall>>,
+    pub(crate) media: FetchedMedia,
     pub(crate) options: RequestOptions,
     pub(crate) directives: Option<Box<Directives>>,
     pub(crate) preferences: Option<Box<Preferences>>,
@@ -48,6 +50,8 @@ pub(crate) struct Admitted {
     pub(crate) was_sent: bool,
     /// Whether a provider has rejected a signature in the conversation, so that attempts leave them all out.
     pub(crate) drops_signatures: bool,
+    /// Set once the decoded request has a target's `parameters`, and `body` has not. Lists those that were left out.
+    pub(crate) ignored_parameters: Option<Vec<String>>,
     /// Whether the request has moved on to one of its fallback routes.
     pub(crate) has_left_route: bool,
 }

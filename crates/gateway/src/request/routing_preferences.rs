@@ -5,7 +5,7 @@
 use super::decoded_inference::Inference;
 use quorate_dialect::operations::Fingerprint;
 use quorate_dialect::wire::InvalidRequest;
-use quorate_domain::Name;
+use quorate_domain::{Name, RouteNames};
 use quorate_routing::ProviderPreferences;
 use std::collections::VecDeque;
 
@@ -44,7 +44,8 @@ impl Preferences {
         let invalid = |field, expected| InvalidRequest::WrongType { field, expected };
         let models: Option<VecDeque<Name>> = serde_json::from_str(fields.models.as_deref().unwrap_or("null"))
             .ok()
-            .filter(|models: &Option<VecDeque<_>>| {
+            .map(RouteNames::from_written)
+            .filter(|models: &Option<VecDeque<Name>>| {
                 models.as_ref().is_none_or(|models| models.len() <= ROUTES_MAX)
             })
             .ok_or_else(|| invalid("models", "a list of up to 4 models"))?;
@@ -87,7 +88,7 @@ mod tests {
 
     #[test]
     fn an_invalid_preference_is_rejected_with_the_name_of_its_field() {
-        for fields in [r#","models":"a""#, r#","models":["a","b","c","d","e"]"#, r#","models":["a b"]"#] {
+        for fields in [r#","models":"a""#, r#","models":["a","b","c","d","e"]"#, r#","models":["a?b"]"#] {
             assert_eq!(read(fields).unwrap_err(), "the field 'models' must be a list of up to 4 models");
         }
         for fields in [r#","provider":"a""#, r#","provider":{"zdr":1}"#, r#","provider":{"only":["a b"]}"#] {

@@ -183,7 +183,13 @@ impl TargetHealth {
                 tracing::warn!(%provider, %model, ?cause, "circuit breaker opened: the target keeps failing");
             }
         }
-        if let Some(notice) = notice {
+        let count =
+            |policy| self.update(|it| it.count_towards_cooldown((subject.model, policy), *failure, now));
+        let paused = sent.model.spec.cooldown.and_then(count);
+        if paused.is_some() {
+            tracing::warn!(model = %subject.model, "model is cooling down: it has failed too often");
+        }
+        for notice in notice.into_iter().chain(paused) {
             tracing::debug!(about = ?notice.about, "sharing a provider's cooldown with the other nodes");
             self.node.gossip(&notice);
         }

@@ -52,10 +52,10 @@ impl Models {
             let catalog = self.node.catalog();
             let own = || catalog.models().values().filter(|model| model.spec.provider == provider.spec.name);
             let named = own().find(|model| model.spec.upstream_model.as_str() == name);
-            named.or_else(|| own().find(|model| model.spec.is_wildcard())).cloned()
+            named.or_else(|| own().find(|model| model.spec.wildcard_part(name).is_some())).cloned()
         };
         if let Some(stored) = stored {
-            return self.complete_at(&stored, provider, name);
+            return self.complete_at(&stored, provider, stored.spec.wildcard_part(name).unwrap_or(name));
         }
         // Records are totalled by model, so a client must not be able to make up its name.
         let own = &provider.spec.name;

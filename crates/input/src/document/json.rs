@@ -48,7 +48,7 @@ fn convert(raw: &RawValue, whole: &str, lines: &LineEnds, depth: usize) -> Resul
             let fields = fields.into_iter().map(|(key, raw)| Ok((key, child(raw)?)));
             Content::Table(fields.collect::<Result<_, String>>()?)
         }
-        Some(b'-' | b'0'..=b'9') => Content::Scalar(exact_number(text)),
+        Some(b'-' | b'0'..=b'9') => exact_number(text),
         _ => Content::Scalar(decode(text)?),
     };
     Ok(Document { line, content })

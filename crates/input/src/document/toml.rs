@@ -21,11 +21,11 @@ fn convert(value: &DeValue<'_>, offset: usize, lines: &LineEnds, depth: usize) -
         DeValue::String(text) => Content::Scalar((**text).into()),
         DeValue::Boolean(flag) => Content::Scalar((*flag).into()),
         DeValue::Datetime(time) => Content::Scalar(time.to_string().into()),
-        DeValue::Float(number) => Content::Scalar(exact_number(number.as_str())),
+        DeValue::Float(number) => exact_number(number.as_str()),
         DeValue::Integer(number) => {
             let number = i128::from_str_radix(number.as_str(), number.radix())
                 .map_err(|error| format!("line {line}: {error}"))?;
-            Content::Scalar(exact_number(&number.to_string()))
+            exact_number(&number.to_string())
         }
         DeValue::Array(items) => Content::List(
             items.iter().map(|it| child(it.get_ref(), it.span().start)).collect::<Result<_, _>>()?,

@@ -17,15 +17,17 @@ pub struct Document {
 #[derive(Clone, Debug)]
 pub(super) enum Content {
     Scalar(Value),
+    /// Unquoted text with a point, which may be a number.
+    Decimal(String),
     List(Vec<Document>),
     Table(Vec<(String, Document)>),
 }
 
 /// Returns a number as an integer if it is written as one, and otherwise as text without an exponent.
-pub(super) fn exact_number(text: &str) -> Value {
+pub(super) fn exact_number(text: &str) -> Content {
     let integer = text.parse::<u64>().map(Value::from).or_else(|_| text.parse::<i64>().map(Value::from));
     let expanded = || number::decimal(text, 0).ok().filter(|_| text.contains(['e', 'E']));
-    integer.unwrap_or_else(|_| expanded().unwrap_or_else(|| text.to_owned()).into())
+    integer.map_or_else(|_| Content::Decimal(expanded().unwrap_or_else(|| text.to_owned())), Content::Scalar)
 }
 
 pub(super) fn check_depth(depth: usize, line: usize) -> Result<(), String> {

@@ -42,9 +42,7 @@ impl Reader<'_> {
                 Event::Scalar(.., Some(tag)) if !tag.is_yaml_core_schema() => {
                     return Err(format!("line {line}: YAML tags are not supported"));
                 }
-                Event::Scalar(text, ScalarStyle::Plain, anchor, None) => {
-                    (Content::Scalar(plain(&text)), anchor)
-                }
+                Event::Scalar(text, ScalarStyle::Plain, anchor, None) => (plain(&text), anchor),
                 Event::Scalar(text, _, anchor, _) => (Content::Scalar(text.into()), anchor),
                 Event::SequenceStart(anchor, _) => (
                     Content::List(
@@ -100,6 +98,7 @@ fn count_copy(value: &Document, depth: usize, line: usize, bytes: &mut usize) ->
     check_depth(depth, line)?;
     *bytes += size_of::<Document>();
     match &value.content {
+        Content::Decimal(text) => *bytes += text.len(),
         Content::Scalar(scalar) => *bytes += scalar.as_str().map_or(0, str::len),
         Content::List(items) => items.iter().try_for_each(|item| count_copy(item, depth + 1, line, bytes))?,
         Content::Table(fields) => {
@@ -115,14 +114,14 @@ fn count_copy(value: &Document, depth: usize, line: usize, bytes: &mut usize) ->
 }
 
 /// Unquoted text such as `007`, `12e34` and `no` stays text. A field's schema converts it where that is meant.
-fn plain(text: &str) -> Value {
-    match text {
+fn plain(text: &str) -> Content {
+    Content::Scalar(match text {
         "" | "~" | "null" | "Null" | "NULL" => Value::Null,
         "true" | "True" | "TRUE" => true.into(),
         "false" | "False" | "FALSE" => false.into(),
         _ if text.contains('.') || text.parse::<i128>().is_ok_and(|it| it.to_string() == text) => {
-            exact_number(text)
+            return exact_number(text);
         }
         _ => text.into(),
-    }
+    })
 }

@@ -33,7 +33,7 @@ impl Ledger {
         let default = Subject::EndUserDefault(organisation.clone());
         let next =
             self.budgets.first_subject_from(&Subject::EndUser(organisation.clone(), EndUserId::first()));
-        let first_route = Name::parse("0").expect("a digit is a name");
+        let first_route = Name::parse_route("(").expect("no name sorts before a bracket");
         let next_on_route = (self.budgets).first_subject_from(&Subject::EndUserModel(
             organisation.clone(),
             EndUserId::first(),

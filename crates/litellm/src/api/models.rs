@@ -122,12 +122,12 @@ async fn write(call: &Call, id: &str, name: &str) -> Reply {
     let guardrails: Vec<_> =
         routes.iter().take(1).flat_map(|it| items(&it["guardrails"])).filter(is_shared).collect();
     let mut route = existing.unwrap_or_else(
-        || json!({ "name": new["name"], "prefix": new["prefix"] == true, "strategy": "weighted", "guardrails": guardrails }),
+        || json!({ "name": new["name"], "prefix": new["prefix"] == true, "strategy": "weighted", "retries": new["retries"], "guardrails": guardrails }),
     );
     route["targets"] = items(&route["targets"]).iter().filter(|it| it["model"] != id).cloned().collect();
     push(
         &mut route["targets"],
-        json!({ "model": id, "weight": new["targets"][0]["weight"].as_u64().unwrap_or(1) }),
+        json!({ "model": id, "weight": new["targets"][0]["weight"].as_u64().unwrap_or(1), "priority": new["targets"][0]["priority"] }),
     );
     write_route(call, route).await?;
     let params = json!({ "model": call.input["litellm_params"]["model"] });
@@ -188,5 +188,5 @@ async fn deployments(call: &Call) -> Reply<Vec<Value>> {
 }
 
 fn public_name(route: &Value) -> String {
-    text(&route["name"]) + if route["prefix"] == true { "*" } else { "" }
+    text(&route["name"]) + if route["prefix"] == true && route["name"] != "*" { "*" } else { "" }
 }

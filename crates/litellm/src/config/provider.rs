@@ -3,8 +3,11 @@
 use super::track_used_settings::{Section, secret};
 use super::vendors;
 use crate::parse_loose_values::{set, text};
+use quorate_dialect::Vendor;
 use quorate_input::address::without_endpoint;
 use serde_json::{Value, json};
+
+const CLAUDE_AT_AZURE: &str = "azure-claude";
 
 /// Returns a provider without a name, and its name for the model.
 pub(super) fn translate(params: &mut Section<'_>) -> Result<(Value, String), String> {
@@ -14,30 +17,37 @@ pub(super) fn translate(params: &mut Section<'_>) -> Result<(Value, String), Str
     let prefix =
         custom.as_deref().or(model.split_once('/').map(|it| it.0)).or_else(|| vendors::infer_prefix(&model));
     let prefix = prefix.ok_or("its model has no provider prefix, such as openai/")?;
-    let (vendor, variable) = vendors::of_prefix(prefix, params.environment)
-        .ok_or(format!("Quorate has no vendor for {prefix}/"))?;
+    let vendors::PrefixDefaults { mut vendor, key_variable, address } =
+        vendors::of_prefix(prefix, params.environment)
+            .ok_or(format!("Quorate has no vendor for {prefix}/"))?;
     let mut upstream = model.strip_prefix(&format!("{prefix}/")).unwrap_or(&model);
     if ["bedrock", "azure", "openai"].contains(&vendor) {
         let routes = ["converse/", "invoke/", "responses/", "o_series/", "gpt5_series/"];
         upstream = routes.iter().find_map(|it| upstream.strip_prefix(it)).unwrap_or(upstream);
     }
-    let from_environment = ["API_BASE", "BASE_URL"]
-        .iter()
-        .find_map(|it| (params.environment)(&format!("{}_{it}", prefix.to_ascii_uppercase())));
     let base = params
         .text("api_base", "providers.base_url")?
         .or(params.text("base_url", "providers.base_url")?)
-        .or(from_environment);
+        .filter(|it| !it.is_empty())
+        .or(address);
     let mut provider = match vendor {
         "bedrock" => aws(params)?,
         "vertex" => vertex(params, upstream)?,
         "azure" => azure(params)?,
-        "ollama" => json!({ "vendor": vendor, "base_url": "http://localhost:11434/v1" }),
         "" => json!({}),
         _ => json!({ "vendor": vendor }),
     };
-    set(&mut provider, "base_url", base.map(|base| base_url(vendor, &base)));
-    let usual = (!variable.is_empty() && provider["auth"].is_null()).then(|| format!("${{env:{variable}}}"));
+    if prefix == "azure_ai" && upstream.to_ascii_lowercase().contains("claude") {
+        // Microsoft Foundry serves Claude in Anthropic's API, at Anthropic's prices.
+        base.as_ref().ok_or("it needs api_base or AZURE_AI_API_BASE")?;
+        (vendor, provider["vendor"]) = (CLAUDE_AT_AZURE, json!("anthropic"));
+    }
+    let base = base.map(|base| base_url(vendor, &base));
+    if matches!(vendor, "" | "openai" | "vllm") {
+        set(&mut provider, "vendor", base.as_deref().and_then(Vendor::at_address).map(|it| it.name));
+    }
+    set(&mut provider, "base_url", base);
+    let usual = key_variable.filter(|_| provider["auth"].is_null()).map(|name| format!("${{env:{name}}}"));
     set(&mut provider, "credential", params.secret("api_key", "providers.credential").or(usual));
     for key in ["extra_headers", "headers"] {
         for (name, value) in
@@ -60,7 +70,12 @@ fn base_url(vendor: &str, base: &str) -> String {
             let root = format!("{}/", base.trim_end_matches("/models"));
             format!("{}/openai/v1", root.split("/openai/").next().unwrap_or(base).trim_end_matches('/'))
         }
-        "anthropic" | "ollama" if !base.ends_with("/v1") => format!("{base}/v1"),
+        CLAUDE_AT_AZURE => {
+            let root =
+                base.trim_end_matches("/v1").trim_end_matches("/anthropic").trim_end_matches("/models");
+            format!("{root}/anthropic/v1")
+        }
+        "anthropic" | "ollama" | "mistral" if !base.ends_with("/v1") => format!("{base}/v1"),
         _ => base.to_owned(),
     }
 }
@@ -75,6 +90,11 @@ pub(super) fn aws(params: &mut Section<'_>) -> Result<Value, String> {
     let mut provider =
         json!({ "vendor": "bedrock", "base_url": format!("https://bedrock-runtime.{region}.amazonaws.com") });
     set(&mut provider, "base_url", params.text("aws_bedrock_runtime_endpoint", "providers.base_url")?);
+    if params.fields.keys().all(|key| key != "api_key" && key != "aws_access_key_id")
+        && (params.environment)("AWS_BEARER_TOKEN_BEDROCK").is_some()
+    {
+        params.fields.insert("api_key".to_owned(), json!("os.environ/AWS_BEARER_TOKEN_BEDROCK"));
+    }
     if params.fields.contains_key("api_key") {
         return Ok(provider);
     }

@@ -1,18 +1,18 @@
-//! Translates load balancing, fallbacks, retries and aliases.
+//! Translates load balancing and aliases.
 
 use super::Output;
 use super::track_used_settings::Section;
-use crate::parse_loose_values::{items, push, text, texts};
+use crate::parse_loose_values::{items, push, set, text};
 use crate::report::Verdict::Unsupported;
-use quorate_catalog::RouteSpec;
 use quorate_domain::Name;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// LiteLLM's default for `num_retries`.
-const RETRIES: u64 = 2;
+/// The highest `order` that is kept as a priority. Fallbacks need the numbers above it.
+const ORDER_MAX: u64 = 100;
 
 impl Output {
-    pub(super) fn set_strategy(&mut self, router: &mut Section<'_>) {
+    pub(super) fn set_balancing(&mut self, router: &mut Section<'_>) {
         let strategy =
             match router.take("routing_strategy", "routes.strategy").as_ref().and_then(Value::as_str) {
                 None | Some("simple-shuffle") => "weighted",
@@ -27,93 +27,65 @@ impl Output {
                     "least_busy"
                 }
             };
-        self.routes().for_each(|route| route["strategy"] = json!(strategy));
-    }
-
-    pub(super) fn add_fallbacks_and_retries(&mut self, sections: &mut [Section<'_>; 2]) {
-        let kinds = [
-            ("fallbacks", None),
-            ("context_window_fallbacks", Some("context_window")),
-            ("content_policy_fallbacks", Some("content_policy")),
-        ];
-        let mut retries = None;
-        for section in sections {
-            retries = retries.or(section.number("num_retries", 0, "limits.attempts_max"));
-            let for_all =
-                section.take("default_fallbacks", "targets of weight 0").map(|names| json!({ "*": names }));
-            for (key, list) in kinds {
-                let rules = section
-                    .take(key, list.map_or("targets of weight 0", |_| "routes.fallbacks"))
-                    .unwrap_or_default();
-                let rules: Vec<_> =
-                    items(&rules).iter().chain(for_all.iter().filter(|_| list.is_none())).collect();
-                self.add_fallbacks(&rules, list)
-                    .into_iter()
-                    .for_each(|problem| section.note(Unsupported, key, problem));
-            }
-        }
-        // One count covers all targets here, so it must reach the last fallback.
-        let targets = self.routes().map(|route| items(&route["targets"]).len() as u64).max().unwrap_or(1);
-        self.0["limits"]["attempts_max"] =
-            json!(targets.saturating_add(retries.unwrap_or(RETRIES)).min(u8::MAX.into()));
-    }
-
-    /// Returns what could not be added. The rule `*` is for routes without one of their own.
-    fn add_fallbacks(&mut self, rules: &[&Value], list: Option<&str>) -> Vec<String> {
-        let pairs = |rule: &Value| {
-            rule.as_object()
-                .cloned()
-                .unwrap_or_else(|| [("*".to_owned(), rule.clone())].into_iter().collect())
-        };
-        let (for_all, mut rules): (Vec<_>, Vec<_>) =
-            rules.iter().flat_map(|rule| pairs(rule)).partition(|(from, _)| from == "*");
-        let others: Vec<_> = self
-            .routes()
-            .map(|it| text(&it["name"]))
-            .filter(|it| rules.iter().all(|(from, _)| from != it))
-            .collect();
-        rules.extend(others.iter().flat_map(|name| for_all.iter().map(|(_, to)| (name.clone(), to.clone()))));
-        let pairs = rules.iter().flat_map(|(from, all)| texts(all).into_iter().map(move |to| (from, to)));
-        pairs.filter_map(|(from, to)| self.add_fallback(from, &to, list).err()).collect()
-    }
-
-    fn add_fallback(&mut self, from: &str, to: &str, list: Option<&str>) -> Result<(), String> {
-        let missing = |name| format!("{name} is not among the imported model names");
-        let targets = self.route(to).ok_or_else(|| missing(to))?["targets"].clone();
-        let route = self.route(from).ok_or_else(|| missing(from))?;
-        for model in items(&targets).iter().filter(|it| it["weight"] != 0).map(|it| &it["model"]) {
-            let (all, new) = match list {
-                Some(list) => (&mut route["fallbacks"][list], model.clone()),
-                None => (&mut route["targets"], json!({ "model": model, "weight": 0 })),
-            };
-            if items(all).len() >= RouteSpec::TARGETS_MAX {
-                return Err(format!("{from} would have more than {} targets", RouteSpec::TARGETS_MAX));
-            }
-            if !items(all).iter().any(|it| it == model || it["model"] == *model) {
-                push(all, new);
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn add_aliases(&mut self, section: &mut Section<'_>, key: &str) {
-        for (alias, target) in
-            section.take(key, "a copy of the route").iter().filter_map(Value::as_object).flatten()
-        {
-            let target = text(target.get("model").unwrap_or(target));
-            let Some(mut route) = self.route(&target).filter(|_| Name::parse(alias).is_ok()).cloned() else {
-                section.note(
-                    Unsupported,
-                    key,
-                    format!("{alias} is not a valid name, or {target} was not imported"),
-                );
-                continue;
-            };
-            route["name"] = json!(alias);
-            match self.route(alias) {
-                Some(shadowed) => *shadowed = route,
-                None => push(&mut self.0["routes"], route),
-            }
+        for route in self.routes() {
+            route["strategy"] = json!(strategy);
+            route["targets"] = balanced(items(&route["targets"]), strategy == "weighted");
         }
     }
+
+    /// Returns each alias with the name that it stands for.
+    pub(super) fn add_aliases(&mut self, sections: &mut [Section<'_>; 2]) -> BTreeMap<String, String> {
+        let mut added = BTreeMap::new();
+        for (section, key) in sections.iter_mut().zip(["model_group_alias", "model_alias_map"]) {
+            for (alias, target) in
+                section.take(key, "a copy of the route").iter().filter_map(Value::as_object).flatten()
+            {
+                let target = text(target.get("model").unwrap_or(target));
+                if self.copy_route(&target, alias) {
+                    added.insert(alias.clone(), target);
+                } else {
+                    section.note(
+                        Unsupported,
+                        key,
+                        format!("{alias} is not a valid name, or {target} was not imported"),
+                    );
+                }
+            }
+        }
+        added
+    }
+
+    /// Returns whether both names are usable.
+    pub(super) fn copy_route(&mut self, original: &str, name: &str) -> bool {
+        let is_valid = Name::parse_route(name).is_ok() && ![original, name].iter().any(|it| it.contains('*'));
+        let Some(mut route) = self.route(original).filter(|_| is_valid).cloned() else { return false };
+        route["name"] = json!(name);
+        match self.route(name) {
+            Some(shadowed) => *shadowed = route,
+            None => push(&mut self.0["routes"], route),
+        }
+        true
+    }
+}
+
+/// Turns the `order` and `weights` of deployments into the priority and weight of targets.
+fn balanced(deployments: &[Value], is_weighted: bool) -> Value {
+    // A deployment without an order comes after those with one.
+    let order = |it: &Value| it["order"].as_u64().unwrap_or(u64::MAX);
+    let orders: BTreeSet<_> = deployments.iter().map(order).collect();
+    let targets = deployments.iter().map(|deployment| {
+        let mut target = json!({ "model": deployment["model"] });
+        // LiteLLM takes the first of weight, rpm and tpm that any of them has.
+        let peers = || deployments.iter().filter(|it| is_weighted && order(it) == order(deployment));
+        let measure = (0..3).find(|measure| peers().any(|it| it["weights"][measure].as_u64() > Some(0)));
+        let weight = measure.map(|it| deployment["weights"][it].as_u64().unwrap_or(0).min(u32::MAX.into()));
+        set(&mut target, "weight", weight);
+        if orders.last() <= Some(&ORDER_MAX) {
+            target["priority"] = json!(order(deployment));
+        } else if orders.len() > 1 || weight == Some(0) {
+            target["priority"] = json!(orders.range(..order(deployment)).count());
+        }
+        target
+    });
+    targets.collect()
 }

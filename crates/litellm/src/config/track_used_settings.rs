@@ -13,18 +13,28 @@ pub type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 const REFERENCE: &str = "os.environ/";
 
 /// Settings that are never translated. A name that ends in `*` is a prefix.
-const OTHERS: [(&str, Verdict, &str); 17] = [
+const OTHERS: &[(&str, Verdict, &str)] = &[
     (
         "database_* redis_* use_redis_* store_model_in_db proxy_batch_* allow_requests_on_db_unavailable disable_prisma_* proxy_budget_rescheduler_*",
         Unnecessary,
         "the nodes share their state without Postgres or Redis",
     ),
-    ("drop_params modify_params", Unnecessary, "requests are adapted to each model (docs/translation.md)"),
     (
-        "allowed_fails* cooldown_time retry_after",
+        "modify_params allowed_openai_params",
         Unnecessary,
-        "the circuit breaker and backoff are built in (docs/routing.md)",
+        "requests are adapted to each model (docs/translation.md)",
     ),
+    ("max_end_user_budget_id", Unnecessary, "`quorate import litellm-keys --config` imports it"),
+    ("max_retries", Unnecessary, "LiteLLM's router ignores it too, and uses num_retries"),
+    ("retry_after", Unsupported, "a retry at the same deployment waits half a second, doubling each time"),
+    (
+        "retry_policy model_group_retry_policy",
+        Unsupported,
+        "num_retries applies to timeouts, 408, 409, 429 and 5xx alike; other errors are not retried",
+    ),
+    ("allowed_fails_policy", Unsupported, "allowed_fails counts all failures of the provider together"),
+    ("disable_cooldowns", Unsupported, "the circuit breaker still pauses a model that fails every request"),
+    ("description display_name db_model litellm_provider", Unnecessary, "it only describes the model"),
     (
         "enable_pre_call_checks mode supports_*",
         Unnecessary,
@@ -47,7 +57,11 @@ const OTHERS: [(&str, Verdict, &str); 17] = [
         Unsupported,
         "used for addresses in this import only: set credentials in each node's environment",
     ),
-    ("set_verbose", Unsupported, "set log.level"),
+    (
+        "set_verbose verbose debug detailed_debug debug_level log_level suppress_debug_info log_raw_request_response redact_* disable_error_logs",
+        Unnecessary,
+        "it only changes LiteLLM's log; Quorate has log.level",
+    ),
     ("enable_jwt_auth litellm_jwtauth ui_access_mode", Unsupported, "set up [sso] (docs/sso.md)"),
     (
         "key_management_*",
@@ -108,10 +122,22 @@ impl<'a> Section<'a> {
     /// Takes a text that our file must hold itself, so a reference is resolved now.
     pub(super) fn text(&mut self, key: &str, target: &str) -> Result<Option<String>, String> {
         let Some(text) = self.take(key, target).as_ref().map(text) else { return Ok(None) };
-        let Some(name) = text.strip_prefix(REFERENCE) else { return Ok(Some(text)) };
-        (self.environment)(name)
-            .map(Some)
-            .ok_or(format!("{key} needs the variable {name}; set it, and import again"))
+        let missing = |name: &str| format!("{key} needs the variable {name}; set it, and import again");
+        if let Some(name) = text.strip_prefix(REFERENCE) {
+            return (self.environment)(name).map(Some).ok_or_else(|| missing(name));
+        }
+        // Start scripts fill in shell variables before LiteLLM reads the file.
+        let (mut resolved, mut rest) = (String::new(), text.as_str());
+        while let Some((before, (variable, after))) =
+            rest.split_once("${").and_then(|it| Some((it.0, it.1.split_once('}')?)))
+        {
+            let (name, default) =
+                variable.split_once(":-").map_or((variable, None), |it| (it.0, Some(it.1.to_owned())));
+            resolved =
+                resolved + before + &(self.environment)(name).or(default).ok_or_else(|| missing(name))?;
+            rest = after;
+        }
+        Ok(Some(resolved + rest))
     }
 
     /// Takes a number, multiplied by `10^shift`.
@@ -170,5 +196,10 @@ impl Drop for Section<'_> {
 
 pub(super) fn secret(value: &Value) -> String {
     let text = text(value);
-    text.strip_prefix(REFERENCE).map_or_else(|| text.clone(), |name| format!("${{env:{name}}}"))
+    let braced = text.strip_prefix("${").and_then(|it| it.strip_suffix('}')?.split(":-").next());
+    let bare = text.strip_prefix('$').filter(|it| !it.contains(char::is_lowercase));
+    let of_shell = braced
+        .or(bare)
+        .filter(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_'));
+    text.strip_prefix(REFERENCE).or(of_shell).map_or_else(|| text.clone(), |name| format!("${{env:{name}}}"))
 }

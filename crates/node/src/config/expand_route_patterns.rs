@@ -15,7 +15,9 @@ pub(super) fn expand(
     let mut taken: BTreeSet<_> = routes.iter().filter_map(|route| route["name"].as_str()).collect();
     let mut expanded = Vec::new();
     for (index, route) in routes.iter().enumerate() {
-        let Some(start) = route["name"].as_str().and_then(|name| name.strip_suffix('*')) else {
+        let pattern =
+            route["name"].as_str().filter(|name| *name != Name::CATCH_ALL_ROUTE || route["prefix"] != true);
+        let Some(start) = pattern.and_then(|name| name.strip_suffix('*')) else {
             expanded.push((index, route.clone()));
             continue;
         };

@@ -228,7 +228,7 @@ fn empty_catalog() -> Catalog {
     let founding = Founding { cluster: ClusterId::new(0), admin: KeyId::new(0), admin_digest, pepper };
     let mut catalog = Catalog::default();
     catalog.apply(LogTime::from_millis(0), Command::Found(founding));
-    catalog
+    catalog.with_tenancy_tables(Some(Default::default()))
 }
 
 fn apply_to_trial(trial: &mut Catalog, change: Change) -> Result<(), String> {

@@ -311,3 +311,52 @@ fn a_deferred_target_is_still_a_fallback_and_is_resumed_once() {
     assert_eq!((plan.next_step(&budget), plan.n_attempts()), (Step::Send(0), 2));
     assert!(!plan.resume_deferred());
 }
+
+/// Returns the targets that get a request which always fails in the same way.
+fn attempts(route: &RouteSpec, failure: AttemptFailure) -> Vec<usize> {
+    let (mut plan, mut sent) = (plan(route, POLICY, healthy), Vec::new());
+    loop {
+        match plan.next_step(&RetryBudget::default()) {
+            Step::Send(target) => {
+                sent.push(target);
+                plan.failed(failure);
+            }
+            Step::Wait(_) => {}
+            Step::GiveUp(_) => return sent,
+        }
+    }
+}
+
+#[test]
+fn the_last_fallback_of_the_largest_route_is_reached() {
+    let names = |list: &str| (0..64).map(|n| Name::parse(&format!("{list}{n}")).unwrap()).collect();
+    let fallbacks = Fallbacks { context_window: names("a"), content_policy: names("b"), budget: names("c") };
+    let route = RouteSpec { fallbacks, retries: Some(0), ..route(Strategy::Ordered, &[1; 64]) };
+    assert_eq!(attempts(&route, status(500)), Vec::from_iter(0..64));
+    let results = [vec![Cause::OverBudget.into()], vec![status(500); 63]].concat();
+    let steps: Vec<_> = [0].into_iter().chain(192..256).map(Step::Send).collect();
+    play(&mut plan(&route, POLICY, healthy), &results, |plan, failure| plan.failed(*failure), &steps);
+}
+
+proptest::proptest! {
+    #[test]
+    fn each_priority_group_gets_its_retries_before_the_next(
+        priorities in proptest::collection::vec(0..4_u8, 1..12),
+        retries in 0..5_u8,
+        fall_back_on_any_error: bool,
+    ) {
+        let balanced = route(Strategy::Weighted, &vec![1; priorities.len()]);
+        let mut route = RouteSpec { retries: Some(retries), fall_back_on_any_error, ..balanced };
+        route.targets.iter_mut().zip(&priorities).for_each(|(target, it)| target.priority = Some(*it));
+        let groups: Vec<u8> = (0..4).filter(|it| priorities.contains(it)).collect();
+        let tried = |failure| attempts(&route, failure).into_iter().map(|it| priorities[it]).collect::<Vec<_>>();
+        let retried: Vec<_> = groups.iter().flat_map(|it| vec![*it; usize::from(retries) + 1]).collect();
+        for failure in [status(500), status(429), Cause::Timeout.into(), Cause::Connect.into()] {
+            assert_eq!(tried(failure), retried);
+        }
+        for failure in [status(400), status(404), Cause::TooLong.into()] {
+            assert_eq!(tried(failure), if fall_back_on_any_error { &groups[..] } else { &groups[..1] });
+        }
+        assert_eq!(tried(Cause::AfterContent.into()), groups[..1]);
+    }
+}

@@ -17,8 +17,14 @@ const VERDICTS: [(Verdict, &str); 3] = [
     (Verdict::Unsupported, "unsupported"),
 ];
 
-pub(super) fn translate(file: &Path, output: &Output) -> Result<(), CliError> {
-    let (config, report) = quorate_litellm::config::translate(&read(file)?, &|name| environment(name).ok());
+pub(super) fn translate(
+    file: &Path,
+    source: &Value,
+    merged: quorate_litellm::Report,
+    output: &Output,
+) -> Result<(), CliError> {
+    let (config, mut report) = quorate_litellm::config::translate(source, &|name| environment(name).ok());
+    report.0.extend(merged.0);
     let (mut counts, mut header) =
         (Vec::new(), "# Translated from LiteLLM's configuration (docs/litellm.md).\n".to_owned());
     for (verdict, word) in VERDICTS {
@@ -45,7 +51,10 @@ pub(super) fn translate(file: &Path, output: &Output) -> Result<(), CliError> {
     {
         tell(&format!("warning: before you use the result: {problem}"));
     }
-    Ok(())
+    match report.models_left_out() {
+        0 => Ok(()),
+        count => Err(CliError::ModelsLeftOut(count)),
+    }
 }
 
 /// Reads the file with those that it includes. As in LiteLLM, their lists are appended and their tables

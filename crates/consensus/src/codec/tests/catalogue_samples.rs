@@ -171,6 +171,7 @@ pub(super) fn provider() -> ProviderSpec {
         tls: None,
         price_factor: None,
         forward_credential: false,
+        media_hosts: Vec::new(),
         passthrough: Vec::new(),
     }
 }
@@ -190,6 +191,9 @@ pub(super) fn model(output_limit_parameter: OutputLimitParameter) -> ModelSpec {
     };
     ModelSpec {
         request_rules: None,
+        parameters: None,
+        cooldown: None,
+        unlisted: None,
         completion: None,
         name: name("small"),
         provider: name("openai"),
@@ -219,6 +223,7 @@ pub(super) fn put_route(strategy: Strategy) -> Change {
         headers: one_of(PublicHeader::parse("x-plan").unwrap(), &["gold", "silver"]),
         fields: one_of(FieldPath::parse("metadata.team").unwrap(), &["search"]),
         difficulty_max: Some(40),
+        priority: None,
     }];
     let small = || vec![name("small")];
     let fallbacks = Fallbacks { context_window: small(), content_policy: small(), budget: small() };
@@ -232,6 +237,9 @@ pub(super) fn put_route(strategy: Strategy) -> Change {
         prefix,
         hedge,
         shadow,
+        retries: None,
+        fall_back_on_any_error: false,
+        parameters: None,
         auto_cache_marks: false,
         record_bodies: false,
         cache: None,

@@ -35,6 +35,26 @@ pub(super) fn check(samples: &mut Samples) {
     let model = ModelSpec { request_rules: serde_json::from_str(rules).unwrap(), ..specs().1 };
     let route = RouteSpec { auto_cache_marks: true, ..specs().2 };
     samples.check("v3_request_rules", Kind::State, &(Json(model), Json(route)));
+    samples.check("v4_parameters_and_priorities", Kind::State, &with_parameters_and_priorities());
+    let media_hosts = serde_json::from_str(r#"["*.example.com","files.example:9000"]"#).unwrap();
+    let provider = ProviderSpec { media_hosts, ..specs().0 };
+    assert_eq!(provider.level(), 4);
+    samples.check("v4_media_hosts", Kind::State, &provider);
+}
+
+fn with_parameters_and_priorities() -> (ModelSpec, RouteSpec, Vec<quorate_domain::Subject>) {
+    let route = r#"{"name":"Team Assistant [EU]","targets":[{"model":"small","priority":2}],"retries":3,
+        "fall_back_on_any_error":true,"parameters":{"default":{"temperature":0.2},"forced":{"stop":["a"]},
+        "drop":["seed"],"drop_unsupported":["*"]}}"#;
+    let route: RouteSpec = serde_json::from_str(route).unwrap();
+    let model = ModelSpec {
+        parameters: route.parameters.clone(),
+        cooldown: serde_json::from_str(r#"{"failures_max":3,"pause_ms":5000}"#).unwrap(),
+        unlisted: serde_json::from_str(r#"{"input":"1.5","output":"2","context_tokens":9000}"#).unwrap(),
+        ..specs().1
+    };
+    assert_eq!([model.level(), route.level()], [4; 2]);
+    (model, route, ["cluster", "key:7/model:Team Assistant [EU]"].map(|it| it.parse().unwrap()).into())
 }
 
 #[test]

@@ -4,6 +4,7 @@ import { h, update } from "../dom.js";
 import { loadChoices } from "../picker.js";
 import { button } from "../widgets.js";
 import {
+  anyInput,
   checkbox,
   choiceInput,
   choicesOf,
@@ -61,6 +62,7 @@ function control(slot) {
   if (shape.type === "map") return map(slot);
   if (shape.type === "union") return union(slot);
   if (shape.type === "boolean") return switchInput(slot);
+  if (shape.type === "any") return anyInput(slot);
   if (layout.from) return objectPicker(slot);
   return shape.choices || layout.choices ? choiceInput(slot) : labelled(slot, textInput(slot));
 }

@@ -132,3 +132,28 @@ export function objectPicker(slot) {
     picker(slot.form.lists.get(from), slot.value ?? "", unset, { ...attributesOf(slot), oninput, onchange }),
   );
 }
+
+/** @type {(text: string) => Json} */
+function valueOfText(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
+  }
+}
+
+/**
+ * Returns a text box for a value of any type, such as `0.2`, `true`, `high` or a JSON object.
+ * @type {(slot: Slot) => HTMLElement}
+ */
+export function anyInput(slot) {
+  const oninput = () => {
+    const text = element.value.trim();
+    slot.set(valueOfText(text));
+    element.setCustomValidity(/^[[{]/.test(text) && slot.value === text ? "This is not valid JSON." : "");
+  };
+  const isPlainText = typeof slot.value === "string" && valueOfText(slot.value) === slot.value;
+  const value = isPlainText ? slot.value : JSON.stringify(slot.value);
+  const element = h("input", { ...attributesOf(slot), value, autocomplete: "off", oninput });
+  return labelled(slot, element);
+}

@@ -104,6 +104,7 @@ export const LAYOUTS = {
       hint: "Use a cloud identity in place of an API key.",
     },
     dialect: { label: "API format", choices: { openai: "OpenAI" }, isRare: true },
+    media_hosts: { isRare: true, hint: "The gateway fetches images and documents from these hosts for the provider." },
     headers: { input: "secret", isRare: true },
     when_client_leaves: {
       label: "After a client disconnects",
@@ -139,6 +140,9 @@ export const LAYOUTS = {
       item: { label: "Target", fields: { model: { from: "/models", hint: "" } } },
     },
     strategy: { choices: STRATEGIES, hint: "" },
+    fall_back_on_any_error: {
+      hint: "Also try the fallbacks if a provider rejects a request, or no longer has the model.",
+    },
     cache: {
       hint: "Answers a repeated request without calling the provider.",
       initial: { ttl_ms: 600_000 },

@@ -138,6 +138,7 @@ const SUBJECTS = [
   ["A model", "model:%", "/models"],
   ["An MCP server or tool", "mcp:%"],
   ["A tag", "tag:%"],
+  ["The whole cluster", "cluster"],
   ["Another subject", "%"],
 ];
 
@@ -147,12 +148,13 @@ function subjectControl(slot) {
   const below = SUBJECTS.slice(session.caller.owner.team ? 1 : 0, 3);
   const kinds = can("configure") ? SUBJECTS : [...below, ...SUBJECTS.slice(-1)];
   const nameIn = (/** @type {string} */ pattern) =>
-    subject.match(`^${pattern.replace("*", "\\*").replace("%", "(.*)")}$`)?.[1];
+    subject.match(`^${pattern.replace("*", "\\*").replace("%", "(.*)")}$`)?.at(-1);
   const [, pattern, list] = kinds.find(([, pattern]) => subject && nameIn(pattern) !== undefined) ?? kinds[0];
   const options = kinds.map(([name, pattern]) => [pattern, name]);
   const kind = select(slot, options, pattern, (chosen) => slot.set(chosen.replace("%", "") || "end-user:"), {
     "aria-label": "Kind of subject",
   });
+  if (!pattern.includes("%")) return labelled(slot, Object.assign(kind, { id: attributesOf(slot).id }));
   const oninput = (/** @type {Json} */ { target }) => slot.set(pattern.replace("%", () => target.value.trim()));
   const unset = list ? "Choose…" : pattern === "%" ? "end-user:acme/customer-42" : "";
   const name = h("div.field");

@@ -5,7 +5,7 @@ import { call } from "../api.js";
 /** @import { Json } from "../api.js" */
 /**
  * @typedef {object} Shape
- * @property {"text" | "number" | "boolean" | "choice" | "list" | "map" | "object" | "union"} type
+ * @property {"text" | "number" | "boolean" | "choice" | "list" | "map" | "object" | "union" | "any"} type
  * @property {boolean} [isNullable] No value means something other than an empty one.
  * @property {boolean} [isRequired]
  * @property {string} [description]
@@ -81,6 +81,7 @@ function single({ type, items = {}, properties, required = [], additionalPropert
       .map(([name, schema]) => [name, { ...shapeOf(schema), isRequired: required.includes(name) }]);
     return { type: "object", fields: Object.fromEntries(fields) };
   }
+  if (additionalProperties === true) return { type: "map", item: { type: "any" } };
   if (type === "object")
     return { type: "map", item: shapeOf(additionalProperties || Object.values(patternProperties)[0] || {}) };
   return { type: type === "integer" || type === "number" ? "number" : type === "boolean" ? "boolean" : "text" };

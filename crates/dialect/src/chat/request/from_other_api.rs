@@ -9,6 +9,7 @@ use super::{ChatRequest, DeferredBody, InternalBody, Scanned, n_choices, n_messa
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::api_and_operation_enums::operation::Operation;
 use crate::wire::JsonBody;
+use crate::wire::editable_json::Json;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::Edit;
 use std::mem;
@@ -32,6 +33,34 @@ impl ChatRequest {
         let deferred =
             Some(Arc::new(DeferredBody::new(Box::new(move || InternalBody::of(write_again(), media)))));
         Ok(Self { scanned, deferred, media, n_messages, n_tools, ..Self::of_internal(&builder.body(0))? })
+    }
+
+    /// Adds parameters to the request in the internal format. They must not be billable.
+    ///
+    /// # Errors
+    /// A parameter has the wrong type.
+    pub fn with_parameters(
+        &self,
+        values: &std::collections::BTreeMap<String, serde_json::Value>,
+    ) -> Result<Self, InvalidRequest> {
+        let mut body = Json::of_node(self.whole_body().root());
+        values.iter().for_each(|(name, value)| body.set(name.as_str(), Json::literal(value.to_string())));
+        let edited = Self::of_internal(&JsonBody::new(body.to_string().into()))?;
+        Ok(Self { scanned: self.scanned.clone(), uses_stored_context: self.uses_stored_context, ..edited })
+    }
+
+    /// Checks whether a chat parameter can raise a request's cost by more than its own length.
+    pub(crate) fn is_billable_parameter(name: &str, value: &serde_json::Value) -> bool {
+        let alone =
+            serde_json::json!({ "model": "m", "messages": [{ "role": "user", "content": "" }], name: value });
+        let is_plain = |it: Self| {
+            it.scanned.is_none()
+                && it.output_limit.is_none()
+                && it.n_choices == 1
+                && !it.may_cache_for_an_hour()
+        };
+        let only_saves = name == "enable_thinking" && *value == false;
+        !only_saves && !Self::parse(&alone.to_string().into()).is_ok_and(is_plain)
     }
 
     fn of_internal(body: &JsonBody) -> Result<Self, InvalidRequest> {

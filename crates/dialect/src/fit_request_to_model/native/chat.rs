@@ -25,6 +25,9 @@ pub(super) fn fit(
     limit_field: OutputLimitField,
 ) -> Result<(), Untranslatable> {
     if fit.rules.names_model() {
+        if fit.may_stop_thinking(request) && forces_tool(request) {
+            Mode::Off.write(request);
+        }
         // Models with their own `thinking` parameter can be forced once it is off.
         let is_off = Mode::of(request.get("thinking")) == Mode::Off;
         fit.check_forced_tool(!is_off && forces_tool(request))?;

@@ -279,8 +279,9 @@ impl GroupTotal {
         let priced = || candidates.iter().filter(|candidate| is_named(candidate) == has_named);
         let route =
             priced().next().ok_or_else(|| RequestError::ModelNotAllowed(excerpt(name)))?.route.clone();
-        let complete =
-            |candidate: &Candidate| request.services.targets.models.complete(&candidate.model, name);
+        let complete = |Candidate { model, .. }: &Candidate| {
+            request.services.targets.models.complete(model, model.spec.wildcard_part(name).unwrap_or(name))
+        };
         let models: Vec<_> = priced().filter_map(complete).collect();
         if models.is_empty() {
             return Err(RequestError::ModelNotPriced(excerpt(name)));

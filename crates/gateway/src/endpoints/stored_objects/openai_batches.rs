@@ -125,7 +125,8 @@ async fn add_lines(
         let (id, body) = line?;
         let line = bound.decode(&request.key, &body, "")?;
         let serves = |it: &&Candidate| {
-            it.model.spec.is_wildcard() || it.model.spec.upstream_model.as_str() == line.model()
+            it.model.spec.wildcard_part(line.model()).is_some()
+                || it.model.spec.upstream_model.as_str() == line.model()
         };
         let mut own: Vec<_> = candidates.iter().filter(serves).cloned().collect();
         if own.iter().any(is_used) {

@@ -131,8 +131,12 @@ pub(super) async fn look_up(
 fn partition(context: &Context<'_>, policy: &SemanticPolicy, without_question: Key) -> Key {
     let catalog = context.services.node.catalog();
     let route = catalog.routes().get(&policy.embedding_route);
-    let models = route.iter().flat_map(|it| it.spec.models()).filter_map(|name| catalog.models().get(name));
-    let names: Vec<_> = models.map(|model| model.spec.upstream_model.as_str()).collect();
+    let models =
+        || route.iter().flat_map(|it| it.spec.models()).filter_map(|name| catalog.models().get(name));
+    let parameters = models().map(|it| &it.spec.parameters).chain(route.map(|it| &it.spec.parameters));
+    let parameters = parameters.flatten().map(|it| serde_json::json!(it).to_string());
+    let names: Vec<_> =
+        models().map(|it| it.spec.upstream_model.as_str().to_owned()).chain(parameters).collect();
     without_question.with(&[b"semantic", names.join("\n").as_bytes()])
 }
 

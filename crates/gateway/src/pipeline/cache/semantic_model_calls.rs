@@ -54,7 +54,7 @@ impl ChildRequest<'_> {
         let input = (&HeaderMap::new(), &JsonBody::new(body.clone()), &UrlParams::default());
         let (inference, _) = Inference::decode(ClientApi::OpenAi, self.operation, input).ok()?;
         // Admission goes by the client's model, so its key need not be allowed this route.
-        let model_override = Some(Name::parse(parent.model()).ok()?);
+        let model_override = Some(Name::parse_route(parent.model()).ok()?);
         let mut request = parent.derive(|parent| Admitted {
             route,
             body,

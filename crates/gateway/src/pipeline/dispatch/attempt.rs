@@ -1,6 +1,8 @@
 //! Makes one attempt at one target.
 
+use super::apply_parameters;
 use super::embed_in_parts::{embed_in_parts, parts_for};
+use super::fetch_media;
 use super::hedge_leg_coordination::ModelLock;
 use super::reserve_and_send::send;
 use super::resolve_target::{begin_attempt, resolve_target};
@@ -19,9 +21,13 @@ pub(super) async fn attempt(
     index: usize,
     capacity_wait: Duration,
 ) -> Result<ProviderResponse, FailedAttempt> {
+    state.unsupported_parameters.clear();
     loop {
+        let n_dropped = state.unsupported_parameters.len();
         match try_target(state, index, capacity_wait).await {
-            Err(FailedAttempt::Target { response, charged, .. }) if repair(state.request, &response) => {
+            Err(FailedAttempt::Target { response, charged, .. })
+                if state.unsupported_parameters.len() > n_dropped || repair(state.request, &response) =>
+            {
                 state.exchange.add_charge(charged);
                 // The credential was not at fault.
                 state.exchange.credentials.pop();
@@ -57,6 +63,10 @@ async fn try_target(
         Some(leg) => Some(leg.lock_model(&target.model.spec.name).ok_or(FailedAttempt::TakenByOtherLeg)?),
         None => None,
     };
+    if fetch_media::is_needed(state.request, &target) {
+        Box::pin(fetch_media::apply(state, &target)).await?;
+    }
+    apply_parameters::apply(state.exchange.api, state.request, &target, &state.unsupported_parameters)?;
     begin_attempt(state, &mut target).map_err(FailedAttempt::HeldBack)?;
     let response = match parts_for(state, &target) {
         None => send(state, target, capacity_wait).await?,

@@ -53,7 +53,7 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
                         undecryptable.get_or_insert(response);
                     } else if !failure.cause.is_auth_rejection() {
                         // An error about the gateway's own credentials is never passed on.
-                        last = Some(response);
+                        last = last.filter(|_| plan.keeps_earlier_error()).or(Some(response));
                     }
                     state.exchange.skip_wait();
                 }
@@ -99,6 +99,17 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
 pub(crate) fn record_failure(state: &DispatchState<'_>, plan: &mut Plan, failure: AttemptFailure) {
     state.services.node.metrics.attempt_failed(failure.cause);
     plan.failed(failure);
+    if state.request.route.spec.fall_back_on_any_error && failure.is_final() {
+        // Such a failure is otherwise not logged, because the client sees it.
+        let (label, cause) = (&state.exchange.label, failure.cause);
+        tracing::warn!(
+            request = label.request(),
+            key = label.key(),
+            route = label.route(),
+            ?cause,
+            "provider returned an error"
+        );
+    }
     if !state.exchange.attempts.is_empty() && state.is_too_late_to_retry() {
         plan.too_late();
     }

@@ -52,7 +52,8 @@ pub(super) fn is_needed(request: &Admitted, target: &Target) -> bool {
 /// Gives the request its media's content if the target's provider has `media_hosts`, and else the client's URLs.
 ///
 /// # Errors
-/// The media cannot be fetched, which skips the target. The node lacks the memory, or the client has left.
+/// The media cannot be fetched, which skips the target. A budget is empty, the node lacks the memory, or the
+/// client has left.
 pub(super) async fn apply(state: &mut DispatchState<'_>, target: &Target) -> Result<(), FailedAttempt> {
     let (services, provider) = (state.services, &target.config.spec);
     if let Some(linked) = state.request.media.linked_body.take() {
@@ -63,6 +64,7 @@ pub(super) async fn apply(state: &mut DispatchState<'_>, target: &Target) -> Res
     if links.is_empty() {
         return Ok(());
     }
+    services.reserver.check_not_empty(state.request, &target.model, state.client).await?;
     let fetch = Fetch {
         client: &services.targets.providers.media,
         hosts: &provider.media_hosts,
@@ -101,6 +103,7 @@ pub(super) async fn apply(state: &mut DispatchState<'_>, target: &Target) -> Res
         }
     }
     state.request.media.linked_body = Some(linked);
+    state.request.options.budget_wait = state.request.options.budget_wait.min(state.exchange.time_left());
     // The key may have been revoked during the downloads.
     let (payer, model) = state.request.payer_and_model();
     services.admission.readmit(payer, model).await?;

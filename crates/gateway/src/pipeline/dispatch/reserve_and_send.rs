@@ -1,12 +1,14 @@
 //! Sends one request to a chosen target: reserves, calls the provider, and records the result.
 
+use super::apply_parameters;
 use super::open_background_job;
 use super::read_response::receive;
 use super::reserve_with_any_credential::reserve_with_any_credential;
 use super::settle_failure;
 use super::state::DispatchState;
 use crate::admission::SendGuard;
-use crate::error::RequestError;
+use crate::billing::AttemptReservation;
+use crate::error::{RequestError, attempt_error};
 use crate::pipeline::provider_response::{ProviderResponse, SentAttempt};
 use crate::pipeline::response_headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, serving_details};
 use crate::request::stored_id_mapping::OwnerIdSealer;
@@ -20,6 +22,7 @@ use quorate_dialect::chat::ChatRequest;
 use quorate_dialect::operations::IdSealer;
 use quorate_domain::Tokens;
 use quorate_ledger::JobId;
+use quorate_routing::Cause;
 use quorate_upstream::{Attempt, AttemptError};
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,7 +64,7 @@ pub(super) async fn send(
         });
     let sending = match prepared {
         Ok(sending) => sending,
-        Err(error) => return Err(settle_failure::no_response(services, &target, reserved, &error).await),
+        Err(error) => return Err(Box::pin(not_prepared(state, &target, reserved, error)).await),
     };
     services.reserver.capacity.charge_request(&mut reserved).await;
     state.exchange.end_phase(Phase::Prepare);
@@ -94,6 +97,22 @@ pub(super) async fn send(
     result
 }
 
+/// Ends an attempt that could not be sent. Notes a parameter without which the same target may take it.
+async fn not_prepared(
+    state: &mut DispatchState<'_>,
+    target: &Target,
+    reserved: AttemptReservation,
+    error: AttemptError,
+) -> FailedAttempt {
+    let droppable = apply_parameters::droppable(state.exchange.api, state.request, target, &error);
+    let Some(name) = droppable.filter(|name| !state.unsupported_parameters.contains(name)) else {
+        return settle_failure::no_response(state.services, target, reserved, &error).await;
+    };
+    state.services.settler.cancel(reserved);
+    state.unsupported_parameters.push(name);
+    FailedAttempt::skipped(Cause::Unsuited, attempt_error(&error))
+}
+
 /// Builds the call to the provider, and the means to decode its response if the request is translated.
 fn upstream_call(
     state: &DispatchState<'_>,
@@ -105,6 +124,9 @@ fn upstream_call(
     let mut prepared = target.prepare(&state.services.node, request, lowered_limit).map_err(|source| {
         AttemptError::Untranslatable { provider: target.provider.name().clone(), source }
     })?;
+    if let Some(ignored) = &request.ignored_parameters {
+        prepared.body.ignored.extend_from_slice(ignored);
+    }
     let mut attempt = Attempt {
         method: Method::POST,
         operation: request.inference.operation(),

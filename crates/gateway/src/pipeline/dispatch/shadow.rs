@@ -29,7 +29,8 @@ pub(super) fn send_if_sampled(services: &Arc<Services>, original: &Exchange, req
     }
     // The copy keeps the provider preferences, so it never reaches a provider that the request excludes.
     let mut copy = Box::new(request.child());
-    let spec = RouteSpec::to(copy.route.spec.name.clone(), shadow.model.clone());
+    let mut spec = RouteSpec::to(copy.route.spec.name.clone(), shadow.model.clone());
+    spec.parameters.clone_from(&copy.route.spec.parameters);
     copy.route = Arc::new(Route { spec, ..(*copy.route).clone() });
     (copy.payer.budgets, copy.payer.is_shadow) = (Vec::new(), true);
     let mut exchange = ExchangeGuard::new(&services.node, original.child(&services.node));

@@ -18,6 +18,8 @@ pub(crate) struct DispatchState<'a> {
     pub(super) leg: Option<&'a HedgeLeg>,
     /// The progress of an embeddings request that failed after some of its parts.
     pub(super) embedding_parts: Option<Box<EmbeddingParts>>,
+    /// The parameters that the current target lacks, and that the operator allows to be dropped.
+    pub(super) unsupported_parameters: Vec<String>,
 }
 
 /// An embeddings request that is sent to one model in parts.
@@ -40,7 +42,15 @@ impl<'a> DispatchState<'a> {
         request: &'a mut Admitted,
         client: &'a mut Client,
     ) -> Self {
-        Self { services, exchange, request, client, leg: None, embedding_parts: None }
+        Self {
+            services,
+            exchange,
+            request,
+            client,
+            leg: None,
+            embedding_parts: None,
+            unsupported_parameters: Vec::new(),
+        }
     }
 
     /// Returns whether a retry would come too late. After a slow failure, it could make the client wait as

@@ -50,9 +50,11 @@ fn status(charge: Charge, ledger: &Ledger, wallet: &Wallet) -> Option<BudgetStat
     Some(BudgetStatus { remaining, limit: budget.spec().limit, resets_in })
 }
 
-/// Returns what this node could spend of a budget now. Returns `None` if the budget was deleted.
+/// Returns what this node could spend of a budget now. Returns `None` if the budget was deleted, and for the
+/// cluster's, which would show what other tenants spend.
 pub(crate) fn remaining(charge: Charge, ledger: &Ledger, wallet: &Wallet) -> Option<Amount> {
-    let budget = ledger.budget(charge.budget)?;
+    let budget =
+        ledger.budget(charge.budget).filter(|it| it.spec().subject != quorate_domain::Subject::Cluster)?;
     let window = budget.current().window();
     let own = wallet.account(charge.budget).filter(|account| account.window() == window);
     let (free_here, granted) = own.map(|account| (account.free(), account.granted())).unwrap_or_default();

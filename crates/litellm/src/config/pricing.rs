@@ -1,0 +1,266 @@
+//! Finds the prices and token limits of a deployment. Only a model on the operator's own server may be free.
+
+use super::track_used_settings::Section;
+use crate::parse_loose_values::{set, text};
+use crate::report::Verdict::Unsupported;
+use quorate_catalog::stored::LEVEL_JSON;
+use quorate_catalog::{Catalog, Listing};
+use quorate_dialect::Vendor;
+use quorate_domain::{PicoUsdPerToken, UnitPrice};
+use quorate_gateway_admin::Document;
+use quorate_prices::{embedded_listing, embedded_names, is_self_hosted};
+use serde_json::{Value, json};
+use std::net::IpAddr;
+
+/// The dollars per million input and output tokens of a paid model that no catalogue knows. Few cost more.
+const ASSUMED_RATES: [&str; 2] = ["15", "75"];
+/// The starts of the names of models that only their makers can run.
+const CLOSED_MODELS: [&str; 10] =
+    ["gpt-3", "gpt-4", "gpt-5", "gpt-6", "o1", "o3", "o4", "claude", "gemini", "grok"];
+const LOCAL_DOMAINS: [&str; 8] =
+    ["localhost", "local", "localdomain", "internal", "lan", "home", "arpa", "svc"];
+const ASSUMED_CONTEXT: u64 = 128_000;
+const RATES: [(&str, &str); 4] = [
+    ("input_cost_per_token", "input"),
+    ("output_cost_per_token", "output"),
+    ("cache_read_input_token_cost", "cached_input"),
+    ("cache_creation_input_token_cost", "cache_write"),
+];
+const UNIT_PRICES: [(&str, &str); 2] =
+    [("output_cost_per_image", "per_image"), ("input_cost_per_character", "per_character")];
+
+/// An Azure deployment can have any name. LiteLLM prices it by the model in its responses.
+pub(super) fn guess_base_model(name: &str, upstream: &str, [info, params]: [&mut Section<'_>; 2]) {
+    let is_unpriced = [&info, &params]
+        .iter()
+        .all(|it| ["base_model", RATES[0].0].iter().all(|key| !it.fields.contains_key(*key)));
+    let is_listed = |model| embedded_listing("azure", model).is_some();
+    if is_unpriced && !is_listed(upstream) && is_listed(name) {
+        info.fields.insert("base_model".to_owned(), json!(name));
+        params.note(
+            Unsupported,
+            "model",
+            format!("priced as {name}: set model_info.base_model if it is another"),
+        );
+    }
+}
+
+/// Returns a model without its names, with what the catalogue cannot supply.
+pub(super) fn model(
+    provider: &mut Value,
+    upstream: &str,
+    is_proxy: bool,
+    mut sections: [&mut Section<'_>; 2],
+) -> Result<Value, String> {
+    let mut model = json!({ "upstream_model": upstream });
+    for section in &mut sections {
+        read_prices(&mut model, section)?;
+    }
+    let [info, params] = sections;
+    let output = info.number("max_output_tokens", 0, "models.output_tokens_max");
+    set(&mut model, "output_tokens_max", output);
+    let input = info.number("max_input_tokens", 0, "models.context_tokens");
+    set(&mut model, "context_tokens", input.map(|input| input.saturating_add(output.unwrap_or(0))));
+    let (is_paid, is_wildcard) = (is_proxy || is_paid(provider, upstream), upstream.ends_with('*'));
+    if is_wildcard && provider["vendor"].is_null() && model["price"].is_null() && (is_proxy || !is_paid) {
+        // With a vendor, the catalogue prices the paid models that a proxy serves.
+        provider["vendor"] = json!("openai");
+    }
+    // `openai/` with another address and an unknown model is some other server with the same API.
+    if provider["vendor"] == "openai"
+        && !provider["base_url"].is_null()
+        && embedded_listing("openai", upstream).is_none()
+    {
+        if is_wildcard {
+            model["output_limit_parameter"] = json!("max_tokens");
+        } else {
+            provider.as_object_mut().and_then(|fields| fields.remove("vendor"));
+        }
+    }
+    if is_wildcard && is_complete(provider, &model)? {
+        let ([input, output_rate], assumed) = assumed_rates(is_paid);
+        model["unlisted"] =
+            json!({ "input": input, "output": output_rate, "context_tokens": ASSUMED_CONTEXT });
+        if model["price"].is_null() {
+            params.note(
+                crate::Verdict::Translated,
+                "model",
+                format!("models.unlisted: a name that the catalogue lacks costs {assumed}"),
+            );
+        }
+        return Ok(model);
+    }
+    let is_unpriced =
+        model["price"].is_null() && embedded_listing(&text(&provider["vendor"]), upstream).is_none();
+    if is_paid
+        && is_unpriced
+        && !is_complete(provider, &model)?
+        && let Some(listing) = namesake(&text(&provider["base_url"]), upstream)
+    {
+        let note =
+            format!("priced as {} at {}: correct its price if yours differs", listing.name, listing.vendor);
+        params.note(Unsupported, "model", note);
+        copy_listing(&mut model, &listing);
+    }
+    assume_the_rest(&mut model, provider, is_paid, params)?;
+    Ok(model)
+}
+
+fn assumed_rates(is_paid: bool) -> ([&'static str; 2], String) {
+    let rates = if is_paid { ASSUMED_RATES } else { ["0"; 2] };
+    (rates, format!("${} and ${} per million input and output tokens", rates[0], rates[1]))
+}
+
+/// Fills in what neither the file nor the catalogue has, and reports it.
+fn assume_the_rest(
+    model: &mut Value,
+    provider: &Value,
+    is_paid: bool,
+    params: &Section<'_>,
+) -> Result<(), String> {
+    let (upstream, output) = (&text(&model["upstream_model"]), model["output_tokens_max"].as_u64());
+    let (([input, output_rate], assumed), is_wildcard) = (assumed_rates(is_paid), upstream.ends_with('*'));
+    if !is_complete(provider, model)? && model["context_tokens"].is_null() {
+        model["context_tokens"] = json!(ASSUMED_CONTEXT.max(output.unwrap_or(0)));
+        params.note(
+            Unsupported,
+            "model",
+            format!("its context window is unknown: {ASSUMED_CONTEXT} is assumed in context_tokens"),
+        );
+    }
+    // The nodes decide for each name of a self-hosted wildcard whether it is free.
+    let is_free_by_name =
+        is_wildcard && !is_paid && model["price"].is_null() && is_self_hosted(&text(&provider["vendor"]));
+    if !is_free_by_name && !is_complete(provider, model)? {
+        // LiteLLM knew this price from the responses, so a guess would be worse than what it had.
+        if model["price"].is_null() && provider["vendor"] == "azure" {
+            return Err("its price is unknown: set model_info.base_model, or input_cost_per_token and output_cost_per_token".to_owned());
+        }
+        let note = copy_token_rate(&mut model["price"]).unwrap_or_else(|| {
+            (model["price"]["input"], model["price"]["output"]) = (json!(input), json!(output_rate));
+            let advice = if is_paid { "correct its price" } else { "dollar budgets do not limit it" };
+            format!("its price is unknown and set to {assumed}: {advice}")
+        });
+        params.note(Unsupported, "model", note);
+    }
+    // Without this, a budget would refuse requests that have no `max_tokens`.
+    if model["output_tokens_max"].is_null()
+        && !model["context_tokens"].is_null()
+        && embedded_listing(&text(&provider["vendor"]), upstream).is_none()
+    {
+        model["output_tokens_max"] = model["context_tokens"].clone();
+    }
+    Ok(())
+}
+
+/// Returns whether someone bills for the model. A closed model at a local address is behind a proxy.
+fn is_paid(provider: &Value, upstream: &str) -> bool {
+    let (vendor, url, name) = (text(&provider["vendor"]), text(&provider["base_url"]), short_name(upstream));
+    if is_self_hosted(&vendor) {
+        return vendor == "ollama" && (name.ends_with("cloud") || url.contains("//ollama.com"));
+    }
+    let is_own = matches!(vendor.as_str(), "" | "openai") && is_local(&url);
+    let is_free_tier = vendor == "openrouter" && name.ends_with(":free");
+    !is_free_tier
+        && (!is_own || CLOSED_MODELS.iter().any(|start| format!("-{name}").contains(&format!("-{start}"))))
+}
+
+fn is_local(url: &str) -> bool {
+    let Some(host) = url.parse::<http::Uri>().ok().and_then(|uri| Some(uri.host()?.to_ascii_lowercase()))
+    else {
+        return false;
+    };
+    match host.trim_matches(['[', ']']).parse() {
+        // The last range is the shared address space, which VPNs use.
+        Ok(IpAddr::V4(ip)) => {
+            ip.is_loopback()
+                || ip.is_private()
+                || ip.is_unspecified()
+                || matches!(ip.octets(), [100, 64..128, ..])
+        }
+        Ok(IpAddr::V6(ip)) => ip.is_loopback() || ip.is_unique_local(),
+        Err(_) => host.rsplit_once('.').is_none_or(|(_, domain)| LOCAL_DOMAINS.contains(&domain)),
+    }
+}
+
+/// Returns a model's name without its maker, in the spelling that resellers share.
+fn short_name(model: &str) -> String {
+    model.rsplit('/').next().unwrap_or(model).to_ascii_lowercase().replace('.', "-")
+}
+
+/// Finds a paid model of the same name: at the address's vendor, else at its maker, else the most expensive.
+fn namesake(url: &str, upstream: &str) -> Option<Listing> {
+    let wanted = short_name(upstream);
+    let rates = |it: &Listing| (it.price.output, it.price.input);
+    let at = |vendor: &str| {
+        let names = embedded_names(vendor).filter(|name| short_name(name) == wanted).map(|it| -> &str { it });
+        let listings = names.chain([upstream]).filter_map(|name| embedded_listing(vendor, name));
+        listings.filter(|it| it.price.input != PicoUsdPerToken::FREE).max_by_key(rates)
+    };
+    let mut preferred =
+        Vendor::at_host_of(url).map(|it| it.name).chain(["openai", "anthropic", "gemini", "xai"]);
+    preferred.find_map(at).or_else(|| Vendor::all().filter_map(|it| at(it.name)).max_by_key(rates))
+}
+
+/// Fills in the price, and the token limits unless one is written.
+fn copy_listing(model: &mut Value, listing: &Listing) {
+    let (listing, limits) = (json!(listing), ["context_tokens", "output_tokens_max"]);
+    let has_limit = limits.iter().any(|field| !model[field].is_null());
+    for field in limits.into_iter().filter(|_| !has_limit).chain(["price"]) {
+        set(model, field, listing.get(field).filter(|it| !it.is_null()).cloned());
+    }
+}
+
+/// Sets a missing token rate to the other one, and returns a note that says so.
+fn copy_token_rate(price: &mut Value) -> Option<String> {
+    let pairs = [("input", "output"), ("output", "input")];
+    let (missing, written) = pairs.into_iter().find(|(_, written)| !price[written].is_null())?;
+    price[missing] = price[written].clone();
+    Some(format!("its {missing} price is unknown and set to its {written} price: correct price.{missing}"))
+}
+
+fn read_prices(model: &mut Value, section: &mut Section<'_>) -> Result<(), String> {
+    if let Some(base) = section.text("base_model", "models.price and the token limits")? {
+        let (vendor, name) = base.split_once('/').unwrap_or(("azure", &base));
+        match [vendor, "openai", "anthropic", "bedrock"]
+            .iter()
+            .find_map(|vendor| embedded_listing(vendor, name))
+        {
+            Some(listing) => copy_listing(model, &listing),
+            None => section.reject("base_model", "it is not in the model catalogue"),
+        }
+    }
+    for (theirs, ours) in RATES {
+        if let Some(picos) = section.number(theirs, 12, "models.price") {
+            model["price"][ours] = json!(PicoUsdPerToken::new(picos).usd_per_million());
+        }
+    }
+    for (theirs, ours) in UNIT_PRICES {
+        if let Some(picos) = section.number(theirs, 12, "models.price") {
+            model["price"][ours] = json!(UnitPrice::new(picos));
+        }
+    }
+    Ok(())
+}
+
+/// Reads both as a node would, and returns whether the catalogue can fill in the rest.
+fn is_complete(provider: &Value, model: &Value) -> Result<bool, String> {
+    let (mut provider, mut model) = (provider.clone(), model.clone());
+    (provider["name"], model["name"], model["provider"]) = (json!("it"), json!("it"), json!("it"));
+    let document: Document = serde_json::from_value(json!({ "providers": [provider], "models": [model] }))
+        .map_err(|it| it.to_string())?;
+    Ok(quorate_prices::prepare(&Catalog::default(), &document.changes(), LEVEL_JSON).is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_rate_that_is_missing_beside_the_other_is_not_zero() {
+        for mut price in [json!({ "input": "2" }), json!({ "output": "2" })] {
+            assert!(copy_token_rate(&mut price).unwrap().contains("price is unknown"));
+            assert_eq!(price, json!({ "input": "2", "output": "2" }));
+        }
+    }
+}
