@@ -114,6 +114,7 @@ def test_only_named_parameters_are_dropped_and_only_where_they_are_unsupported(g
     "parameters, cause",
     [
         ({"forced": {"messages": []}}, "messages"),
+        ({"forced": {"temperature": "hot"}}, "a number"),
         ({"drop": ["stream"]}, "stream"),
         ({"default": {"max_tokens": "many"}}, "whole number"),
         ({"default": {"stop": "x" * 20_000}}, "bytes"),
@@ -155,7 +156,7 @@ def test_a_model_cools_down_after_its_allowed_failures(gateway, failing, key):
 def test_a_wildcard_passes_on_the_names_that_vendors_use(gateway, provider, key):
     gateway.admin.route("any/", model(gateway, provider, "*"), prefix=True)
     arn = "arn:aws:bedrock:us-east-1:1:custom-model/" + "x" * 120
-    for name in ("@cf/meta/llama", "~anthropic/claude", "a/models/b#a/deployments/c", "/models/Q 4", "m[1m]", arn):
+    for name in ("@cf/meta/llama", "~anthropic/claude", "a/models/b#a/deployments/c", "/models/Q4", "m[1m]", arn):
         assert gateway.chat(key, f"any/{name}").json()["model"] == name
     assert {gateway.chat(key, f"any/{name}").status_code for name in ("", "../a", "a?b", "a\n", "a" * 257)} == {404}
 

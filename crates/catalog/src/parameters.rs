@@ -67,6 +67,12 @@ impl Parameters {
         if serde_json::to_string(self).map_or(0, |text| text.len()) > BYTES_MAX {
             return Err(format!("parameters may have at most {BYTES_MAX} bytes"));
         }
+        let is_number = |name: &str| {
+            matches!(name, "temperature" | "top_p" | "top_k" | "seed") || name.ends_with("_penalty")
+        };
+        if let Some((name, _)) = values.clone().find(|(name, value)| is_number(name) && !value.is_number()) {
+            return Err(format!("parameters: `{name}` must be a number without quotes"));
+        }
         let is_count = |name: &str| matches!(name, "max_tokens" | "max_completion_tokens" | "n");
         match values.find(|(name, value)| is_count(name) && value.as_u64().is_none_or(|count| count == 0)) {
             Some((name, _)) => Err(format!("parameters: `{name}` must be a whole number above 0")),

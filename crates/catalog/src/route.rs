@@ -254,9 +254,8 @@ impl RouteSpec {
         // Some providers take the name in a URL path, where it is escaped, and may decode it more than once.
         let is_valid = rest.len() <= WILDCARD_BYTES_MAX
             && rest.contains(char::is_alphanumeric)
-            && rest.trim() == rest
             && !rest.contains("..")
-            && !rest.contains(|it: char| it.is_control() || "\"%*?\\".contains(it));
+            && !rest.contains(|it: char| it.is_control() || it.is_whitespace() || "\"%*?\\".contains(it));
         is_valid.then_some(rest)
     }
 

@@ -173,6 +173,8 @@ impl<'a, V: FnMut(&[Step<'a>], Node<'a>, Form)> Walker<'a, V> {
         let has_type = |kind: &str| step.object.text_at("type").is_some_and(|it| it == kind);
         let form = match name {
             "data" if has_type("text") => None,
+            // A cited document's URI holds a file name or free text.
+            "url" | "uri" if value.raw().starts_with("\"document:") => Some(Form::Text),
             "result" if has_type("image_generation_call") => return,
             "delta" if is_string && has_type("response.audio.delta") => return,
             _ if NOT_TEXT.contains(&name) || name.ends_with("_id") || value.is_null() => return,
@@ -234,4 +236,17 @@ pub(super) fn is_string(value: Node<'_>) -> bool {
 pub(super) fn parse(body: &[u8]) -> Option<Node<'_>> {
     let text = str::from_utf8(body).ok()?;
     serde_json::from_str::<serde::de::IgnoredAny>(text).ok().map(|_| Node::of_text(text.trim_ascii()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_uri_of_a_document_is_text() {
+        let body = r#"{"content":[{"url":"document:a"},{"uri":"document:b"},{"url":"https://a.test"}]}"#;
+        let mut texts = Vec::new();
+        walk_response(Node::of_text(body), |_, value, _| texts.extend(value.text().map(Cow::into_owned)));
+        assert_eq!(texts, ["document:a", "document:b"]);
+    }
 }

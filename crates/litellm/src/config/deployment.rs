@@ -142,6 +142,9 @@ impl Output {
 }
 
 fn read_budget(section: &mut Section<'_>, target: &str) -> Result<Value, String> {
+    if !section.fields.contains_key("max_budget") && section.fields.remove("budget_duration").is_some() {
+        section.note(crate::Verdict::Unnecessary, "budget_duration", "there is no max_budget");
+    }
     let mut fields = json!({});
     for key in ["max_budget", "budget_duration"] {
         set(&mut fields, key, section.text(key, target)?);

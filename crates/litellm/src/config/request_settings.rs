@@ -110,7 +110,7 @@ fn timeout(section: &mut Section<'_>, key: &str) -> Option<u64> {
 }
 
 fn stream_timeout(section: &mut Section<'_>) -> Option<u64> {
-    let note = "it becomes providers.timeouts.idle_ms; until the response begins, the other timeout applies";
+    let note = "it becomes providers.timeouts.idle_ms; until the response begins, `timeout` applies, or else 10 minutes";
     timeout(section, "stream_timeout").inspect(|_| section.reject("stream_timeout", note))
 }
 

@@ -91,7 +91,7 @@ impl Output {
             None => general.note(
                 Unsupported,
                 "master_key",
-                "there is none, but every request needs a key: run `quorate key create`",
+                "there is none, but every request needs a key: set LITELLM_MASTER_KEY and import again, or run `quorate key create`",
             ),
         }
         for channel in texts(&general.take("alerting", "alerts.receivers").unwrap_or_default()) {

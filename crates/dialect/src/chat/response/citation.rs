@@ -9,7 +9,7 @@ use std::mem;
 use std::ops::Range;
 
 /// The limit on the citations of one response, far above that of any real one.
-const CITATION_BYTES_MAX: usize = 4 << 20;
+pub(super) const CITATION_BYTES_MAX: usize = 4 << 20;
 
 /// A source, and the span of the response's text that it supports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -31,7 +31,7 @@ impl Citation {
             names.iter().find_map(|name| source.text_at(name)).map(Cow::into_owned).unwrap_or_default()
         };
         Self {
-            url: source.text().map_or_else(|| first(&["url", "uri"]), Cow::into_owned),
+            url: source_uri(source.text().map_or_else(|| first(&["url", "uri"]), Cow::into_owned)),
             title: first(&["title", "document_title", "filename", "domain"]),
             content: first(&["content", "cited_text", "snippet", "text"]),
             ..Self::default()
@@ -63,7 +63,7 @@ impl Citation {
     /// Gives a source without an address the URI of a document. `place` is a unit and a range within it.
     pub(crate) fn or_document(self, id: &str, place: Option<(&str, u64, u64)>) -> Self {
         if !self.url.is_empty() {
-            return self;
+            return Self { url: source_uri(self.url), ..self };
         }
         let fragment = place.map(|(unit, start, end)| format!("#{unit}={start},{end}")).unwrap_or_default();
         Self { url: format!("document:{id}{fragment}"), ..self }
@@ -95,6 +95,18 @@ impl Citation {
     pub(crate) fn bytes_in(&self, text: &str) -> Range<usize> {
         let byte = |offset| text.char_indices().nth(offset).map_or(text.len(), |(at, _)| at);
         byte(self.start_index)..byte(self.end_index)
+    }
+}
+
+/// Marks a source that is not a web address as a document, so that guardrails screen it as text.
+fn source_uri(source: String) -> String {
+    let is_web = source.split_once("://").is_some_and(|(scheme, _)| {
+        scheme.eq_ignore_ascii_case("https") || scheme.eq_ignore_ascii_case("http")
+    });
+    if is_web || source.is_empty() || source.starts_with("document:") {
+        source
+    } else {
+        format!("document:{source}")
     }
 }
 
@@ -168,5 +180,20 @@ pub(crate) fn keep_text(kept: &mut String, text: &str) {
     const TEXT_BYTES_MAX: usize = 1 << 20;
     if kept.len() < TEXT_BYTES_MAX {
         kept.push_str(text);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_source_that_is_no_web_address_is_a_document() {
+        for (source, uri) in
+            [("notes", "document:notes"), ("document:1", "document:1"), ("https://a.test", "https://a.test")]
+        {
+            let citation = Citation { url: source.to_owned(), ..Citation::default() };
+            assert_eq!(citation.or_document("0", None).url, uri);
+        }
     }
 }

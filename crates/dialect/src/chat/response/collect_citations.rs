@@ -3,13 +3,15 @@
 //! OpenAI and OpenRouter put them in `annotations`. Perplexity and xAI list their sources beside the choices, and
 //! Perplexity's text refers to them by markers such as `[1]`.
 
-use super::citation::{Citation, CitationList, keep_text};
+use super::citation::{CITATION_BYTES_MAX, Citation, CitationList, keep_text};
 use crate::wire::json_scan::borrowed_value::Node;
 use serde_json::value::RawValue;
 use std::mem;
 
 /// The most listed sources that are read.
 const SOURCES_MAX: usize = 1_000;
+/// The limit on the spans of one response, whose text some APIs repeat. A character has up to four bytes.
+const SPAN_CHARS_MAX: usize = CITATION_BYTES_MAX / 4;
 
 /// The text that the client has so far, and the citations that it has not.
 #[derive(Debug, Default)]
@@ -20,6 +22,10 @@ pub(crate) struct CitationCollector {
     listed: [String; 2],
     /// Whether annotations have replaced the lists.
     ignores_lists: bool,
+    /// The total length of the spans that were taken.
+    n_span_chars: usize,
+    /// The offset that was last converted, in bytes and in characters.
+    cursor: (usize, usize),
 }
 
 impl CitationCollector {
@@ -68,15 +74,39 @@ impl CitationCollector {
     }
 
     /// Removes the citations of the block between two byte offsets of the text. Their spans are relative to it.
+    /// Beyond [`SPAN_CHARS_MAX`], a citation keeps its source and gets an empty span.
     pub(crate) fn take(&mut self, start: usize, end: usize, rest: Rest) -> Vec<Citation> {
         if self.is_empty() {
             return Vec::new();
         }
         self.cite_listed();
-        let n_chars = |at: usize| self.text.get(..at).unwrap_or(&self.text).chars().count();
-        let block = n_chars(start)..n_chars(end);
+        let block = self.chars_before(start)..self.chars_before(end);
         let taken = self.pending.take_up_to(if rest == Rest::Included { usize::MAX } else { block.end });
-        taken.into_iter().map(|citation| citation.relative_to(&block)).collect()
+        let place = |citation: Citation| {
+            let citation = citation.relative_to(&block);
+            self.n_span_chars += citation.end_index.saturating_sub(citation.start_index);
+            if self.n_span_chars > SPAN_CHARS_MAX { citation.with_offsets(|_| 0) } else { citation }
+        };
+        taken.into_iter().map(place).collect()
+    }
+
+    /// Checks whether a citation that is not taken yet ends by this byte offset.
+    pub(crate) fn has_any_up_to(&mut self, end: usize) -> bool {
+        if self.is_empty() {
+            return false;
+        }
+        self.cite_listed();
+        let end = self.chars_before(end);
+        self.pending.as_slice().iter().any(|citation| citation.end_index <= end)
+    }
+
+    /// Converts a byte offset to characters. It counts from the previous offset, so consecutive blocks take one pass.
+    fn chars_before(&mut self, at: usize) -> usize {
+        let at = if self.text.is_char_boundary(at) { at } else { self.text.len() };
+        let (from, n_chars) = self.cursor;
+        let n_between = self.text[from.min(at)..from.max(at)].chars().count();
+        self.cursor = (at, if at < from { n_chars - n_between } else { n_chars + n_between });
+        self.cursor.1
     }
 
     /// Cites each listed source at its markers, or else without a span.
@@ -111,4 +141,36 @@ pub(crate) enum Rest {
     Kept,
     /// No text follows, so they belong to the block.
     Included,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ending_at(end_index: usize) -> Citation {
+        Citation { end_index, ..Citation::default() }
+    }
+
+    #[test]
+    fn spans_are_limited_across_a_response() {
+        let (mut collector, len) = (CitationCollector::default(), SPAN_CHARS_MAX / 2);
+        collector.add_text(&"a".repeat(len));
+        for expected in [len, len, 0] {
+            collector.pending.extend([ending_at(len)]);
+            assert_eq!(collector.take(0, len, Rest::Kept), [ending_at(expected)]);
+        }
+    }
+
+    #[test]
+    fn only_a_late_citation_concerns_earlier_blocks() {
+        let mut collector = CitationCollector::default();
+        collector.add_text("ééé");
+        collector.pending.extend([ending_at(99)]);
+        assert!(!collector.has_any_up_to(6));
+        collector.pending.extend([ending_at(2)]);
+        assert!(!collector.has_any_up_to(2));
+        assert!(collector.has_any_up_to(4));
+        assert_eq!(collector.take(0, 4, Rest::Kept), [ending_at(2)]);
+        assert!(!collector.has_any_up_to(6));
+    }
 }

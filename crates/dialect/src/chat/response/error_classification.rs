@@ -155,13 +155,16 @@ impl ProviderError {
         let matches_message = |(start, rest): &(&str, &str)| {
             sentence.strip_prefix(start).is_some_and(|text| text.contains(rest))
         };
+        // With this type, vLLM passes on any message that a client's `chat_template` raises.
+        let trusts_message = self.kind.as_deref() != Some("BadRequestError");
+        let is_unpaid =
+            UNPAID_MESSAGES.iter().any(matches_message) && !self.message.contains(UNKNOWN_FIELD_SUFFIX);
         let codes = [&self.code, &self.kind];
         codes
             .into_iter()
             .flatten()
             .any(|code| UNPAID_CODES.contains(&&**code) || BAD_KEY_CODES.contains(&&**code))
-            || (UNPAID_MESSAGES.iter().any(matches_message) && !self.message.contains(UNKNOWN_FIELD_SUFFIX))
-            || is_bad_key_message(&self.message)
+            || (trusts_message && (is_unpaid || is_bad_key_message(&self.message)))
     }
 
     /// Checks whether the provider rejects a signature of earlier reasoning, which only it can verify.
@@ -255,6 +258,8 @@ mod tests {
         }
         for error in [
             r#"{"message":"Rate limit reached for requests","code":"rate_limit_exceeded"}"#,
+            r#"{"message":"Invalid API key.","type":"BadRequestError","code":400}"#,
+            r#"{"message":"Your credit balance is too low","type":"BadRequestError","code":400}"#,
             r#"{"message":"Invalid value: 'Your credit balance is too low'","type":"invalid_request_error"}"#,
         ] {
             assert!(!is_account_error(error), "a client could get the credentials disabled: {error}");

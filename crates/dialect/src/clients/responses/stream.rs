@@ -415,9 +415,12 @@ impl Encoder {
         if open.kind == ItemKind::Text {
             // These belong to trailing tokens that produced no text.
             open.logprobs.append(&mut self.logprobs);
-            self.annotate_earlier(Rest::Kept, out);
             let end = self.citations.text().len();
-            let cited = self.citations.take(end.saturating_sub(open.text.len()), end, Rest::Kept);
+            let start = end.saturating_sub(open.text.len());
+            if self.citations.has_any_up_to(start) {
+                self.annotate_earlier(Rest::Kept, out);
+            }
+            let cited = self.citations.take(start, end, Rest::Kept);
             self.annotate((index, &open.id), &mut open.annotations, cited, out);
         }
         let done = open.event(index, text, "done");

@@ -6,6 +6,8 @@ use crate::chat::request::full_decode::{self, Assistant, Call, Turn};
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -164,7 +166,9 @@ impl<'a> Messages<'a> {
                 Part::File { source, name } => {
                     let mut document = Media::document(source)?;
                     document.name = Some(self.document_name(name.as_deref().unwrap_or_default()));
-                    document.citations = self.cites_documents.then_some(Citations { enabled: true });
+                    if self.cites_documents {
+                        document.enable_citations();
+                    }
                     blocks.push(Block::Document(document));
                 }
             }
@@ -224,6 +228,7 @@ struct Citations {
 #[serde(rename_all = "camelCase")]
 enum MediaSource<'a> {
     Bytes(Cow<'a, str>),
+    Text(String),
 }
 
 /// A tool call made by the model.
@@ -320,6 +325,18 @@ impl<'a> Media<'a> {
             Source::Url(_) => return Err(Untranslatable::Unsupported { field }),
         };
         Ok(Self { format, name: None, source, citations: None })
+    }
+
+    /// Enables citations for a PDF or plain text. Bedrock cites no other format, and no text that is sent as bytes.
+    fn enable_citations(&mut self) {
+        if self.format == "txt"
+            && let MediaSource::Bytes(encoded) = &self.source
+            && let Ok(bytes) = STANDARD.decode(encoded.as_bytes())
+        {
+            self.source = MediaSource::Text(String::from_utf8_lossy(&bytes).into_owned());
+        }
+        let is_citable = self.format == "pdf" || matches!(self.source, MediaSource::Text(_));
+        self.citations = is_citable.then_some(Citations { enabled: true });
     }
 
     /// Converts an inline file. Text of a format that Bedrock does not know, such as JSON, is plain text.
