@@ -51,6 +51,9 @@ def outcome(client, script, url, family, fields):
 def without_named_differences(outcome, family, fields, report):
     """Removes from an outcome what the import's report says may differ."""
     status, attempts = outcome
+    beyond = re.findall(rf"(?m): {re.escape(fields['model'])} goes beyond max_fallbacks .*([a-e])\]?$", report)
+    if ends := [at + 1 for at, (tier, _) in enumerate(attempts) if tier[0] in beyond and not tier.endswith("ok")]:
+        status, attempts = None, attempts[: ends[0]]
     tiers = [tier for tier, _ in attempts]
     is_rate_limited, is_too_long = (any(tier.endswith(end) for tier in tiers) for end in ("429", "long"))
     if is_too_long and re.search(f"{family}.* does not use those of its fallback", report):

@@ -93,15 +93,14 @@ impl Output {
                         report(rules, format!("{next} is not among the imported model names"));
                         continue;
                     };
-                    if !append(route, list, items(&fallback["targets"]), goes_on) {
+                    if !append(route, list, items(&fallback["targets"])) {
                         report(
                             rules,
                             format!("{name} keeps only its first {} targets", RouteSpec::TARGETS_MAX),
                         );
                     }
-                    if fallback["retries"] != route["retries"] {
-                        report(rules, format!("{name} uses its own num_retries for its fallback {next}"));
-                    }
+                    differences(route, fallback, goes_on)
+                        .for_each(|it| report(rules, format!("{name} {it} {next}")));
                     for other in [&too_long, &forbidden].into_iter().filter(|it| it.key != rules.key) {
                         if other.own(&next).is_some_and(|it| other.own(&name) != Some(it)) {
                             report(other, format!("{name} does not use those of its fallback {next}"));
@@ -117,6 +116,16 @@ impl Output {
             .into_iter()
             .for_each(|(section, key, problem)| sections[section].note(Unsupported, key, problem));
     }
+}
+
+/// Says how a route treats a fallback differently from LiteLLM. The two names go around each phrase.
+fn differences(route: &Value, fallback: &Value, goes_on: bool) -> impl Iterator<Item = &'static str> {
+    let phrases = [
+        (fallback["retries"] != route["retries"], "uses its own num_retries for its fallback"),
+        // LiteLLM reaches those only while the first order cools down.
+        (!goes_on && group_count(fallback) > 1, "goes beyond max_fallbacks for the later orders of"),
+    ];
+    phrases.into_iter().filter_map(|(applies, phrase)| applies.then_some(phrase))
 }
 
 /// Returns the rules of the first section that has any, and its index. The first rule for a name counts.
@@ -157,14 +166,13 @@ fn priority(target: &Value) -> u64 {
 
 /// Appends another route's targets to this route's targets, or to one list of its fallbacks. Returns whether
 /// all of them fit.
-fn append(route: &mut Value, list: Option<&str>, targets: &[Value], all_groups: bool) -> bool {
+fn append(route: &mut Value, list: Option<&str>, targets: &[Value]) -> bool {
     let all = match list {
         Some(list) => &mut route["fallbacks"][list],
         None => &mut route["targets"],
     };
     let is_new = |new: &&Value| items(all).iter().all(|it| *it.get("model").unwrap_or(it) != new["model"]);
     let mut new: Vec<_> = targets.iter().filter(is_new).cloned().collect();
-    new.retain(|it| all_groups || Some(priority(it)) == targets.iter().map(priority).min());
     new.sort_by_key(priority);
     let first = items(all).iter().map(priority).max().unwrap_or(0) + 1;
     for (group, number) in new.chunk_by(|one, other| priority(one) == priority(other)).zip(first..) {
