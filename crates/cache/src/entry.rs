@@ -58,8 +58,15 @@ impl Key {
             hasher.update((part.len() as u64).to_le_bytes());
             hasher.update(part);
         }
-        let digest: [u8; 32] = hasher.finalize().into();
+        Self::from_bytes(&hasher.finalize().into())
+    }
+
+    pub(crate) fn from_bytes(digest: &[u8; 32]) -> Self {
         Self(std::array::from_fn(|index| u64::from_le_bytes(digest.as_chunks().0[index])))
+    }
+
+    pub(crate) fn to_bytes(self) -> Vec<u8> {
+        self.0.map(u64::to_le_bytes).concat()
     }
 
     /// Derives a key from this one and further parts.

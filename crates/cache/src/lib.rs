@@ -5,6 +5,7 @@
 //!
 //! | Module | Job |
 //! |---|---|
+//! | `calibration_files` | Saves and restores what semantic indexes have learned |
 //! | `redundant_entries` | Keeps two copies of entries that cannot be made again |
 //! | `single_flight_lookup` | Gets and stores entries, with one flight per key |
 //! | `route_to_key_owner` | Finds a key's owner and calls it |
@@ -13,6 +14,7 @@
 //! | [`semantic`] | Finds similar questions, and learns when to trust them. Pure |
 //! | `entry` | Keys and entries |
 
+mod calibration_files;
 mod entry;
 mod local_entry_store;
 mod protocol;

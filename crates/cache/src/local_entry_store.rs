@@ -1,13 +1,13 @@
 //! The part of the cache that this node owns: entries and semantic indexes within one budget of bytes, and claims.
 
 use crate::entry::{Entry, Freshness, Key};
-use crate::protocol::{BATCH_BYTES, Reply, Request};
-use crate::semantic::{Advice, Index, Lesson};
+use crate::protocol::{BATCH_BYTES, Reply, Request, ReviewedLesson};
+use crate::semantic::{Advice, Calibration, Index};
 use moka::policy::EvictionPolicy;
 use parking_lot::Mutex;
 use quorate_catalog::CacheOrigin;
 use quorate_domain::{MonoTime, Span};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -22,8 +22,8 @@ type IsPurged<'a> = &'a dyn Fn(&CacheOrigin) -> bool;
 #[derive(Clone)]
 enum Value {
     Entry(Entry),
-    /// With its size when it was last inserted.
-    Index(Arc<Mutex<Index>>, usize),
+    /// With its size and its time to live when it was last inserted.
+    Index(Arc<Mutex<Index>>, usize, Duration),
 }
 
 struct Expiry;
@@ -32,6 +32,8 @@ pub(crate) struct Shard {
     values: moka::sync::Cache<Key, Value>,
     /// The node that is filling each entry, and until when.
     claims: Mutex<HashMap<Key, (u64, MonoTime)>>,
+    /// The partitions whose calibrations have changed since they were saved.
+    unsaved: Mutex<HashSet<Key>>,
     bytes_max: u64,
     /// The bytes inserted since moka last evicted.
     unswept: AtomicU64,
@@ -41,14 +43,14 @@ impl Value {
     fn bytes(&self) -> usize {
         match self {
             Self::Entry(entry) => entry.bytes(),
-            Self::Index(_, bytes) => *bytes,
+            Self::Index(_, bytes, _) => *bytes,
         }
     }
 
     fn ttl(&self) -> Duration {
         match self {
             Self::Entry(entry) => entry.head.ttl.into(),
-            Self::Index(..) => INDEX_TTL,
+            Self::Index(.., ttl) => *ttl,
         }
     }
 }
@@ -78,7 +80,8 @@ impl Shard {
             .eviction_policy(EvictionPolicy::lru())
             .expire_after(Expiry)
             .build();
-        Self { values, claims: Mutex::default(), bytes_max, unswept: AtomicU64::new(0) }
+        let (claims, unsaved, unswept) = Default::default();
+        Self { values, claims, unsaved, bytes_max, unswept }
     }
 
     /// Executes a request of the node `from`.
@@ -144,21 +147,46 @@ impl Shard {
     }
 
     fn index(&self, partition: Key) -> Option<Arc<Mutex<Index>>> {
-        if let Value::Index(index, _) = self.values.get(&partition)? { Some(index) } else { None }
+        if let Value::Index(index, ..) = self.values.get(&partition)? { Some(index) } else { None }
     }
 
-    fn learn(&self, partition: Key, lesson: Lesson, now: MonoTime) {
+    fn new_index(&self, partition: Key) -> Index {
         // One index must leave room for the responses that it points to.
-        let bytes_max = usize::try_from(self.bytes_max / 4).unwrap_or(usize::MAX);
-        let new = || Value::Index(Arc::new(Mutex::new(Index::new(partition.short(), bytes_max))), 0);
-        let Value::Index(index, bytes_before) = self.values.get_with(partition, new) else { return };
-        let bytes = {
+        Index::new(partition.short(), usize::try_from(self.bytes_max / 4).unwrap_or(usize::MAX))
+    }
+
+    fn learn(&self, partition: Key, ReviewedLesson { lesson, review }: ReviewedLesson, now: MonoTime) {
+        let new = || Value::Index(Arc::new(Mutex::new(self.new_index(partition))), 0, INDEX_TTL);
+        let Value::Index(index, bytes_before, _) = self.values.get_with(partition, new) else { return };
+        let (bytes, is_trained) = {
             let mut index = index.lock();
-            index.learn(lesson, now);
-            index.bytes()
+            index.learn_reviewed(lesson, review, now);
+            (index.bytes(), index.calibration.is_trained())
         };
-        self.values.insert(partition, Value::Index(index, bytes));
+        self.values.insert(partition, Value::Index(index, bytes, INDEX_TTL));
         self.count_growth(bytes.saturating_sub(bytes_before));
+        if is_trained {
+            self.unsaved.lock().insert(partition);
+        }
+    }
+
+    /// Returns the encoded calibrations that have changed since the last call.
+    pub(crate) fn take_unsaved(&self) -> impl Iterator<Item = (Key, Vec<u8>)> {
+        let partitions = std::mem::take(&mut *self.unsaved.lock());
+        partitions.into_iter().filter_map(|key| Some((key, self.index(key)?.lock().calibration.to_bytes())))
+    }
+
+    /// Creates an index without questions from a calibration of this age, unless that has expired.
+    pub(crate) fn restore(&self, partition: Key, calibration: Calibration, age: Span) {
+        let Some(ttl) = INDEX_TTL.checked_sub(age.into()) else { return };
+        let mut index = self.new_index(partition);
+        index.calibration = calibration;
+        let bytes = index.bytes();
+        self.insert(partition, Value::Index(Arc::new(Mutex::new(index)), bytes, ttl));
+    }
+
+    pub(crate) fn contains(&self, key: Key) -> bool {
+        self.values.contains_key(&key)
     }
 
     fn insert(&self, key: Key, value: Value) {
@@ -194,7 +222,7 @@ impl Shard {
             match value {
                 Value::Entry(entry) if is_purged(&entry.head.origin) => self.values.invalidate(&*key),
                 Value::Entry(_) => {}
-                Value::Index(index, _) => index.lock().forget(is_purged),
+                Value::Index(index, ..) => index.lock().forget(is_purged),
             }
         }
     }

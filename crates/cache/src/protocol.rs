@@ -3,7 +3,7 @@
 //! A message is a marker byte, a line of JSON, and the stored bodies of its entries.
 
 use crate::entry::{Entry, Freshness, Head, Key};
-use crate::semantic::{Advice, Lesson, Probe, Rule};
+use crate::semantic::{Advice, Lesson, Probe, Review, Rule};
 use bytes::Bytes;
 use quorate_domain::{MonoTime, Span};
 use serde::de::DeserializeOwned;
@@ -26,7 +26,15 @@ pub(crate) enum Request {
     Renew(Vec<Key>),
     Release(Key),
     Search(Key, Probe, Rule),
-    Learn(Key, Box<Lesson>),
+    Learn(Key, Box<ReviewedLesson>),
+}
+
+/// A lesson with one more field, which earlier releases neither send nor read.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ReviewedLesson {
+    #[serde(flatten)]
+    pub(crate) lesson: Lesson,
+    pub(crate) review: Option<Review>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -60,7 +60,7 @@ pub struct Cluster {
     pub(crate) node: u64,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) peers: Arc<dyn Peers>,
-    shard: Shard,
+    pub(crate) shard: Shard,
     peer_timeout: Duration,
     /// Each serving node, and whether it replies. The keys of one that does not go to their next owners.
     owners: RwLock<BTreeMap<u64, bool>>,

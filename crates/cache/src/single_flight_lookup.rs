@@ -4,9 +4,9 @@
 //! a time fill the entry. A thousand waiting requests therefore cost the owner one poll per node.
 
 use crate::entry::{Entry, Freshness, Key};
-use crate::protocol::{BATCH_BYTES, Reply, Request};
+use crate::protocol::{BATCH_BYTES, Reply, Request, ReviewedLesson};
 use crate::route_to_key_owner::{Cluster, Peers, Settings};
-use crate::semantic::{Advice, Lesson, Probe, Rule};
+use crate::semantic::{Advice, Lesson, Probe, Review, Rule};
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -210,9 +210,13 @@ impl Cache {
 
     /// Adds a question that a provider has answered to a partition's index.
     pub async fn learn(&self, partition: Key, lesson: Lesson) {
-        self.cluster
-            .call(self.cluster.owner(partition), Request::Learn(partition, Box::new(lesson)), Vec::new())
-            .await;
+        self.learn_reviewed(partition, lesson, None).await;
+    }
+
+    /// Adds a question to a partition's index, with the review of its candidate.
+    pub async fn learn_reviewed(&self, partition: Key, lesson: Lesson, review: Option<Review>) {
+        let request = Request::Learn(partition, Box::new(ReviewedLesson { lesson, review }));
+        self.cluster.call(self.cluster.owner(partition), request, Vec::new()).await;
     }
 
     /// Renews and releases claims, maintains the shard and probes failed peers, until the future is dropped.

@@ -29,7 +29,7 @@ impl Clock for Network {
     }
 
     fn wall(&self) -> LogTime {
-        LogTime::default()
+        LogTime::default().plus(Span::of(self.start.elapsed()))
     }
 }
 
@@ -232,4 +232,38 @@ fn a_learned_rule_serves_where_similarity_means_the_same_answer_and_keeps_its_er
     assert!(hits > 0.2 && wrong <= 0.01, "{hits} {wrong}");
     let (_, wrong) = simulate(Rule::Fixed(Fraction::percent(90)), half_of_the_topics_are_erratic);
     assert!(wrong > 0.2, "{wrong}");
+}
+
+/// Returns a message with a checked lesson, as a release without reviews sends it.
+fn earlier_lesson(number: u64) -> Vec<u8> {
+    let lesson = serde_json::json!({
+        "probe": Probe::new("question", &[1.0, number as f32]),
+        "key": key(number),
+        "origin": origin(),
+        "ttl": MINUTE,
+        "answer": u64::MAX,
+        "checked": [{ "key": key(0), "features": [1.0, 0.5, 0.0, 0.0, 0.0] }, false],
+        "evicted": null,
+    });
+    crate::protocol::encode(&serde_json::json!({ "Learn": [key(0), lesson] }), &[], MonoTime::default())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_calibration_is_saved_once_and_restored_unless_it_is_damaged_or_expired() {
+    let network = Network::new(1 << 20);
+    let [owner, restarted, late] = [0, 1, 2].map(|node| network.cache(node).cluster());
+    for number in 0..32 {
+        assert_eq!(owner.take_unsaved_calibrations().count(), 0);
+        assert!(!owner.serve(1, &earlier_lesson(number)).await.is_empty());
+    }
+    let (partition, file) = owner.take_unsaved_calibrations().next().unwrap();
+    assert_eq!(owner.take_unsaved_calibrations().count(), 0);
+    for at in 0..file.len() {
+        let mut damaged = file.clone();
+        damaged[at] ^= 1;
+        assert_eq!([&damaged, &file[..at]].map(|it| restarted.restore_calibration(it)), [None; 2]);
+    }
+    assert!(restarted.restore_calibration(&file) == Some(partition) && restarted.has_index(partition));
+    tokio::time::advance(Duration::from_secs(8 * 86_400)).await;
+    assert!(late.restore_calibration(&file) == Some(partition) && !late.has_index(partition));
 }

@@ -138,7 +138,7 @@ impl Wording {
             let bare = token.trim_matches(|it: char| !it.is_alphanumeric());
             let word = bare.to_lowercase();
             let is_symbol = |it: char| "+*/<>=%$€£^#".contains(it);
-            // Addresses, file names and identifiers count like numbers.
+            // Addresses, file names, identifiers and placeholders count like numbers.
             if word.contains(char::is_numeric)
                 || word.contains(['@', '.', '_', '\\'])
                 || token.contains(is_symbol)
@@ -253,6 +253,9 @@ mod tests {
             ["who was the fourth president", "who was the fifth president"],
             ["is it open in march", "is it open in august"],
             ["Turn alerts on", "Turn alerts off"],
+            ["Write to [EMAIL_KQZPWMXHTB]", "Write to [EMAIL_KQZPWMXHTC]"],
+            ["[EMAIL_7QZ2WMXHTB41KD]'s orders?", "[EMAIL_7QZ2WMXHTB41KE]'s orders?"],
+            ["call ([PHONE_AAAAAAAAAA],[PHONE_BBBBBBBBBB])", "call ([PHONE_BBBBBBBBBB],[PHONE_AAAAAAAAAA])"],
         ] {
             assert!(conflicts(pair), "{pair:?}");
         }
@@ -264,6 +267,7 @@ mod tests {
             ["How do I reset my password?", "how can I reset the password"],
             ["Please, where is order 1234?", "Where's my order 1234 please"],
             ["I can't log in", "I cannot log in."],
+            ["Write to [EMAIL_KQZPWMXHTB]", "Please write to [EMAIL_KQZPWMXHTB]."],
             ["flights from paris to rome", "Show me flights from Paris to Rome"],
         ] {
             assert!(!conflicts(pair), "{pair:?}");

@@ -5,6 +5,7 @@ use crate::auto_join::find_cluster::ClusterSearch;
 use crate::auto_join::set_aside_data_dir;
 use crate::background::alert_sender::Sender;
 use crate::background::remove_absent_pods;
+use crate::background::save_cache_calibrations::CalibrationFiles;
 use crate::background::start_request_records::RunningRecords;
 use crate::background::{
     apply_objects_file, check_and_deliver_alerts, check_bills_daily, log_time_ticker, save_prompt_overheads,
@@ -239,6 +240,12 @@ impl Node {
         save_prompt_overheads::restore(proxy, &data_dir);
         let saver = save_prompt_overheads::run(Arc::clone(proxy), data_dir, background.stop());
         background.spawn("prompt overheads", OnEnd::Ignore, saver);
+    }
+
+    /// Restores the calibrations of the semantic cache, and saves them from now on.
+    pub(super) fn keep_calibrations(&self, background: &mut Tasks) {
+        let files = CalibrationFiles::restore(self.cache.cluster(), &self.settings.data_dir);
+        background.spawn("cache calibrations", OnEnd::Ignore, files.run(background.stop()));
     }
 
     pub(super) fn proxy(&self, replica: Arc<dyn GatewayReplica>, funds: Funds) -> Arc<Proxy> {

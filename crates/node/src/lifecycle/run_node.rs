@@ -170,6 +170,7 @@ impl Node {
         let funds = self.start_funds(&replica, journal, &mut background);
         let proxy = self.proxy(Arc::clone(&replica), funds.clone());
         self.keep_overheads(&proxy, &mut background);
+        self.keep_calibrations(&mut background);
         self.operations.attach(&proxy);
         self.admin.attach_request_path(Arc::clone(&proxy));
         let work = Arc::downgrade(&proxy);

@@ -26,6 +26,7 @@ pub(super) const ORDERS: &[(&str, &[&str])] = &[
     (
         "cache",
         &[
+            "calibration_files",
             "redundant_entries",
             "single_flight_lookup",
             "route_to_key_owner",
