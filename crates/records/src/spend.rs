@@ -23,6 +23,8 @@ pub struct Amounts {
     pub cache_hits: u64,
     /// What cached responses would have cost.
     pub saved_nano_usd: u64,
+    /// What the semantic cache spent on these requests. It is also in `usage`, under the routes it called.
+    pub cache_cost_nano_usd: u64,
     /// What the mark-ups of teams and organisations add to the cost.
     pub markup_nano_usd: u64,
     /// What their attempts were charged.
@@ -128,6 +130,7 @@ impl Amounts {
         self.errors = self.errors.saturating_add(more.errors);
         self.cache_hits = self.cache_hits.saturating_add(more.cache_hits);
         self.saved_nano_usd = self.saved_nano_usd.saturating_add(more.saved_nano_usd);
+        self.cache_cost_nano_usd = self.cache_cost_nano_usd.saturating_add(more.cache_cost_nano_usd);
         self.markup_nano_usd = self.markup_nano_usd.saturating_add(more.markup_nano_usd);
         self.usage = self.usage.plus(more.usage);
     }
@@ -174,6 +177,7 @@ pub(crate) fn shares(record: &RequestRecord) -> impl Iterator<Item = (SpendKey, 
         let errors = u64::from(is_counted && record.error.is_some());
         let cache_hits = u64::from(is_counted && record.is_cache_hit());
         let saved_nano_usd = record.saved_nano_usd.filter(|_| is_counted).unwrap_or(0);
+        let cache_cost_nano_usd = record.cache_cost_nano_usd.filter(|_| is_counted).unwrap_or(0);
         let key = || SpendKey {
             key: record.key,
             user: record.user.clone(),
@@ -189,7 +193,16 @@ pub(crate) fn shares(record: &RequestRecord) -> impl Iterator<Item = (SpendKey, 
         };
         (is_counted || usage.is_charged()).then(|| {
             let (requests, markup_nano_usd) = (is_counted.into(), record.markup_on(&usage));
-            (key(), Amounts { requests, errors, cache_hits, saved_nano_usd, markup_nano_usd, usage })
+            let amounts = Amounts {
+                requests,
+                errors,
+                cache_hits,
+                saved_nano_usd,
+                cache_cost_nano_usd,
+                markup_nano_usd,
+                usage,
+            };
+            (key(), amounts)
         })
     })
 }

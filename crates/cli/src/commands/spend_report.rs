@@ -119,9 +119,12 @@ fn print_chart(mut items: Vec<Value>, report: &Value, output: &Output) {
         .map(|name| (name.to_uppercase(), format!("/{}", name.replace('~', "~0").replace('/', "~1"))))
         .collect();
     let (total, previous) = (&report["total"], &report["previous"]);
-    let has_saved = total["cache_hits"].as_u64() > Some(0) || nanos(&total["saved_usd"]) > 0;
+    let has_cache_cost = nanos(&total["cache_cost_usd"]) > 0;
+    let has_saved =
+        has_cache_cost || total["cache_hits"].as_u64() > Some(0) || nanos(&total["saved_usd"]) > 0;
     let groups = groups.iter().map(|(heading, pointer)| (heading.as_str(), pointer.as_str()));
-    let cache = CACHE_AMOUNTS.into_iter().filter(|_| has_saved);
+    let net = has_cache_cost.then_some(("NET SAVED USD", "/net_saved_usd"));
+    let cache = CACHE_AMOUNTS.into_iter().filter(|_| has_saved).chain(net);
     let is_marked_up = total["charge_usd"].is_string() && total["charge_usd"] != total["cost_usd"];
     let charge = is_marked_up.then_some(("CHARGE USD", "/charge_usd"));
     let comparison = COMPARISON.into_iter().filter(|_| items.iter().any(|item| item["previous"].is_object()));
@@ -130,9 +133,12 @@ fn print_chart(mut items: Vec<Value>, report: &Value, output: &Output) {
     output.rows(&items.into(), &columns);
     let saved =
         if has_saved { format!("; the cache saved {}", dollars(&total["saved_usd"])) } else { String::new() };
+    let net = net
+        .map(|_| format!(", or {} after embedding and judging", signed_dollars(&total["net_saved_usd"])))
+        .unwrap_or_default();
     let charged =
         charge.map(|_| format!("; {} with mark-ups", dollars(&total["charge_usd"]))).unwrap_or_default();
-    output.sentence(&format!("{}{charged}{saved}", summary(report)), report);
+    output.sentence(&format!("{}{charged}{saved}{net}", summary(report)), report);
     if previous.is_object() {
         let change = change(nanos(&previous["total"]["cost_usd"]), nanos(&total["cost_usd"]));
         output.sentence(&format!("before: {}; change: {change}", summary(previous)), report);
@@ -164,11 +170,16 @@ fn name_keys(items: &mut [Value]) {
 fn format_amounts(item: &mut Value, highest: u64) {
     let (cost, before) = (nanos(&item["cost_usd"]), nanos(&item["previous"]["cost_usd"]));
     (item["bar"], item["change"]) = (bar(cost, highest).into(), change(before, cost).into());
-    for pointer in ["/cost_usd", "/charge_usd", "/saved_usd", "/previous/cost_usd"] {
+    for pointer in ["/cost_usd", "/charge_usd", "/saved_usd", "/net_saved_usd", "/previous/cost_usd"] {
         if let Some(amount) = item.pointer_mut(pointer) {
-            *amount = dollars(amount).into();
+            *amount = signed_dollars(amount).into();
         }
     }
+}
+
+fn signed_dollars(amount: &Value) -> String {
+    let loss = amount.as_str().and_then(|text| text.strip_prefix('-'));
+    loss.map_or_else(|| dollars(amount), |loss| format!("-{}", dollars(&loss.into())))
 }
 
 fn nanos(dollars: &Value) -> u64 {

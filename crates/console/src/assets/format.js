@@ -10,9 +10,16 @@ export const count = (value) =>
 
 /** @type {(value: number | string) => string} */
 export function dollars(value) {
-  const digits = Number(value) > 0 && Number(value) < 0.01 ? { maximumSignificantDigits: 2 } : {};
+  const size = Math.abs(Number(value));
+  const digits = size > 0 && size < 0.01 ? { maximumSignificantDigits: 2 } : {};
   return Number(value).toLocaleString("en", { style: "currency", currency: "USD", ...digits });
 }
+
+/**
+ * Says what was subtracted from the cache's saving, if anything was.
+ * @type {(cost: string) => string | undefined}
+ */
+export const afterCacheCost = (cost) => (Number(cost) ? `after ${dollars(cost)} for embedding and judging` : undefined);
 
 /**
  * Formats a limit or a price, which must not be rounded.

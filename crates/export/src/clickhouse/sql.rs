@@ -122,6 +122,7 @@ pub(super) fn report(table: &str, query: &SpendQuery) -> Statement {
          countIf({is_counted}) AS requests, countIf({is_counted} AND error IS NOT NULL) AS errors, {sums}, \
          countIf({is_counted} AND cache IN ('hit', 'semantic-hit')) AS cache_hits, \
          sumIf(ifNull(saved_nano_usd, 0), {is_counted}) AS saved_nano_usd, \
+         sumIf(ifNull(cache_cost_nano_usd, 0), {is_counted}) AS cache_cost_nano_usd, \
          toUInt64(sum(intDiv(toUInt128(a.cost_nano_usd) * ifNull(markup_ppm, 0), 1000000))) AS markup_nano_usd \
          FROM {table} FINAL LEFT ARRAY JOIN attempts AS a, arrayEnumerate(attempts) AS n \
          WHERE {conditions} AND ({is_counted} OR a.total_tokens > 0 OR a.cost_nano_usd > 0) \

@@ -139,7 +139,7 @@ objects! {
     Record: Consumption {
         id kind request_id ended_at: String, node: u64, key: Number;
         started_at operation api error user team organisation end_user session route provider model trace_id cache
-        cache_check saved_usd charge_usd prompt name comment response_id response_model finish_reasons job: Text,
+        cache_check saved_usd cache_cost_usd charge_usd prompt name comment response_id response_model finish_reasons job: Text,
         duration_ms first_token_ms score: Option<f64>, stream: bool,
         status prompt_version credential: Number, tags: Vec<String>, properties: Texts, guardrails: Vec<GuardrailResult>,
         budgets: Vec<u64>, attempts: Vec<Attempt>, key_label: Text, failure: Option<Failure>
@@ -158,7 +158,7 @@ objects! {
     RecordDetails: Record + Completeness { related feedback: Vec<Record>; bodies: Option<RecordBodies> }
     RecordBodies { request response: Text, truncated: bool }
     Feedback { request_id: String, score: f64; name comment: Text }
-    Spend: Consumption { requests errors cache_hits: u64, saved_usd charge_usd: String; start key_label: Text, previous: PreviousSpend }
+    Spend: Consumption { requests errors cache_hits: u64, saved_usd cache_cost_usd net_saved_usd charge_usd: String; start key_label: Text, previous: PreviousSpend }
     PreviousSpend { cost_usd: String, requests total_tokens: u64 }
     PreviousPeriod { from to: String, total: Spend, missing_records: Number }
     SpendReport: Completeness { from to source: String, group_by: Vec<String>, total: Spend, items: Vec<Spend>, next_cursor: Text;

@@ -112,8 +112,14 @@ impl Table {
 
 pub(crate) fn amount_fields(amounts: &Amounts) -> impl Iterator<Item = (String, Value)> + use<> {
     let counts = [("requests", json!(amounts.requests)), ("errors", json!(amounts.errors))];
-    let saved = NanoUsd::new(amounts.saved_nano_usd).to_string();
-    let cache = [("cache_hits", json!(amounts.cache_hits)), ("saved_usd", json!(saved))];
+    let (saved, spent) = (amounts.saved_nano_usd, amounts.cache_cost_nano_usd);
+    let sign = if saved < spent { "-" } else { "" };
+    let cache = [
+        ("cache_hits", json!(amounts.cache_hits)),
+        ("saved_usd", json!(NanoUsd::new(saved).to_string())),
+        ("cache_cost_usd", json!(NanoUsd::new(spent).to_string())),
+        ("net_saved_usd", json!(format!("{sign}{}", NanoUsd::new(saved.abs_diff(spent))))),
+    ];
     counts
         .into_iter()
         .chain(amounts.usage.api_fields())

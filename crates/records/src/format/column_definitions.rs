@@ -160,6 +160,7 @@ table!(
     column!(95, "limit_text", Label, failure.limit_text),
     column!(96, "limit_resets_at_ms", Integer, failure.limit_resets_at_ms),
     nested!(97, List("attempt_provider_codes"), "element", Label, attempt_provider_codes[]),
+    column!(98, "cache_cost_nano_usd", Integer, cache_cost_nano_usd),
 );
 
 table!(
@@ -204,6 +205,7 @@ table!(
     column!(30, "user_created_at_ms", Integer, key.tenants.user_created_at_ms),
     column!(31, "markup_nano_usd", Integer, amounts.markup_nano_usd),
     column!(32, "minute", Integer, key.minute),
+    column!(33, "cache_cost_nano_usd", Integer, amounts.cache_cost_nano_usd),
 );
 
 /// Returns the columns of a record file in order, each with whether it ever holds a null.
@@ -236,5 +238,6 @@ pub(crate) fn amount_columns() -> &'static [&'static Column<SpendRow>] {
 fn is_amount(field: &str) -> bool {
     SpendRow::default().amounts.usage.tokens.named().iter().any(|(name, _)| *name == field)
         || matches!(field, "total_tokens" | "assumed_tokens" | "cost_nano_usd" | "assumed_nano_usd")
-        || matches!(field, "requests" | "errors" | "cache_hits" | "saved_nano_usd" | "markup_nano_usd")
+        || matches!(field, "requests" | "errors" | "markup_nano_usd")
+        || matches!(field, "cache_hits" | "saved_nano_usd" | "cache_cost_nano_usd")
 }

@@ -74,6 +74,7 @@ impl RequestRecord {
             "budgets": self.budgets().collect::<Vec<_>>(),
             "attempts": attempts.collect::<Vec<_>>(),
         }));
+        shown["cache_cost_usd"] = NanoUsd::new(self.cache_cost_nano_usd.unwrap_or(0)).to_string().into();
         shown["failure"] = self.error.as_ref().map(|code| self.failure_json(code)).into();
         shown
     }

@@ -104,6 +104,8 @@ pub struct RequestRecord {
     pub cache_check: Option<Text>,
     /// What the cached response cost when it was produced.
     pub saved_nano_usd: Option<u64>,
+    /// What the semantic cache spent on embedding and judging. Those calls are charged in their own records.
+    pub cache_cost_nano_usd: Option<u64>,
     /// The prompt template.
     pub prompt: Option<Text>,
     /// Its version.

@@ -120,10 +120,9 @@ impl Store {
         let own = reports.value.entry(self.node).or_default();
         unsealed.iter().flat_map(|batch| batch.decode()).for_each(|record| own.add_record(query, &record));
         let is_wanted = |field: &str| {
-            matches!(
-                field,
-                "ended_at" | "kind" | "error" | "attempts" | "cache" | "saved_nano_usd" | "markup_ppm"
-            ) || query.reads(field)
+            matches!(field, "ended_at" | "kind" | "error" | "attempts" | "markup_ppm")
+                || matches!(field, "cache" | "saved_nano_usd" | "cache_cost_nano_usd")
+                || query.reads(field)
         };
         for (file, _) in
             segments(&directory, removed).filter(|(_, it)| query.range.overlaps(it.oldest, it.newest))

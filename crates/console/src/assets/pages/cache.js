@@ -3,7 +3,7 @@
 import { can, get } from "../api.js";
 import { action, changeButton } from "../change.js";
 import { h } from "../dom.js";
-import { cli, count, dollars, exactDuration, percent } from "../format.js";
+import { afterCacheCost, cli, count, dollars, exactDuration, percent } from "../format.js";
 import { href } from "../location.js";
 import { editObject, layoutOf, objectLink } from "../objects.js";
 import { badge, failure, heading, link, listing, partial, stat } from "../widgets.js";
@@ -35,8 +35,9 @@ export async function cache() {
     total: {},
     items: [],
   }));
-  const { cache_hits, requests, saved_usd } = report.total;
-  const usage = new Map([...report.items].filter((row) => row.cache_hits).map((row) => [row.route, row]));
+  const { cache_hits, requests, net_saved_usd, cache_cost_usd } = report.total;
+  const cached = [...report.items].filter((row) => row.cache_hits || Number(row.cache_cost_usd));
+  const usage = new Map(cached.map((row) => [row.route, row]));
   const hits = (/** @type {Json} */ row) =>
     row &&
     link(
@@ -52,7 +53,7 @@ export async function cache() {
           "div.stats",
           stat("Hits in 7 days", count(cache_hits)),
           stat("Of all requests", percent(cache_hits, requests)),
-          stat("Saved", dollars(saved_usd)),
+          stat("Saved", dollars(net_saved_usd), afterCacheCost(cache_cost_usd)),
         ),
     await listing(
       "/routes",
@@ -60,7 +61,7 @@ export async function cache() {
         ["Route", (route) => objectLink("route", route.name)],
         ["Cache", ({ cache }) => (cache ? [badge("on", "good"), ` for ${exactDuration(cache.ttl_ms)}`] : badge("off"))],
         ["Hits", ({ name }) => hits(usage.get(name)), "right"],
-        ["Saved", ({ name }) => usage.has(name) && dollars(usage.get(name).saved_usd), "right"],
+        ["Saved", ({ name }) => usage.has(name) && dollars(usage.get(name).net_saved_usd), "right"],
         can("operate") && ["Actions", (route) => [route.cache && purge(route.name), configure(route)], "right"],
       ],
       "There are no routes yet.",

@@ -41,12 +41,12 @@ export async function overview(place) {
 /** @returns {Promise<Child>} */
 async function totals() {
   const [spend, cluster] = await Promise.all([get("/spend", { from: "24h" }), can("read_cluster") && get("/cluster")]);
-  const { cost_usd, saved_usd, requests, errors, total_tokens, output_tokens } = spend.total;
+  const { cost_usd, net_saved_usd, requests, errors, total_tokens, output_tokens } = spend.total;
   return [
     partial(spend),
     h(
       "div.stats",
-      stat("Spend", dollars(cost_usd), `${dollars(saved_usd)} saved by the cache`),
+      stat("Spend", dollars(cost_usd), `${dollars(net_saved_usd)} saved by the cache`),
       stat(
         "Requests",
         count(requests),

@@ -3,7 +3,7 @@
 import { get } from "../api.js";
 import { bars, colour, meter } from "../charts.js";
 import { h, update } from "../dom.js";
-import { count, dollars, groupName, percent, sentence, timeFormat, words } from "../format.js";
+import { afterCacheCost, count, dollars, groupName, percent, sentence, timeFormat, words } from "../format.js";
 import { href, refined } from "../location.js";
 import { periodFilter } from "../period.js";
 import {
@@ -108,7 +108,7 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
       stat("Spend", dollars(total.cost_usd), compared("cost_usd", dollars)),
       stat("Requests", count(total.requests), compared("requests", count)),
       stat("Per request", dollars(total.cost_usd / (total.requests || 1))),
-      stat("Saved by the cache", dollars(total.saved_usd)),
+      stat("Saved by the cache", dollars(total.net_saved_usd), afterCacheCost(total.cache_cost_usd)),
     ),
     overTime,
     card("", [rows, pager(report)]),
