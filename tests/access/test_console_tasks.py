@@ -287,3 +287,13 @@ def test_drain_a_node(console, gateway):
     console.submit("Apply this plan")
     expect(card).to_contain_text("Drained")
     assert not gateway.members["gw-2"].is_ready()
+
+
+def test_the_cache_page_shows_a_loss_while_embeddings_cost_more_than_hits_save(console, gateway, route):
+    cached = unique("cached")
+    gateway.admin.route(cached, f"{route}-0", cache={"ttl_ms": 600_000, "semantic": {"embedding_route": route}})
+    chat(gateway.node.url, gateway.admin.key()["secret"], cached)
+    eventually(lambda: Decimal(gateway.admin.get(f"/spend?route={cached}")["total"]["net_saved_usd"]) < 0)
+    console.open(f"cache?search={cached}")
+    console.shows("for embedding and judging")
+    expect(console.page.get_by_role("row").filter(has_text=cached)).to_contain_text("-$0.0000")

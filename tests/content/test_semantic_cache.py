@@ -1,9 +1,14 @@
 """The semantic cache: its wiring with a mock embedder, and near misses with all-MiniLM-L6-v2."""
 
+import itertools
+from decimal import Decimal
+
 import pytest
 import real_servers
 from content_clients import APIS, Model, ask, cache_status, chat, content, record_of, route_to, unique
 
+from support.cluster import Cluster
+from support.command import done
 from support.metrics import metric
 from support.scripted import ScriptedProvider
 from support.wait import eventually
@@ -32,6 +37,7 @@ NEAR_MISSES = [
     ("how do I delete the file report.txt", "how do I delete the file notes.txt"),
     ("What is the capital of Austria?", "What is the capital of Australia?"),
 ]
+READ_ONLY = ("revision", "created_at", "updated_at")
 PARAPHRASES = [
     ("How do I reset my password?", "How can I reset my password?"),
     ("What is the capital of France?", "Tell me the capital of France"),
@@ -183,3 +189,135 @@ def test_a_wildcard_embedding_model_is_sent_the_name_of_its_route(cluster, model
     route = route_to(admin, model.url, cache={"ttl_ms": 600_000, "semantic": {"embedding_route": name}})
     assert cache_status(chat(cluster.nodes[0], admin.key(), route)) == "miss"
     assert [request.json()["model"] for request in embedder.received] == [name]
+
+
+@pytest.fixture
+def judge():
+    judge = Model(lambda _: "YES")
+    yield judge
+    judge.stop()
+
+
+@pytest.fixture
+def lone(tmp_path):
+    cluster = Cluster(tmp_path, nodes=1)
+    yield cluster
+    cluster.discard()
+
+
+def change(admin, path, **fields):
+    stored = {name: value for name, value in admin.get(path).items() if name not in READ_ONLY}
+    admin.made_known(admin.call("PUT", path, {**stored, **fields}))
+
+
+class Asker:
+    """Asks a judged route one question in ever new words. The model echoes it, so no two answers are equal."""
+
+    def __init__(self, cluster, model, embedder, judge, **semantic):
+        self.cluster, self.key, self.numbers = cluster, cluster.admin.key(), itertools.count()
+        judge_route = route_to(cluster.admin, judge.url)
+        self.route = semantic_route(cluster, model, embedder.url, judge_route=judge_route, **semantic)
+        self.cache = cluster.admin.get(f"/routes/{self.route}")["cache"]
+
+    def ask(self):
+        """Returns the request's record, which is written once its check has ended."""
+        response = chat(self.cluster.nodes[0], self.key, self.route, f"reset {spelled(next(self.numbers))}")
+        return record_of(self.cluster.admin, response.headers)
+
+    def hits_within(self, questions):
+        return any(self.ask()["cache"] == "semantic-hit" for _ in range(questions))
+
+
+def test_what_shadow_mode_learned_outlasts_going_live_and_a_restart(lone, model, embedder, judge, tmp_path):
+    (node,), asker = lone.nodes, Asker(lone, model, embedder, judge, max_error_rate="25%", shadow=True)
+    assert any(asker.ask()["cache_check"] == "shadow-right" for _ in range(50))
+    asker.cache["semantic"]["shadow"] = False
+    change(lone.admin, f"/routes/{asker.route}", cache=asker.cache)
+    assert asker.hits_within(10)
+
+    node.terminate()
+    (file,) = tmp_path.rglob("semantic-cache/*")
+    assert b"reset" not in file.read_bytes()
+    lone.start_all_again()
+    assert asker.ask()["cache"] == "miss"
+    assert asker.hits_within(10)
+
+    node.kill()
+    file.write_bytes(file.read_bytes()[:-5])
+    lone.start_all_again()
+    assert not asker.hits_within(11)
+    assert not file.exists()
+    assert "discarding a calibration" in (tmp_path / f"restarted-node-{node.id}.log").read_text()
+
+
+def test_only_a_change_of_answers_vectors_or_verdicts_starts_a_new_index(cluster, model, embedder, judge):
+    admin, asker = cluster.admin, Asker(cluster, model, embedder, judge, threshold=0.9)
+    route, semantic = asker.route, asker.cache["semantic"]
+
+    def assert_starts_afresh(reason):
+        assert [asker.ask()["cache"] for _ in range(2)] == ["miss", "semantic-hit"], reason
+
+    assert_starts_afresh("new")
+    change(admin, f"/routes/{route}", retries=1, hedge_ms=60_000, targets=[{"model": route, "weight": 3}])
+    change(admin, f"/routes/{route}", cache={**asker.cache, "ttl_ms": 900_000})
+    change(admin, f"/models/{route}", price={"input": "5", "output": "9"})
+    change(admin, f"/providers/{route}", http1_only=True)
+    assert asker.hits_within(1)
+
+    admin.made_known(admin.call("POST", "/cache/purge", {"route": route}))
+    assert_starts_afresh("purged")
+    for name in (route, semantic["embedding_route"], semantic["judge_route"]):
+        change(admin, f"/models/{name}", upstream_model="another")
+        assert_starts_afresh(name)
+    admin.call("DELETE", f"/routes/{route}")
+    admin.route(route, route, cache=asker.cache)
+    assert_starts_afresh("created again")
+    change(admin, f"/routes/{route}", cache={**asker.cache, "ttl_ms": 1})
+    eventually(lambda: not asker.hits_within(1), what="the shorter TTL")
+
+
+def test_reports_subtract_embedding_and_judging_from_the_saving_of_the_cached_route(cluster, model, embedder, judge):
+    admin, asker = cluster.admin, Asker(cluster, model, embedder, judge, threshold=0.9, shadow=True)
+
+    def micro_usd(query, names=("saved_usd", "cache_cost_usd", "net_saved_usd")):
+        total = admin.get(f"/spend?key={asker.key['id']}&{query}")["total"]
+        return [Decimal(total[name]) * 10**6 for name in names]
+
+    # In millionths of a dollar, an embedding costs 7, and an answer or a verdict 20.
+    assert [Decimal(asker.ask()["cache_cost_usd"]) * 10**6 for _ in range(2)] == [7, 27]
+    assert micro_usd(f"route={asker.route}") == [0, 34, -34]
+    assert "saved $0.00, or -$0.000034 after embedding and judging" in done(cluster, "spend", "--route", asker.route)
+
+    asker.cache["semantic"]["shadow"] = False
+    change(admin, f"/routes/{asker.route}", cache=asker.cache)
+    assert all(asker.hits_within(1) for _ in range(3))
+    assert micro_usd(f"route={asker.route}") == micro_usd("group_by=cache") == [60, 55, 5]
+    billed = 7 * len(embedder.received) + 20 * len(judge.received)
+    assert micro_usd("kind=cache", ["cost_usd"]) == [billed] == [55]
+    assert micro_usd("", ["cost_usd"]) == [billed + 20 * len(model.received)]
+
+
+def test_only_a_clear_yes_or_no_is_a_verdict(cluster, model, embedder, judge):
+    asker = Asker(cluster, model, embedder, judge, threshold=0.9, shadow=True)
+    asker.ask()
+    for check, replies in {
+        "shadow-right": ["**YES**", "\nYes, there is no difference."],
+        "shadow-wrong": ["no.", "NO - the fee differs"],
+        None: ["", "No idea", "Yes and no", "YES/NO", "Yes?", "Yes. Wait, no."],
+    }.items():
+        for reply in replies:
+            judge.reply = lambda _, reply=reply: reply
+            assert asker.ask()["cache_check"] == check, reply
+
+
+@pytest.mark.campaign
+def test_a_judge_that_fails_or_talks_nonsense_teaches_nothing(cluster, model, embedder, judge):
+    asker = Asker(cluster, model, embedder, judge, max_error_rate="25%")
+    judge.script = lambda _: (400, {"error": {"message": "no"}})
+    assert not asker.hits_within(12)
+    judge.script, judge.reply = judge.respond, lambda _: "Yes and no"
+    assert not asker.hits_within(12)
+    # Taken as agreement, those checks would bring the first hit forward. Taken as errors, they would delay it.
+    judge.reply = lambda _: "YES"
+    assert not asker.hits_within(32)
+    assert asker.hits_within(10)

@@ -6,8 +6,11 @@ mod hit;
 mod key;
 mod lookup_context;
 mod request_limits;
+mod safe_to_replay;
 mod semantic;
+mod semantic_judge;
 mod semantic_model_calls;
+mod semantic_settings;
 mod store_response;
 
 pub(super) use store_response::Fill;
@@ -70,6 +73,7 @@ async fn look_up_with(
     // A response may depend on the caller's own account at the vendor.
     let is_used = (controls.reads || controls.stores)
         && is_cacheable(endpoint, request)
+        && safe_to_replay::has_no_side_effects(&services.node, endpoint, &controls, request)
         && !services.targets.forwards_credential(&request.route.spec);
     let Some(cache) = services.cache.get().filter(|_| is_used) else {
         exchange.notes().cache = Some(CacheStatus::Bypass);
@@ -133,6 +137,6 @@ async fn look_up_whole(
         semantic::Similar::Hit(hit) => return Ok(Found::Hit(hit)),
         semantic::Similar::Miss(question) => question,
     };
-    let fill = || Box::new(Fill::whole(context.destination(request), flight, question));
+    let fill = || Box::new(Fill::whole(context.destination(request), flight, question, context.endpoint));
     Ok(Found::Miss(context.controls.stores.then(fill)))
 }

@@ -18,6 +18,8 @@ pub(crate) struct ContentNotes {
     pub(crate) cache_check: Option<&'static str>,
     /// What the cached responses cost when they were produced.
     pub(crate) saved_nano_usd: Option<u64>,
+    /// What the semantic cache spent on embedding the question and judging the response.
+    pub(crate) cache_cost_nano_usd: u64,
     /// Whether the semantic cache made this request, to embed a question or to judge a response.
     pub(crate) is_for_cache: bool,
     /// Whether a cheaper model or another route responded, or a budget limited tool calls. That is not cached.
@@ -44,9 +46,6 @@ pub(crate) struct Directives {
     pub(crate) requested: Vec<String>,
     /// All guardrails that apply, by name. The `screen` stage fills it.
     pub(crate) guardrails: Vec<Arc<Guardrail>>,
-    /// The hash of the body before it was pseudonymized, if the response's items are stored. Requests with other
-    /// values must not share a cached response, because its item ids would then stand for both.
-    pub(crate) unscreened_hash: Option<quorate_cache::Key>,
 }
 
 impl CacheStatus {

@@ -13,6 +13,14 @@ const HEADERS: [&str; 3] = ["anthropic-beta", "anthropic-version", "openai-beta"
 /// The fields that only say who is asking. The Responses API repeats them in its response.
 const IDENTITY_FIELDS: [&str; 4] = ["metadata", "prompt_cache_key", "safety_identifier", "user"];
 
+/// Whether a key changes with every change of the route, its models and their providers.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Revisions {
+    Included,
+    /// The caller adds the settings that matter to it.
+    Omitted,
+}
+
 #[derive(Default)]
 struct Parts(Vec<u8>);
 
@@ -44,6 +52,7 @@ pub(super) fn base_key(
     (endpoint, scope): (&Endpoint, CacheScope),
     controls: &Controls,
     request: &Admitted,
+    revisions: Revisions,
 ) -> Key {
     let (mut parts, route, attributes) =
         (Parts(Vec::with_capacity(512)), &request.route, request.attributes());
@@ -55,7 +64,8 @@ pub(super) fn base_key(
         endpoint.address.is_stream.into(),
     ]);
     parts.list([request.inference.model(), route.spec.name.as_str()]);
-    parts.number(route.revision.get());
+    let has_revisions = revisions == Revisions::Included;
+    parts.number(if has_revisions { route.revision.get() } else { 0 });
     parts.list(route.spec.targets.iter().filter(|it| it.is_for(&attributes)).map(|it| it.model.as_str()));
     parts.list(request.payer.key.spec.region.iter().map(|region| region.as_str()));
     HEADERS.into_iter().for_each(|name| parts.list(request.forwarded_headers.get_all(name)));
@@ -71,13 +81,12 @@ pub(super) fn base_key(
             .is_none_or(|store| store != "false");
 
     let catalog = node.catalog();
-    for model in route.spec.models().filter_map(|name| catalog.models().get(name)) {
+    for model in route.spec.models().filter(|_| has_revisions).filter_map(|name| catalog.models().get(name)) {
         let provider = catalog.providers().get(&model.spec.provider);
         parts.number(model.revision.max(provider.map(|it| it.revision).unwrap_or_default()).get());
     }
     add_owner(&mut parts, &catalog, request, if is_stored { CacheScope::Key } else { scope });
-    let unscreened = request.directives.as_ref().and_then(|directives| directives.unscreened_hash);
-    unscreened.map_or_else(|| Key::of([&parts.0[..]]), |hash| hash.with(&[&parts.0]))
+    Key::of([&parts.0[..]])
 }
 
 /// The lineage keeps an owner apart from an earlier one of its name, and from itself in another organisation.

@@ -1,7 +1,7 @@
 //! What the exact, semantic and per-input lookups of one request share.
 
 use super::controls::Controls;
-use super::key::{base_key, is_ignored};
+use super::key::{Revisions, base_key, is_ignored};
 use crate::pipeline::services::Services;
 use crate::request::{Admitted, Endpoint, Exchange};
 use quorate_cache::{Cache, Head, Key, Lookup};
@@ -35,14 +35,27 @@ impl<'a> Context<'a> {
         controls: Controls,
         request: &Admitted,
     ) -> Self {
-        let base = base_key(&services.node, (endpoint, policy.scope), &controls, request);
+        let base =
+            base_key(&services.node, (endpoint, policy.scope), &controls, request, Revisions::Included);
         Self { services, cache, endpoint, policy, controls, base }
     }
 
     /// Returns the key of the request, or of all requests that differ from it only in the value at `omitted`.
     pub(super) fn key(&self, request: &Admitted, omitted: Option<&Range<usize>>) -> Key {
+        self.with_body(self.base, request, omitted)
+    }
+
+    /// Returns a key like [`Self::key`] that stays the same when the route, its models or their providers
+    /// change.
+    pub(super) fn lasting_key(&self, request: &Admitted, omitted: &Range<usize>) -> Key {
+        let (node, scope) = (&self.services.node, self.policy.scope);
+        let base = base_key(node, (self.endpoint, scope), &self.controls, request, Revisions::Omitted);
+        self.with_body(base, request, Some(omitted))
+    }
+
+    fn with_body(&self, base: Key, request: &Admitted, omitted: Option<&Range<usize>>) -> Key {
         let is_ignored = |field: &str| is_ignored(self.endpoint.api, &self.controls, field);
-        self.base.with(&[&canonical_hash(&request.body, is_ignored, omitted)])
+        base.with(&[&canonical_hash(&request.body, is_ignored, omitted)])
     }
 
     /// Gets an entry, and waits for a limited time if an identical request is in flight.

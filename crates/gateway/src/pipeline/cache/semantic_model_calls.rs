@@ -16,6 +16,7 @@ use quorate_domain::Name;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// A request that has not been sent yet.
 pub(super) struct ChildRequest<'a> {
@@ -28,25 +29,27 @@ pub(super) struct ChildRequest<'a> {
 
 impl ChildRequest<'_> {
     /// Sends it on behalf of a client's request, and reads the result from its response. A failure is counted.
+    /// Also returns its cost in billionths of a dollar, which even a failure may have.
     pub(super) async fn send<T>(
         self,
         services: &Arc<Services>,
         parent: (&Exchange, &Screened),
         read: impl FnOnce(&Value) -> Option<T>,
-    ) -> Option<T> {
-        let route = self.route;
-        let result = self.response(services, parent).await.as_ref().and_then(read);
+    ) -> (Option<T>, u64) {
+        let (route, (cost_to, mut cost)) = (self.route, oneshot::channel());
+        let result = self.response(services, parent, cost_to).await.as_ref().and_then(read);
         if result.is_none() {
             services.node.metrics.content.semantic_failure();
             tracing::info!(request = parent.0.label.request(), %route, "a request of the semantic cache failed");
         }
-        result
+        (result, cost.try_recv().unwrap_or(0))
     }
 
     async fn response(
         mut self,
         services: &Arc<Services>,
         (exchange, parent): (&Exchange, &Screened),
+        cost_to: oneshot::Sender<u64>,
     ) -> Option<Value> {
         let route = services.node.catalog().route(self.route.as_str())?;
         self.body["model"] = self.route.as_str().into();
@@ -79,6 +82,10 @@ impl ChildRequest<'_> {
         detach(async move {
             let response = dispatch(&services, &mut exchange, request, &mut client).await;
             let outcome = relay(&services.relay(), &mut exchange, response, None, &mut client).await;
+            let cost = exchange.charged.total().money.get();
+            services.node.metrics.content.cache_cost(cost);
+            // The client's request may have been cancelled.
+            let _ = cost_to.send(cost);
             client.respond(finish(exchange, outcome));
         });
         let response = response.await.ok().filter(|response| response.status().is_success())?;

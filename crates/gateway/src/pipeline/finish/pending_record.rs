@@ -77,6 +77,7 @@ impl OpenRecord {
         record.cache = notes.cache.map(|status| status.name().into());
         (record.cache_check, record.saved_nano_usd) =
             (notes.cache_check.map(Text::from), notes.saved_nano_usd);
+        record.cache_cost_nano_usd = Some(notes.cache_cost_nano_usd).filter(|cost| *cost > 0);
         (record.prompt, record.prompt_version) =
             notes.prompt.as_ref().map(|(name, version)| (Text::from(name), u64::from(*version))).unzip();
         let result = |(direction, finding): (Direction, &quorate_guardrails::Finding)| GuardrailResult {

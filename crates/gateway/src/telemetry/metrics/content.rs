@@ -15,6 +15,7 @@ pub(crate) struct ContentMetrics {
     cache_requests: ByResult,
     cache_checks: ByResult,
     cache_saved: Counter,
+    cache_cost: Counter,
     cache_entries: Gauge,
     cache_bytes: Gauge,
     cache_peer_failures: Counter,
@@ -36,6 +37,7 @@ impl ContentMetrics {
         registry.register("cache_requests", "Requests to routes with a cache, by result", self.cache_requests.clone());
         registry.register("cache_checks", "Semantic hits that were compared with the real response, by result", self.cache_checks.clone());
         registry.register("cache_saved_nano_usd", "Billionths of a US dollar that cache hits would have cost", self.cache_saved.clone());
+        registry.register("cache_cost_nano_usd", "Billionths of a US dollar that the semantic cache spent on embedding and judging", self.cache_cost.clone());
         registry.register("cache_entries", "Cache entries and semantic indexes that this node owns", self.cache_entries.clone());
         registry.register("cache_bytes", "Memory of the cache entries and semantic indexes that this node owns", self.cache_bytes.clone());
         registry.register("cache_peer_failures", "Calls to the owner of a cache entry that failed or timed out", self.cache_peer_failures.clone());
@@ -47,6 +49,10 @@ impl ContentMetrics {
     pub(crate) fn cache_request(&self, result: &'static str, saved_nano_usd: u64) {
         self.cache_requests.get_or_create(&[("result", result)]).inc();
         self.cache_saved.inc_by(saved_nano_usd);
+    }
+
+    pub(crate) fn cache_cost(&self, nano_usd: u64) {
+        self.cache_cost.inc_by(nano_usd);
     }
 
     pub(crate) fn cache_check(&self, result: &'static str) {
