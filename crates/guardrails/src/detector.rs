@@ -1,25 +1,40 @@
 //! The built-in detectors.
 //!
-//! Whether a match starts at a position depends only on the text from there on, and on a few bytes before it. A
-//! scan can therefore stop at the first position that needs more input, and resume there with the same result.
+//! Whether a match starts at a position depends only on the text from there on, on a bounded number of bytes
+//! before it, and on the table that it is in. A scan can therefore stop at the first position that needs more
+//! input, and resume there with the same result.
 
 mod account_numbers;
+mod assignments;
+mod azure_keys;
 mod card_ip_phone_scanner;
+mod columns;
+mod context;
 mod email;
 mod ip_addresses;
+pub(crate) mod masks;
+mod named_numbers;
+mod national_ids;
+mod neighbours;
 mod patterns;
 mod phone_numbers;
 mod phrase_start_prefilter;
 pub(crate) mod scan;
+mod secret_values;
 mod secrets;
+mod table;
 mod words;
 
+use card_ip_phone_scanner::{IBAN, IP, Numbers};
+use email::EMAIL;
+use masks::DEFAULT_LABEL;
+use named_numbers::{CARD, NamedNumber, PHONE};
+use national_ids::NATIONAL_IDS;
 use quorate_catalog::{GuardrailKind, GuardrailSpec};
 use scan::Scan;
 
-/// The values of `entities` for the kind `pii`.
+/// The default of `entities` for the kind `pii`. National ids are found only if they are listed.
 pub const PII_ENTITIES: [&str; 5] = ["card", "iban", "email", "phone", "ip"];
-const DEFAULT_LABEL: &str = "REDACTED";
 
 /// The compiled form of a built-in guardrail.
 pub struct Detector {
@@ -36,7 +51,11 @@ impl Detector {
     pub fn new(spec: &GuardrailSpec) -> Result<Self, String> {
         let scanners: Vec<Box<dyn Scan>> = match spec.kind {
             GuardrailKind::Pii => pii(spec)?,
-            GuardrailKind::Secrets => vec![Box::new(secrets::Secrets::new())],
+            GuardrailKind::Secrets => vec![
+                Box::new(secrets::Secrets::new()),
+                Box::new(azure_keys::AzureKeys::new()),
+                Box::new(assignments::Assignments::new()),
+            ],
             GuardrailKind::Words => vec![Box::new(words::Words::new(&spec.words)?)],
             GuardrailKind::Patterns => patterns::Patterns::scanners(&spec.patterns)?,
             GuardrailKind::Webhook
@@ -58,40 +77,46 @@ pub fn validate(spec: &GuardrailSpec) -> Result<(), String> {
     compiled.map(drop).map_err(|problem| format!("guardrail {}: {problem}", spec.name))
 }
 
+/// Returns every value of `entities` for the kind `pii`.
+pub fn pii_entities() -> impl Iterator<Item = String> {
+    PII_ENTITIES.into_iter().chain(NATIONAL_IDS.iter().map(|id| id.label)).map(str::to_ascii_lowercase)
+}
+
+/// Returns the label of an entity. Presidio's names work too.
+fn pii_label(entity: &str) -> Option<&'static str> {
+    Some(match entity.trim().to_ascii_uppercase().as_str() {
+        "CARD" | "CREDIT_CARD" => CARD,
+        "IBAN" | "IBAN_CODE" => IBAN,
+        "EMAIL" | "EMAIL_ADDRESS" => EMAIL,
+        "PHONE" | "PHONE_NUMBER" => PHONE,
+        "IP" | "IP_ADDRESS" => IP,
+        other => NATIONAL_IDS.iter().find(|id| id.label == other)?.label,
+    })
+}
+
 fn pii(spec: &GuardrailSpec) -> Result<Vec<Box<dyn Scan>>, String> {
     let mut labels = Vec::new();
     for (index, entity) in spec.entities.iter().enumerate() {
-        // Presidio's names work too.
-        let label = match entity.as_str().trim().to_ascii_uppercase().as_str() {
-            "CARD" | "CREDIT_CARD" => card_ip_phone_scanner::CARD,
-            "IBAN" | "IBAN_CODE" => card_ip_phone_scanner::IBAN,
-            "EMAIL" | "EMAIL_ADDRESS" => email::EMAIL,
-            "PHONE" | "PHONE_NUMBER" => card_ip_phone_scanner::PHONE,
-            "IP" | "IP_ADDRESS" => card_ip_phone_scanner::IP,
-            _ => {
-                return Err(format!(
-                    "entities[{index}]: {entity:?} is not one of {}",
-                    PII_ENTITIES.join(", ")
-                ));
-            }
-        };
-        labels.push(label);
+        let known = || pii_entities().collect::<Vec<_>>().join(", ");
+        let unknown = || format!("entities[{index}]: {entity:?} is not one of {}", known());
+        labels.push(pii_label(entity.as_str()).ok_or_else(unknown)?);
     }
     if labels.is_empty() {
-        labels = vec![
-            card_ip_phone_scanner::CARD,
-            card_ip_phone_scanner::IBAN,
-            email::EMAIL,
-            card_ip_phone_scanner::PHONE,
-            card_ip_phone_scanner::IP,
-        ];
+        labels.extend(PII_ENTITIES.into_iter().filter_map(pii_label));
     }
+    let is_wanted = |kind: &NamedNumber| labels.contains(&kind.label());
+    let national_ids: Vec<_> = NATIONAL_IDS.iter().map(NamedNumber::Id).filter(is_wanted).collect();
+    let others = [NamedNumber::Card, NamedNumber::Phone].into_iter().filter(is_wanted);
+    let in_columns: Vec<_> = national_ids.iter().copied().chain(others).collect();
     let mut scanners: Vec<Box<dyn Scan>> = Vec::new();
-    if labels.contains(&email::EMAIL) {
+    if labels.contains(&EMAIL) {
         scanners.push(Box::new(email::Email));
     }
-    if labels.iter().any(|label| *label != email::EMAIL) {
-        scanners.push(Box::new(card_ip_phone_scanner::Numbers { labels }));
+    if !in_columns.is_empty() {
+        scanners.push(Box::new(columns::Columns::new(in_columns)));
+    }
+    if labels.iter().any(|label| *label != EMAIL) {
+        scanners.push(Box::new(Numbers { labels, national_ids }));
     }
     Ok(scanners)
 }

@@ -4,7 +4,8 @@
 //! detector still needs more input.
 
 use crate::detector::Detector;
-use crate::detector::scan::{Input, LOOK_BEHIND, Match};
+use crate::detector::masks::{is_in_mask, open_mask};
+use crate::detector::scan::{Cursor, Input, LOOK_BEHIND, Match};
 use crate::findings::{Effect, Findings};
 use crate::placeholders::Placeholders;
 use quorate_catalog::GuardrailAction;
@@ -47,7 +48,7 @@ pub struct Progress {
     /// The length of the field name at its start, which only tells detectors what follows.
     context: usize,
     /// Where each scanner resumes.
-    cursors: Vec<usize>,
+    cursors: Vec<Cursor>,
     /// The matches that are not replaced yet, each with its rule.
     matches: Vec<(Match, usize)>,
     rescan_from_length: usize,
@@ -91,15 +92,32 @@ impl Screen {
         self.findings.0.iter().any(|finding| matches!(finding.effect, Effect::Masked | Effect::Pseudonymized))
     }
 
+    /// Returns the range and label of each match that a rule would act on in a whole text, which may be the
+    /// value of a JSON field. Matches may overlap.
+    pub fn find(&mut self, field: Option<&str>, text: &str) -> Vec<(Range<usize>, &str)> {
+        let mut progress = field.map_or_else(Progress::default, |name| self.begin_value(name));
+        self.scan(&[&progress.tail, text].concat(), true, &mut progress);
+        let located = |(Match { range, label }, rule): (Match, usize)| {
+            let label = label.unwrap_or(&self.rules[rule].detector.label);
+            (range.start - progress.context..range.end - progress.context, label)
+        };
+        let mut matches: Vec<_> = progress.matches.into_iter().map(located).collect();
+        matches.sort_by_key(|(range, label)| (range.start, Reverse(range.end), *label));
+        matches.dedup();
+        matches
+    }
+
     /// Advances every scanner. Returns the position up to which no further match can start.
-    fn scan(&mut self, input: Input<'_>, progress: &mut Progress) -> usize {
-        let (mut decided, mut slot) = (input.text.len(), 0);
+    fn scan(&mut self, text: &str, is_end: bool, progress: &mut Progress) -> usize {
+        let (mut decided, mut slot) = (text.len(), 0);
+        // Scanners see a mask only when it is complete, so that a match within it can be told.
+        let text = if is_end { text } else { &text[..open_mask(text.as_bytes()).unwrap_or(text.len())] };
         for (index, rule) in self.rules.iter().enumerate() {
             for scanner in &rule.detector.scanners {
                 let skipped = if scanner.reads_field_names() { 0 } else { progress.context };
                 let mut report = |Match { range, label }| {
                     let range = range.start + skipped..range.end + skipped;
-                    if range.start < progress.context {
+                    if range.start < progress.context || is_in_mask(text, &range) {
                         return;
                     }
                     self.findings.note(
@@ -111,15 +129,17 @@ impl Screen {
                         progress.matches.push((Match { range, label }, index));
                     }
                 };
-                let from = progress.cursors.get(slot).map_or(0, |cursor| cursor - skipped);
-                let cursor = skipped
-                    + scanner.scan(Input { text: &input.text[skipped..], ..input }, from, &mut report);
-                if !input.is_end {
-                    progress.cursors.resize(progress.cursors.len().max(slot + 1), 0);
-                    progress.cursors[slot] = cursor;
+                if !is_end && slot == progress.cursors.len() {
+                    progress.cursors.push(Cursor::default());
                 }
+                let mut unsaved = Cursor::default();
+                let cursor = progress.cursors.get_mut(slot).unwrap_or(&mut unsaved);
+                let input = Input { text: &text[skipped..], is_end, value_start: progress.context - skipped };
+                cursor.at = cursor.at.saturating_sub(skipped);
+                scanner.scan(input, cursor, &mut report);
+                cursor.at += skipped;
                 if rule.action != GuardrailAction::Observe {
-                    decided = decided.min(cursor);
+                    decided = decided.min(cursor.at);
                 }
                 slot += 1;
             }
@@ -180,12 +200,12 @@ pub(crate) fn replace<'a>(
 impl Progress {
     /// Keeps only the part of the text that is still needed.
     fn keep_tail(&mut self, mut text: String) {
-        let needed = self.cursors.iter().copied().fold(self.sent, usize::min);
+        let needed = self.cursors.iter().map(|cursor| cursor.at).fold(self.sent, usize::min);
         let undecided = text.len() - needed;
         let cut = text.floor_char_boundary(needed.saturating_sub(LOOK_BEHIND));
         text.drain(..cut);
         (self.sent, self.context) = (self.sent - cut, self.context.saturating_sub(cut));
-        self.cursors.iter_mut().for_each(|cursor| *cursor -= cut);
+        self.cursors.iter_mut().for_each(|cursor| cursor.at -= cut);
         for (Match { range, .. }, _) in &mut self.matches {
             *range = range.start - cut..range.end - cut;
         }
@@ -213,7 +233,7 @@ impl Filter for Screen {
             return;
         }
         let text = if is_whole { chunk } else { &tail };
-        let decided = self.scan(Input { text, is_end }, progress);
+        let decided = self.scan(text, is_end, progress);
         self.send(text, decided, progress, out);
         if !is_end {
             progress.keep_tail(tail);

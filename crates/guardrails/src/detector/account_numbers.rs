@@ -1,7 +1,19 @@
 //! Recognises payment cards and IBANs by their prefix, length and checksum.
 
+use super::context::{ends_with_word, split_gap, split_run};
+use super::neighbours::{continues_token, is_among_arguments, number_after, number_before};
 use super::scan::{Decided, Input};
 
+#[rustfmt::skip]
+pub(super) const CARD_NAMES: &[&str] = &[
+    "card", "cards", "creditcard", "cc", "pan", "credit", "debit", "visa", "mastercard", "amex", "maestro",
+    "diners", "discover", "jcb", "unionpay", "karte", "kreditkarte", "carte", "tarjeta",
+];
+/// After these, a number is no card.
+const OTHER_NAMES: &[&str] = &[
+    "id", "ids", "span", "trace", "seed", "hash", "nonce", "offset", "size", "bytes", "time", "max", "min",
+    "integer", "count", "counter",
+];
 const CARD_DIGITS_MAX: usize = 19;
 /// Each country of the IBAN registry with its length.
 const IBAN_LENGTHS: &str = "\
@@ -11,11 +23,10 @@ const IBAN_LENGTHS: &str = "\
     SO23ST25SV28TL23TN24TR26UA29VA22VG24XK20YE30";
 
 /// Recognises a card in one piece, or in groups with spaces or hyphens between them.
-pub(super) fn card(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
-    let is_fraction = input.before(at, 1) == b'.' && input.before(at, 2).is_ascii_digit();
+pub(super) fn card(input: Input<'_>, at: usize, is_named: impl Fn() -> bool) -> Decided<Option<usize>> {
     let mut end = input.run(at, CARD_DIGITS_MAX + 1, |byte| byte.is_ascii_digit())?;
     let is_grouped = end - at == 4;
-    if is_fraction || !(is_grouped || end - at >= 12) {
+    if !(is_grouped || end - at >= 12) {
         return Ok(None);
     }
     let (mut separator, mut longest) = (None, None);
@@ -28,21 +39,65 @@ pub(super) fn card(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
             return Ok(longest);
         }
         let goes_on = next.is_ascii_alphanumeric() || (next == b'.' && input.byte(end + 1)?.is_ascii_digit());
-        // The last group of a UUID has twelve characters.
-        let ends_id = count == 12 && input.before(at, 1) == b'-';
         let prefix = digits().take(4).fold(0, |prefix, digit| prefix * 10 + digit);
-        if !goes_on && !ends_id && is_issued(prefix, count) && passes_luhn(digits()) {
+        if !goes_on
+            && is_issued(prefix, count)
+            && passes_luhn(digits())
+            && (is_named() || (is_common(prefix, count, is_grouped) && stands_alone(input, at, end)?))
+        {
             longest = Some(end);
         }
         let is_same = |(kind, _): &(u8, usize)| is_grouped && *separator.get_or_insert(*kind) == *kind;
         let Some((_, start)) = input.separator(end)?.filter(is_same) else { return Ok(longest) };
         let group_end = input.run(start, 7, |byte| byte.is_ascii_digit())?;
         let length_min = if count < 12 { 4 } else { 1 };
-        if !(length_min..=6).contains(&(group_end - start)) {
+        // Only the last group may be short.
+        let is_last = !input.behind(end, 4).iter().all(u8::is_ascii_digit);
+        if is_last || !(length_min..=6).contains(&(group_end - start)) {
             return Ok(longest);
         }
         end = group_end;
     }
+}
+
+/// Returns whether a card needs no name. One in ten ids of any length passes the checksum too.
+const fn is_common(prefix: u32, length: usize, is_grouped: bool) -> bool {
+    match length {
+        14 | 19 => is_grouped,
+        15 => matches!(prefix, 3400..=3799),
+        16 => is_grouped || matches!(prefix, 2200..=2720 | 3528..=3589 | 4000..=5599 | 6011 | 6200..=6599),
+        _ => false,
+    }
+}
+
+/// Returns whether a number is no part of an identifier, a formula or a row of like numbers.
+fn stands_alone(input: Input<'_>, at: usize, end: usize) -> Decided<bool> {
+    let first_group = input.run(at, CARD_DIGITS_MAX, |byte| byte.is_ascii_digit())? - at;
+    let (words, gap) = split_gap(input.behind(at, 24));
+    let is_joined = matches!(gap, [.., b'_' | b'.' | b'/'] | [.., b' '..=b'~', b'-'] | b"-")
+        || (matches!(input.byte(end)?, b'-' | b'_') && input.byte(end + 1)?.is_ascii_alphanumeric());
+    if first_group == 4 {
+        let (before, after) = (number_before(input, at), number_after(input, end)?);
+        let is_in_row = before == 4
+            || after == 4
+            || (before > 0 && after > 0 && number_before(input, at - before - 1) > 0);
+        return Ok(!is_joined && !is_in_row);
+    }
+    let is_other = ends_with_word(words, OTHER_NAMES)
+        && gap.strip_prefix(b"64").unwrap_or(gap).iter().all(|it| b" \"':=".contains(it));
+    // In a list of cards, the neighbours pass the checksum too.
+    let is_gap = |byte: u8| b" ,\r\n".contains(&byte);
+    let is_constant =
+        |it: &[u8]| it.len() >= 14 && !passes_luhn(it.iter().map(|byte| u32::from(byte - b'0')));
+    let previous = split_run(split_run(input.behind(at, 64), is_gap).0, |byte| byte.is_ascii_digit()).1;
+    let start = input.run(end, 40, is_gap)?;
+    let next =
+        &input.text.as_bytes()[start..input.run(start, CARD_DIGITS_MAX + 1, |byte| byte.is_ascii_digit())?];
+    Ok(!is_joined
+        && !is_other
+        && !is_constant(previous)
+        && !is_constant(next)
+        && !is_among_arguments(input, at, end)?)
 }
 
 /// Checks whether a network issues numbers of this length that start with these four digits.
@@ -64,7 +119,7 @@ const fn is_issued(prefix: u32, length: usize) -> bool {
     }
 }
 
-fn passes_luhn(digits: impl DoubleEndedIterator<Item = u32>) -> bool {
+pub(super) fn passes_luhn(digits: impl DoubleEndedIterator<Item = u32>) -> bool {
     let weigh =
         |(place, digit): (usize, u32)| if place % 2 == 0 { digit } else { digit * 2 / 10 + digit * 2 % 10 };
     digits.rev().enumerate().map(weigh).sum::<u32>() % 10 == 0
@@ -74,7 +129,7 @@ fn passes_luhn(digits: impl DoubleEndedIterator<Item = u32>) -> bool {
 pub(super) fn iban(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
     let is_shaped = input.byte(at + 1)?.is_ascii_alphabetic()
         && input.run(at + 2, 2, |it| it.is_ascii_digit())? == at + 4;
-    if !is_shaped {
+    if !is_shaped || continues_token(input, at) {
         return Ok(None);
     }
     let (country, countries) =
@@ -90,6 +145,13 @@ pub(super) fn iban(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
             return Ok(None);
         }
         end += 1;
+    }
+    // A hash may begin like a Belgian or a German IBAN, which have only digits after that.
+    let text = &input.text.as_bytes()[at..end];
+    if text.iter().all(|it| it.is_ascii_hexdigit() || b" -".contains(it))
+        && text[2..].iter().any(u8::is_ascii_alphabetic)
+    {
+        return Ok(None);
     }
     let rotated = input.text[at + 4..end].chars().chain(input.text[at..at + 4].chars());
     let append = |rest: u32, value: u32| (rest * if value < 10 { 10 } else { 100 } + value) % 97;

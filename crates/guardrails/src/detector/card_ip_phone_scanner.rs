@@ -1,23 +1,22 @@
-//! Finds cards, IBANs, IP addresses and phone numbers in one pass, so that none is mistaken for another.
+//! Finds cards, IBANs, IP addresses, phone numbers and national ids in one pass, so that none is mistaken for
+//! another.
 
+use super::context::is_named;
+use super::named_numbers::NamedNumber;
+use super::neighbours::continues_token;
 use super::scan::{Decided, Finder, Input, Match};
-use super::{account_numbers, ip_addresses, phone_numbers};
+use super::{account_numbers, ip_addresses};
 use quorate_dialect::wire::byte_masks::{Block, positions};
-use std::ops::{Range, RangeInclusive};
+use std::ops::Range;
 
-pub(super) const CARD: &str = "CARD";
 pub(super) const IBAN: &str = "IBAN";
 pub(super) const IP: &str = "IP";
-pub(super) const PHONE: &str = "PHONE";
-/// Each has a digit or a colon among its first five bytes.
-const LEAD: usize = 5;
-const DIGITS_AND_COLON: RangeInclusive<u8> = b'0'..=b':';
-
-/// Returns the end of a match that starts at a position.
-type Recognizer = fn(Input<'_>, usize) -> Decided<Option<usize>>;
+/// Each has a digit or a colon among its first seven bytes.
+const LEAD: usize = 7;
 
 pub(super) struct Numbers {
     pub(super) labels: Vec<&'static str>,
+    pub(super) national_ids: Vec<NamedNumber>,
 }
 
 impl Finder for Numbers {
@@ -35,21 +34,29 @@ impl Finder for Numbers {
 
     #[inline]
     fn match_at(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {
-        let recognizers: &[(Recognizer, &str)] = match input.byte(at)? {
-            _ if !input.starts_word(at) => return Ok(None),
-            b'0'..=b'9' => &[
-                (ip_addresses::version_6, IP),
-                (ip_addresses::version_4, IP),
-                (account_numbers::card, CARD),
-                (phone_numbers::phone, PHONE),
-            ],
-            b'a'..=b'z' | b'A'..=b'Z' => &[(account_numbers::iban, IBAN), (ip_addresses::version_6, IP)],
-            b'+' | b'(' => &[(phone_numbers::phone, PHONE)],
-            _ => return Ok(None),
+        let first = input.byte(at)?;
+        if !(first.is_ascii_alphanumeric() || matches!(first, b'+' | b'(')) || !input.starts_word(at) {
+            return Ok(None);
+        }
+        if let Some(end) = ip_addresses::version_6(input, at)?.or(ip_addresses::version_4(input, at)?) {
+            return Ok(Some(Match::new(at..end, IP)));
+        }
+        let others: &[_] = if first.is_ascii_alphabetic() {
+            if let Some(end) = account_numbers::iban(input, at)? {
+                return Ok(Some(Match::new(at..end, IBAN)));
+            }
+            &[]
+        } else if is_short(&input.text.as_bytes()[at..]) {
+            return Ok(None);
+        } else {
+            &[NamedNumber::Card, NamedNumber::Phone]
         };
-        for (recognize, label) in recognizers {
-            if let Some(end) = recognize(input, at)? {
-                return Ok(Some(Match::new(at..end, label)));
+        if continues_token(input, at) {
+            return Ok(None);
+        }
+        for kind in self.national_ids.iter().chain(others) {
+            if let Some(end) = kind.read(input, at, || is_named(input, at, kind.names()))? {
+                return Ok(Some(Match::new(at..end, kind.label())));
             }
         }
         Ok(None)
@@ -60,20 +67,29 @@ impl Finder for Numbers {
     }
 }
 
+/// Returns whether a text surely starts with fewer digits, however grouped, than a card, phone or id has.
+#[inline]
+fn is_short(text: &[u8]) -> bool {
+    // The text is padded with spaces, so a number that may go on is not short.
+    let block = Block::<1>::of(text);
+    let others = block.within(&(b':'..=b'~')) | block.equal(b',') | block.equal(b'\n') | block.equal(b'/');
+    others != 0 && (block.within(&(b'0'..=b'9')) & (others - 1) & !others).count_ones() < 6
+}
+
 /// Returns where a match could start whose first digit or colon is at this position.
+#[inline]
 fn earliest_start(text: &[u8], at: usize) -> Option<usize> {
     let (before, rest) = text.split_at(at);
-    let start = at.saturating_sub(LEAD - 1);
     if rest[0] == b':' {
-        return before[start..].iter().all(u8::is_ascii_hexdigit).then_some(start);
+        return at.checked_sub(4).filter(|start| before[*start..].iter().all(u8::is_ascii_hexdigit));
     }
-    // What does not begin with a letter has at least three within two lanes, unless the text is cut before.
-    let is_long = || {
-        rest.len() < size_of::<Block<2>>() || Block::<2>::of(rest).within(&DIGITS_AND_COLON).count_ones() >= 3
-    };
-    match before.last() {
-        Some(b'a'..=b'z' | b'A'..=b'Z') => Some(start),
-        Some(b'+' | b'(') => is_long().then_some(start),
-        _ => is_long().then_some(at),
+    if before.last().is_some_and(u8::is_ascii_alphabetic) {
+        // The letter of an escape such as `\n` may come before the match.
+        let n_letters = before.iter().rev().take(LEAD).take_while(|it| it.is_ascii_alphabetic()).count();
+        return (!before[..at - n_letters].last().is_some_and(u8::is_ascii_alphanumeric))
+            .then_some(at - n_letters);
     }
+    // An IPv4 address has the fewest digits, and has a dot among its first four bytes.
+    let is_possible = !is_short(rest) || rest.iter().take(4).any(|byte| *byte == b'.');
+    is_possible.then(|| if matches!(before, [.., b'+' | b'(' | b'-']) { at.saturating_sub(2) } else { at })
 }

@@ -1,5 +1,6 @@
-//! Finds email addresses.
+//! Finds email addresses, also percent-encoded as in a URL.
 
+use super::context::{ends_with_word, split_gap, split_run};
 use super::scan::{Decided, Finder, Input, Match, is_spaced_letter};
 use std::ops::Range;
 
@@ -7,8 +8,15 @@ pub(super) const EMAIL: &str = "EMAIL";
 /// The limits of RFC 5321.
 const LOCAL_BYTES_MAX: usize = 64;
 const DOMAIN_BYTES_MAX: usize = 255;
-/// These end the names of files such as `icon@2x.png`, and no domain.
-const FILE_ENDINGS: [&str; 9] = ["css", "gif", "jpeg", "jpg", "js", "json", "png", "svg", "webp"];
+/// The sign as it is, encoded once, and encoded twice as in a redirect's URL.
+const SIGNS: [&str; 3] = ["@", "%40", "%2540"];
+/// These end the names of files such as `icon@2x.png` and of systemd's units, and no domain.
+const FILE_ENDINGS: &[&str] = &[
+    "avif", "css", "gif", "html", "ico", "jpeg", "jpg", "js", "json", "mjs", "pdf", "png", "svg", "ts",
+    "tsx", "txt", "webp", "yaml", "yml", "mount", "scope", "service", "slice", "socket", "target", "timer",
+];
+/// SSH names its algorithms like addresses at these.
+const SSH_DOMAINS: [&str; 2] = ["openssh.com", "libssh.org"];
 /// At these, `git` is a login even without a path, as in `ssh -T git@github.com`.
 const GIT_HOSTS: [&str; 4] = ["bitbucket.", "codeberg.", "git", "ssh."];
 /// No person has these mailboxes. Claude Code names one in every request.
@@ -22,7 +30,8 @@ const fn is_local_punctuation(byte: u8) -> bool {
 
 impl Finder for Email {
     fn candidates(&self, text: &[u8], from: usize) -> Option<Range<usize>> {
-        let sign = from + memchr::memchr(b'@', &text[from..])?;
+        let is_sign = |at: &usize| SIGNS.iter().any(|sign| text[*at..].starts_with(sign.as_bytes()));
+        let sign = memchr::memchr2_iter(b'@', b'%', &text[from..]).map(|at| from + at).find(is_sign)?;
         let may_be_local =
             |byte: &&u8| byte.is_ascii_alphanumeric() || is_local_punctuation(**byte) || !byte.is_ascii();
         let length = text[from..sign].iter().rev().take(LOCAL_BYTES_MAX).take_while(may_be_local).count();
@@ -30,32 +39,105 @@ impl Finder for Email {
     }
 
     fn lead(&self) -> usize {
-        LOCAL_BYTES_MAX + 1
+        LOCAL_BYTES_MAX + "%2540".len()
     }
 
     fn match_at(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {
-        let first = input.char(at)?;
-        let is_escape = input.before(at, 1) == b'\\' && matches!(first, 'n' | 'r' | 't');
-        if !is_spaced_letter(first) || is_escape || is_spaced_letter(input.char_before(at)) {
+        if !starts_address(input, at)? {
             return Ok(None);
         }
-        let sign = letters(input, at, LOCAL_BYTES_MAX, is_local_punctuation)?;
-        if input.byte(sign)? != b'@' {
-            return Ok(None);
-        }
-        let end = letters(input, sign + 1, DOMAIN_BYTES_MAX, |byte| matches!(byte, b'.' | b'-'))?;
-        let (local, domain) = (&input.text[at..sign], &input.text[sign + 1..end]);
-        let is_repository = local == "git"
-            && (matches!(input.byte(end)?, b':' | b'/')
-                || GIT_HOSTS.iter().any(|host| domain.starts_with(host)));
-        let is_personal = !is_repository && !NO_REPLY.iter().any(|it| it.eq_ignore_ascii_case(local));
-        let found = |length| Match { range: at..sign + 1 + length, label: is_personal.then_some(EMAIL) };
-        Ok(domain_length(domain).map(found))
+        let Some(sign) = sign(input, at)? else { return Ok(None) };
+        let end = letters(input, sign.end, DOMAIN_BYTES_MAX, |byte| matches!(byte, b'.' | b'-'))?;
+        let Some(length) = domain_length(&input.text[sign.end..end]) else { return Ok(None) };
+        let end = sign.end + length;
+        let is_personal = is_mailbox(input, at..sign.start, sign.end..end)?;
+        Ok(Some(Match { range: at..end, label: is_personal.then_some(EMAIL) }))
     }
 
     fn is_wanted(&self, found: &Match) -> bool {
         found.label.is_some()
     }
+}
+
+/// Returns whether a word starts here, and not the rest of an escape such as `\n` or `%20`.
+fn starts_address(input: Input<'_>, at: usize) -> Decided<bool> {
+    let first = input.char(at)?;
+    if first == '%' {
+        // An encoded letter such as `é`.
+        return Ok(escape(input, at + 1)?.is_some_and(|(byte, _)| (0xc3..=0xdf).contains(&byte)));
+    }
+    Ok(is_spaced_letter(first)
+        && match input.behind(at, 6) {
+            [.., b'\\'] if first == 'u' => !input.starts_with(at, "u00")?,
+            [.., b'\\'] => !matches!(first, 'n' | 'r' | 't'),
+            [.., b'%'] | [.., b'%', b'2', b'5'] => escape(input, at)?.is_none(),
+            [.., b'%', b'0'..=b'9' | b'A'..=b'B', last]
+            | [.., b'%', b'2', b'5', b'0'..=b'9' | b'A'..=b'B', last]
+            | [b'\\', b'u', b'0', b'0', _, last]
+                if last.is_ascii_hexdigit() =>
+            {
+                true
+            }
+            _ => !is_spaced_letter(input.char_before(at)),
+        })
+}
+
+/// Decodes the digits after a `%`, also if it is encoded itself. Returns the byte and their end.
+fn escape(input: Input<'_>, at: usize) -> Decided<Option<(u8, usize)>> {
+    let start = if input.starts_with(at, "25")? { at + 2 } else { at };
+    let end = input.run(start, 2, |byte| byte.is_ascii_hexdigit())?;
+    Ok(u8::from_str_radix(&input.text[start..end], 16)
+        .ok()
+        .filter(|_| end == start + 2)
+        .map(|byte| (byte, end)))
+}
+
+/// Reads a local part, and returns the range of the sign after it.
+fn sign(input: Input<'_>, at: usize) -> Decided<Option<Range<usize>>> {
+    let mut end = at;
+    while let Some(left) = (at + LOCAL_BYTES_MAX).checked_sub(end) {
+        end = letters(input, end, left, |byte| byte != b'%' && is_local_punctuation(byte))?;
+        end = match input.byte(end)? {
+            b'@' => return Ok(Some(end..end + 1)),
+            b'%' => match escape(input, end + 1)? {
+                Some((b'@', next)) => return Ok(Some(end..next)),
+                Some((byte, next)) if is_local_punctuation(byte) || !byte.is_ascii() => next,
+                Some(_) => break,
+                None => end + 1,
+            },
+            _ => break,
+        };
+    }
+    Ok(None)
+}
+
+/// Rules out logins, code and the senders of automatic mail.
+fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> Decided<bool> {
+    let (before, end) = (input.behind(local.start, LOCAL_BYTES_MAX), domain.end);
+    let next = input.byte(end)?;
+    let (local, domain) = (&input.text[local], &input.text[domain]);
+    let is_in_authority =
+        split_run(before, |it| it.is_ascii_graphic() && !b"/?\"',;|<>".contains(&it)).0.ends_with(b"://");
+    // In `smtp://ann@example.com:password@host`, the user's name is an address.
+    let is_user = next == b'@' || (next == b':' && input.byte(end + 1)?.is_ascii_alphabetic());
+    let is_login = (is_in_authority && !is_user)
+        || (before.ends_with(b":") && matches!(local, "pass" | "password"))
+        || ends_with_word(split_gap(before).0, &["ssh"])
+        || (next == b':' && matches!(input.byte(end + 1)?, b'/' | b'~'));
+    let is_repository = local == "git"
+        && (matches!(next, b':' | b'/') || GIT_HOSTS.iter().any(|host| domain.starts_with(host)));
+    // Python multiplies matrices with the sign.
+    let is_code = domain.split_once('.').is_some_and(|(object, member)| {
+        ["self", "np", "torch"].contains(&object) && !member.starts_with("edu") && member != "com"
+    }) || (SSH_DOMAINS.contains(&domain) && local.contains('-'));
+    // Archives of mailing lists also have the ids of messages in their URLs.
+    let is_message_id = ends_with_word(split_gap(before).0, &["message id", "msgid", "in reply to"])
+        || (before.ends_with(b"/") && local.bytes().filter(u8::is_ascii_digit).count() > 13);
+    Ok(!is_login
+        && !is_message_id
+        && !is_repository
+        && !is_code
+        && !NO_REPLY.iter().any(|it| it.eq_ignore_ascii_case(local)))
 }
 
 /// Returns the end of a run of letters, digits and some punctuation.
@@ -78,6 +160,11 @@ fn letters(
 
 /// Returns the length of the longest domain at the start of a text.
 fn domain_length(text: &str) -> Option<usize> {
+    // `name@1.2.3-beta.rc` is a package.
+    let is_number = |label: &str| label.parse::<u32>().is_ok();
+    if text.trim_start_matches('v').split('.').take(2).all(is_number) {
+        return None;
+    }
     let (mut offset, mut longest) = (0, None);
     for label in text.split('.').take_while(|label| !label.is_empty()) {
         let top_level = &label[..label.find(|it: char| !it.is_alphabetic()).unwrap_or(label.len())];

@@ -1,6 +1,6 @@
 //! Finds the matches of regular expressions. No search backtracks.
 
-use super::scan::{Input, Match, Scan};
+use super::scan::{Cursor, Input, Match, Scan};
 use regex_automata::Anchored;
 use regex_automata::meta::Regex;
 use regex_syntax::hir::{Capture, Hir, HirKind, Literal, Look, Repetition};
@@ -141,7 +141,8 @@ fn cut_anywhere(tree: &Hir) -> Hir {
 }
 
 impl Scan for Patterns {
-    fn scan(&self, Input { text, is_end }: Input<'_>, from: usize, report: &mut dyn FnMut(Match)) -> usize {
+    fn scan(&self, input: Input<'_>, cursor: &mut Cursor, report: &mut dyn FnMut(Match)) {
+        let (Input { text, is_end, .. }, from) = (input, cursor.at);
         let undecided_from = |from| {
             let partial = (!is_end)
                 .then(|| self.partial.find(regex_automata::Input::new(text).range(from..)))
@@ -156,7 +157,7 @@ impl Scan for Patterns {
                 undecided = undecided_from(at);
             }
         }
-        undecided
+        cursor.at = undecided;
     }
 
     /// `^` means the start of the value.

@@ -1,47 +1,57 @@
 //! Recognises phone numbers by their shape, or by a word such as "phone" before them. They have no checksum.
 
-use super::scan::{Decided, Input, LOOK_BEHIND};
+use super::context::{ends_with_word, has_word, is_named, split_gap};
+use super::neighbours::{goes_on, number_after, number_before};
+use super::scan::{Decided, Input};
 
+#[rustfmt::skip]
+pub(super) const NAMES: &[&str] = &[
+    "phone", "phones", "telephone", "cellphone", "homephone", "workphone", "mobilephone", "telefon",
+    "telefono", "telefone", "mobile", "mobiles", "cell", "tel", "fax", "msisdn", "whatsapp",
+];
+/// These name a number in a sentence only, because code calls functions.
+const VERBS: &[&str] = &["call", "called", "calling", "caller", "dial"];
 /// The limit of E.164.
 const DIGITS_MAX: usize = 15;
 const GROUPS_MAX: usize = 7;
-/// These count at the start of a word only, unlike "phone".
-const CONTEXT_WORDS: [&[u8]; 6] = [b"mobile", b"call", b"tel:", b"tel.", b"fax", b"whatsapp"];
 
 /// The groups of digits that have been read.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Shape {
-    lengths: [usize; GROUPS_MAX],
+    lengths: [u8; GROUPS_MAX],
     n_groups: usize,
+    n_digits: usize,
     n_dots: usize,
-    has_brackets: bool,
+    n_spaces: usize,
+    /// The group that is in brackets.
+    bracketed: Option<usize>,
     /// Whether two spaces separate groups, as they do the columns of a table.
     has_wide_gap: bool,
 }
 
-pub(super) fn phone(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
-    if matches!(input.before(at, 1), b'.' | b'-') && input.before(at, 2).is_ascii_hexdigit() {
-        return Ok(None);
-    }
+pub(super) fn phone(input: Input<'_>, at: usize, is_named: impl Fn() -> bool) -> Decided<Option<usize>> {
     let (mut shape, mut longest) = (Shape::default(), None);
     let mut position = at + usize::from(input.byte(at)? == b'+');
     while shape.n_groups < GROUPS_MAX {
         let is_bracketed = input.byte(position)? == b'(';
         let start = position + usize::from(is_bracketed);
         let end = input.run(start, DIGITS_MAX + 1, |byte| byte.is_ascii_digit())?;
-        shape.lengths[shape.n_groups] = end - start;
-        shape.n_groups += 1;
-        if end == start || shape.n_digits() > DIGITS_MAX || (is_bracketed && input.byte(end)? != b')') {
+        shape.push(end - start, is_bracketed);
+        if end == start || shape.n_digits > DIGITS_MAX || (is_bracketed && input.byte(end)? != b')') {
             break;
         }
-        shape.has_brackets |= is_bracketed;
-        if !is_bracketed && shape.is_phone(input, at) {
-            longest = end_of_number(input, end)?.or(longest);
+        if !is_bracketed
+            && shape.is_possible(&input.text.as_bytes()[at..end])
+            && let Some(end) = end_of_number(input, end)?
+            && (shape.is_evident(input, at, end)? || is_named() || is_dialled(input, at))
+        {
+            longest = Some(end);
         }
         position = end + usize::from(is_bracketed);
         match (input.byte(position)?, input.separator(position)?) {
-            (_, Some((_, next))) => {
-                shape.has_wide_gap |= input.text[position..next].chars().count() > 1;
+            (_, Some((separator, next))) => {
+                shape.has_wide_gap |= input.text[position..next].chars().nth(1).is_some();
+                shape.n_spaces += usize::from(separator == b' ');
                 position = next;
             }
             (b'.', None) => (shape.n_dots, position) = (shape.n_dots + 1, position + 1),
@@ -57,55 +67,106 @@ fn end_of_number(input: Input<'_>, mut end: usize) -> Decided<Option<usize>> {
     if input.byte(end)? == b'x' && input.byte(end + 1)?.is_ascii_digit() {
         end = input.run(end + 1, 6, |byte| byte.is_ascii_digit())?;
     }
-    let goes_on = match input.byte(end)? {
-        b'.' | b'-' | b':' => input.byte(end + 1)?.is_ascii_digit(),
-        next => next.is_ascii_alphanumeric(),
-    };
-    Ok((!goes_on).then_some(end))
+    // A UUID or a MAC address goes on with a hexadecimal group.
+    let is_hexadecimal = input.byte(end)? == b'-' && number_after(input, end + 1)? > 0;
+    Ok((!is_hexadecimal && !goes_on(input, end)?).then_some(end))
+}
+
+/// Returns whether a number ends a phrase such as "call Ann on".
+fn is_dialled(input: Input<'_>, at: usize) -> bool {
+    let (words, gap) = split_gap(input.behind(at, 16));
+    matches!(gap, b" " | b": " | b"\n")
+        && (ends_with_word(words, VERBS)
+            || (ends_with_word(words, &["at", "on", "me", "us", "from", "back"])
+                && is_named(input, at, VERBS)))
+}
+
+const fn is_year(text: &[u8]) -> bool {
+    matches!(text, [b'(', b'1', b'9', _, _, b')'] | [b'(', b'2', b'0', _, _, b')'])
 }
 
 impl Shape {
-    fn n_digits(&self) -> usize {
-        self.lengths.iter().sum()
+    fn push(&mut self, length: usize, is_bracketed: bool) {
+        self.lengths[self.n_groups] = u8::try_from(length).unwrap_or(u8::MAX);
+        self.bracketed = self.bracketed.or(is_bracketed.then_some(self.n_groups));
+        (self.n_groups, self.n_digits) = (self.n_groups + 1, self.n_digits + length);
     }
 
-    fn is_phone(&self, input: Input<'_>, at: usize) -> bool {
-        let (groups, n_digits) = (&self.lengths[..self.n_groups], self.n_digits());
-        let is_decimal = self.n_dots > 0 && (groups.len() == 2 || self.n_dots + 2 < groups.len());
-        // Dates and US social security numbers. After a plus, two of these shapes begin with a country code.
-        let has_plus = input.text.as_bytes()[at] == b'+';
-        let is_other = groups == [4, 2, 2] || (!has_plus && matches!(groups, [2, 2, 4, ..] | [3, 2, 4]));
-        if n_digits < 7 || is_decimal || is_other {
+    /// Rules out fractions, OIDs, dates and US social security numbers.
+    fn is_possible(&self, text: &[u8]) -> bool {
+        if self.n_digits < 7 {
             return false;
         }
-        let is_typical = match input.text.as_bytes()[at..] {
-            [b'+', ..] => n_digits >= 8,
-            // The year and pages of a citation.
-            [b'(', b'1', b'9', ..] | [b'(', b'2', b'0', ..] if groups[0] == 4 => false,
-            _ if self.has_brackets => n_digits >= 8 && groups.len() >= 3 && groups[0] <= 5,
-            _ if self.has_wide_gap => false,
-            [b'0', b'0', b'1'..=b'9', ..] => n_digits >= 11 && groups.len() >= 3,
-            [b'0', b'1'..=b'9', ..] => (9..=12).contains(&n_digits) && groups.len() >= 2,
-            [b'1', ..] => groups == [1, 3, 3, 4],
-            _ => groups == [3, 3, 4],
+        let groups = &self.lengths[..self.n_groups];
+        let is_decimal = self.n_dots > 0
+            && (groups.len() == 2
+                || self.n_dots + 2 < groups.len()
+                || groups.iter().skip(2).any(|it| *it == 1));
+        let is_other = match (groups, text) {
+            ([4, 2, 2], _) | ([4, 2, 2, ..], [b'1' | b'2', _, _, _, b'-', ..]) => true,
+            ([5 | 6, 2, 2], [b'+', .., b'-', b'0' | b'1', _, b'-', _, _]) => true,
+            ([2, 2, 4, ..] | [3, 2, 4], _) => text[0] != b'+',
+            _ => false,
         };
-        is_typical || has_context_word(input, at)
+        !is_decimal && !is_other
     }
-}
 
-fn has_context_word(input: Input<'_>, at: usize) -> bool {
-    let before = &input.text.as_bytes()[at.saturating_sub(LOOK_BEHIND)..at];
-    // The word must not belong to an earlier number.
-    let before = before.rsplit(|byte| byte.is_ascii_digit() || *byte == b'{').next().unwrap_or_default();
-    (0..before.len()).map(|start| before.split_at(start)).any(|(head, rest)| {
-        let is = |word: &[u8]| rest.get(..word.len()).is_some_and(|it| it.eq_ignore_ascii_case(word));
-        let starts_word = match head {
-            [] | [.., b'\\', _] => true,
-            [.., last] => {
-                !last.is_ascii_alphabetic() || (last.is_ascii_lowercase() && rest[0].is_ascii_uppercase())
+    /// Returns whether the number needs no name.
+    fn is_evident(&self, input: Input<'_>, at: usize, end: usize) -> Decided<bool> {
+        let text = &input.text.as_bytes()[at..end];
+        if !self.is_typical(text) || matches!(input.before(at, 1), b')' | b']' | b'+' | b'\\' | b'$' | b'^') {
+            return Ok(false);
+        }
+        if text[0] == b'+' || self.bracketed.is_some() {
+            return Ok(true);
+        }
+        if self.n_spaces == 0 {
+            return Ok(!matches!(input.before(at, 1), b'-' | b'_') && input.byte(end)? != b'_');
+        }
+        // In an access log, the status and two sizes follow the quoted request.
+        let follows_request = input.behind(at, 2) == b"\" ";
+        // French numbers have five pairs, as some bytes in hexadecimal do.
+        let is_bytes = self.n_groups == 5
+            && (text.windows(2).filter(|it| it == b" 0").count() >= 2
+                || has_word(input.behind(at, 24), &["hex", "bytes", "buffer"]));
+        Ok(!follows_request && !is_bytes && number_before(input, at) + number_after(input, end)? == 0)
+    }
+
+    fn is_typical(&self, text: &[u8]) -> bool {
+        let (groups, n_digits) = (&self.lengths[..self.n_groups], self.n_digits);
+        let is_even = groups[1..].iter().all(|length| *length >= 2);
+        let is_dotted = self.n_dots + 1 == groups.len();
+        match text {
+            [b'+', b'0', ..] => false,
+            // A diff adds lines of numbers, and code adds constants.
+            [b'+', b'1', ..] => n_digits == 11,
+            [b'+', b'4', b'5' | b'7' | b'9', ..] | [b'+', b'6', b'5', ..] | [b'+', b'3', b'5' | b'7', ..]
+                if groups.len() == 1 =>
+            {
+                n_digits >= 10
             }
-        };
-        // `call_7` is an id, and `calls` a count.
-        is(b"phone") || (starts_word && CONTEXT_WORDS.into_iter().any(is) && !is(b"call_") && !is(b"calls"))
-    })
+            [b'+', ..] if groups.len() == 1 => (11..=13).contains(&n_digits),
+            [b'+', ..] => n_digits >= 9 && self.n_dots != 1 && !self.has_wide_gap,
+            // The year and pages of a citation.
+            _ if self.bracketed.is_some() && text.windows(6).any(is_year) => false,
+            _ if self.bracketed.is_some() => {
+                let area = self.bracketed.unwrap_or_default();
+                n_digits >= 8
+                    && area <= 1
+                    && groups.len() >= area + 3
+                    && groups[0] <= 5
+                    && (groups[area] >= 2 || text[0] == b'0')
+            }
+            _ if self.has_wide_gap || !is_even || (self.n_dots > 0 && !is_dotted) => false,
+            [b'0', b'0', b'1'..=b'9', ..] => n_digits >= 11 && groups.len() >= 3 && groups[0] <= 5,
+            [b'0', b'1'..=b'9', ..] if is_dotted => groups == [2; 5],
+            // A ZIP code has five and four digits, and a MAC address six pairs.
+            [b'0', b'1'..=b'9', ..] => {
+                (9..=12).contains(&n_digits) && groups[0] <= 5 && groups.len() <= 5 && groups != [5, 4]
+            }
+            [b'1', ..] => groups == [1, 3, 3, 4],
+            [b'0', ..] => false,
+            _ => groups == [3, 3, 4],
+        }
+    }
 }

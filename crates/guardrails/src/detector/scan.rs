@@ -1,15 +1,26 @@
 //! Scans text that may go on, from left to right.
 
+use super::table::Table;
 use std::ops::Range;
 
-/// The most bytes before a position that decide whether a match starts there.
-pub(crate) const LOOK_BEHIND: usize = 32;
+/// The most bytes before a position that decide whether a match starts there. A table's header needs most.
+pub(crate) const LOOK_BEHIND: usize = 2_048;
 
 /// The text so far.
 #[derive(Clone, Copy)]
 pub(crate) struct Input<'a> {
     pub(crate) text: &'a str,
     pub(crate) is_end: bool,
+    /// Where the value starts if the text begins with the name of a JSON field, or else zero.
+    pub(crate) value_start: usize,
+}
+
+/// Where a scanner resumes.
+#[derive(Default)]
+pub(crate) struct Cursor {
+    pub(crate) at: usize,
+    /// The table that this position is in.
+    pub(super) table: Option<Table>,
 }
 
 /// The result depends on text that has not arrived.
@@ -27,8 +38,8 @@ pub(crate) struct Match {
 
 /// Finds matches that do not overlap.
 pub(crate) trait Scan: Send + Sync {
-    /// Reports the matches from `from` on that no further text can change, and returns the position at which to resume.
-    fn scan(&self, input: Input<'_>, from: usize, report: &mut dyn FnMut(Match)) -> usize;
+    /// Reports the matches from the cursor on that no further text can change, and advances the cursor.
+    fn scan(&self, input: Input<'_>, cursor: &mut Cursor, report: &mut dyn FnMut(Match));
 
     /// Returns whether the text of a JSON value may begin with its field's name.
     fn reads_field_names(&self) -> bool {
@@ -54,8 +65,8 @@ pub(super) trait Finder: Send + Sync {
 }
 
 impl<F: Finder> Scan for F {
-    fn scan(&self, input: Input<'_>, mut at: usize, report: &mut dyn FnMut(Match)) -> usize {
-        let length = input.text.len();
+    fn scan(&self, input: Input<'_>, cursor: &mut Cursor, report: &mut dyn FnMut(Match)) {
+        let (mut at, length) = (cursor.at, input.text.len());
         // A match that starts in the tail may lack its telling part so far.
         let tail = if input.is_end { length } else { length.saturating_sub(self.lead()) };
         while at < length {
@@ -64,7 +75,10 @@ impl<F: Finder> Scan for F {
             at = at.max(start);
             while at < end {
                 match self.match_at(input, at) {
-                    Err(NeedMore) => return at,
+                    Err(NeedMore) => {
+                        cursor.at = at;
+                        return;
+                    }
                     Ok(None) => at += 1,
                     Ok(Some(found)) => {
                         at = found.range.end;
@@ -75,7 +89,7 @@ impl<F: Finder> Scan for F {
                 }
             }
         }
-        length
+        cursor.at = length;
     }
 }
 
@@ -85,7 +99,13 @@ impl Match {
     }
 }
 
-impl Input<'_> {
+impl<'a> Input<'a> {
+    /// Returns up to `length_max` bytes before a position, which must not exceed [`LOOK_BEHIND`].
+    #[inline]
+    pub(super) fn behind(self, at: usize, length_max: usize) -> &'a [u8] {
+        &self.text.as_bytes()[at.saturating_sub(length_max)..at]
+    }
+
     /// Returns a byte, or zero after the end of the text.
     #[inline]
     pub(super) fn byte(self, at: usize) -> Decided<u8> {

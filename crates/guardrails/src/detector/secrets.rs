@@ -1,9 +1,12 @@
 //! Finds credentials whose form gives them away: tokens with a vendor's prefix, private keys, passwords in URLs.
 
 use super::scan::{Decided, Finder, Input, Match, NeedMore};
+use super::secret_values::{is_name_or_dummy, is_password};
 use aho_corasick::{AhoCorasick, MatchKind};
 use std::ops::Range;
 
+pub(super) const AWS_KEY: &str = "AWS_KEY";
+pub(super) const PASSWORD: &str = "PASSWORD";
 const TOKEN_BYTES_MAX: usize = 4_096;
 /// Enough for an RSA key of 8,192 bits with a number before each line.
 const KEY_BYTES_MAX: usize = 16 << 10;
@@ -19,8 +22,8 @@ enum Body {
     Dotted(usize),
     /// The rest of an AWS access key id.
     AwsKeyId,
-    /// Some punctuation, and then an AWS secret access key.
-    AwsSecret,
+    /// At least this many characters of Base64.
+    Base64(usize),
     JsonWebToken,
     PrivateKey,
     /// `USER:PASSWORD@`.
@@ -28,8 +31,9 @@ enum Body {
 }
 
 const RULES: &[(&[&str], Body, &str)] = &[
-    (&["AKIA", "ASIA"], Body::AwsKeyId, "AWS_KEY"),
-    (&["aws_secret_access_key", "AWS_SECRET_ACCESS_KEY", "SecretAccessKey"], Body::AwsSecret, "AWS_KEY"),
+    (&["AKIA", "ASIA"], Body::AwsKeyId, AWS_KEY),
+    // Bedrock's long-term and short-term keys.
+    (&["ABSKQmVk", "bedrock-api-key-"], Body::Base64(40), AWS_KEY),
     (&["ghp_", "gho_", "ghu_", "ghs_", "ghr_"], Body::Alphanumeric(36), "GITHUB_TOKEN"),
     (&["github_pat_"], Body::UrlSafe(60), "GITHUB_TOKEN"),
     (&["glpat-"], Body::Dotted(20), "GITLAB_TOKEN"),
@@ -46,22 +50,19 @@ const RULES: &[(&[&str], Body, &str)] = &[
     (&["SG."], Body::Dotted(60), "API_KEY"),
     (&["eyJ"], Body::JsonWebToken, "JWT"),
     (&["-----BEGIN "], Body::PrivateKey, "PRIVATE_KEY"),
-    (&["://"], Body::UrlPassword, "PASSWORD"),
+    (&["://"], Body::UrlPassword, PASSWORD),
 ];
 
 pub(super) struct Secrets {
     prefixes: AhoCorasick,
-    rules: Vec<(&'static str, Body, &'static str)>,
 }
 
 impl Secrets {
     pub(super) fn new() -> Self {
-        let rules =
-            RULES.iter().flat_map(|(prefixes, body, label)| prefixes.iter().map(|it| (*it, *body, *label)));
-        let rules: Vec<_> = rules.collect();
-        let prefixes =
-            AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(rules.iter().map(|it| it.0));
-        Self { prefixes: prefixes.expect("the prefixes are few and short"), rules }
+        let prefixes = AhoCorasick::builder()
+            .match_kind(MatchKind::LeftmostFirst)
+            .build(RULES.iter().flat_map(|it| it.0));
+        Self { prefixes: prefixes.expect("the prefixes are few and short") }
     }
 }
 
@@ -75,16 +76,26 @@ impl Finder for Secrets {
     }
 
     fn match_at(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {
-        let starts_word = input.starts_word(at);
-        for (prefix, body, label) in &self.rules {
-            if (starts_word || matches!(body, Body::UrlPassword | Body::PrivateKey))
-                && input.starts_with(at, prefix)?
-            {
+        prefixed_secret(input, at)
+    }
+}
+
+pub(super) fn labels() -> impl Iterator<Item = &'static str> {
+    RULES.iter().map(|(.., label)| *label)
+}
+
+/// Returns the secret whose prefix starts here.
+pub(super) fn prefixed_secret(input: Input<'_>, at: usize) -> Decided<Option<Match>> {
+    let starts_word = input.starts_word(at);
+    let rules = RULES.iter().filter(|it| starts_word || matches!(it.1, Body::UrlPassword | Body::PrivateKey));
+    for (prefixes, body, label) in rules {
+        for prefix in *prefixes {
+            if input.starts_with(at, prefix)? {
                 return Ok(body.read(input, at, at + prefix.len())?.map(|range| Match::new(range, label)));
             }
         }
-        Ok(None)
     }
+    Ok(None)
 }
 
 const fn is_url_safe(byte: u8) -> bool {
@@ -97,8 +108,7 @@ impl Body {
         let run = |from, is_part: fn(u8) -> bool| input.run(from, TOKEN_BYTES_MAX, is_part);
         let token = |end: usize, length_min| {
             let body = input.text[start..end].trim_end_matches(['.', '/']);
-            let is_random = body.bytes().any(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
-            (body.len() >= length_min && is_random).then_some(at..start + body.len())
+            (body.len() >= length_min && !is_name_or_dummy(body)).then_some(at..start + body.len())
         };
         Ok(match self {
             Self::Alphanumeric(length) => token(run(start, |byte| byte.is_ascii_alphanumeric())?, length),
@@ -110,11 +120,10 @@ impl Body {
                 let end = input.run(start, 17, |byte| byte.is_ascii_uppercase() || byte.is_ascii_digit())?;
                 (end == start + 16).then_some(at..end)
             }
-            Self::AwsSecret => {
-                let start = input.run(start, 8, |byte| b" =:\"'\\".contains(&byte))?;
-                let end = input
-                    .run(start, 41, |byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/'))?;
-                (end == start + 40).then_some(start..end)
+            Self::Base64(length) => {
+                let end = run(start, |byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/'))?;
+                let end = input.run(end, 2, |byte| byte == b'=')?;
+                token(end, length).map(|_| at..end)
             }
             Self::JsonWebToken => {
                 let header_end = input.run(start, 1_024, is_url_safe)?;
@@ -135,9 +144,8 @@ impl Body {
                 let rest =
                     input.run(first_sign, 256, |byte| byte == b'@' || (is_part(byte) && byte != b','))?;
                 let end = first_sign + input.text[first_sign..rest].rfind('@').unwrap_or(0);
-                // `${PASSWORD}` and `{password}` only refer to one.
-                let is_value = end > colon + 1 && !matches!(input.byte(colon + 1)?, b'$' | b'{');
-                (is_value && input.byte(first_sign)? == b'@').then_some(colon + 1..end)
+                (input.byte(first_sign)? == b'@' && is_password(&input.text[colon + 1..end]))
+                    .then_some(colon + 1..end)
             }
         })
     }
@@ -155,6 +163,13 @@ fn private_key(input: Input<'_>, start: usize) -> Decided<Option<usize>> {
     let window = &bytes[body..bytes.len().min(body + KEY_BYTES_MAX)];
     match memchr::memmem::find(window, DASHES.as_bytes()).map(|offset| body + offset) {
         Some(footer) if input.starts_with(footer, "-----END ")? => {
+            // Code and manuals have the two lines with no key between them.
+            if !bytes[body..footer]
+                .split(|it| !it.is_ascii_alphanumeric() && !b"+/".contains(it))
+                .any(|run| run.len() >= 32)
+            {
+                return Ok(None);
+            }
             input.run(type_end(footer + DASHES.len())?, DASHES.len(), |byte| byte == b'-').map(Some)
         }
         None if window.len() < KEY_BYTES_MAX && !input.is_end => Err(NeedMore),

@@ -7,23 +7,15 @@ use serde_json::{Value, json};
 
 /// Each case marks what must be masked as `<LABEL text>`.
 fn check(guardrail: Value, cases: &[&str]) {
-    let rules = [rule(guardrail)];
-    for case in cases {
-        let (mut text, mut expected) = (String::new(), String::new());
-        for (index, part) in case.split(['<', '>']).enumerate() {
-            let (label, own) = if index % 2 == 1 { part.split_once(' ').unwrap() } else { ("", part) };
-            text.push_str(own);
-            expected.push_str(&if label.is_empty() { own.to_owned() } else { format!("[{label}]") });
-        }
-        assert_eq!(filtered(&mut screen(&rules), &text), expected);
-    }
+    let cases: Vec<_> = cases.iter().map(|case| case.replace('<', "«").replace('>', "»")).collect();
+    crate::marked_cases::check(&[rule(guardrail)], &cases);
 }
 
 #[test]
 fn a_match_is_found_at_every_offset_of_a_long_text() {
     let words = r"<REDACTED X> <REDACTED NightingALE> nightingales\n<REDACTED big  bird> ax <REDACTED c++>";
     for (guardrail, case) in [
-        (json!({"kind": "pii"}), "<IP 1abc::>"),
+        (json!({"kind": "pii"}), "<IP 2abc::a>"),
         (json!({"kind": "pii"}), "<IP fdab:abcd::1>"),
         (json!({"kind": "pii"}), "<PHONE +(1)\u{202f}(4)\u{202f}555\u{202f}0132>"),
         (json!({"kind": "pii"}), r"\n<IP 8.8.8.8> <IBAN MT84 MALT 0110 0001 2345 MTLC AST0 01S>"),

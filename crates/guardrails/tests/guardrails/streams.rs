@@ -8,7 +8,7 @@ use quorate_guardrails::{Restorer, Rule};
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
-const APIS: [ClientApi; 5] = [
+pub(crate) const APIS: [ClientApi; 5] = [
     ClientApi::OpenAi,
     ClientApi::Completions,
     ClientApi::Responses,
@@ -16,7 +16,7 @@ const APIS: [ClientApi; 5] = [
     ClientApi::Gemini,
 ];
 /// Matches, near matches, and what decides between them.
-const PIECES: [&str; 45] = [
+const PIECES: [&str; 49] = [
     "4111 1111 1111 1111",
     "4111111111111111",
     "4111",
@@ -32,6 +32,10 @@ const PIECES: [&str; 45] = [
     "(415) 555-0132",
     "555 0132",
     "call ",
+    "\nid,phone\n1,",
+    "PASSWORD=",
+    "Bearer ",
+    "%40",
     "sk-",
     "aB3dE5fG7haB3dE5fG7h",
     "://",
@@ -95,7 +99,7 @@ fn text() -> impl Strategy<Value = String> {
     prop::collection::vec(prop::sample::select(&PIECES[..]), 1..16).prop_map(|pieces| pieces.concat())
 }
 
-fn sizes() -> impl Strategy<Value = Vec<usize>> {
+pub(crate) fn sizes() -> impl Strategy<Value = Vec<usize>> {
     prop::collection::vec(prop_oneof![1..4_usize, 1..40_usize], 1..8)
 }
 
@@ -113,7 +117,7 @@ fn cut<'a>(mut text: &'a str, sizes: &[usize]) -> Vec<&'a str> {
 }
 
 /// Returns a stream with reasoning, a reply, and a tool call whose arguments hold a text, in the client's format.
-fn stream(api: ClientApi, [reasoning, reply, argument]: &[String; 3], sizes: &[usize]) -> Vec<u8> {
+pub(crate) fn stream(api: ClientApi, [reasoning, reply, argument]: &[String; 3], sizes: &[usize]) -> Vec<u8> {
     let arguments =
         json!({"text": argument}).to_string().replace('@', r"\u0040").replace('😀', r"\ud83d\ude00");
     let call = |fields: Value| json!({"tool_calls": [fields]});
@@ -142,7 +146,7 @@ fn rewrite<F: Filter>(api: ClientApi, filter: &mut F, stream: &[u8], read_size: 
 }
 
 /// Assembles the three texts as a client does, and checks that nothing follows the end of a text.
-fn assemble(api: ClientApi, stream: &[u8]) -> [String; 3] {
+pub(crate) fn assemble(api: ClientApi, stream: &[u8]) -> [String; 3] {
     let lines = str::from_utf8(stream).unwrap().lines().filter_map(|line| line.strip_prefix("data: "));
     let (mut texts, mut is_open) = <([String; 3], bool)>::default();
     is_open |= !matches!(api, ClientApi::Anthropic | ClientApi::Responses);
@@ -187,7 +191,7 @@ fn assemble(api: ClientApi, stream: &[u8]) -> [String; 3] {
 }
 
 /// Legacy completions have only the reply.
-fn visible(api: ClientApi, [reasoning, reply, argument]: [String; 3]) -> [String; 3] {
+pub(crate) fn visible(api: ClientApi, [reasoning, reply, argument]: [String; 3]) -> [String; 3] {
     if api == ClientApi::Completions {
         [String::new(), reply, String::new()]
     } else {
@@ -218,7 +222,12 @@ proptest! {
         texts in [text(), text(), text()], sizes in sizes(), api in prop::sample::select(&APIS[..]), read_size in 1..600_usize,
     ) {
         let rewritten = rewrite(api, &mut screen(&RULES), &stream(api, &texts, &sizes), read_size);
-        let expected = texts.map(|text| filtered(&mut screen(&RULES), &text));
+        let mut expected = texts.each_ref().map(|text| filtered(&mut screen(&RULES), text));
+        // The detectors also see the name of an argument.
+        let (mut whole, mut argument) = (screen(&RULES), String::new());
+        let mut named = whole.begin_value("text");
+        whole.push(&mut named, &texts[2], true, &mut argument);
+        expected[2] = argument;
         prop_assert_eq!(assemble(api, &rewritten), visible(api, expected));
     }
 

@@ -1,0 +1,133 @@
+//! Tells a secret from what else stands in its place: a reference, a name, a description or a dummy.
+
+use super::context::has_word;
+
+/// A value with one of these words is a dummy.
+#[rustfmt::skip]
+const DUMMY_WORDS: &[&str] = &[
+    "your", "example", "sample", "dummy", "fake", "mock", "placeholder", "change me", "change it",
+    "replace", "redacted", "masked", "hidden", "filtered", "todo", "here", "insert", "foo", "foobar",
+];
+/// These are common in the names of secrets and in messages about them.
+#[rustfmt::skip]
+const DESCRIBING_WORDS: &[&str] = &[
+    "password", "passwords", "passwd", "passphrase", "pass", "pwd", "pw", "secret", "token", "key",
+    "credential", "credentials", "auth", "test", "testing", "my", "mypassword", "mysecret", "the", "a",
+    "to", "of", "is", "not", "no", "for", "be", "user", "username", "name", "value", "text", "string",
+    "str", "bytes", "bool", "boolean", "number", "object", "any", "true", "false", "null", "none",
+    "undefined", "unknown", "empty", "default", "required", "optional", "invalid", "incorrect", "missing",
+    "expired", "enabled", "disabled", "failed", "bar",
+];
+const DUMMY_BYTES_MAX: usize = 128;
+const TOKEN_BYTES_MIN: usize = 12;
+
+/// Returns whether a value stands in for a secret: `${NAME}`, `<password>`, `****`, a mask or a path.
+fn is_stand_in(value: &str) -> bool {
+    const STARTS: [&str; 7] = ["./", "../", "~/", "arn:", "env:", "os.environ", "ENC["];
+    const PARTS: [&str; 12] = ["${", "$(", "{{", "#{", "{}", "%(", "://", "...", "…", "***", "xxxx", "XXXX"];
+    let is_name = |name: &[u8]| {
+        name.iter().all(|it| it.is_ascii_alphanumeric() || b"_.:->/".contains(it))
+            && (!name.iter().any(u8::is_ascii_digit)
+                || !name.iter().any(u8::is_ascii_lowercase)
+                || !name.iter().any(u8::is_ascii_uppercase))
+    };
+    let is_reference = match value.as_bytes() {
+        []
+        | [b'{' | b'<' | b'[' | b']' | b'(' | b'\\', ..]
+        | [b'%', .., b'%']
+        | [b'%', _]
+        | [b'+', .., b'+'] => true,
+        [b'$' | b'@' | b':' | b'/' | b'*' | b'&' | b'-' | b'.', name @ ..] if is_name(name) => {
+            !is_random(name)
+        }
+        [first, rest @ ..] => rest.iter().all(|byte| byte == first),
+    };
+    is_reference
+        || STARTS.iter().any(|start| value.starts_with(start))
+        || PARTS.iter().any(|part| value.contains(part))
+        || (!is_random(value.as_bytes()) && has_word(value.as_bytes(), DUMMY_WORDS))
+}
+
+/// Returns whether a value changes between digits, small letters and capitals more often than names do.
+fn is_random(value: &[u8]) -> bool {
+    let is_change = |pair: &&[u8]| match pair[0] {
+        b'a'..=b'z' => pair[1].is_ascii_uppercase() || pair[1].is_ascii_digit(),
+        b'A'..=b'Z' => pair[1].is_ascii_digit(),
+        b'0'..=b'9' => pair[1].is_ascii_alphabetic(),
+        _ => false,
+    };
+    let n_changes = value.windows(2).filter(is_change).count();
+    let is_name =
+        || is_mostly_words(value) || has_word(value, &["token", "secret", "password", "key", "auth"]);
+    n_changes >= 3 && n_changes * 8 >= value.len().min(64) && (count_numbers(value) >= 3 || !is_name())
+}
+
+/// Counts the numbers that a letter follows. Names seldom have more than one.
+pub(super) fn count_numbers(value: &[u8]) -> usize {
+    value.windows(2).filter(|pair| pair[0].is_ascii_digit() && pair[1].is_ascii_alphabetic()).count()
+}
+
+/// Returns whether most letters are in words: three or more letters, with enough vowels and no inner capital.
+fn is_mostly_words(value: &[u8]) -> bool {
+    let is_word = |part: &&[u8]| {
+        let n_vowels = part.iter().filter(|it| b"aeiouy".contains(&it.to_ascii_lowercase())).count();
+        part.len() >= 3 && n_vowels * 6 >= part.len() && !part.iter().all(u8::is_ascii_hexdigit)
+    };
+    let parts = value.chunk_by(|left, right| left.is_ascii_alphabetic() && right.is_ascii_lowercase());
+    let in_words: usize = parts.filter(is_word).map(<[u8]>::len).sum();
+    in_words * 4 >= value.iter().filter(|it| it.is_ascii_alphabetic()).count() * 3
+}
+
+/// Returns whether the text after a vendor's prefix is no key, as in `sk-learn-…` and `sk-YOUR_KEY_HERE`.
+pub(super) fn is_name_or_dummy(body: &str) -> bool {
+    let is_name = !body.bytes().any(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
+    let is_words = || {
+        body.split(['-', '_', '.']).all(|word| word.len() < TOKEN_BYTES_MIN)
+            && body.bytes().filter(u8::is_ascii_uppercase).count() < 2
+    };
+    is_name
+        || (body.len() <= DUMMY_BYTES_MAX && !is_random(body.as_bytes()) && (is_stand_in(body) || is_words()))
+}
+
+/// Returns whether a value looks like a key that a machine made.
+pub(super) fn is_token(value: &str) -> bool {
+    // A name of this length has separators or capitals between its words.
+    let is_unbroken = || {
+        value.len() >= 20
+            && value.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit())
+            && value.contains(|it: char| it.is_ascii_digit())
+            && value.contains(char::is_alphabetic)
+    };
+    value.len() >= TOKEN_BYTES_MIN
+        && value.bytes().all(|it| it.is_ascii_graphic())
+        && (is_random(value.as_bytes()) || is_unbroken())
+        && !is_stand_in(value)
+}
+
+/// Returns whether a literal could be a password that a person chose.
+pub(super) fn is_password(value: &str) -> bool {
+    let is_constant = value.contains('_')
+        && value.bytes().all(|it| matches!(it, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
+        && count_numbers(value.as_bytes()) == 0;
+    let is_dummy = value
+        .split([' ', '_', '-', '.'])
+        .all(|word| DESCRIBING_WORDS.iter().any(|it| it.eq_ignore_ascii_case(word)));
+    let is_foreign_prose = value.bytes().filter(|it| !it.is_ascii()).count() > 24;
+    value.contains(char::is_alphanumeric)
+        && !is_constant
+        && !is_dummy
+        && !is_foreign_prose
+        && !is_stand_in(value)
+}
+
+/// Returns whether a value is words about a secret, such as `new_password2` or `test-api-key-123`.
+pub(super) fn is_description(value: &str) -> bool {
+    let is_digit = |it: char| it.is_ascii_digit();
+    let is_phrase = value.contains([' ', '_', '-', '.', '/', ':'])
+        || !value.trim_end_matches(['1', '2']).ends_with(is_digit);
+    let has_year = value.len() - value.trim_end_matches(is_digit).len() == 4;
+    is_phrase
+        && !has_year
+        && value.bytes().all(|it| it.is_ascii_alphanumeric() || b" _-.:/,".contains(&it))
+        && has_word(value.as_bytes(), DESCRIBING_WORDS)
+}
