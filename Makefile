@@ -479,7 +479,11 @@ instructions: bench-binaries ## count a node's instructions per request with cal
 	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --instructions tests/bench/instructions.json
 
 .PHONY: quality
-quality: setup .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of `pii` (DATA=folder; tests/bench/README.md); needs root
+# The guardrails' false findings are counted in the sources of these packages, and of Cargo's.
+quality: tests/js/node_modules/ready $(patsubst %,.npm-%/ready,access agents mcp)
+quality: $(patsubst %,.venv-%/ready,access cluster exporters frameworks lint litellm llama phoenix presidio)
+quality: setup .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of guardrails (DATA=folder; tests/bench/README.md); needs root
+	cargo fetch --locked
 	cargo build --release --package quorate-bench
 	PYTHONPATH=tests .venv/bin/python tests/content/embed_questions.py $(DATA)/banking77/train.csv $(TARGET)/banking77.jsonl
 	$(TARGET)/release/quorate-bench quality $(DATA) $(TARGET)/banking77.jsonl

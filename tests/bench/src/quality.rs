@@ -1,5 +1,9 @@
-//! The accuracy of the semantic cache and of the `pii` guardrail on labelled public data (`make quality`).
+//! The accuracy of the semantic cache and of the built-in guardrails (`make quality`).
 
+mod dependency_sources;
+mod false_findings;
+mod findings;
+mod generated_logs;
 mod personal_data;
 mod semantic_cache;
 
@@ -10,5 +14,5 @@ use std::path::Path;
 pub(crate) fn measure(data: &Path, vectors: &Path) -> Result<()> {
     println!("{}", personal_data::measure(&data.join("pii/texts.jsonl"))?);
     println!("{}", semantic_cache::measure(&data.join("banking77/train.csv"), vectors)?);
-    Ok(())
+    false_findings::measure()
 }

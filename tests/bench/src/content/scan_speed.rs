@@ -6,7 +6,7 @@ use anyhow::{Result, anyhow};
 use bytes::Bytes;
 use quorate_catalog::GuardrailSpec;
 use quorate_dialect::content::rewrite_request;
-use quorate_guardrails::{Detector, Placeholders, Rule, Screen};
+use quorate_guardrails::{Detector, Placeholders, Rule, Screen, pii_entities};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::path::Path;
@@ -19,6 +19,10 @@ pub(super) fn measure() -> Result<String> {
     let words: Vec<_> = (0..1_000_u32).map(code_name).collect();
     let guardrails = [
         ("`pii`", json!({ "kind": "pii" })),
+        (
+            "`pii`, with every national id",
+            json!({ "kind": "pii", "entities": pii_entities().collect::<Value>() }),
+        ),
         ("`secrets`", json!({ "kind": "secrets" })),
         ("`words`, 1,000 of them", json!({ "kind": "words", "words": words })),
         (

@@ -1,0 +1,116 @@
+//! Counts the false findings of `pii` and `secrets` in source code and logs.
+//!
+//! A finding is false if the text does not mean it as a value of that kind. An author's address and an
+//! example key are true. In sources, a finding counts as false unless `true_findings.txt` lists it.
+
+use super::dependency_sources::{packages, stable_hash, texts};
+use super::findings::Finder;
+use super::generated_logs::logs;
+use anyhow::{Context, Result, ensure};
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+
+const TRUE_FINDINGS: &str = include_str!("true_findings.txt");
+const BYTES_PER_FALSE_FINDING_MIN: usize = 10_000_000;
+/// Most of these are malformed addresses in the tests of URL parsers. Their number must not grow.
+const TUNED_FALSE_FINDINGS_MAX: usize = 45;
+/// Detectors that find nothing must not pass.
+const FOUND_PERCENT_MIN: usize = 99;
+/// The rules were written with lower seeds in view.
+const LOG_SEED: u64 = 3;
+const LOG_BYTES: usize = 1_000_000;
+
+#[derive(Default)]
+struct Tally {
+    n_bytes: usize,
+    n_false: usize,
+    /// The distinct true values of each package or log, and how many of them were found.
+    n_known: usize,
+    n_found: usize,
+}
+
+/// Prints each false finding, and then the table.
+///
+/// # Errors
+/// A part of the text has too many false findings, or too few true ones.
+pub(super) fn measure() -> Result<()> {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let cargo_home =
+        option_env!("CARGO_HOME").map(PathBuf::from).or_else(|| Some(std::env::home_dir()?.join(".cargo")));
+    let (mut finder, [mut tuned, mut held_out, mut generated]) = (Finder::new()?, <[Tally; 3]>::default());
+    for (name, package) in packages(&repository, &cargo_home.context("cannot find Cargo's home")?)? {
+        let lines = TRUE_FINDINGS.lines().filter_map(|line| line.strip_prefix(&name)?.strip_prefix(' '));
+        let known = lines
+            .flat_map(str::split_whitespace)
+            .map(|hash| u32::from_str_radix(hash, 16))
+            .collect::<Result<_, _>>()?;
+        let tally = if package.is_held_out { &mut held_out } else { &mut tuned };
+        tally.add(&mut finder, &name, &texts(&package.folder)?, &known);
+    }
+    for log in logs(LOG_SEED, LOG_BYTES) {
+        let log = log?;
+        generated.add(
+            &mut finder,
+            "log",
+            &[log.text],
+            &log.personal.iter().map(|it| stable_hash(it)).collect(),
+        );
+    }
+    let parts = [
+        ("sources, held out", held_out.n_bytes / BYTES_PER_FALSE_FINDING_MIN, held_out),
+        ("sources, tuned on", TUNED_FALSE_FINDINGS_MAX, tuned),
+        ("generated logs", generated.n_bytes / BYTES_PER_FALSE_FINDING_MIN, generated),
+    ];
+    println!("\n| text | MB | false findings | known values found |\n|---|---|---|---|");
+    for (name, _, Tally { n_bytes, n_false, n_known, n_found }) in &parts {
+        println!("| {name} | {} | {n_false} | {n_found} of {n_known} |", n_bytes / 1_000_000);
+    }
+    parts.iter().try_for_each(|(name, n_false_max, tally)| tally.check(*n_false_max).context(*name))
+}
+
+impl Tally {
+    fn add(&mut self, finder: &mut Finder, name: &str, texts: &[String], known: &HashSet<u32>) {
+        let mut found = HashSet::new();
+        for finding in texts.iter().flat_map(|text| finder.find(text)) {
+            let hash = stable_hash(&finding.value);
+            if known.contains(&hash) {
+                found.insert(hash);
+            } else {
+                self.n_false += 1;
+                println!("{name} {hash:08x} {}: {}", finding.label, finding.excerpt);
+            }
+        }
+        self.n_bytes += texts.iter().map(String::len).sum::<usize>();
+        (self.n_known, self.n_found) = (self.n_known + known.len(), self.n_found + found.len());
+    }
+
+    fn check(&self, n_false_max: usize) -> Result<()> {
+        let Self { n_false, n_known, n_found, .. } = *self;
+        ensure!(n_false <= n_false_max, "{n_false} false findings are more than {n_false_max}");
+        ensure!(
+            n_found > 0 && n_found * 100 >= n_known * FOUND_PERCENT_MIN,
+            "only {n_found} of {n_known} known values were found"
+        );
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unlisted_finding_and_a_missed_value_both_fail_the_check() {
+        let passes = |text: &str| {
+            let mut tally = Tally::default();
+            tally.add(
+                &mut Finder::new().unwrap(),
+                "test",
+                &[text.to_owned()],
+                &[stable_hash("a@b.example")].into(),
+            );
+            tally.check(0).is_ok()
+        };
+        assert_eq!(["a@b.example", "a@b.example c@d.example", "nothing"].map(passes), [true, false, false]);
+    }
+}
