@@ -3,6 +3,7 @@
 import json
 import subprocess
 import threading
+import tomllib
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs
 
@@ -192,3 +193,25 @@ def test_a_hundred_thousand_keys_are_imported_with_progress(provider, tmp_path):
         done = subprocess.run(command, env=environment, capture_output=True, text=True)
         assert done.returncode == 0 and "imported 50000 of 100000" in done.stderr, done.stderr
         assert [gateway.chat(f"sk-{number}").status_code for number in (0, 10, 99_999)] == [200, 429, 200]
+
+
+@pytest.mark.parametrize(
+    ("thresholds", "entities", "score_min", "is_reported"),
+    [
+        (None, None, 0, False),
+        ({"ALL": 0.7}, None, 0.7, False),
+        ({"PERSON": 0.6}, {"PERSON": "MASK"}, 0.6, False),
+        ({"PERSON": 0.6}, None, 0, True),
+        ({"ALL": 0.7, "PERSON": 0.5}, None, 0.5, True),
+        ({"ALL": "high"}, None, 0, True),
+    ],
+)
+def test_presidio_finds_no_less_than_it_did(tmp_path, thresholds, entities, score_min, is_reported):
+    params = {"guardrail": "presidio", "mode": "pre_call", "presidio_analyzer_api_base": "http://presidio.test"}
+    params |= {"presidio_score_thresholds": thresholds, "pii_entities_config": entities}
+    models = [{"model_name": "m", "litellm_params": {"model": "openai/gpt-4o", "api_key": "k"}}]
+    config = {"model_list": models, "guardrails": [{"guardrail_name": "names", "litellm_params": params}]}
+    (tmp_path / "config.yaml").write_text(json.dumps(config))
+    done = run("import", "litellm", tmp_path / "config.yaml")
+    assert tomllib.loads(done.stdout)["guardrails"][0]["score_min"] == score_min
+    assert ("unsupported  guardrails" in done.stderr) == is_reported, done.stderr

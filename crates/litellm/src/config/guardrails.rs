@@ -121,5 +121,34 @@ fn presidio(params: &mut Section<'_>) -> Result<Value, String> {
             );
         }
     }
+    guardrail["score_min"] = json!(presidio_score_min(params, &texts(&guardrail["entities"])));
     Ok(guardrail)
+}
+
+/// Returns the lowest threshold of these entities, or of all if none is named. LiteLLM has none by default.
+fn presidio_score_min(params: &mut Section<'_>, entities: &[String]) -> f64 {
+    const KEY: &str = "presidio_score_thresholds";
+    let Some(Value::Object(thresholds)) = params.take(KEY, "guardrails.score_min") else { return 0.0 };
+    let score_of = |entity: &str| {
+        let score = thresholds.get(entity).or(thresholds.get("ALL")).map_or(Ok(0.0), |it| text(it).parse());
+        score.ok().filter(|score| (0.0..=1.0).contains(score))
+    };
+    let scores: Option<Vec<f64>> = if entities.is_empty() {
+        thresholds.keys().map(String::as_str).chain(["ALL"]).map(score_of).collect()
+    } else {
+        entities.iter().map(String::as_str).map(score_of).collect()
+    };
+    let Some(scores) = scores else {
+        params.note(Unsupported, KEY, "a threshold is not a number from 0 to 1, so none applies");
+        return 0.0;
+    };
+    let lowest = scores.iter().copied().fold(1.0, f64::min);
+    if scores.iter().any(|score| *score > lowest) {
+        params.note(
+            Unsupported,
+            KEY,
+            "a guardrail has one threshold, so the lowest applies: split it by entity",
+        );
+    }
+    lowest
 }
