@@ -89,9 +89,10 @@ def test_a_pseudonym_replaces_the_value_in_the_body_the_headers_and_the_record(w
     key = world.key(guardrails=["pseudonymize"], record_bodies=True)
     result = world.client(key, headers={"mcp-param-to": EMAIL}).call("echo", to=EMAIL)
     assert json.loads(text_of(result)) == {"to": EMAIL}
-    assert world.calls[0]["arguments"]["to"] == world.received[-1].headers["mcp-param-to"] == "[EMAIL_1]"
+    placeholder = world.calls[0]["arguments"]["to"]
+    assert placeholder.startswith("[EMAIL_") and world.received[-1].headers["mcp-param-to"] == placeholder
     record = world.admin.get(f"/requests/{world.records(key, 1)[0]['request_id']}?bodies=true")
-    assert all("[EMAIL_1]" in record["bodies"][side] for side in ("request", "response"))
+    assert all(placeholder in record["bodies"][side] for side in ("request", "response"))
     assert "pseudonymize" in str(record["guardrails"])
     assert EMAIL not in str([record, world.received])
 
@@ -117,3 +118,21 @@ def test_an_external_service_rewrites_blocks_and_fails_closed(world, request):
     assert client.outcome("echo", text="forbidden") == "guardrail_blocked"
     assert client.outcome("echo", text="crash") == "guardrail_unavailable"
     assert [call["arguments"] for call in world.calls] == [{"to": "someone", "count": 2}]
+
+
+def judge_calls(request):
+    calls = json.dumps(request.json().get("tool_calls")).replace("Ann", "someone")
+    is_forbidden = any(tool["function"]["name"] == "wipe" for tool in request.json().get("tools", []))
+    return 200, {"action": "BLOCKED" if is_forbidden else "NONE", "tool_calls": json.loads(calls)}
+
+
+def test_a_webhook_blocks_a_tool_by_name_and_rewrites_a_call(world, request):
+    service = ScriptedProvider(judge_calls)
+    request.addfinalizer(service.stop)
+    world.admin.provider("calls", service.url)
+    world.write("POST", "/guardrails", name="calls", kind="webhook", provider="calls", action="mask", timeout_ms=30_000)
+    world.add_tool("wipe", lambda _: text_result("wiped"))
+    client = world.client(world.key(guardrails=["calls"]))
+    assert client.outcome("wipe") == "guardrail_blocked"
+    client.call("echo", text="to Ann")
+    assert [call["arguments"] for call in world.calls] == [{"text": "to someone"}]

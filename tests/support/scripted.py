@@ -1,9 +1,10 @@
 """A provider that records its requests and answers each with what a test's function returns."""
 
+import contextlib
 import json
 import ssl
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -21,7 +22,8 @@ class Received:
         return json.loads(self.body)
 
 
-# Returns the status and a JSON object, or a list of objects that are sent as server-sent events.
+# Returns the status and a JSON object, or a list of objects that are sent as server-sent events. The events of
+# an iterator are sent one by one.
 Script = Callable[[Received], tuple[int, Any]]
 
 
@@ -31,6 +33,7 @@ class ScriptedProvider:
     def __init__(self, script: Script, tls: ssl.SSLContext | None = None) -> None:
         self.script = script
         self.received: list[Received] = []
+        self.response_headers: dict[str, str] = {}
         provider = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -39,13 +42,25 @@ class ScriptedProvider:
                 request = Received(self.path, {name.lower(): value for name, value in self.headers.items()}, body)
                 provider.received.append(request)
                 status, reply = provider.script(request)
+                self.send_response(status)
+                for name, value in provider.response_headers.items():
+                    self.send_header(name, value)
+                if isinstance(reply, Iterator):
+                    self.send_events(reply)
+                    return
                 is_stream = isinstance(reply, list)
                 text = "".join(f"data: {json.dumps(event)}\n\n" for event in reply) if is_stream else json.dumps(reply)
-                self.send_response(status)
                 self.send_header("content-type", "text/event-stream" if is_stream else "application/json")
                 self.send_header("content-length", str(len(text)))
                 self.end_headers()
                 self.wfile.write(text.encode())
+
+            def send_events(self, events: Iterator[Any]) -> None:
+                self.send_header("content-type", "text/event-stream")
+                self.end_headers()
+                with contextlib.suppress(ConnectionError):
+                    for event in events:
+                        self.wfile.write(f"data: {json.dumps(event)}\n\n".encode())
 
             def log_message(self, format: str, *args: Any) -> None:
                 pass

@@ -307,6 +307,8 @@ impl Change {
                 edit: PromptEdit::Write(crate::PromptDraft { model: Some(route), .. }),
                 ..
             } if route.is_for_routes_only() => LEVEL_TENANCY,
+            Self::PutGuardrail { spec, .. } if spec.stream_window_chars.is_some() => LEVEL_TENANCY,
+            Self::PutGuardrail { spec, .. } if spec.names_national_id() => LEVEL_TENANCY,
             Self::PutReceiver { .. }
             | Self::DeleteReceiver { .. }
             | Self::PutMcpServer { .. }

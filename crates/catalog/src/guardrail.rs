@@ -15,6 +15,8 @@ const ITEM_BYTES_MAX: usize = 1_024;
 const WORDS_BYTES_MAX: usize = 128 << 10;
 const LABEL_BYTES_MAX: usize = 40;
 const TIMEOUT_MAX: Span = Span::from_millis(60_000);
+const WINDOW_CHARS_MIN: u32 = 100;
+const WINDOW_CHARS_MAX: u32 = 5_000;
 
 /// A stored guardrail.
 pub type Guardrail = Object<GuardrailSpec>;
@@ -35,9 +37,9 @@ pub struct GuardrailSpec {
     /// Whether the guardrail screens requests (`input`), responses (`output`) or `both`.
     #[serde(default)]
     pub applies_to: AppliesTo,
-    /// The kinds of content to look for. For `pii`, choose from `card`, `iban`, `email`, `phone` and `ip`.
-    /// For `presidio`, list its entity types, and for `openai_moderation` its categories. By default, the
-    /// guardrail looks for all of them.
+    /// The kinds of content to look for. For `pii`, choose from `card`, `iban`, `email`, `phone`, `ip` and
+    /// national ids such as `us_ssn`. For `presidio`, list its entity types, and for `openai_moderation` its
+    /// categories. The default is all but `pii`'s national ids.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entities: Vec<Text>,
     /// The words and phrases to look for. The kind `words` requires them.
@@ -60,6 +62,10 @@ pub struct GuardrailSpec {
     /// For the external kinds, whether content passes when the service fails. The default is `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_open: bool,
+    /// For the external kinds, screens a stream whenever this many new characters have arrived, from 100 to
+    /// 5000. By default, a stream is held back until its end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stream_window_chars: Option<u32>,
     /// For the kind `presidio`, the language of the texts. The default is `"en"`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Name>,
@@ -82,9 +88,9 @@ pub struct GuardrailSpec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum GuardrailKind {
-    /// Cards, IBANs, email addresses, phone numbers and IP addresses.
+    /// Cards, IBANs, email addresses, phone numbers, IP addresses and national ids.
     Pii,
-    /// API keys, tokens and private keys.
+    /// API keys, tokens, passwords and private keys.
     Secrets,
     /// A list of words.
     Words,
@@ -154,6 +160,13 @@ impl GuardrailSpec {
         self.applies_to != AppliesTo::Input && self.action != GuardrailAction::Pseudonymize
     }
 
+    /// Returns whether it asks `pii` for a national id, which a node below level 4 cannot find. The name of
+    /// such an entity begins with a country code.
+    pub(crate) fn names_national_id(&self) -> bool {
+        let mut prefixes = self.entities.iter().filter_map(|it| Some(it.as_str().trim().split_once('_')?.0));
+        self.kind == GuardrailKind::Pii && prefixes.any(|it| it.len() == 2 && !it.eq_ignore_ascii_case("ip"))
+    }
+
     /// Checks the fields and their sizes.
     ///
     /// Patterns are compiled before a change is proposed instead, because releases may differ in the
@@ -184,6 +197,10 @@ impl GuardrailSpec {
         if self.timeout.is_some_and(|timeout| timeout.millis() == 0 || timeout > TIMEOUT_MAX) {
             return Err(format!("timeout_ms must be 1 to {}", TIMEOUT_MAX.millis()));
         }
+        if self.stream_window_chars.is_some_and(|size| !(WINDOW_CHARS_MIN..=WINDOW_CHARS_MAX).contains(&size))
+        {
+            return Err(format!("stream_window_chars must be {WINDOW_CHARS_MIN} to {WINDOW_CHARS_MAX}"));
+        }
         Ok(())
     }
 
@@ -203,6 +220,7 @@ impl GuardrailSpec {
             ("label", self.label.is_some(), is(&[Words, Patterns])),
             ("timeout_ms", self.timeout.is_some(), is_external),
             ("fail_open", self.fail_open, is_external),
+            ("stream_window_chars", self.stream_window_chars.is_some(), is_external),
             ("language", self.language.is_some(), is(&[Presidio])),
             ("score_min", self.score_min.is_some(), is(&[Presidio, OpenAiModeration])),
             ("model", self.model.is_some(), is(&[OpenAiModeration])),
@@ -230,6 +248,9 @@ impl GuardrailSpec {
             }
             (_, Pseudonymize) if self.applies_to == AppliesTo::Output => {
                 "pseudonymize works on requests: use the action mask for output"
+            }
+            _ if self.stream_window_chars.is_some() && !self.screens_output() => {
+                "stream_window_chars needs a guardrail that screens output"
             }
             _ => return Ok(()),
         };

@@ -2,10 +2,10 @@
 
 use crate::output::Column;
 use crate::read_input_file;
-use crate::support::crud_subcommands::{FieldMap, Fields, listed};
+use crate::support::crud_subcommands::{FieldMap, Fields, count_or_dash, listed};
 use clap::Args;
 use quorate_input::duration;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::path::Path;
 
 const KINDS: [&str; 8] =
@@ -27,7 +27,7 @@ pub(crate) struct GuardrailFields {
     applies_to: Option<String>,
     /// A kind of personal data, or a moderation category.
     ///
-    /// This option can be repeated. `-` means all, which is the default.
+    /// This option can be repeated. `-` means the default, which is all but `pii`'s national ids.
     #[arg(long, value_delimiter = ',')]
     entity: Vec<String>,
     /// A word or phrase, for the kind words.
@@ -59,6 +59,11 @@ pub(crate) struct GuardrailFields {
     /// Let content pass when the service fails.
     #[arg(long, help_heading = "External services")]
     fail_open: Option<bool>,
+    /// Screen a stream in windows of this many characters, from 100 to 5000.
+    ///
+    /// `-` holds a stream back until its end, which is the default.
+    #[arg(long, value_name = "CHARS", value_parser = count_or_dash, help_heading = "External services")]
+    stream_window_chars: Option<Value>,
     /// The language of texts, for Presidio.
     ///
     /// The default is en.
@@ -107,6 +112,7 @@ impl Fields for GuardrailFields {
             .with("provider", self.provider.clone())
             .with("timeout_ms", self.timeout)
             .with("fail_open", self.fail_open)
+            .with("stream_window_chars", self.stream_window_chars.clone())
             .with("language", self.language.clone())
             .with("score_min", self.score_min.clone())
             .with("model", self.model.clone())

@@ -8,6 +8,7 @@ use crate::support::readable_values::{drop_switches_that_are_off, show_settings}
 use clap::{Args, Subcommand};
 use quorate_domain::{Name, NameError};
 use serde_json::{Map, Value, json};
+use std::num::{NonZeroU64, ParseIntError};
 
 /// The subcommands for one kind of named object, whose options are `F`.
 #[derive(Subcommand)]
@@ -120,6 +121,11 @@ impl FieldMap {
 pub(crate) fn name_and_value(text: &str) -> Result<(String, String), String> {
     let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.to_owned()))
+}
+
+/// Parses a positive number, or the `-` that removes it.
+pub(crate) fn count_or_dash(text: &str) -> Result<Value, ParseIntError> {
+    if text == "-" { Ok(text.into()) } else { text.parse::<NonZeroU64>().map(|count| count.get().into()) }
 }
 
 /// Returns the values of a repeated flag, if it was given. `-` alone stands for an empty list.

@@ -7,6 +7,7 @@ mod capture_bodies;
 pub(crate) mod client_format;
 mod guardrail_and_cache_steps;
 mod keep_alive;
+mod read_ahead;
 mod restore_placeholders;
 mod screen_and_store;
 

@@ -1,5 +1,6 @@
 //! Bedrock's `ApplyGuardrail`. The gateway masks the matches that Bedrock would anonymize.
 
+use super::split_texts::Limits;
 use super::verdict::{Call, Direction, Found, Verdict, label};
 use crate::detector::scan::{Input, is_spaced_letter};
 use quorate_catalog::GuardrailSpec;
@@ -7,6 +8,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+/// The lowest quota of any region is 25 units of 1,000 characters in a call.
+pub(super) const LIMITS: Limits = Limits { text: 25_000, call: 25_000, overlap: 1_000 };
 /// A value with more digits is not a part of a longer word by chance.
 const CHANCE_DIGITS_MAX: usize = 4;
 
@@ -63,7 +66,7 @@ fn occurrences(texts: &[String], value: &str) -> Vec<(usize, Range<usize>)> {
     }
     let (words, parts): (Vec<_>, Vec<_>) = all.partition(|(index, range)| {
         let text = &texts[*index];
-        let before = Input { text, is_end: true }.char_before(range.start);
+        let before = Input { text, is_end: true, value_start: 0 }.char_before(range.start);
         let is_cut = (value.starts_with(is_spaced_letter) && is_spaced_letter(before))
             || (value.ends_with(is_spaced_letter) && text[range.end..].starts_with(is_spaced_letter));
         !is_cut

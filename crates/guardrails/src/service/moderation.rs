@@ -1,13 +1,18 @@
 //! OpenAI's moderation API.
 
+use super::split_texts::{Limits, length};
 use super::verdict::{Call, Found, Verdict};
 use quorate_catalog::GuardrailSpec;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// OpenAI advises inputs below 2,000 characters, and truncates a very long one without an error. Any two
+/// neighbouring joined inputs exceed `text`, so a call has fewer than [`INPUTS_MAX`].
+pub(super) const LIMITS: Limits = Limits { text: 2_000, call: 30_000, overlap: 200 };
+const SEPARATOR: &str = "\n\n";
 const DEFAULT_MODEL: &str = "omni-moderation-latest";
-/// More texts are joined, so that a long conversation still takes one small call.
+/// More texts are joined, so that many short ones still take one call.
 const INPUTS_MAX: usize = 32;
 
 #[derive(Deserialize)]
@@ -22,14 +27,26 @@ struct Moderation {
     category_scores: BTreeMap<String, Option<f64>>,
 }
 
-fn inputs(texts: &[String]) -> std::slice::Chunks<'_, String> {
-    texts.chunks(texts.len().div_ceil(INPUTS_MAX).max(1))
+fn inputs(texts: &[String]) -> Vec<String> {
+    let size_of = |text: &String| length(text) + SEPARATOR.len();
+    // Texts that were not divided by the limits must still fit into one call.
+    let size_max = LIMITS.text * texts.iter().map(size_of).sum::<usize>().div_ceil(LIMITS.call);
+    let (mut inputs, mut size) = (Vec::<String>::new(), 0);
+    for text in texts {
+        size += size_of(text);
+        if let Some(input) = inputs.last_mut().filter(|_| texts.len() > INPUTS_MAX && size <= size_max) {
+            input.extend([SEPARATOR, text]);
+        } else {
+            size = size_of(text);
+            inputs.push(text.clone());
+        }
+    }
+    inputs
 }
 
 pub(super) fn request(spec: &GuardrailSpec, texts: &[String]) -> Call {
     let model = spec.model.as_ref().map_or(DEFAULT_MODEL, |model| model.as_str());
-    let input: Vec<_> = inputs(texts).map(|texts| texts.join("\n\n")).collect();
-    Call { path: "moderations".to_owned(), body: json!({ "model": model, "input": input }) }
+    Call { path: "moderations".to_owned(), body: json!({ "model": model, "input": inputs(texts) }) }
 }
 
 pub(super) fn verdict(spec: &GuardrailSpec, texts: &[String], body: &[u8]) -> Option<Verdict> {

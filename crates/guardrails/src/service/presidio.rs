@@ -1,10 +1,13 @@
-//! Presidio's analyzer. All texts go in one call, and the gateway masks what it finds.
+//! Presidio's analyzer. The texts of a call are joined, and the gateway masks what it finds.
 
+use super::split_texts::Limits;
 use super::verdict::{Call, Found, Verdict, label};
 use quorate_catalog::{Fraction, GuardrailSpec};
 use serde::Deserialize;
 use serde_json::json;
 
+/// spaCy rejects a text of more than a million characters.
+pub(super) const LIMITS: Limits = Limits { text: 500_000, call: 500_000, overlap: 1_000 };
 const SEPARATOR: &str = "\n\n";
 /// Presidio gives this score to a phone number without context, and less to guesses.
 const DEFAULT_SCORE_MIN: Fraction = Fraction::percent(40);

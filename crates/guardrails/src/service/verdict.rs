@@ -137,7 +137,7 @@ fn around_tokens(spans: &mut Vec<(Range<usize>, String)>, text: &str) {
         *range = first.map_or(range.start, |it| it.start)..last.map_or(range.end, |it| it.end);
         first.is_none() || first != last
     });
-    spans.sort_by_key(|(range, _)| range.start);
+    spans.sort_by_key(|(range, _)| (range.start, std::cmp::Reverse(range.end)));
 }
 
 /// Turns a service's name for a finding into the label of a mask.

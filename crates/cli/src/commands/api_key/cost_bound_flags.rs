@@ -1,9 +1,8 @@
 //! The flags of `quorate key create` and `quorate key set` for the key's `bounds`.
 
-use crate::support::crud_subcommands::FieldMap;
+use crate::support::crud_subcommands::{FieldMap, count_or_dash};
 use clap::Args;
 use serde_json::Value;
-use std::num::{NonZeroU64, ParseIntError};
 
 /// How a key's requests are bounded under a budget. `-` restores a setting's default.
 #[derive(Args)]
@@ -61,8 +60,4 @@ pub(super) fn restore_defaults(bounds: &mut Value) {
         settings.retain(|_, setting| !setting.is_null());
         settings.values_mut().for_each(restore_defaults);
     }
-}
-
-fn count_or_dash(text: &str) -> Result<Value, ParseIntError> {
-    if text == "-" { Ok(text.into()) } else { text.parse::<NonZeroU64>().map(|count| count.get().into()) }
 }

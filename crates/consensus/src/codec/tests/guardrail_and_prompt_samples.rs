@@ -89,4 +89,8 @@ pub(super) fn check(samples: &mut Samples) {
     let rejections = [ObjectId::Guardrail(name("names")), ObjectId::Prompt(name("help"))]
         .map(|object| Rejection::Invalid { object, problem: "a problem".to_owned() });
     samples.check("v1_content_rejections", Kind::State, &rejections.to_vec());
+    let windowed = json!({ "name": "g", "kind": "webhook", "action": "mask", "provider": "p", "stream_window_chars": 400 });
+    let change = Change::PutGuardrail { expected: Expected::Any, spec: read(windowed) };
+    assert_eq!(change.level(), 4);
+    samples.check("v4_stream_windows", Kind::State, &change);
 }

@@ -256,6 +256,7 @@ export const LAYOUTS = {
     model: { isRare: true, when: kindIs("openai_moderation") },
     score_min: { isRare: true, when: kindIs("presidio", "openai_moderation") },
     fail_open: { isRare: true, when: isExternal },
+    stream_window_chars: { label: "Stream window in characters", isRare: true, when: isExternal },
     timeout_ms: { isRare: true, when: isExternal },
   }),
 

@@ -1,10 +1,11 @@
 //! Runs a provider's response through its output guardrails, and then into the cache.
 
 use super::client_format;
+use super::read_ahead::ReadAhead;
 use crate::admission::SendGuard;
 use crate::drain::detach;
 use crate::error::{ContentError, RequestError};
-use crate::guardrails::{Document, External, blocked};
+use crate::guardrails::{Document, External, ExternalStream, blocked};
 use crate::pipeline::cache::Fill;
 use crate::pipeline::finish::OpenRecord;
 use crate::pipeline::services::Services;
@@ -14,7 +15,6 @@ use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
 use http::header::{CONNECTION, CONTENT_LENGTH};
 use http::{HeaderMap, HeaderName};
-use http_body_util::BodyExt as _;
 use quorate_cache::Entry;
 use quorate_dialect::ClientApi;
 use quorate_dialect::content::{NotJson, StreamRewriter};
@@ -24,8 +24,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// The longest stream that is held for an external guardrail.
-const HELD_BYTES_MAX: usize = 32 << 20;
 /// SDKs disconnect at the last event, a moment before the stream ends and can be stored.
 const END_TIMEOUT: Duration = Duration::from_millis(50);
 /// After a drain or a guardrail has cut a stream off, its client has this long to read the last event.
@@ -104,18 +102,9 @@ impl Output {
             }
             self.check_block()?;
         }
-        self.screen_externally(Document::Response, body).await
-    }
-
-    async fn screen_externally(&mut self, document: Document, body: Bytes) -> Result<Bytes, RequestError> {
         let Some(external) = &self.external else { return Ok(body) };
-        external
-            .screen(
-                (&self.services.node, &self.services.targets.providers),
-                (document, body),
-                &mut self.screen,
-            )
-            .await
+        let via = (&*self.services.node, &self.services.targets.providers);
+        external.screen(via, (Document::Response, body), &mut self.screen).await
     }
 
     fn check_block(&self) -> Result<(), RequestError> {
@@ -131,11 +120,12 @@ impl Output {
 
     async fn relay(mut self, headers: HeaderMap, body: Body, mut sender: StreamSender) {
         let mut rewriter = StreamRewriter::new(self.api);
+        let mut external = self.external.take().map(|external| ExternalStream::new(external, self.api));
         let (cut_off, guard) = (self.services.node.drain.cut_off(), Arc::clone(&self.guard));
         let forwarded = tokio::select! {
             biased;
             reason = guard.revoked(), if guard.cuts_streams() => Err(Stop::Revoked(reason)),
-            forwarded = self.forward(body, &mut rewriter, &mut sender) => forwarded,
+            forwarded = self.forward(ReadAhead::new(body), &mut rewriter, &mut external, &mut sender) => forwarded,
             () = async { cut_off.cancelled().await; tokio::time::sleep(CUT_OFF_TIMEOUT).await } => Err(Stop::Aborted),
         };
         let is_revoked = matches!(forwarded, Err(Stop::Revoked(_)));
@@ -149,7 +139,11 @@ impl Output {
             }
             Err(Stop::Guardrail(error) | Stop::Revoked(error)) => {
                 self.fill = None;
-                let event = rewriter.fail(error.classify().0.as_u16(), &error.body());
+                let status = error.classify().0.as_u16();
+                let event = match external.and_then(ExternalStream::into_last_windows) {
+                    Some(windows) => windows.fail(status, &error.body()),
+                    None => rewriter.fail(status, &error.body()),
+                };
                 // The events before a block have passed the guardrails, and SDKs expect the first of them.
                 if is_revoked
                     || tokio::time::timeout(CUT_OFF_TIMEOUT, sender.send(event.clone())).await.is_err()
@@ -176,49 +170,37 @@ impl Output {
     /// Forwards a stream to its end. Returns all of it, unless it is too long to store or nothing needs it.
     async fn forward(
         &mut self,
-        mut body: Body,
+        mut body: ReadAhead,
         rewriter: &mut StreamRewriter<Progress>,
+        external: &mut Option<ExternalStream>,
         sender: &mut StreamSender,
     ) -> Result<Option<Bytes>, Stop> {
-        // A service needs the whole text, and what the client has cannot be taken back.
-        let mut holds = self.external.as_ref().is_some_and(External::can_intervene);
-        let bytes_max = if self.external.is_some() { HELD_BYTES_MAX } else { Entry::BODY_BYTES_MAX };
-        let mut whole = (self.external.is_some() || self.fill.is_some()).then(BytesMut::new);
+        let services = Arc::clone(&self.services);
+        let via = (&*services.node, &services.targets.providers);
+        let mut whole = self.fill.is_some().then(BytesMut::new);
         let mut client_left = std::pin::pin!(sender.disconnected_for(END_TIMEOUT));
         loop {
-            let frame = tokio::select! {
+            let chunk = tokio::select! {
                 biased;
                 () = &mut client_left => return Err(Stop::ClientGone),
-                frame = body.frame() => frame.transpose().map_err(|_| Stop::Aborted)?,
+                chunk = body.next() => chunk.map_err(|_| Stop::Aborted)?,
             };
-            let chunk = frame.map(|frame| frame.into_data().unwrap_or_default());
-            let screened = self.screen_chunk(rewriter, chunk.as_ref()).map_err(Stop::Guardrail)?;
-            if let Some(held) = whole.take_if(|whole| whole.len() + screened.len() > bytes_max) {
-                self.external
-                    .take()
-                    .map_or(Ok(()), |it| it.fail_all(&mut self.screen))
-                    .map_err(Stop::Guardrail)?;
-                if std::mem::take(&mut holds) {
-                    sender.send(held.freeze()).await;
-                }
+            let mut screened = self.screen_chunk(rewriter, chunk.as_ref()).map_err(Stop::Guardrail)?;
+            if let Some(external) = external {
+                let passing = external.screen(via, (screened, chunk.is_none()), &mut self.screen);
+                screened = body.during(passing).await.map_err(Stop::Guardrail)?;
             }
+            whole = whole.filter(|whole| whole.len() + screened.len() <= Entry::BODY_BYTES_MAX);
             whole.iter_mut().for_each(|whole| whole.extend_from_slice(&screened));
-            if !holds {
-                sender.send(screened).await;
-            }
+            sender.send(screened).await;
             if chunk.is_none() {
                 break;
             }
         }
-        let Some(whole) = whole else { return Ok(None) };
-        let whole = self
-            .screen_externally(Document::Stream(self.api), whole.freeze())
-            .await
-            .map_err(Stop::Guardrail)?;
-        if holds {
-            sender.send(whole.clone()).await;
+        if let Some(external) = external.take() {
+            external.observe(via, &mut self.screen).await;
         }
-        Ok(Some(whole))
+        Ok(whole.map(BytesMut::freeze))
     }
 
     /// Runs the built-in guardrails on a chunk, or on the end of the stream.

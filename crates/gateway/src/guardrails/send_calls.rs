@@ -1,0 +1,98 @@
+//! Sends the calls of one inquiry to a guardrail's service.
+
+use crate::node_context::NodeContext;
+use crate::targets::Providers;
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesOrdered;
+use http::{HeaderMap, Method, StatusCode};
+use quorate_catalog::GuardrailSpec;
+use quorate_dialect::{Operation, UpstreamBody};
+use quorate_guardrails::service::{Call, Caller, Direction, Inquiry};
+use quorate_upstream::{Attempt, AttemptError, ProviderUnusable, Unconditional};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A webhook may send all texts back.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
+const CONCURRENT_CALLS_MAX: usize = 4;
+/// The wait after a 429 that names none. Bedrock's quotas are per second.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Why a service gave no verdict. It never holds content.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ServiceError {
+    #[error("its provider was deleted")]
+    NoProvider,
+    #[error(transparent)]
+    Unusable(#[from] ProviderUnusable),
+    #[error(transparent)]
+    NoResponse(#[from] AttemptError),
+    #[error("the service returned {0}")]
+    Status(StatusCode),
+    #[error("the service's response does not follow its API")]
+    Invalid,
+}
+
+/// Makes the calls, and gives their responses to the inquiry.
+///
+/// # Errors
+/// A call has failed. No further one is started then, but the responses to those under way are read.
+pub(super) async fn send_all(
+    via: (&NodeContext, &Providers),
+    spec: &GuardrailSpec,
+    (direction, caller): (Direction, &Caller),
+    inquiry: &mut Inquiry<'_>,
+) -> Result<(), ServiceError> {
+    let (mut under_way, mut n_read, mut result) = (FuturesOrdered::new(), 0, Ok(()));
+    loop {
+        while result.is_ok()
+            && under_way.len() < CONCURRENT_CALLS_MAX
+            && let Some(call) = inquiry.call(n_read + under_way.len(), direction, caller)
+        {
+            under_way.push_back(send(via, spec, call));
+        }
+        let Some(response) = under_way.next().await else { return result };
+        let read = response.and_then(|body| inquiry.read(n_read, &body).map_err(|_| ServiceError::Invalid));
+        (n_read, result) = (n_read + 1, result.and(read));
+    }
+}
+
+/// Makes one call, and repeats it once after a 429. The guardrail's timeout covers both attempts.
+async fn send(
+    (node, providers): (&NodeContext, &Providers),
+    spec: &GuardrailSpec,
+    Call { path, body }: Call,
+) -> Result<Bytes, ServiceError> {
+    let config = spec.provider.as_ref().and_then(|name| node.catalog().provider(name.as_str()));
+    let provider = providers.prepare(config.as_ref().ok_or(ServiceError::NoProvider)?)?;
+    let deadline = node.now().plus(spec.timeout.unwrap_or(GuardrailSpec::DEFAULT_TIMEOUT));
+    let body = Bytes::from(body.to_string());
+    let attempt = || Attempt {
+        method: Method::POST,
+        operation: Operation::Chat,
+        credential: 0,
+        headers: HeaderMap::new(),
+        wording: UpstreamBody::native(body.clone(), path.clone().into()).opaque(),
+        deadline,
+        permit: Arc::new(Unconditional),
+        seal: None,
+    };
+    let mut response = provider.send(attempt()).await?;
+    if response.status == StatusCode::TOO_MANY_REQUESTS
+        && let Some(delay) = retry_delay(response.retry_after, deadline.since(node.now()))
+    {
+        drop(response);
+        tokio::time::sleep(delay).await;
+        response = provider.send(attempt()).await?;
+    }
+    if !response.status.is_success() {
+        return Err(ServiceError::Status(response.status));
+    }
+    Ok(response.body.read_to_end(RESPONSE_BYTES_MAX).await?)
+}
+
+/// Returns the wait before a retry, or `None` if the service asks for more time than is left.
+fn retry_delay(asked: Option<Duration>, left: Duration) -> Option<Duration> {
+    Some(asked.unwrap_or(RETRY_DELAY.min(left / 2))).filter(|delay| *delay < left)
+}
