@@ -1,10 +1,25 @@
 """The exact cache: hits in every client API, scopes, controls, what is never stored, and purges."""
 
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 
 import pytest
-from content_clients import APIS, ask, cache_status, chat, create, error_of, post, record_of, route_to, unique
+from content_clients import (
+    APIS,
+    Model,
+    ask,
+    cache_status,
+    chat,
+    create,
+    error_of,
+    last_text,
+    post,
+    record_of,
+    route_to,
+    unique,
+)
 
 from support.command import done, quorate, shown
 from support.scripted import ScriptedProvider
@@ -199,3 +214,65 @@ def test_a_response_that_a_budget_may_have_shortened_is_not_stored(cluster, shar
     assert "x-quorate-max-tokens" in chat(node, limited, route, max_tokens=2_000).headers
     assert cache_status(chat(node, admin.key(owner=owner), route, max_tokens=2_000)) == status
     provider.stop()
+
+
+def question(api, route, text, stream):
+    """Returns the path and the body of a request."""
+    head, messages = {"model": route, "stream": stream}, [{"role": "user", "content": text}]
+    method = "streamGenerateContent?alt=sse" if stream else "generateContent"
+    return {
+        "chat": ("/v1/chat/completions", {**head, "messages": messages}),
+        "responses": ("/v1/responses", {**head, "input": text}),
+        "messages": ("/v1/messages", {**head, "messages": messages, "max_tokens": 99}),
+        "gemini": (f"/v1beta/models/{route}:{method}", {"contents": [{"parts": [{"text": text}]}]}),
+    }[api]
+
+
+def calling(arguments):
+    call = {"index": 0, "id": "c", "type": "function", "function": {"name": "f", "arguments": arguments}}
+    return {"tool_calls": [call]}
+
+
+# The message, the fields of its choice, and what the second request gets.
+ANSWERS = {
+    "text": ({"content": "So"}, {"native_finish_reason": "end_turn"}, "hit"),
+    "a call": (calling('{"a": 1}'), {"finish_reason": "tool_calls"}, "hit"),
+    "half a call": (calling('{"a": '), {"finish_reason": "tool_calls"}, "miss"),
+    "only reasoning": ({"content": " ", "reasoning_content": "Hm"}, {}, "miss"),
+    "a refusal": ({"refusal": "No"}, {}, "miss"),
+    "the limit": ({"content": "So"}, {"finish_reason": "length"}, "miss"),
+    "a filter": ({"content": "So"}, {"finish_reason": "content_filter"}, "miss"),
+    "a pause": ({"content": "So"}, {"finish_reason": "pause_turn"}, "miss"),
+    "a new reason": ({"content": "So"}, {"finish_reason": "out_of_power"}, "miss"),
+    "a new native reason": ({"content": "So"}, {"native_finish_reason": "OUT_OF_POWER"}, "miss"),
+    "code that ran": ({"content": "So", "executed_tools": [{"type": "python"}]}, {}, "miss"),
+}
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_only_a_complete_answer_is_stored_in_every_api(cluster, request, stream):
+    def reply(received):
+        message, fields, _ = ANSWERS[last_text(received.json())]
+        choice = {"index": 0, "delta" if stream else "message": message, "finish_reason": "stop", **fields}
+        body = {"id": "r", "choices": [choice], "usage": {"prompt_tokens": 1, "completion_tokens": 1}}
+        return 200, [body] if stream else body
+
+    provider = ScriptedProvider(reply)
+    request.addfinalizer(provider.stop)
+    route, key = route_to(cluster.admin, provider.url, cache=CACHE), cluster.admin.key()
+    for api in APIS:
+        for name, (*_, status) in ANSWERS.items():
+            twice = [post(cluster.nodes[0], key, *question(api, route, name, stream)) for _ in range(2)]
+            assert [cache_status(response) for response in twice] == ["miss", status], (api, name)
+
+
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_requests_with_side_effects_neither_wait_for_each_other_nor_share_a_response(cluster, request, is_forced):
+    both_arrived, fields = threading.Barrier(2), {"enable_code_interpreter": True}
+    model = Model(lambda _: f"Run {both_arrived.wait(30)}")
+    request.addfinalizer(model.stop)
+    route = route_to(cluster.admin, model.url, cache=CACHE, parameters={"forced": fields} if is_forced else None)
+    key, sent = cluster.admin.key(), {} if is_forced else fields
+    with ThreadPoolExecutor() as pool:
+        responses = pool.map(lambda node: chat(node, key, route, **sent), cluster.nodes[:2])
+    assert [cache_status(response) for response in responses] == ["bypass", "bypass"]

@@ -2,13 +2,16 @@
 
 use super::hit::Hit;
 use super::lookup_context::Destination;
+use super::safe_to_replay::ResponseCheck;
 use super::semantic::AskedQuestion;
 use crate::error::RequestError;
 use crate::pipeline::finish::OpenRecord;
+use crate::request::Endpoint;
+use axum::response::Response;
 use bytes::Bytes;
 use http::HeaderMap;
 use quorate_cache::{Entry, Flight, Head, Key};
-use quorate_dialect::content::Embeddings;
+use quorate_dialect::content::{Embeddings, has_vectors};
 use quorate_domain::Span;
 use std::sync::Arc;
 
@@ -34,7 +37,7 @@ pub(in crate::pipeline) struct Fill {
 }
 
 enum Kind {
-    Whole(Option<Box<AskedQuestion>>),
+    Whole(Option<Box<AskedQuestion>>, ResponseCheck),
     Vectors(Vectors),
 }
 
@@ -48,16 +51,25 @@ pub(super) struct Vectors {
 }
 
 impl Fill {
-    pub(super) const fn whole(
+    pub(super) fn whole(
         destination: Destination,
         flight: Flight,
         question: Option<Box<AskedQuestion>>,
+        endpoint: &Endpoint,
     ) -> Self {
-        Self { destination, flight, kind: Kind::Whole(question) }
+        Self { destination, flight, kind: Kind::Whole(question, ResponseCheck::new(endpoint)) }
     }
 
     pub(super) const fn vectors(destination: Destination, flight: Flight, vectors: Vectors) -> Self {
         Self { destination, flight, kind: Kind::Vectors(vectors) }
+    }
+
+    /// See [`ResponseCheck::watch_untranslated`].
+    pub(in crate::pipeline) fn watch_untranslated(&self, response: Response) -> Response {
+        match &self.kind {
+            Kind::Whole(_, check) => check.watch_untranslated(response),
+            Kind::Vectors(_) => response,
+        }
     }
 
     /// Stores a successful response if it is cacheable, and returns the body for the client. Takes the record if
@@ -77,15 +89,21 @@ impl Fill {
             Kind::Vectors(vectors) => {
                 return vectors.complete((destination, flight), body, is_cacheable).await;
             }
-            Kind::Whole(question) => question,
+            Kind::Whole(question, check) if is_cacheable && check.passes(headers, &body) => question,
+            // A refusal is no answer to store, but it shows that a similar question's answer would be wrong.
+            Kind::Whole(Some(question), _) if is_cacheable => {
+                if let Some(record) = record.take() {
+                    question.learn(destination, (flight.key(), Bytes::new()), record).await;
+                }
+                return Ok(body);
+            }
+            Kind::Whole(..) => return Ok(body),
         };
         let replayed =
             |name: &&str| Some(((*name).to_owned(), headers.get(*name)?.to_str().ok()?.to_owned()));
         destination.head.headers = REPLAYED.iter().filter_map(replayed).collect();
         let (key, now) = (flight.key(), destination.services.node.now());
-        let entry =
-            is_cacheable.then(|| Entry::new(Arc::new(destination.head.clone()), &body, now)).flatten();
-        if let Some(entry) = entry {
+        if let Some(entry) = Entry::new(Arc::new(destination.head.clone()), &body, now) {
             flight.complete(entry).await;
             if let Some((question, record)) = question.and_then(|question| Some((question, record.take()?))) {
                 question.learn(destination, (key, body.clone()), record).await;
@@ -110,7 +128,7 @@ impl Vectors {
                 Err(RequestError::ProviderBadAnswer("of this model".to_owned()))
             };
         };
-        if is_cacheable && self.stores {
+        if is_cacheable && self.stores && has_vectors(&body) {
             let (now, total) =
                 (services.node.now(), self.missing.iter().map(|(_, length)| *length as u128).sum::<u128>());
             let entry = |((key, length), vector): (&(Key, usize), &Bytes)| {
