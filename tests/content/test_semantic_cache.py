@@ -269,6 +269,8 @@ def test_only_a_change_of_answers_vectors_or_verdicts_starts_a_new_index(cluster
     for name in (route, semantic["embedding_route"], semantic["judge_route"]):
         change(admin, f"/models/{name}", upstream_model="another")
         assert_starts_afresh(name)
+    change(admin, f"/routes/{route}", fallbacks={"content_policy": [semantic["judge_route"]]})
+    assert_starts_afresh("a fallback")
     admin.call("DELETE", f"/routes/{route}")
     admin.route(route, route, cache=asker.cache)
     assert_starts_afresh("created again")
@@ -286,6 +288,7 @@ def test_reports_subtract_embedding_and_judging_from_the_saving_of_the_cached_ro
     # In millionths of a dollar, an embedding costs 7, and an answer or a verdict 20.
     assert [Decimal(asker.ask()["cache_cost_usd"]) * 10**6 for _ in range(2)] == [7, 27]
     assert micro_usd(f"route={asker.route}") == [0, 34, -34]
+    assert admin.http.get(f"/spend?route={asker.route}&group_by=key&format=csv").text.endswith(",0.000034,-0.000034\n")
     assert "saved $0.00, or -$0.000034 after embedding and judging" in done(cluster, "spend", "--route", asker.route)
 
     asker.cache["semantic"]["shadow"] = False
@@ -295,6 +298,13 @@ def test_reports_subtract_embedding_and_judging_from_the_saving_of_the_cached_ro
     billed = 7 * len(embedder.received) + 20 * len(judge.received)
     assert micro_usd("kind=cache", ["cost_usd"]) == [billed] == [55]
     assert micro_usd("", ["cost_usd"]) == [billed + 20 * len(model.received)]
+
+
+def test_a_hit_counts_as_wrong_where_the_model_gives_no_answer(cluster, model, embedder, judge):
+    asker = Asker(cluster, model, embedder, judge, threshold=0.9, shadow=True)
+    asker.ask()
+    model.reply = lambda _: ""
+    assert (asker.ask()["cache_check"], judge.received) == ("shadow-wrong", [])
 
 
 def test_only_a_clear_yes_or_no_is_a_verdict(cluster, model, embedder, judge):

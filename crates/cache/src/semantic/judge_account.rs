@@ -13,17 +13,21 @@ const REACH_MIN: f64 = 0.3;
 const REACH_GROWTH: f64 = 2.0;
 /// After this many checks that needed no judge, one failure no longer biases them noticeably.
 const SUSPENDED_CHECKS: u32 = 200;
+/// So many failures in a row are an outage, whose calls are refunded when it ends.
+const OUTAGE_CALLS: f64 = 10.0;
 
 /// The state of an index's judge. Without a judge nothing is spent, so every candidate is checked.
 pub(super) struct JudgeAccount {
     /// Samples and concurrent checks can make it negative.
     calls_left: f64,
+    /// The calls that have failed since the last verdict.
+    failed_calls: f64,
     /// The checks that are still to be ignored, unless the judge gives a verdict first.
     suspended_checks: u32,
 }
 
 impl JudgeAccount {
-    pub(super) const NEW: Self = Self { calls_left: CALLS_MAX, suspended_checks: 0 };
+    pub(super) const NEW: Self = Self { calls_left: CALLS_MAX, failed_calls: 0.0, suspended_checks: 0 };
 
     pub(super) fn count_question(&mut self) {
         self.calls_left = CALLS_MAX.min(self.calls_left + CALLS_PER_QUESTION);
@@ -46,8 +50,18 @@ impl JudgeAccount {
     pub(super) fn settle(&mut self, review: &Review) -> bool {
         self.calls_left -= review.judge_calls() as f64;
         self.suspended_checks = match review.first() {
-            Some(Comparison::Failed) => SUSPENDED_CHECKS,
-            Some(Comparison::Judged(_)) => 0,
+            Some(Comparison::Failed) => {
+                self.failed_calls += 1.0;
+                SUSPENDED_CHECKS
+            }
+            Some(Comparison::Judged(_)) => {
+                // An outage must not starve the learning that follows it.
+                let failed = std::mem::take(&mut self.failed_calls);
+                if failed >= OUTAGE_CALLS {
+                    self.calls_left = CALLS_MAX.min(self.calls_left + failed);
+                }
+                0
+            }
             Some(Comparison::Direct(_)) | None => self.suspended_checks.saturating_sub(1),
         };
         self.suspended_checks == 0

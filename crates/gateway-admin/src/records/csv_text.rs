@@ -4,19 +4,23 @@ use serde_json::Value;
 
 /// A spreadsheet evaluates a cell that starts with one of these.
 const FORMULA_STARTS: [char; 7] = ['=', '+', '-', '@', '\t', '\r', '\n'];
+/// The amounts that can be negative. They hold no text of a user.
+const SIGNED_COLUMNS: [&str; 2] = ["net_saved_usd", "previous_net_saved_usd"];
 
 /// Returns a header line and the rows. A null is an empty cell.
 pub(super) fn write(header: Vec<String>, rows: impl Iterator<Item = Vec<Value>>) -> Vec<u8> {
     let mut writer = csv::Writer::from_writer(Vec::new());
+    let is_signed: Vec<_> = header.iter().map(|name| SIGNED_COLUMNS.contains(&name.as_str())).collect();
     for row in std::iter::once(header.into_iter().map(Value::String).collect()).chain(rows) {
-        writer.write_record(row.into_iter().map(cell)).expect("every row has the header's length");
+        let cells = row.into_iter().enumerate().map(|(at, value)| cell(value, is_signed[at]));
+        writer.write_record(cells).expect("every row has the header's length");
     }
     writer.into_inner().expect("writing to memory does not fail")
 }
 
-fn cell(value: Value) -> String {
+fn cell(value: Value, is_signed: bool) -> String {
     if let Value::String(text) = value {
-        return if text.trim_start_matches(' ').starts_with(FORMULA_STARTS) {
+        return if !is_signed && text.trim_start_matches(' ').starts_with(FORMULA_STARTS) {
             format!("'{text}")
         } else {
             text

@@ -87,7 +87,13 @@ impl Table {
     pub(super) fn to_csv(&self) -> Vec<u8> {
         let columns = |row: &Row| -> (Vec<String>, Vec<Value>) {
             let previous = self.is_compared.then(|| row.previous_fields()).into_iter().flatten();
-            self.fields(row).chain(previous.map(|(name, value)| (format!("previous_{name}"), value))).unzip()
+            let previous = previous.map(|(name, value)| (format!("previous_{name}"), value));
+            let mut fields: Vec<_> = self.fields(row).chain(previous).collect();
+            // Programs read the older columns by position.
+            fields.sort_by_key(|(name, _)| {
+                matches!(name.trim_start_matches("previous_"), "cache_cost_usd" | "net_saved_usd")
+            });
+            fields.into_iter().unzip()
         };
         csv_text::write(columns(&self.empty_row()).0, self.rows.iter().map(|row| columns(row).1))
     }

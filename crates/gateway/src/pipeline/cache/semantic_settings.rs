@@ -3,11 +3,11 @@
 //! The lists name the fields that do not matter. A change of a field that is added later starts a new index.
 
 use quorate_catalog::{Catalog, Route, SemanticPolicy, Target};
+use quorate_domain::Name;
 use serde_json::{Value, json};
 
-/// A response from a fallback route is never stored. The targets and the cache's scope are described
-/// separately.
-const UNRELATED_IN_ROUTE: [&str; 10] = [
+/// The targets, the fallbacks and the cache's scope are described separately.
+const UNRELATED_IN_ROUTE: [&str; 9] = [
     "auto_cache_marks",
     "cache",
     "fall_back_on_any_error",
@@ -16,7 +16,6 @@ const UNRELATED_IN_ROUTE: [&str; 10] = [
     "record_bodies",
     "retries",
     "shadow",
-    "strategy",
     "targets",
 ];
 const UNRELATED_IN_MODEL: [&str; 6] =
@@ -41,20 +40,21 @@ pub(super) fn describe(catalog: &Catalog, route: &Route, policy: &SemanticPolicy
 }
 
 fn describe_route(catalog: &Catalog, route: &Route) -> Value {
-    let target = |target: &Target| {
-        let model = catalog.models().get(&target.model);
+    let model = |name: &Name| {
+        let model = catalog.models().get(name);
         let provider = model.and_then(|model| catalog.providers().get(&model.spec.provider));
         json!([
-            without(json!(target), &["weight"]),
-            // A weight of zero takes a model out of ordinary use.
-            target.weight == 0,
             model.map(|it| without(json!(it.spec), &UNRELATED_IN_MODEL)),
             provider.map(|it| without(json!(it.spec), &UNRELATED_IN_PROVIDER)),
         ])
     };
-    let targets: Vec<_> = route.spec.targets.iter().map(target).collect();
+    // A weight of zero takes a model out of ordinary use.
+    let target = |it: &Target| json!([without(json!(it), &["weight"]), it.weight == 0, model(&it.model)]);
+    // The response of a budget fallback is never stored.
+    let fallbacks = route.spec.fallbacks.context_window.iter().chain(&route.spec.fallbacks.content_policy);
+    let models: Vec<_> = route.spec.targets.iter().map(target).chain(fallbacks.map(model)).collect();
     // The time keeps a route apart from an earlier one of its name.
-    json!([route.created_at.millis(), without(json!(route.spec), &UNRELATED_IN_ROUTE), targets])
+    json!([route.created_at.millis(), without(json!(route.spec), &UNRELATED_IN_ROUTE), models])
 }
 
 fn without(mut spec: Value, unrelated: &[&str]) -> Value {
