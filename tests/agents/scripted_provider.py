@@ -41,12 +41,13 @@ class Usage:
 
 @dataclass
 class Step:
-    """A file for the agent to read, a tool of its MCP server `quorate` to call, or else the final text."""
+    """A file for the agent to read or to fill with `content`, a tool of its MCP server `quorate`, or the final text."""
 
     number: int
     file: str | None = None
     text: str | None = None
     tool: str | None = None
+    content: str | None = None
 
 
 def prompt_tokens(body):
@@ -69,8 +70,9 @@ def whole(value, status=200):
 
 def messages_reply(request, step, usage):
     if step.file:
-        block = {"type": "tool_use", "id": f"toolu_{step.number}", "name": "Read", "input": {}}
-        delta = {"type": "input_json_delta", "partial_json": json.dumps({"file_path": step.file})}
+        name, more = ("Write", {"content": step.content}) if step.content else ("Read", {})
+        block = {"type": "tool_use", "id": f"toolu_{step.number}", "name": name, "input": {}}
+        delta = {"type": "input_json_delta", "partial_json": json.dumps({"file_path": step.file, **more})}
     elif step.tool:
         block = {"type": "tool_use", "id": f"toolu_{step.number}", "name": f"mcp__quorate__{step.tool}", "input": {}}
         delta = {"type": "input_json_delta", "partial_json": "{}"}
@@ -101,6 +103,10 @@ def responses_reply(request, step, usage):
         # Codex offers one tool that runs JavaScript, which calls the others.
         if step.tool:
             script = f"text(await tools.mcp__quorate__{step.tool}({{}}))"
+        elif step.content:
+            lines = "".join(f"+{line}\n" for line in step.content.splitlines())
+            patch = f"*** Begin Patch\n*** Add File: {step.file}\n{lines}*** End Patch"
+            script = f"text(await tools.apply_patch({json.dumps(patch)}))"
         elif step.file.endswith(".png"):
             script = f"image(await tools.view_image({json.dumps({'path': step.file})}))"
         else:

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 from dataclasses import dataclass
 
 import anthropic
@@ -17,6 +18,7 @@ from support.wait import eventually
 APIS = ["chat", "responses", "messages", "gemini"]
 SDK_ERRORS = (openai.APIError, anthropic.APIError, errors.APIError, RuntimeError)
 CARD = "4111 1111 1111 1111"
+PLACEHOLDER = r"\[[A-Z_]+_[A-Z]{14}\]"
 HTTP = httpx.Client(timeout=60)
 NUMBERS = itertools.count()
 
@@ -33,6 +35,11 @@ class Reply:
 
 def unique(prefix):
     return f"{prefix}-{next(NUMBERS)}"
+
+
+def without_hashes(text):
+    """Writes each placeholder as `[LABEL_*]`."""
+    return re.sub(r"_[A-Z]{14}\]", "_*]", text)
 
 
 def ask(api, node, key, route, text, stream=False, body=None):

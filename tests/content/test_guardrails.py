@@ -54,7 +54,7 @@ def test_input_and_output_are_masked(cluster, model, api, stream):
 def test_placeholders_go_upstream_and_values_come_back(cluster, model, api, stream):
     route, key = guarded(cluster, model, action="pseudonymize")
     assert ask(api, cluster.nodes[1], key, route, PERSONAL, stream).text == PERSONAL
-    assert b"[EMAIL_1]" in model.received[-1].body and b"zoe@" not in model.received[-1].body
+    assert b"([EMAIL_" in model.received[-1].body and b"zoe@" not in model.received[-1].body
 
 
 @pytest.mark.parametrize("stream", [False, True])
@@ -133,10 +133,11 @@ def test_observe_changes_nothing_and_is_recorded(cluster, model):
 
 def test_the_cache_and_recorded_bodies_never_have_the_values(cluster, model):
     route, key = guarded(cluster, model, {"cache": {"ttl_ms": 60_000}, "record_bodies": True}, action="pseudonymize")
-    first, second = (chat(cluster.nodes[0], key, route, f"Write to {name}@example.com") for name in ("ann", "bob"))
-    assert (cache_status(second), content(second)) == ("hit", "Write to bob@example.com")
+    texts = [f"Write to {name}@example.com" for name in ("ann", "bob", "ann")]
+    first, *later = (chat(cluster.nodes[0], key, route, text) for text in texts)
+    assert [(cache_status(it), content(it)) for it in later] == [("miss", texts[1]), ("hit", texts[2])]
     bodies = record_of(cluster.admin, first.headers, "?bodies=true")["bodies"]
-    assert "[EMAIL_1]" in bodies["request"] and "ann@" not in json.dumps(bodies)
+    assert "[EMAIL_" in bodies["request"] and "ann@" not in json.dumps(bodies)
 
 
 def test_recorded_responses_are_masked_and_a_changed_guardrail_misses(cluster, model):
@@ -231,3 +232,23 @@ def test_a_batch_is_refused_if_its_route_got_a_guardrail_after_the_upload(cluste
     batch = {"input_file_id": file.id, "endpoint": endpoint, "completion_window": "24h"}
     refused = post(node, key, "/v1/batches", batch)
     assert refused.status_code == 400 and "upload it again" in refused.text
+
+
+def test_a_routes_guardrail_covers_the_uploads_for_it(cluster):
+    admin, name, plain, elsewhere = (
+        cluster.admin,
+        unique("files"),
+        unique("plain"),
+        route_to(cluster.admin, cluster.provider.url),
+    )
+    admin.provider(name, cluster.provider.url, vendor="openai", credential="test")
+    admin.model(name, name)
+    admin.route(name, name, guardrails=[create(admin, "/guardrails", kind="pii", action="mask")])
+    admin.route(plain, name)
+    headers = {"authorization": f"Bearer {admin.key()['secret']}", "x-quorate-provider": name}
+    form = {"data": {"purpose": "user_data"}, "files": {"file": ("a.txt", CARD.encode())}, "headers": headers}
+    *refused, accepted = (
+        HTTP.post(f"{cluster.nodes[0].client_url}/v1/files", params={"model": route}, **form)
+        for route in ("", name, elsewhere, "unknown", plain)
+    )
+    assert ({error_of(it) for it in refused}, accepted.status_code) == ({(403, "guardrail_unsupported")}, 200)

@@ -138,7 +138,7 @@ def test_an_item_is_pseudonymized_again_and_the_cache_does_not_mix_up_its_values
 
     assert references(ask(node, key, model.name, "bob@example.com", *references(ann), "ann@example.com"))
     sent = [message["content"] for message in model.received[-1].json()["messages"]]
-    assert sent == ["[EMAIL_1]", "Re: [EMAIL_2]", "[EMAIL_2]"]
+    assert sent[1] == f"Re: {sent[2]}" and sent[0] != sent[2] and sent[2].startswith("[EMAIL_")
 
 
 @pytest.mark.campaign

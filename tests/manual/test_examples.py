@@ -170,7 +170,7 @@ def test_responses_are_cached_screened_and_prompted(reader):
 
     reader.open("docs/guardrails.md")
     assert "x-quorate-guardrails: privacy=pseudonymized" in reader.run("--kind pii")
-    assert b"Write to [EMAIL_1]" in reader.provider.last_request()
+    assert b"Write to [EMAIL_" in reader.provider.last_request()
     assert "PERSON" in reader.run("--kind presidio")
 
     reader.open("docs/prompts.md")

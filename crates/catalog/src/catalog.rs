@@ -105,6 +105,12 @@ impl Catalog {
         self.routes.get(name).cloned()
     }
 
+    /// Returns whether any model of a route is at this provider.
+    #[must_use]
+    pub fn route_reaches(&self, route: &RouteSpec, provider: &Name) -> bool {
+        route.models().filter_map(|name| self.models.get(name)).any(|model| model.spec.provider == *provider)
+    }
+
     /// Returns the route for a requested model name: the route of that name, or else the longest matching
     /// prefix route.
     #[must_use]

@@ -2,8 +2,15 @@
 
 mod call_service;
 mod compiled;
+mod document;
+mod screen_stream;
 mod select_for_request;
+mod send_calls;
 
-pub(crate) use call_service::{Document, External, blocked, service_caller};
+pub(crate) use call_service::{External, blocked, service_caller};
 pub(crate) use compiled::Detectors;
-pub(crate) use select_for_request::{attached, attached_with, refuse_unscreened, requested_in_header};
+pub(crate) use document::Document;
+pub(crate) use screen_stream::ExternalStream;
+pub(crate) use select_for_request::{
+    attached, attached_with, placeholders_of, refuse_unscreened, requested_in_header,
+};

@@ -24,6 +24,7 @@ mod cache;
 mod deduplicate;
 pub(crate) mod dispatch;
 mod finish;
+mod owner_store;
 mod parse;
 mod provider_response;
 mod relay;
@@ -32,6 +33,7 @@ pub(crate) mod response_headers;
 mod run_input_guardrails;
 mod services;
 mod stored_items;
+mod stored_values;
 
 pub(crate) use accept::{Accepted, accept};
 pub(crate) use authenticate::{Authenticated, authenticate};

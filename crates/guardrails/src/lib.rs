@@ -4,12 +4,14 @@
 //! streams alike. [`service`] has the requests and responses of external guardrails.
 
 mod detector;
+mod edited_reasoning;
 mod findings;
+mod known_values;
 mod placeholders;
 mod run_builtin_guardrails;
 pub mod service;
 
-pub use detector::{Detector, PII_ENTITIES, validate};
+pub use detector::{Detector, PII_ENTITIES, pii_entities, validate};
 pub use findings::{Effect, Finding, Findings};
 pub use placeholders::{Placeholders, Restorer};
 pub use run_builtin_guardrails::{Progress, Rule, Screen};

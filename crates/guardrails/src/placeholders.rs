@@ -1,33 +1,85 @@
 //! The placeholders of one request, and the filter that restores their values in its response.
+//!
+//! A placeholder is a keyed hash of its value, so nodes agree on it without any state. Only the values of the request's
+//! own conversation are restored, so a client learns nothing by sending a placeholder that it has seen elsewhere.
 
+use hmac::{Hmac, KeyInit, Mac};
 use quorate_dialect::content::Filter;
+use sha2::Sha256;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::{Bound, Range};
 
 /// The longest text between brackets that counts as a placeholder or a mask.
 const TOKEN_BYTES_MAX: usize = 96;
+/// Without vowels and digits, a hash spells no word and looks like no number to a detector.
+const ALPHABET: &[u8; 20] = b"BCDFGHJKLMNPQRSTVWXZ";
+/// That is 60 bits.
+const HASH_LETTERS: usize = 14;
 
-/// Values by placeholder, such as `[EMAIL_1]`. Numbers follow the order of first appearance, so the earlier turns
-/// of a conversation keep theirs.
+/// Values by placeholder, such as `[EMAIL_KQZTBWHDRMXCFN]`.
 #[derive(Default)]
 pub struct Placeholders {
+    naming: Naming,
     values: BTreeMap<String, String>,
     by_value: HashMap<String, String>,
-    last_numbers: HashMap<String, u64>,
-    /// The client's own texts of this form, which must not be restored to anything.
-    taken: HashSet<String>,
+    /// The placeholders, oldest first.
+    order: Vec<String>,
+    /// How many of them come from turns that the request does not contain.
+    inherited: usize,
+}
+
+/// How a new value gets its placeholder.
+enum Naming {
+    Keyed(Box<Hmac<Sha256>>),
+    /// By counting for each label. `taken` has the client's own texts of this form.
+    Numbered {
+        last: HashMap<String, u64>,
+        taken: HashSet<String>,
+    },
 }
 
 /// A filter that replaces placeholders by their values.
 pub struct Restorer<'a>(pub &'a Placeholders);
 
+impl Default for Naming {
+    fn default() -> Self {
+        Self::Numbered { last: HashMap::new(), taken: HashSet::new() }
+    }
+}
+
+impl Naming {
+    fn next(&mut self, label: &str, value: &str) -> String {
+        match self {
+            Self::Keyed(mac) => {
+                let digest = Hmac::clone(mac).chain_update(value).finalize().into_bytes();
+                let letter = |byte: &u8| char::from(ALPHABET[usize::from(*byte) % ALPHABET.len()]);
+                format!("[{label}_{}]", digest[..HASH_LETTERS].iter().map(letter).collect::<String>())
+            }
+            Self::Numbered { last, taken } => loop {
+                let number = last.entry(label.to_owned()).or_default();
+                *number += 1;
+                let placeholder = format!("[{label}_{number}]");
+                if !taken.contains(&placeholder) {
+                    return placeholder;
+                }
+            },
+        }
+    }
+}
+
 impl Placeholders {
-    /// Starts the placeholders for a request with this body.
+    /// Starts placeholders that are the same in all requests with this secret key.
+    #[must_use]
+    pub fn keyed(key: &[u8; 16]) -> Self {
+        let mac = Hmac::new_from_slice(key).expect("HMAC takes a key of any length");
+        Self { naming: Naming::Keyed(Box::new(mac)), ..Self::default() }
+    }
+
+    /// Starts numbered placeholders, such as `[EMAIL_1]`, for a single request. A conversation needs [`Self::keyed`].
     #[must_use]
     pub fn for_request(body: &[u8]) -> Self {
-        let tokens = memchr::memchr_iter(b'[', body).filter_map(|start| token_at(body, start));
-        let tokens = tokens.map(|token| String::from_utf8_lossy(&body[token]).into_owned());
-        Self { taken: tokens.filter(|token| token.contains('_')).collect(), ..Self::default() }
+        let taken = tokens(&String::from_utf8_lossy(body)).map(str::to_owned).collect();
+        Self { naming: Naming::Numbered { last: HashMap::new(), taken }, ..Self::default() }
     }
 
     /// Returns whether there is nothing to restore.
@@ -36,24 +88,66 @@ impl Placeholders {
         self.values.is_empty()
     }
 
+    /// Returns each placeholder with its value, oldest first.
+    pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.order.iter().map(|placeholder| (placeholder.as_str(), self.values[placeholder].as_str()))
+    }
+
+    /// Takes over the [`Self::pairs`] of turns that the request refers to. Call it before screening the request.
+    pub fn inherit(&mut self, pairs: Vec<(String, String)>) {
+        for (placeholder, value) in pairs {
+            self.by_value.entry(value.clone()).or_insert_with(|| placeholder.clone());
+            self.insert(&placeholder, &value);
+        }
+        self.inherited = self.order.len();
+    }
+
+    /// Returns the placeholders that the model has seen before the request's first text.
+    pub(crate) fn inherited(&self) -> &[String] {
+        &self.order[..self.inherited]
+    }
+
+    pub(crate) fn contains(&self, placeholder: &str) -> bool {
+        self.values.contains_key(placeholder)
+    }
+
     /// Returns the placeholder of a value. The value may contain those of an earlier guardrail.
     pub(crate) fn of(&mut self, label: &str, value: &str) -> &str {
         if !self.by_value.contains_key(value) {
-            let number = self.last_numbers.entry(label.to_owned()).or_default();
-            let placeholder = loop {
-                *number += 1;
-                let placeholder = format!("[{label}_{number}]");
-                if !self.taken.contains(&placeholder) {
-                    break placeholder;
-                }
-            };
-            let mut restored = String::new();
-            Restorer(self).push(&mut String::new(), value, true, &mut restored);
-            self.values.insert(placeholder.clone(), restored);
-            self.by_value.insert(value.to_owned(), placeholder);
+            let restored = self.restore(value);
+            let placeholder = self.naming.next(label, &restored);
+            // If two hashes collide, the second value is masked.
+            let token = if self.insert(&placeholder, &restored) { placeholder } else { format!("[{label}]") };
+            self.by_value.insert(value.to_owned(), token);
         }
         &self.by_value[value]
     }
+
+    pub(crate) fn restore(&self, text: &str) -> String {
+        let mut restored = String::new();
+        Restorer(self).push(&mut String::new(), text, true, &mut restored);
+        restored
+    }
+
+    /// Returns whether the placeholder now stands for this value.
+    fn insert(&mut self, placeholder: &str, value: &str) -> bool {
+        let known = self.values.entry(placeholder.to_owned()).or_insert_with(|| {
+            self.order.push(placeholder.to_owned());
+            value.to_owned()
+        });
+        known == value
+    }
+}
+
+/// Returns whether a text has the form of the hash in a placeholder.
+pub(crate) fn is_hash(text: &str) -> bool {
+    text.len() == HASH_LETTERS && text.bytes().all(|byte| ALPHABET.contains(&byte))
+}
+
+/// Returns the masks and placeholders in a text, with their brackets.
+pub(crate) fn tokens(text: &str) -> impl Iterator<Item = &str> {
+    memchr::memchr_iter(b'[', text.as_bytes())
+        .filter_map(|start| Some(&text[token_at(text.as_bytes(), start)?]))
 }
 
 /// Returns the range of the mask or placeholder that starts here, with its brackets.

@@ -108,6 +108,13 @@ impl Catalog {
         Some(self.foundation.as_ref()?.pepper.mac(b"reasoning", &parts))
     }
 
+    /// Returns the secret from which the placeholders of a key's requests are derived. Returns `None` before
+    /// the cluster is founded.
+    #[must_use]
+    pub fn placeholder_key(&self, key: &ApiKey) -> Option<[u8; 16]> {
+        Some(self.foundation.as_ref()?.pepper.mac(b"placeholders", &[&key.id.get().to_be_bytes()]))
+    }
+
     /// Returns the tag that identifies a key's owner in a provider account that all clients share. Only this
     /// cluster can compute it.
     #[must_use]

@@ -61,6 +61,9 @@ impl Question {
 pub fn answer_text(api: ClientApi, mut body: &[u8], is_stream: bool) -> Option<String> {
     let (mut answer, mut calls_tool) = (String::new(), false);
     let mut visit = |path: &[Step<'_>], value: Node<'_>, form| {
+        if path.is_empty() {
+            return;
+        }
         calls_tool |= form != Form::Text || path.iter().any(|step| has_type(step, "_call"));
         if !path.iter().any(is_aside) && (!is_stream || text_of(api, path, form).is_some()) {
             answer.push_str(&decode(value.raw()));

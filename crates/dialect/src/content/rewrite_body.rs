@@ -136,6 +136,27 @@ mod tests {
     }
 
     #[test]
+    fn unknown_fields_are_text_and_settings_are_not() {
+        check(&json!({"new": {"deep": ["yes"]}, "reasoning": {"effort": "not"}, "metadata": {"a": "not"},
+            "context_management": {"edits": [{"type": "not", "instructions": "yes"}]}, "stop": ["not"],
+            "mcp_servers": [{"url": "not", "authorization_token": "not"}], "previous_response_id": "not"}));
+        let parts = json!([{"document": {"data": "yes"}}, {"audio_url": "not"}]);
+        check(&json!({"messages": [{"content": parts}], "chat_template_kwargs": {"style": "yes"}}));
+        let name = json!({"$comment": "yes", "pattern": "not"});
+        let tools = json!([
+            {"server_description": "yes", "server_url": "not", "headers": {"a": "not"}},
+            {"parameters": {"properties": {"name": name, "headers": name}, "required": ["not"]}},
+            {"googleMaps": {"authConfig": {"apiKey": "not"}}, "environment": {"domain_secrets": [{"value": "not"}]}},
+            {"user_location": {"city": "yes", "country": "not"}, "filters": {"value": "yes"}},
+        ]);
+        check(&json!({"tools": tools, "input": [{"tools": tools}, {"status": {"reason": "yes"}}]}));
+
+        let mut filter = WholeTexts::new(|_: &str, out: &mut String| out.push('x'));
+        let response = r#"{"response":{"id":"a","instructions":"a","related_questions":["new"]}}"#;
+        assert_eq!(rewrite_response(&response.into(), &mut filter).unwrap(), response.replace("new", "x"));
+    }
+
+    #[test]
     fn duplicate_fields_and_lone_surrogates_hide_nothing() {
         let mut filter =
             WholeTexts::new(|text: &str, out: &mut String| out.push_str(&text.replace('x', "y")));

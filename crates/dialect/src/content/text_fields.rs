@@ -1,49 +1,19 @@
 //! Finds the fields of a body that hold text.
 //!
-//! Within the conversation, every string counts as text unless its field is known to be an id, a type or media. So
-//! the content blocks that a vendor adds later are screened too.
+//! Every string counts as text unless [`super::exempt_fields`] lists its field.
 
+use super::exempt_fields::{
+    is_annotation, is_credential, is_not_text, is_request_envelope, is_response_envelope, is_setting,
+};
 use crate::wire::json_scan::borrowed_value::Node;
 use std::borrow::Cow;
+use std::cell::OnceCell;
 
-/// The top-level fields that hold the content of a request, in any client API.
-const REQUEST_FIELDS: [&str; 19] = [
-    "content",
-    "contents",
-    "documents",
-    "embedContentConfig",
-    "embed_content_config",
-    "input",
-    "instructions",
-    "messages",
-    "negative_prompt",
-    "prediction",
-    "prompt",
-    "query",
-    "requests",
-    "suffix",
-    "system",
-    "systemInstruction",
-    "system_instruction",
-    "texts",
-    "title",
-];
-/// The top-level fields of a request that hold tool definitions or JSON schemas.
-const WITH_SCHEMAS: [&str; 8] = [
-    "functions",
-    "generationConfig",
-    "generation_config",
-    "output_config",
-    "output_format",
-    "response_format",
-    "text",
-    "tools",
-];
 /// The keywords of a schema whose values the model may repeat.
 const SCHEMA_VALUES: [&str; 6] = ["const", "default", "enum", "example", "examples", "input_examples"];
 /// The keywords whose fields are schemas under names that the client chooses.
 const NAMED_SCHEMAS: [&str; 3] = ["$defs", "definitions", "properties"];
-/// The top-level fields that hold the content of a response or a stream event. The `instructions` that it may repeat are the client's own.
+/// The top-level fields that hold the content of a response or a stream event.
 const RESPONSE_FIELDS: [&str; 16] = [
     "annotation",
     "arguments",
@@ -62,51 +32,8 @@ const RESPONSE_FIELDS: [&str; 16] = [
     "results",
     "search_results",
 ];
-/// The fields within content that hold no text.
-const NOT_TEXT: [&str; 40] = [
-    "cache_control",
-    "data",
-    "detail",
-    "encrypted_content",
-    "encrypted_index",
-    "extra_content",
-    "fileData",
-    "file_data",
-    "file_url",
-    "finishReason",
-    "finish_reason",
-    "format",
-    "id",
-    "image_url",
-    "inlineData",
-    "inline_data",
-    "input_audio",
-    "language",
-    "logprobs",
-    "media_type",
-    "mime_type",
-    "model",
-    "name",
-    "namespace",
-    "native_finish_reason",
-    "outcome",
-    "phase",
-    "role",
-    "safetyRatings",
-    "signature",
-    "status",
-    "stop_reason",
-    "stop_sequence",
-    "taskType",
-    "thoughtSignature",
-    "thought_signature",
-    "type",
-    "uri",
-    "url",
-    "version",
-];
 /// The fields that hold a client's or a tool's own JSON, whose field names say nothing.
-const DATA: [&str; 5] = ["args", "documents", "json", "response", "variables"];
+const DATA: [&str; 7] = ["args", "attributes", "documents", "env", "json", "response", "variables"];
 /// Deeper values are treated as data, which needs no recursion.
 const DEPTH_MAX: usize = 32;
 
@@ -131,36 +58,54 @@ pub(super) struct Step<'a> {
     pub(super) name: Cow<'a, str>,
 }
 
-/// Calls `visit` with the path, value and form of each text of a request, in the order of the body.
-pub(super) fn walk_request<'a>(body: Node<'a>, visit: impl FnMut(&[Step<'a>], Node<'a>, Form)) {
-    let mut walker = Walker { path: Vec::new(), visit };
-    for (name, value) in body.fields() {
-        if REQUEST_FIELDS.contains(&&*name) {
-            walker.field(Step { object: body, position: None, name }, value);
-        } else if WITH_SCHEMAS.contains(&&*name) {
-            walker.descriptions(value, 0);
+/// The parts of a request, in the order in which a model reads them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Section {
+    Tools,
+    Instructions,
+    Conversation,
+    OtherContent,
+    Settings,
+}
+
+impl Section {
+    fn of(field: &str) -> Self {
+        match field {
+            "functions" | "tools" => Self::Tools,
+            "instructions" | "prompt" | "system" | "systemInstruction" | "system_instruction" => {
+                Self::Instructions
+            }
+            "contents" | "input" | "messages" => Self::Conversation,
+            "content" | "documents" | "prediction" | "query" | "requests" | "texts" => Self::OtherContent,
+            _ => Self::Settings,
         }
     }
 }
 
-/// The same for a response or a stream event.
-pub(super) fn walk_response<'a>(body: Node<'a>, visit: impl FnMut(&[Step<'a>], Node<'a>, Form)) {
+/// Calls `visit` with the path, value and form of each text of a request. Texts outside the content have no path.
+///
+/// The order is the model's and not the body's, so a later turn's texts begin with those of the earlier turn.
+pub(super) fn walk_request<'a>(body: Node<'a>, visit: impl FnMut(&[Step<'a>], Node<'a>, Form)) {
     let mut walker = Walker { path: Vec::new(), visit };
-    for (name, value) in body.fields() {
-        // Some events repeat the whole response.
-        let is_whole = name == "response" || name == "message";
-        let step = Step { object: body, position: None, name };
-        if is_whole {
-            walker.path.push(step);
-            let fields = value.fields().filter(|(name, _)| RESPONSE_FIELDS.contains(&&**name));
-            fields
-                .for_each(|(name, field)| walker.field(Step { object: value, position: None, name }, field));
-            walker.path.pop();
-        } else if RESPONSE_FIELDS.contains(&&*step.name) || (step.name == "text" && !value.is_object()) {
-            walker.field(step, value);
+    let mut fields: Vec<_> = body.fields().filter(|(name, _)| !is_request_envelope(name)).collect();
+    fields.sort_by_key(|(name, _)| Section::of(name));
+    for (name, value) in fields {
+        match Section::of(&name) {
+            Section::Tools | Section::Settings => walker.setting(&name, value, 0),
+            Section::Instructions | Section::Conversation | Section::OtherContent => {
+                walker.field(Step { object: body, position: None, name }, value, &OnceCell::from(None));
+            }
         }
     }
 }
+
+/// The same for a response or a stream event, in the order of the body.
+pub(super) fn walk_response<'a>(body: Node<'a>, visit: impl FnMut(&[Step<'a>], Node<'a>, Form)) {
+    Walker { path: Vec::new(), visit }.response(body);
+}
+
+/// An object's `type`, which is looked up once for all its fields.
+type CachedType<'a> = OnceCell<Option<Cow<'a, str>>>;
 
 struct Walker<'a, V> {
     path: Vec<Step<'a>>,
@@ -168,16 +113,40 @@ struct Walker<'a, V> {
 }
 
 impl<'a, V: FnMut(&[Step<'a>], Node<'a>, Form)> Walker<'a, V> {
-    fn field(&mut self, step: Step<'a>, value: Node<'a>) {
+    fn response(&mut self, object: Node<'a>) {
+        let kind = OnceCell::new();
+        for (name, value) in object.fields() {
+            let step = Step { object, position: None, name };
+            match &*step.name {
+                // Some events repeat the whole response.
+                "message" | "response" if self.path.is_empty() => {
+                    self.path.push(step);
+                    self.response(value);
+                    self.path.pop();
+                }
+                // The request's output format, repeated.
+                "text" if value.is_object() => {}
+                name if name == "text" || RESPONSE_FIELDS.contains(&name) => self.field(step, value, &kind),
+                name if is_response_envelope(name) => {}
+                name => self.setting(name, value, 0),
+            }
+        }
+    }
+
+    fn field(&mut self, step: Step<'a>, value: Node<'a>, kind: &CachedType<'a>) {
         let (name, is_string) = (&*step.name, is_string(value));
-        let has_type = |kind: &str| step.object.text_at("type").is_some_and(|it| it == kind);
+        let has_type = |wanted| kind.get_or_init(|| step.object.text_at("type")).as_deref() == Some(wanted);
         let form = match name {
             "data" if has_type("text") => None,
+            "data" if self.path.last().is_some_and(|parent| parent.name == "document") => Some(Form::Data),
             // A cited document's URI holds a file name or free text.
             "url" | "uri" if value.raw().starts_with("\"document:") => Some(Form::Text),
             "result" if has_type("image_generation_call") => return,
             "delta" if is_string && has_type("response.audio.delta") => return,
-            _ if NOT_TEXT.contains(&name) || name.ends_with("_id") || value.is_null() => return,
+            _ if value.is_null() || is_annotation(name) || (is_not_text(name) && !has_objects(value)) => {
+                return;
+            }
+            "tools" => return self.setting(name, value, 0),
             "arguments" | "partial_json" if is_string => Some(Form::Arguments),
             "arguments" => Some(Form::Data),
             "input" if !is_string && !self.path.is_empty() => Some(Form::Data),
@@ -199,33 +168,37 @@ impl<'a, V: FnMut(&[Step<'a>], Node<'a>, Form)> Walker<'a, V> {
         } else if value.is_list() {
             value.items().enumerate().for_each(|(position, item)| self.value(item, Some(position)));
         } else {
-            value
-                .fields()
-                .for_each(|(name, field)| self.field(Step { object: value, position, name }, field));
-        }
-    }
-
-    /// Visits the descriptions and values in tool definitions and schemas. The rest is structure, and the credentials
-    /// of MCP servers.
-    fn descriptions(&mut self, value: Node<'a>, depth: usize) {
-        if depth > DEPTH_MAX {
-            return (self.visit)(&[], value, Form::Data);
-        }
-        if value.is_list() {
-            value.items().for_each(|item| self.descriptions(item, depth + 1));
-        }
-        for (name, field) in value.fields() {
-            if matches!(&*name, "description" | "title") && is_string(field) {
-                (self.visit)(&[], field, Form::Text);
-            } else if SCHEMA_VALUES.contains(&&*name) && field.raw().starts_with(['"', '[', '{']) {
-                (self.visit)(&[], field, Form::Data);
-            } else if NAMED_SCHEMAS.contains(&&*name) && field.is_object() {
-                field.fields().for_each(|(_, schema)| self.descriptions(schema, depth + 2));
-            } else {
-                self.descriptions(field, depth + 1);
+            let kind = OnceCell::new();
+            for (name, field) in value.fields() {
+                self.field(Step { object: value, position, name }, field, &kind);
             }
         }
     }
+
+    /// Visits the texts in a field that is no part of a message, such as a tool's definition or a schema.
+    fn setting(&mut self, name: &str, value: Node<'a>, depth: usize) {
+        if !value.raw().starts_with(['"', '[', '{']) || is_credential(name) {
+            return;
+        }
+        if depth > DEPTH_MAX || SCHEMA_VALUES.contains(&name) || name == "chat_template_kwargs" {
+            (self.visit)(&[], value, Form::Data);
+        } else if is_string(value) {
+            if !is_setting(name) {
+                (self.visit)(&[], value, Form::Text);
+            }
+        } else if value.is_list() {
+            value.items().for_each(|item| self.setting(name, item, depth + 1));
+        } else {
+            let has_own_names = NAMED_SCHEMAS.contains(&name);
+            for (inner, field) in value.fields() {
+                self.setting(if has_own_names { "" } else { &inner }, field, depth + 1);
+            }
+        }
+    }
+}
+
+fn has_objects(value: Node<'_>) -> bool {
+    value.is_object() || (value.is_list() && value.items().any(Node::is_object))
 }
 
 pub(super) fn is_string(value: Node<'_>) -> bool {

@@ -1,9 +1,11 @@
 //! Finds the guardrails that apply to a request. A client can add to them, and never remove one.
 
 use crate::error::{ContentError, RequestError, excerpt};
+use crate::node_context::NodeContext;
 use http::{HeaderMap, HeaderName};
 use quorate_catalog::{ApiKey, Catalog, Guardrail, RouteSpec};
 use quorate_domain::Name;
+use quorate_guardrails::Placeholders;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -50,6 +52,11 @@ pub(crate) fn attached_with<'a>(
         all.extend([found.ok_or_else(|| ContentError::UnknownGuardrail(excerpt(name)))?]);
     }
     Ok(all.into_values().cloned().collect())
+}
+
+/// Starts the placeholders of a request. They are the same for all requests of one key.
+pub(crate) fn placeholders_of(node: &NodeContext, key: &ApiKey) -> Result<Placeholders, RequestError> {
+    Ok(Placeholders::keyed(&node.catalog().placeholder_key(key).ok_or(RequestError::NotReady)?))
 }
 
 /// Refuses content that the gateway cannot screen, if any of these guardrails would have to.

@@ -4,16 +4,17 @@
 
 use super::parse::replace_body;
 use super::services::Services;
+use super::stored_values::{ValueWriter, inherit_values};
 use crate::error::RequestError;
 use crate::guardrails::{
-    Document, External, attached, blocked, refuse_unscreened, requested_in_header, service_caller,
+    Document, External, attached, blocked, placeholders_of, refuse_unscreened, requested_in_header,
+    service_caller,
 };
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Endpoint, Exchange, Kind};
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Guardrail, GuardrailAction, RouteSpec};
 use quorate_dialect::content::{has_token_input, rewrite_request, wants_raw_output};
-use quorate_dialect::wire::BodyFields;
 use quorate_dialect::{ClientApi, Operation};
 use quorate_guardrails::service::{Caller, Direction};
 use quorate_guardrails::{Placeholders, Screen};
@@ -28,8 +29,14 @@ pub(crate) struct Screened(Box<Admitted>);
 pub(crate) struct OutputGuardrails {
     pub(super) built_in: Screen,
     pub(super) external: Option<External>,
-    /// The values to restore.
+    pub(super) pseudonyms: Option<Pseudonyms>,
+}
+
+/// The values to restore in a response.
+pub(super) struct Pseudonyms {
     pub(super) placeholders: Placeholders,
+    /// Keeps them for later turns.
+    pub(super) writer: Option<ValueWriter>,
 }
 
 /// Screens a request. Also returns the guardrails for its response, if it has any.
@@ -77,26 +84,27 @@ async fn apply(
     refuse_what_cannot_be_screened(endpoint, request, &all, on_output())?;
 
     let pseudonymizes = on_input().any(|guardrail| guardrail.spec.action == GuardrailAction::Pseudonymize);
-    let placeholders =
-        if pseudonymizes { Placeholders::for_request(&request.body) } else { Placeholders::default() };
+    let has_hidden_turns = pseudonymizes && endpoint.api == ClientApi::Responses;
+    let mut placeholders =
+        if pseudonymizes { placeholders_of(node, &request.payer.key)? } else { Placeholders::default() };
+    if has_hidden_turns {
+        inherit_values(services, exchange, request, &mut placeholders).await;
+    }
     let mut input = Screen::new(services.detectors.rules(node, on_input())?, placeholders);
     let external = External::among(on_input(), Direction::Input, || caller(node, exchange, request));
-    let unscreened = request.body.clone();
     let screened = screen_input(services, (endpoint, external), exchange, request, &mut input).await;
     exchange.notes().input_findings = input.findings;
     screened?;
-    if !input.placeholders.is_empty() && request.native.as_ref().is_some_and(|it| it.wants_storage()) {
-        request.directives.get_or_insert_default().unscreened_hash =
-            Some(quorate_cache::Key::of([&unscreened[..]]));
-    }
 
+    let writer = has_hidden_turns.then(|| ValueWriter::of(services, request)).flatten();
+    let restores = returns_text && (writer.is_some() || !input.placeholders.is_empty());
     let output = OutputGuardrails {
         built_in: Screen::new(services.detectors.rules(node, on_output())?, Placeholders::default()),
         external: External::among(on_output(), Direction::Output, || caller(node, exchange, request)),
-        placeholders: if returns_text { input.placeholders } else { Placeholders::default() },
+        pseudonyms: restores.then_some(Pseudonyms { placeholders: input.placeholders, writer }),
     };
     request.directives.get_or_insert_default().guardrails = all;
-    Ok((output.screens() || !output.placeholders.is_empty()).then(|| Box::new(output)))
+    Ok((output.screens() || restores).then(|| Box::new(output)))
 }
 
 /// Includes the guardrails of every route that the content may reach.
@@ -127,17 +135,6 @@ fn refuse_what_cannot_be_screened<'a>(
     if let Some(content) = intervening.peek().and_then(|_| wants_raw_output(&request.body)) {
         refuse_unscreened(intervening, content)?;
     }
-    // The stored turns have placeholders for other values.
-    let mut pseudonymizing =
-        all.iter().filter(|it| it.spec.action == GuardrailAction::Pseudonymize).peekable();
-    let continues =
-        || BodyFields::read(&request.body).scalar_at(["previous_response_id"].into_iter()).is_some();
-    if pseudonymizing.peek().is_some() && endpoint.api == ClientApi::Responses && continues() {
-        refuse_unscreened(
-            pseudonymizing,
-            "the turns behind previous_response_id: send the whole conversation",
-        )?;
-    }
     Ok(())
 }
 
@@ -153,18 +150,24 @@ async fn screen_input(
         return Err(blocked(finding, Direction::Input, None));
     }
     let mut body = rewritten.filter(|_| screen.has_replaced()).unwrap_or_else(|| request.body.clone());
+    body = screen.placeholders.replace_known_values(&body);
     if let Some(external) = external {
         body = external
             .screen((&services.node, &services.targets.providers), (Document::Request, body), screen)
             .await?;
         exchange.skip_wait();
+        body = screen.placeholders.replace_known_values(&body);
         // `deduplicate` repeats admission for a request with an idempotency key.
         if request.idempotency_key.is_none() {
             let (payer, model) = request.payer_and_model();
             services.admission.readmit(payer, model).await?;
         }
     }
-    if screen.has_replaced() { replace_body(endpoint, request, body) } else { Ok(()) }
+    if !screen.has_replaced() && screen.placeholders.is_empty() {
+        return Ok(());
+    }
+    let body = screen.placeholders.discard_edited_reasoning(&request.body, &body);
+    replace_body(endpoint, request, body)
 }
 
 fn caller(node: &NodeContext, exchange: &Exchange, request: &Admitted) -> Caller {

@@ -5,6 +5,7 @@ use super::context::split_run;
 use super::named_numbers::{CARD, PHONE};
 use super::national_ids::NATIONAL_IDS;
 use super::{assignments, azure_keys, email, secrets};
+use crate::placeholders::is_hash;
 use std::ops::Range;
 
 pub(super) const DEFAULT_LABEL: &str = "REDACTED";
@@ -34,7 +35,7 @@ pub(crate) fn is_in_mask(text: &str, found: &Range<usize>) -> bool {
     let (inside, rest) = text[start + 1..].split_at(length);
     let is_placeholder = |(label, id): (&str, &str)| {
         label.starts_with(|it: char| it.is_ascii_uppercase())
-            && ((10..=20).contains(&id.len()) || (id.parse::<u16>().is_ok() && is_built_in(label)))
+            && (is_hash(id) || (id.parse::<u16>().is_ok() && is_built_in(label)))
     };
     rest.starts_with(']')
         && found.end <= start + length + 2

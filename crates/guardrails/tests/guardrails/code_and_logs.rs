@@ -200,17 +200,10 @@ fn at_least_99_in_100_random_tokens_are_masked() {
 fn nothing_is_found_in_a_mask_or_a_placeholder() {
     let custom = [
         json!({"kind": "words", "words": ["email", "internal"]}),
-        json!({"kind": "patterns", "patterns": [r"\d{9}"]}),
+        json!({"kind": "patterns", "patterns": [r"\d{9}", "[A-Z]{11}"]}),
     ];
     let rules = [RULES.clone(), custom.map(rule)].concat();
-    for token in [
-        "[SECRET]",
-        "[EMAIL_1]",
-        "[PHONE_2025550143]",
-        "[CARD_4111111111111111]",
-        "[MY_ID_NO9386011117947]",
-        "[EMAIL_A1B2C3D4E5F6G7H8J9K0]",
-    ] {
+    for token in ["[SECRET]", "[EMAIL_1]", "[PHONE_KQZTBWHDRMXCFN]", "[MY_ID_KQZTBWHDRMXCFN]"] {
         let forms = [
             "#",
             "PASSWORD=#",
@@ -223,6 +216,7 @@ fn nothing_is_found_in_a_mask_or_a_placeholder() {
         ];
         check(&rules, &forms.map(|form| form.replace('#', token)));
     }
+    assert_eq!(filtered(&mut screen(&rules), "[PROJECT_NIGHTINGALE]"), "[PROJECT_[REDACTED]]");
     check(&rules, &["[«REDACTED INTERNAL»] [«IBAN NO9386011117947»] [«REDACTED EMAIL»"]);
 }
 

@@ -2,7 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "the helpers of tests")]
 
+mod code_and_logs;
+mod conversations;
 mod detectors;
+mod marked_cases;
+mod service_parts;
 mod services;
 mod streams;
 

@@ -70,7 +70,8 @@ const CONTENT_POLICY_PHRASES: [&str; 4] =
     ["content management policy", "content filtering policy", "violating our usage policy", "content policy"];
 
 /// Lower-case message fragments with which Claude and Gemini reject the signature of earlier reasoning.
-const INVALID_SIGNATURE_PHRASES: [&str; 4] = [
+const INVALID_SIGNATURE_PHRASES: [&str; 5] = [
+    "blocks in the latest assistant message cannot be modified",
     "invalid `signature` in `thinking` block",
     "invalid `data` in `redacted_thinking` block",
     "corrupted thought signature",

@@ -16,6 +16,9 @@ use quorate_domain::ReasoningHistory;
 const REASONING_FIELDS: [&str; 5] =
     ["extra_content", "reasoning", "reasoning_content", "reasoning_details", "thinking_blocks"];
 
+/// Those of them that list signed blocks.
+const SIGNED_FIELDS: [&str; 2] = ["reasoning_details", "thinking_blocks"];
+
 /// The message fields of OpenAI's responses and SDKs that clients send back, mostly as `null`.
 const ECHOED_FIELDS: [&str; 3] = ["audio", "function_call", "refusal"];
 
@@ -64,17 +67,21 @@ fn reasoning_history(fit: &mut Fit<'_>, request: &mut Json<'_>) {
     let is_required = history == Some(ReasoningHistory::ReasoningContentRequired);
     let needs_details = history == Some(ReasoningHistory::ReasoningDetailsRequired);
     if !(is_rejected
+        || fit.drops_signatures
         || ((is_required || needs_details) && mentions(request, "tool_calls"))
         || may_have_tokens(request))
     {
         return;
     }
     for message in request.items_of("messages") {
-        let has_tokens = message.items_of("thinking_blocks").any(|block| has_token(block, "signature"));
+        let unusable = SIGNED_FIELDS.map(|field| {
+            let has_tokens = message.items_of(field).any(|block| has_token(block, "signature"));
+            (has_tokens || fit.drops_signatures).then_some(field)
+        });
         for field in REASONING_FIELDS
             .into_iter()
             .filter(|field| !(takes_reasoning && *field == "reasoning"))
-            .filter(|field| is_rejected || (has_tokens && *field == "thinking_blocks"))
+            .filter(|field| is_rejected || unusable.contains(&Some(field)))
         {
             let in_calls = message.items_of("tool_calls").filter_map(|call| call.remove(field)).count();
             fit.ignore_if(message.remove(field).is_some() || in_calls > 0, &format!("messages.{field}"));

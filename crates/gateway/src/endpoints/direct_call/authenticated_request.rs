@@ -66,11 +66,9 @@ impl DirectRequest {
     /// Returns the key's routes to a provider that have guardrails.
     pub(crate) fn guarded_routes_to(&self, provider: &Name) -> Vec<Arc<Route>> {
         let catalog = self.services.node.catalog();
-        let is_there =
-            |model: &Name| catalog.models().get(model).is_some_and(|it| it.spec.provider == *provider);
         let guarded = catalog.routes().values().filter(|route| !route.spec.guardrails.is_empty());
         let allowed = guarded.filter(|route| catalog.allows_route(&self.key, route.spec.name.as_str()));
-        allowed.filter(|route| route.spec.models().any(is_there)).cloned().collect()
+        allowed.filter(|route| catalog.route_reaches(&route.spec, provider)).cloned().collect()
     }
 
     /// Returns a provider's settings.

@@ -2,14 +2,15 @@
 
 use super::context::Context;
 use crate::error::{ContentError, RequestError};
-use crate::guardrails::{Document, External, attached_with, blocked, requested_in_header, service_caller};
+use crate::guardrails::{
+    Document, External, attached_with, blocked, placeholders_of, requested_in_header, service_caller,
+};
 use crate::mcp_servers::Connection;
 use crate::request::Exchange;
 use bytes::Bytes;
 use quorate_catalog::{EndUser, Guardrail};
 use quorate_guardrails::service::Direction;
 use quorate_guardrails::{Placeholders, Restorer, Screen};
-use quorate_mcp::ScreenedParts;
 use std::sync::Arc;
 
 /// The guardrails of one request to one server.
@@ -21,10 +22,10 @@ pub(super) struct Guardrails {
 
 impl Guardrails {
     pub(super) fn of(context: &Context, connection: &Connection) -> Result<Self, RequestError> {
-        let (catalog, requested) = (context.services.node.catalog(), requested_in_header(context.headers()));
-        let all = attached_with(&catalog, &context.caller.key, &connection.spec().guardrails, &requested)?;
-        let placeholders =
-            if all.is_empty() { Placeholders::default() } else { Placeholders::for_request(&context.body) };
+        let (node, key, requested) =
+            (&context.services.node, &context.caller.key, requested_in_header(context.headers()));
+        let all = attached_with(&node.catalog(), key, &connection.spec().guardrails, &requested)?;
+        let placeholders = if all.is_empty() { Placeholders::default() } else { placeholders_of(node, key)? };
         Ok(Self { all, placeholders })
     }
 
@@ -36,24 +37,18 @@ impl Guardrails {
         direction: Direction,
         message: Bytes,
     ) -> Result<Bytes, RequestError> {
-        let Some((first, parts)) =
-            self.all.first().and_then(|it| Some((it.spec.name.clone(), ScreenedParts::of(&message)?)))
-        else {
+        if self.all.is_empty() {
             return Ok(message);
-        };
-        let screened = Box::pin(self.screen_array(context, exchange, direction, parts.to_array())).await?;
-        let is_output = direction == Direction::Output;
-        parts
-            .replace(&screened)
-            .ok_or_else(|| ContentError::Unavailable { guardrail: first, is_output }.into())
+        }
+        Box::pin(self.screen_message(context, exchange, direction, message)).await
     }
 
-    async fn screen_array(
+    async fn screen_message(
         &mut self,
         context: &Context,
         exchange: &mut Exchange,
         direction: Direction,
-        array: Bytes,
+        message: Bytes,
     ) -> Result<Bytes, RequestError> {
         let (services, node, is_input) =
             (&context.services, &context.services.node, direction == Direction::Input);
@@ -74,16 +69,18 @@ impl Guardrails {
                 (exchange.label.route().unwrap_or("mcp"), end_user),
             )
         });
-        let rewritten = Document::Value.rewrite(&array, &mut screen).unwrap_or_default();
-        let array = if screen.has_replaced() { rewritten } else { array };
+        let rewritten = Document::Mcp.rewrite(&message, &mut screen);
+        let unavailable =
+            |_| ContentError::Unavailable { guardrail: self.all[0].spec.name.clone(), is_output: !is_input };
+        let message = if screen.has_replaced() { rewritten.map_err(unavailable)? } else { message };
         let result = match (screen.findings.block(), external) {
             (Some(finding), _) => Err(blocked(finding, direction, None)),
             (None, Some(external)) => {
                 external
-                    .screen((node, &services.targets.providers), (Document::Value, array), &mut screen)
+                    .screen((node, &services.targets.providers), (Document::Mcp, message), &mut screen)
                     .await
             }
-            (None, None) => Ok(array),
+            (None, None) => Ok(message),
         };
         for finding in &screen.findings.0 {
             let notes = exchange.notes();
@@ -99,10 +96,9 @@ impl Guardrails {
 
     /// Puts the client's own values back into a screened message from the server.
     pub(super) fn restore(&self, message: Bytes) -> Bytes {
-        let parts = (!self.placeholders.is_empty()).then(|| ScreenedParts::of(&message)).flatten();
-        let restored = parts.and_then(|it| {
-            it.replace(&Document::Value.rewrite(&it.to_array(), &mut Restorer(&self.placeholders)).ok()?)
-        });
-        restored.unwrap_or(message)
+        if self.placeholders.is_empty() {
+            return message;
+        }
+        Document::Mcp.rewrite(&message, &mut Restorer(&self.placeholders)).unwrap_or(message)
     }
 }

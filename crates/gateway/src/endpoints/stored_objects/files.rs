@@ -4,6 +4,7 @@
 
 use super::batch_file_routes;
 use super::choose_storage_provider::{batch_target, storage_provider};
+use super::inline_batches::parameter;
 use super::list_owned::list_own;
 use super::owner_tag::{StoredObject, client_view, owner_tag, owner_tags};
 use super::screen_batch::{RequestScreen, ResultScreen, is_guarded};
@@ -19,6 +20,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::Method;
 use http::header::CONTENT_TYPE;
+use percent_encoding::percent_decode_str;
 use quorate_catalog::{Dialect, StoredObjectKind, StoredObjectRef};
 use quorate_dialect::ClientApi;
 use quorate_dialect::jobs::JobApi;
@@ -146,10 +148,11 @@ async fn upload_file(request: &DirectRequest) -> Result<Response, RequestError> 
         return Err(InvalidRequest::Missing { field: "file" }.into());
     };
     let is_batch = form.text("purpose")?.ok_or(InvalidRequest::Missing { field: "purpose" })? == "batch";
-    if !is_batch {
-        request.refuse_if_guarded([], "an uploaded file")?;
-    }
-    let provider = storage_provider(request, Dialect::OpenAi)?;
+    let provider = if is_batch {
+        storage_provider(request, Dialect::OpenAi)?
+    } else {
+        unguarded_provider(request, &form)?
+    };
     let (mut prefix, mut changes) = (format!("{}-", owner_tag(request)?), Vec::new());
     if is_batch {
         let (requests, routes) =
@@ -163,6 +166,21 @@ async fn upload_file(request: &DirectRequest) -> Result<Response, RequestError> 
     let call =
         ProviderCall { body, is_client_body: true, ..ProviderCall::new(Method::POST, "files".to_owned()) };
     send_and_show(request, &provider, call).await
+}
+
+/// Returns the provider for a file that cannot be screened. The file is for the route that the client names in
+/// `model`, or else for any of the key's routes to that provider.
+fn unguarded_provider(request: &DirectRequest, form: &Form) -> Result<Name, RequestError> {
+    let in_query = parameter(request, "model").map(|it| percent_decode_str(it).decode_utf8_lossy());
+    let named = in_query.as_deref().or(form.text("model")?);
+    let route = named.and_then(|name| request.services.admission.keys.route(&request.key, name).ok());
+    request.refuse_if_guarded(route.iter().map(|route| &route.spec), "an uploaded file")?;
+    let provider = storage_provider(request, Dialect::OpenAi)?;
+    if !route.is_some_and(|route| request.services.node.catalog().route_reaches(&route.spec, &provider)) {
+        let content = "an uploaded file: if it is for a route without guardrails, add ?model=ROUTE";
+        request.refuse_if_guarded_at(&provider, content)?;
+    }
+    Ok(provider)
 }
 
 /// Screens the lines of a batch input file, and rewrites them with this provider's model names and ids. Also

@@ -7,13 +7,12 @@ use super::screen_and_store::Output;
 use crate::admission::{Coverage, SendGuard};
 use crate::pipeline::cache::Fill;
 use crate::pipeline::finish::ExchangeGuard;
-use crate::pipeline::run_input_guardrails::OutputGuardrails;
+use crate::pipeline::run_input_guardrails::{OutputGuardrails, Pseudonyms};
 use crate::pipeline::services::Services;
 use crate::request::{ContentNotes, Payer};
 use axum::response::Response;
 use http::{HeaderName, HeaderValue};
 use quorate_dialect::ClientApi;
-use quorate_guardrails::Placeholders;
 use std::sync::Arc;
 
 const X_CACHE: HeaderName = HeaderName::from_static("x-quorate-cache");
@@ -25,7 +24,7 @@ pub(super) struct ContentWork {
     /// A hit is already in the client's format, and screened.
     is_hit: bool,
     output: Option<Output>,
-    placeholders: Placeholders,
+    pseudonyms: Option<Pseudonyms>,
 }
 
 impl ContentWork {
@@ -41,7 +40,7 @@ impl ContentWork {
         let (headers, is_hit) = (headers(notes), notes.cache.is_some_and(|status| status.is_hit()));
         let guardrails = guardrails.map(|boxed| *boxed).unwrap_or_default();
         let has_work = !is_hit && (guardrails.screens() || fill.is_some());
-        let OutputGuardrails { built_in: screen, external, placeholders } = guardrails;
+        let OutputGuardrails { built_in: screen, external, pseudonyms } = guardrails;
         let output = has_work.then(|| {
             let (services, api) = (Arc::clone(services), exchange.api);
             let guard = SendGuard::with_coverage(
@@ -52,7 +51,7 @@ impl ContentWork {
             );
             Output { services, api, guard, screen, external, fill, record: exchange.keep_record_open() }
         });
-        Some(Box::new(Self { headers, is_hit, output, placeholders }))
+        Some(Box::new(Self { headers, is_hit, output, pseudonyms }))
     }
 
     /// Recorded bodies and cached responses hold what the guardrails leave, and never the restored values.
@@ -65,6 +64,9 @@ impl ContentWork {
         if self.is_hit {
             client_format::add_request_id(api, response.headers_mut());
         } else {
+            if let Some(fill) = self.output.as_ref().and_then(|output| output.fill.as_ref()) {
+                response = fill.watch_untranslated(response);
+            }
             response = client_format::for_client(api, response).await;
         }
         if let Some(output) = self.output {
@@ -76,7 +78,10 @@ impl ContentWork {
         if let Some(capture) = capture {
             response = response.map(|body| capture.wrap(body));
         }
-        restore(api, self.placeholders, response).await
+        match self.pseudonyms {
+            Some(pseudonyms) => Box::pin(restore(api, pseudonyms, response)).await,
+            None => response,
+        }
     }
 }
 

@@ -1,0 +1,78 @@
+//! Keeps parts of a conversation for their owner's next request, on two nodes.
+//!
+//! They live in the cache's memory, because the log would put every conversation on every disk.
+
+use super::services::Services;
+use crate::request::Admitted;
+use quorate_cache::{Cache, Entry, Head, Key};
+use quorate_domain::{Clock, Span};
+use std::sync::Arc;
+
+/// As long as OpenAI keeps a response.
+const TTL: Span = Span::from_millis(30 * 86_400_000);
+
+/// Writes one kind of entry for the owner of one request.
+pub(super) struct OwnerStore {
+    cache: Arc<Cache>,
+    clock: Arc<dyn Clock>,
+    kind: &'static str,
+    owner: String,
+    head: Arc<Head>,
+}
+
+impl OwnerStore {
+    /// Returns `None` if the request asks for zero retention, or its route forbids storage.
+    pub(super) fn of(services: &Services, request: &Admitted, kind: &'static str) -> Option<Self> {
+        let (node, key, route) = (&services.node, &request.payer.key, &request.route.spec);
+        // A model's forced `store` concerns only its provider.
+        let forced = route.parameters.as_ref().and_then(|it| it.forced.get("store")?.as_bool());
+        if request.needs().zero_retention || forced == Some(false) {
+            return None;
+        }
+        let catalog = node.catalog();
+        let origin = catalog.cache_origin(key, &route.name);
+        Some(Self {
+            cache: Arc::clone(services.cache.get()?),
+            clock: Arc::clone(&node.clock),
+            kind,
+            owner: catalog.owner_tag(key)?,
+            head: Arc::new(Head { origin, ttl: TTL, cost_nano_usd: 0, headers: Vec::new() }),
+        })
+    }
+
+    /// Prepares an entry. Returns `None` if the body is too large.
+    pub(super) fn entry(&self, id: &str, body: &[u8]) -> Option<(Key, Entry)> {
+        Some((
+            key_of(self.kind, &self.owner, id),
+            Entry::new(Arc::clone(&self.head), body, self.clock.mono())?,
+        ))
+    }
+
+    pub(super) async fn put(&self, entries: &[(Key, Entry)]) {
+        if !entries.is_empty() {
+            Box::pin(self.cache.put_redundant(entries)).await;
+        }
+    }
+}
+
+/// Returns the entries with these ids. It looks under the owner's earlier tags for what its current one lacks.
+pub(super) async fn look_up(
+    cache: &Cache,
+    kind: &str,
+    owners: &[String],
+    ids: &[String],
+) -> Vec<Option<Entry>> {
+    let mut entries = vec![None; ids.len()];
+    for owner in owners {
+        let missing: Vec<_> = (0..ids.len()).filter(|at| entries[*at].is_none()).collect();
+        let keys: Vec<_> = missing.iter().map(|at| key_of(kind, owner, &ids[*at])).collect();
+        for (entry, at) in cache.get_redundant(&keys).await.into_iter().zip(missing) {
+            entries[at] = entry;
+        }
+    }
+    entries
+}
+
+fn key_of(kind: &str, owner: &str, id: &str) -> Key {
+    Key::of([kind, owner, id].map(str::as_bytes))
+}

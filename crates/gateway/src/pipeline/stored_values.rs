@@ -1,0 +1,74 @@
+//! Keeps the pseudonymized values of turns that a later request refers to, but does not contain.
+//!
+//! They are stored like [output items](super::stored_items), under the response's id or the compaction's ciphertext.
+//! Only their owner gets them back, and only by continuing that conversation.
+
+use super::owner_store::{OwnerStore, look_up};
+use super::services::Services;
+use crate::request::{Admitted, Exchange};
+use quorate_catalog::StoredObjectRef;
+use quorate_dialect::content::HiddenTurns;
+use quorate_guardrails::Placeholders;
+
+const KIND: &str = "values";
+
+/// Stores the values of one request.
+pub(super) struct ValueWriter {
+    store: OwnerStore,
+    /// Whether the provider keeps the response, so that a request can name its id.
+    is_response_stored: bool,
+    /// A stream repeats its references.
+    written: Vec<String>,
+}
+
+/// Adds the values of the turns that a Responses request continues.
+pub(super) async fn inherit_values(
+    services: &Services,
+    exchange: &Exchange,
+    request: &Admitted,
+    placeholders: &mut Placeholders,
+) {
+    let name = |(HiddenTurns::Response(name) | HiddenTurns::Compaction(name))| name;
+    let names: Vec<_> = HiddenTurns::in_request(&request.body).into_iter().map(name).collect();
+    let Some(cache) = services.cache.get().filter(|_| !names.is_empty()) else { return };
+    let owners: Vec<_> = services.node.catalog().owner_tags(&request.payer.key).collect();
+    for entry in look_up(cache, KIND, &owners, &names).await {
+        if let Some(pairs) = entry.and_then(|entry| serde_json::from_slice(&entry.body()?).ok()) {
+            placeholders.inherit(pairs);
+        } else {
+            let request = exchange.label.request();
+            tracing::warn!(request, "the values of earlier turns are not stored, so their placeholders stay");
+        }
+    }
+}
+
+impl ValueWriter {
+    /// Returns a writer, unless the request's content must not be kept.
+    pub(super) fn of(services: &Services, request: &Admitted) -> Option<Self> {
+        let is_response_stored = !request.is_compaction() && request.native.as_ref()?.wants_storage();
+        Some(Self {
+            store: OwnerStore::of(services, request, KIND)?,
+            is_response_stored,
+            written: Vec::new(),
+        })
+    }
+
+    /// Stores the values before the client gets these references to them.
+    pub(super) async fn store(&mut self, references: Vec<HiddenTurns>, placeholders: &Placeholders) {
+        for reference in references {
+            let name = match reference {
+                HiddenTurns::Response(id) => {
+                    StoredObjectRef::provider_id_in(&id).filter(|_| self.is_response_stored)
+                }
+                HiddenTurns::Compaction(ciphertext) => Some(ciphertext),
+            };
+            let Some(name) = name.filter(|name| !self.written.contains(name)) else { continue };
+            let pairs: Vec<_> = placeholders.pairs().collect();
+            // While they exceed an entry, the older half is left out.
+            let mut newest = std::iter::successors(Some(&pairs[..]), |it| Some(&it[it.len().div_ceil(2)..]));
+            let entry = newest.find_map(|pairs| self.store.entry(&name, &serde_json::to_vec(pairs).ok()?));
+            self.store.put(entry.as_slice()).await;
+            self.written.push(name);
+        }
+    }
+}
