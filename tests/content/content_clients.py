@@ -2,7 +2,6 @@
 
 import itertools
 import json
-import re
 from dataclasses import dataclass
 
 import anthropic
@@ -35,11 +34,6 @@ class Reply:
 
 def unique(prefix):
     return f"{prefix}-{next(NUMBERS)}"
-
-
-def without_hashes(text):
-    """Writes each placeholder as `[LABEL_*]`."""
-    return re.sub(r"_[A-Z]{14}\]", "_*]", text)
 
 
 def ask(api, node, key, route, text, stream=False, body=None):

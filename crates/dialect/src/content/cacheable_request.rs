@@ -26,7 +26,7 @@ const VENDOR_FIELDS: &str = "add_generation_prompt add_special_tokens bad_words 
     return_related_questions route safe_prompt safety_mode samplers search_domain_filter search_mode \
     search_options search_parameters search_recency_filter search_settings separate_reasoning session_id \
     skip_special_tokens stop_token_ids structured_outputs tags think thinking_config tool_stream transforms usage \
-    user_id";
+    user_id caching include_usage";
 /// The fields that are known to let a provider act.
 const ACTING_FIELDS: &str = "compound_custom container enable_code_interpreter mcp_servers preset thread";
 /// The types of tools that the client runs. It does so for a cached response too.

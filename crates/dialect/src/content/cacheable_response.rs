@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 /// The fields of a chat message or delta that accompany an answer.
 const MESSAGE_ASIDES: &str = "role annotations channel citations extra_content function_call index name \
-    reasoning reasoning_content reasoning_details thinking thinking_blocks thought_signature token_id";
+    reasoning reasoning_content reasoning_details reasoning_text thinking thinking_blocks thought_signature token_id";
 /// The types of blocks, deltas, items and content parts that hold the answer's text.
 const TEXTS: &str = "text text_delta output_text";
 /// Those that ask the client to run a tool.

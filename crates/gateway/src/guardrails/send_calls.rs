@@ -8,10 +8,12 @@ use futures_util::stream::FuturesOrdered;
 use http::{HeaderMap, Method, StatusCode};
 use quorate_catalog::GuardrailSpec;
 use quorate_dialect::{Operation, UpstreamBody};
+use quorate_domain::Span;
 use quorate_guardrails::service::{Call, Caller, Direction, Inquiry};
 use quorate_upstream::{Attempt, AttemptError, ProviderUnusable, Unconditional};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
 
 /// A webhook may send all texts back.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
@@ -44,13 +46,14 @@ pub(super) async fn send_all(
     (direction, caller): (Direction, &Caller),
     inquiry: &mut Inquiry<'_>,
 ) -> Result<(), ServiceError> {
+    let retry_turn = Mutex::new(());
     let (mut under_way, mut n_read, mut result) = (FuturesOrdered::new(), 0, Ok(()));
     loop {
         while result.is_ok()
             && under_way.len() < CONCURRENT_CALLS_MAX
             && let Some(call) = inquiry.call(n_read + under_way.len(), direction, caller)
         {
-            under_way.push_back(send(via, spec, call));
+            under_way.push_back(send(via, spec, call, &retry_turn));
         }
         let Some(response) = under_way.next().await else { return result };
         let read = response.and_then(|body| inquiry.read(n_read, &body).map_err(|_| ServiceError::Invalid));
@@ -63,6 +66,7 @@ async fn send(
     (node, providers): (&NodeContext, &Providers),
     spec: &GuardrailSpec,
     Call { path, body }: Call,
+    retry_turn: &Mutex<()>,
 ) -> Result<Bytes, ServiceError> {
     let config = spec.provider.as_ref().and_then(|name| node.catalog().provider(name.as_str()));
     let provider = providers.prepare(config.as_ref().ok_or(ServiceError::NoProvider)?)?;
@@ -82,8 +86,12 @@ async fn send(
     if response.status == StatusCode::TOO_MANY_REQUESTS
         && let Some(delay) = retry_delay(response.retry_after, deadline.since(node.now()))
     {
+        let asked_until = node.now().plus(Span::of(response.retry_after.unwrap_or_default()));
         drop(response);
-        tokio::time::sleep(delay).await;
+        // Parts that retried together would exceed the quota again.
+        let _turn = retry_turn.lock().await;
+        tokio::time::sleep(delay.min(deadline.since(node.now()) / 2).max(asked_until.since(node.now())))
+            .await;
         response = provider.send(attempt()).await?;
     }
     if !response.status.is_success() {

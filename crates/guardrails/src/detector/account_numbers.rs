@@ -74,21 +74,21 @@ const fn is_common(prefix: u32, length: usize, is_grouped: bool) -> bool {
 fn stands_alone(input: Input<'_>, at: usize, end: usize) -> Decided<bool> {
     let first_group = input.run(at, CARD_DIGITS_MAX, |byte| byte.is_ascii_digit())? - at;
     let (words, gap) = split_gap(input.behind(at, 24));
-    let is_joined = matches!(gap, [.., b'_' | b'.' | b'/'] | [.., b' '..=b'~', b'-'] | b"-")
+    let is_joined = matches!(gap, [.., b'_' | b'.'] | [.., b' '..=b'~', b'-' | b'/'] | b"-")
         || (matches!(input.byte(end)?, b'-' | b'_') && input.byte(end + 1)?.is_ascii_alphanumeric());
     if first_group == 4 {
+        // A date, an expiry or a second card may be beside it.
         let (before, after) = (number_before(input, at), number_after(input, end)?);
-        let is_in_row = before == 4
-            || after == 4
-            || (before > 0 && after > 0 && number_before(input, at - before - 1) > 0);
-        return Ok(!is_joined && !is_in_row);
+        let earlier = if before > 0 { number_before(input, at - before - 1) } else { 0 };
+        let is_in_row = matches!((earlier, before, after), (1.., 1.., 1..) | (4, 4, _) | (_, 4, 4));
+        return Ok(!is_joined && (!is_in_row || follows_card(input, at)));
     }
     let is_other = ends_with_word(words, OTHER_NAMES)
         && gap.strip_prefix(b"64").unwrap_or(gap).iter().all(|it| b" \"':=".contains(it));
     // In a list of cards, the neighbours pass the checksum too.
     let is_gap = |byte: u8| b" ,\r\n".contains(&byte);
     let is_constant =
-        |it: &[u8]| it.len() >= 14 && !passes_luhn(it.iter().map(|byte| u32::from(byte - b'0')));
+        |it: &[u8]| it.len() >= 15 && !passes_luhn(it.iter().map(|byte| u32::from(byte - b'0')));
     let previous = split_run(split_run(input.behind(at, 64), is_gap).0, |byte| byte.is_ascii_digit()).1;
     let start = input.run(end, 40, is_gap)?;
     let next =
@@ -98,6 +98,13 @@ fn stands_alone(input: Input<'_>, at: usize, end: usize) -> Decided<bool> {
         && !is_constant(previous)
         && !is_constant(next)
         && !is_among_arguments(input, at, end)?)
+}
+
+/// Returns whether four groups of four digits with a valid checksum come just before a position.
+fn follows_card(input: Input<'_>, at: usize) -> bool {
+    let before = input.behind(at, "0000 0000 0000 0000 ".len());
+    let digits = || before.iter().filter(|byte| byte.is_ascii_digit()).map(|byte| u32::from(byte - b'0'));
+    digits().count() == 16 && before.chunks(5).all(|group| group.ends_with(b" ")) && passes_luhn(digits())
 }
 
 /// Checks whether a network issues numbers of this length that start with these four digits.

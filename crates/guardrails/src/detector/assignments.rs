@@ -169,7 +169,9 @@ fn operator(input: Input<'_>, name_end: usize, before: &[u8]) -> Decided<Option<
     let closed = input.run(name_end, 3, |byte| b"\\\"']".contains(&byte))?;
     let at = spaces(input, closed)?;
     let end = input.run(at, 3, |byte| b"=:>".contains(&byte))?;
-    let start = spaces(input, end)?;
+    // Markdown's `**Name:** value`
+    let start =
+        spaces(input, if before.ends_with(b"**") { input.run(end, 2, |byte| byte == b'*')? } else { end })?;
     Ok(Some(match &input.text.as_bytes()[at..end] {
         b"=" if start == name_end + 1 => (Operator::Tight, start),
         b"=" | b":=" | b"=>" => (Operator::Spaced, start),
@@ -260,9 +262,11 @@ impl Assignment<'_> {
 
     /// Returns whether the name may be just the word before the value in a sentence.
     fn may_be_prose(&self, is_quoted: bool) -> bool {
-        // SQL and Java.
+        // SQL, Java and PHP.
         let sets_password = is_quoted && (self.name == b"PASSWORD" || self.name.ends_with(b"setPassword"));
-        self.operator == Operator::Space && !self.is_setting() && !sets_password
+        let is_defined =
+            is_quoted && matches!(self.before.split_last(), Some((_, head)) if head.ends_with(b"define("));
+        self.operator == Operator::Space && !self.is_setting() && !sets_password && !is_defined
     }
 
     /// Returns whether the name introduces a secret even in a sentence.
@@ -298,7 +302,16 @@ impl Assignment<'_> {
         let delimiter = if self.before.trim_ascii_end().ends_with(b";") { b';' } else { b'&' };
         while end < at + VALUE_BYTES_MAX {
             let is_over = match input.byte(end)? {
-                ..=b' ' | b'"' | b'\'' | b'`' | b'\\' | b'<' => true,
+                ..=b' ' | b'"' | b'\'' | b'`' | b'\\' => true,
+                b'<' => !self.is_setting() || self.operator == Operator::Tag || input.byte(end + 1)? == b'/',
+                // The names in a connection string may have spaces, as `User Id` does.
+                b';' if input.byte(end + 1)?.is_ascii_uppercase()
+                    && input
+                        .byte(input.run(end + 1, 32, |it| it == b' ' || it.is_ascii_alphabetic())?)?
+                        == b'=' =>
+                {
+                    true
+                }
                 byte if byte == delimiter && self.is_parameter() => true,
                 // These may be in a password, unless another parameter follows.
                 b';' | b'&' | b',' => {

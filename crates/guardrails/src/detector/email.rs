@@ -122,7 +122,7 @@ fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> De
     let is_user = next == b'@' || (next == b':' && input.byte(end + 1)?.is_ascii_alphabetic());
     let is_login = (is_in_authority && !is_user)
         || (before.ends_with(b":") && matches!(local, "pass" | "password"))
-        || ends_with_word(split_gap(before).0, &["ssh"])
+        || ends_with_word(split_run(before, |it| b" =".contains(&it)).0, &["ssh"])
         || (next == b':' && matches!(input.byte(end + 1)?, b'/' | b'~'));
     let is_repository = local == "git"
         && (matches!(next, b':' | b'/') || GIT_HOSTS.iter().any(|host| domain.starts_with(host)));
@@ -131,7 +131,7 @@ fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> De
         ["self", "np", "torch"].contains(&object) && !member.starts_with("edu") && member != "com"
     }) || (SSH_DOMAINS.contains(&domain) && local.contains('-'));
     // Archives of mailing lists also have the ids of messages in their URLs.
-    let is_message_id = ends_with_word(split_gap(before).0, &["message id", "msgid", "in reply to"])
+    let is_message_id = ends_with_word(split_gap(before).0, &["message id", "msgid", "in-reply-to"])
         || (before.ends_with(b"/") && local.bytes().filter(u8::is_ascii_digit).count() > 13);
     Ok(!is_login
         && !is_message_id

@@ -17,7 +17,7 @@ const NUMBERING_WORDS: &[&str] = &[
 const NETWORK_WORDS: &[&str] = &[
     "ip", "ips", "ipv", "addr", "address", "addresses", "host", "hostname", "rhost", "dns", "nameserver",
     "resolver", "gateway", "proxy", "peer", "remote", "inet", "ping", "ssh", "forwarded", "connected",
-    "connection", "login",
+    "connection", "login", "client", "request from",
 ];
 
 pub(super) fn version_4(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
@@ -60,7 +60,7 @@ fn is_numbering(input: Input<'_>, at: usize, end: usize, address: Ipv4Addr) -> D
         // The attributes of X.500, some of which are called addresses.
         [2, 5, 4, _] => return Ok(true),
         // `name-10.2.3.4`, `name==10.2.3.4` and `name@10.2.3.4-beta`
-        [..=171, ..]
+        [0..=171, ..]
             if matches!(gap, b"-" | b"_" | b"==" | b">=" | b"~=")
                 || (gap.ends_with(b"@") && next == b'-') =>
         {
@@ -70,7 +70,9 @@ fn is_numbering(input: Input<'_>, at: usize, end: usize, address: Ipv4Addr) -> D
         _ if is_drawing(line) => true,
         [8, 8, 8 | 4, 8 | 4] => false,
         // These are less than 1 % of all addresses.
-        [..=31, ..=20, ..=31, _] | [..=31, ..=20, _, 0] | [..=2, ..=39, ..] | [..=9, _, ..=3, _] => true,
+        [0..=31, 0..=20, 0..=31, _] | [0..=31, 0..=20, _, 0] | [0..=2, 0..=39, ..] | [0..=9, _, 0..=3, _] => {
+            true
+        }
         // `Chrome/99.0.1.2`
         [_, minor, patch, _] => minor.min(patch) <= 9 && gap == b"/",
     };

@@ -1,6 +1,6 @@
 //! Tells a number that stands alone from a part of an identifier, a formula or a row of numbers.
 
-use super::context::split_run;
+use super::context::{ends_with_word, split_run};
 use super::scan::{Decided, Input};
 
 const NEIGHBOUR_BYTES_MAX: usize = 24;
@@ -50,7 +50,8 @@ pub(super) fn number_after(input: Input<'_>, end: usize) -> Decided<usize> {
 pub(super) fn is_among_arguments(input: Input<'_>, at: usize, end: usize) -> Decided<bool> {
     let is_part = |byte: u8| byte.is_ascii_digit() || b" ,-".contains(&byte);
     let (head, before) = split_run(input.behind(at, ARGUMENTS_BYTES_MAX), is_part);
-    if !head.ends_with(b"(") {
+    let is_sql_row = |head: &[u8]| ends_with_word(head.trim_ascii_end(), &["values"]);
+    if head.strip_suffix(b"(").is_none_or(is_sql_row) {
         return Ok(false);
     }
     let close = input.run(end, ARGUMENTS_BYTES_MAX, is_part)?;

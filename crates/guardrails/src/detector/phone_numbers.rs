@@ -13,6 +13,8 @@ pub(super) const NAMES: &[&str] = &[
 const VERBS: &[&str] = &["call", "called", "calling", "caller", "dial"];
 /// The limit of E.164.
 const DIGITS_MAX: usize = 15;
+/// The state before one may look hexadecimal, as `CA` does.
+const ZIP_CODE_DIGITS: usize = 5;
 const GROUPS_MAX: usize = 7;
 
 /// The groups of digits that have been read.
@@ -121,7 +123,9 @@ impl Shape {
             return Ok(true);
         }
         if self.n_spaces == 0 {
-            return Ok(!matches!(input.before(at, 1), b'-' | b'_') && input.byte(end)? != b'_');
+            // A diff marks a removed line with a hyphen.
+            let is_joined = matches!(input.behind(at, 2), [.., b'_'] | [b' '..=b'~', b'-']);
+            return Ok(!is_joined && input.byte(end)? != b'_');
         }
         // In an access log, the status and two sizes follow the quoted request.
         let follows_request = input.behind(at, 2) == b"\" ";
@@ -129,7 +133,16 @@ impl Shape {
         let is_bytes = self.n_groups == 5
             && (text.windows(2).filter(|it| it == b" 0").count() >= 2
                 || has_word(input.behind(at, 24), &["hex", "bytes", "buffer"]));
-        Ok(!follows_request && !is_bytes && number_before(input, at) + number_after(input, end)? == 0)
+        // One neighbour may be a row's number, a postcode or a word such as "de". Two make a row of numbers,
+        // and so does one of four digits, as in a hex dump.
+        let (before, after) = (number_before(input, at), number_after(input, end)?);
+        let is_in_row = match (before, after) {
+            (0, 0) => false,
+            (1..=3 | 5.., 0) => number_before(input, at - before - 1) > 0 && before != ZIP_CODE_DIGITS,
+            (0, ..4) => number_after(input, input.run(end, 4, |byte| byte == b' ')? + after)? > 0,
+            _ => true,
+        };
+        Ok(!follows_request && !is_bytes && !is_in_row)
     }
 
     fn is_typical(&self, text: &[u8]) -> bool {

@@ -32,11 +32,10 @@ fn is_stand_in(value: &str) -> bool {
                 || !name.iter().any(u8::is_ascii_uppercase))
     };
     let is_reference = match value.as_bytes() {
-        []
-        | [b'{' | b'<' | b'[' | b']' | b'(' | b'\\', ..]
-        | [b'%', .., b'%']
-        | [b'%', _]
-        | [b'+', .., b'+'] => true,
+        [] | [b'\\', ..] | [b'%', .., b'%'] | [b'%', _] => true,
+        [b'{' | b'<' | b'[' | b']' | b'(', rest @ ..] | [b'+', rest @ .., b'+'] => {
+            !is_random(rest) || rest.iter().any(|byte| b"}>])".contains(byte))
+        }
         [b'$' | b'@' | b':' | b'/' | b'*' | b'&' | b'-' | b'.', name @ ..] if is_name(name) => {
             !is_random(name)
         }
@@ -118,6 +117,13 @@ pub(super) fn is_password(value: &str) -> bool {
         && !is_dummy
         && !is_foreign_prose
         && !is_stand_in(value)
+}
+
+/// The same for the password of a URL, which is no variable, so that a number sets it apart from a dummy.
+pub(super) fn is_url_password(value: &str) -> bool {
+    let has_number = value.as_bytes().windows(2).any(|pair| pair.iter().all(u8::is_ascii_digit));
+    is_password(value)
+        || (has_number && value.bytes().all(|it| it.is_ascii_alphanumeric() || b"_-!".contains(&it)))
 }
 
 /// Returns whether a value is words about a secret, such as `new_password2` or `test-api-key-123`.

@@ -1,7 +1,7 @@
 //! Finds credentials whose form gives them away: tokens with a vendor's prefix, private keys, passwords in URLs.
 
 use super::scan::{Decided, Finder, Input, Match, NeedMore};
-use super::secret_values::{is_name_or_dummy, is_password};
+use super::secret_values::{is_name_or_dummy, is_url_password};
 use aho_corasick::{AhoCorasick, MatchKind};
 use std::ops::Range;
 
@@ -144,7 +144,7 @@ impl Body {
                 let rest =
                     input.run(first_sign, 256, |byte| byte == b'@' || (is_part(byte) && byte != b','))?;
                 let end = first_sign + input.text[first_sign..rest].rfind('@').unwrap_or(0);
-                (input.byte(first_sign)? == b'@' && is_password(&input.text[colon + 1..end]))
+                (input.byte(first_sign)? == b'@' && is_url_password(&input.text[colon + 1..end]))
                     .then_some(colon + 1..end)
             }
         })

@@ -42,6 +42,14 @@ const HARMLESS: &[&str] = &[
 ];
 
 const PERSONAL: &[&str] = &[
+    "01/03/2024 «CARD 4111 1111 1111 1111» 12.50\nAnn «CARD 4111 1111 1111 1111» 1227 123",
+    "«CARD 4111 1111 1111 1111» «CARD 5555 5555 5555 4444» 1227",
+    "VALUES (1, «CARD 4111111111111111», 123); GET /pay/«CARD 4111111111111111»",
+    "Ann,20240301120001,«CARD 4111111111111111»,ok",
+    "1  «PHONE 020 7946 0958»  Ann\nOakland CA 94607 «PHONE 415 555 2671»\n-«PHONE 415-555-2671»,Ann",
+    "Ring «PHONE 020 7946 0958» 24 hours a day, Ed «PHONE 415 555 2671», le «PHONE 06 12 34 56 78» de 9h",
+    "In reply to «EMAIL ann@mail.example»: I cannot ssh. «EMAIL ann@mail.example» is my account",
+    "blocked request from «IP 23.20.14.77»\nclient «IP 18.4.22.9» denied",
     "ip=«IP 5.6.7.8»\n«IP 5.6.7.8»:443\n«IP 5.6.7.8» - - db/«IP 10.0.0.5» version 2 at «IP 84.3.2.1»",
     "«IP 6e40:1:c617:e898:c11:40d2:c669:2»",
     "?to=«EMAIL a.b%2Bc%40mail.example»&q=ask%20«EMAIL %C3%A9va%40mail.example»%20now",
@@ -80,6 +88,9 @@ const NATIONAL_IDS: &[&str] = &[
 ];
 
 const ASSIGNED: &[&str] = &[
+    "pg://a:«PASSWORD Hidden42Valley»@db pg://a:«PASSWORD PROD_DB_2024»@db pg://a:«PASSWORD (k9Xv2Lq8»@db",
+    "Password=«PASSWORD Xk29vLq8mm»;User Id=sa\nDB_PASSWORD=«PASSWORD k9Xv2L<q8zzT4»",
+    "**Password:** «PASSWORD Xk29vLq8mm»\ndefine('DB_PASSWORD', '«PASSWORD Xk29vLq8mm»');",
     "export DB_PASSWORD=«PASSWORD swordfish»\nSMTP_PASS='«PASSWORD two words»' JWT_SECRET=«SECRET marmalade»",
     "db:\n  password: «PASSWORD swordfish»\n  api-key: «SECRET aB3dE5fG7hJ9k» # ours",
     "spring.datasource.password=«PASSWORD Tr0ub4dor&3»\npassword = «PASSWORD swordfish»",

@@ -177,7 +177,7 @@ fn unguarded_provider(request: &DirectRequest, form: &Form) -> Result<Name, Requ
     request.refuse_if_guarded(route.iter().map(|route| &route.spec), "an uploaded file")?;
     let provider = storage_provider(request, Dialect::OpenAi)?;
     if !route.is_some_and(|route| request.services.node.catalog().route_reaches(&route.spec, &provider)) {
-        let content = "an uploaded file: if it is for a route without guardrails, add ?model=ROUTE";
+        let content = "an uploaded file: ?model= must name a route to its provider that has no guardrail";
         request.refuse_if_guarded_at(&provider, content)?;
     }
     Ok(provider)
