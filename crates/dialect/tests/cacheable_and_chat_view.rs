@@ -51,7 +51,7 @@ fn check(api: ClientApi, reasons: &[&str], blocks: &Value) {
             .iter()
             .for_each(|reason| assert_eq!(is_cached(api, &[answer], reason), *reason == normal, "{reason}"));
         each("asides").for_each(|it| {
-            assert!(is_cached(api, &[it, answer], normal) && !is_cached(api, &[it], normal), "{it}")
+            assert!(is_cached(api, &[it, answer], normal) && !is_cached(api, &[it], normal), "{it}");
         });
         each("unsafe").for_each(|it| assert!(!is_cached(api, &[it, answer], normal), "{it}"));
     }
