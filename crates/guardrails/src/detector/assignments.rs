@@ -286,6 +286,8 @@ impl Assignment<'_> {
             Operator::Tight => {
                 self.name.starts_with(b"-")
                     || is_capitals(self.name)
+                    // The start of a connection string.
+                    || (self.name == b"Password" && matches!(self.before, [] | [.., b'\n' | b'"' | b'\'']))
                     || (self.is_parameter() && !self.name.contains(&b'.'))
             }
             Operator::Space => {
