@@ -168,9 +168,8 @@ def test_pages_and_files_have_labels_and_the_keys_that_spent_only_before(node):
 
     assert [spend(node, limit=1, cursor=cursor, **asked)["items"][0] for cursor in range(3)] == items
     assert spend(node, search="old app", **asked)["items"] == items[2:]
-    assert (
-        list(rows[0])[-5:] == "charge_usd key_label previous_cost_usd previous_requests previous_total_tokens".split()
-    )
+    last = "charge_usd key_label previous_cost_usd previous_requests previous_total_tokens cache_cost_usd net_saved_usd"
+    assert list(rows[0])[-7:] == last.split()
     assert pick(rows[2], "key_label", "cost_usd", "previous_cost_usd") == (
         "Old app",
         "0",
