@@ -21,6 +21,8 @@ from support.wait import eventually
 FIRST_SEED = int(os.environ.get("CAMPAIGN_SEED", 1))
 FILES, FAMILIES = 6, 60
 LITELLM_URL = "http://127.0.0.1:4000"
+# After a keep-alive, an error is an event under status 200. Whether one is due depends on the machine's speed.
+NO_KEEP_ALIVE = "[limits]\nkeep_alive_ms = 0"
 
 
 @contextlib.contextmanager
@@ -60,6 +62,11 @@ def without_named_differences(outcome, family, fields, report):
         return attempts[: [tier.endswith("long") for tier in tiers].index(True) + 1]
     if is_rate_limited and "repeat a 429" in report or "alias" in fields["model"] and "deployment once" in report:
         attempts = [it for at, it in enumerate(attempts) if it not in attempts[:at]]
+    rejections = [at + 1 for at, (tier, _) in enumerate(attempts) if tier.endswith("long")]
+    if len(rejections) > 1 and f"{fields['model']} goes on after a second rejection" in report:
+        return attempts[: rejections[1]]
+    if status != 200 and f"{fields['model']} may take its fallbacks in another order" in report:
+        attempts = sorted(attempts, key=lambda attempt: attempt[0])
     has_second_order = any(tier[1] == "1" for tier in tiers)
     if status != 200 and (is_too_long or has_second_order) and "gets the first error" in report:
         status = "failed"
@@ -80,7 +87,7 @@ def test_requests_reach_the_same_models_with_the_same_parameters(seed, tmp_path,
     assert imported.returncode == 0, imported.stderr
     with (
         real_litellm(file),
-        started(tmp_path, imported.stdout.replace("[node]\nlitellm_api = true", "")) as gateway,
+        started(tmp_path, imported.stdout.replace("[node]\nlitellm_api = true", NO_KEEP_ALIVE)) as gateway,
         httpx.Client(headers={"authorization": f"Bearer {litellm.MASTER_KEY}"}, timeout=300) as client,
         ThreadPoolExecutor(16) as pool,
     ):

@@ -29,6 +29,19 @@ impl Rules<'_> {
         [name].into_iter().chain(others.into_iter().flatten()).find_map(|it| self.by_name.get(it))
     }
 
+    /// Says how the walk from a name to one of its fallbacks differs from LiteLLM's, as [`differences`] does.
+    fn differences(&self, name: &str, next: &String) -> impl Iterator<Item = &'static str> {
+        let is_listed = self.own(name).or(self.by_name.get(FOR_ALL)).is_some_and(|it| it.contains(next));
+        let phrases = [
+            (self.key != "fallbacks" && !is_listed, "goes on after a second rejection of the prompt, to"),
+            (
+                self.aliases.get(name) == Some(next),
+                "may take its fallbacks in another order once they lead back to",
+            ),
+        ];
+        phrases.into_iter().filter_map(|(applies, phrase)| applies.then_some(phrase))
+    }
+
     /// Lists the fallbacks of a requested name in order, each with whether it may fall back itself. A fallback
     /// also follows its `general` ones.
     fn chain(&self, name: &str, general: &Self, routes: &BTreeMap<String, Value>) -> Vec<(String, bool)> {
@@ -100,6 +113,7 @@ impl Output {
                         );
                     }
                     differences(route, fallback, goes_on)
+                        .chain(rules.differences(&name, &next))
                         .for_each(|it| report(rules, format!("{name} {it} {next}")));
                     for other in [&too_long, &forbidden].into_iter().filter(|it| it.key != rules.key) {
                         if other.own(&next).is_some_and(|it| other.own(&name) != Some(it)) {
