@@ -40,13 +40,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
 /// A request may carry changes to the behaviour in this header, as JSON.
 const BEHAVIOUR_HEADER: &str = "x-fake-behaviour";
 /// The pause after a failed accept. If file descriptors have run out, it gives connections time to end.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
+/// A flooded gateway opens thousands of connections at once, which overflows Tokio's default of 128.
+const BACKLOG: u32 = 65_535;
 
 /// The provider. It lives as long as the future that [`FakeProvider::bind`] returns.
 #[derive(Debug)]
@@ -58,11 +60,15 @@ impl FakeProvider {
     ///
     /// # Errors
     /// The address cannot be bound.
+    #[expect(clippy::unused_async, reason = "the signature is released")]
     pub async fn bind(
         address: SocketAddr,
         behaviour: Behaviour,
     ) -> io::Result<(SocketAddr, impl Future<Output = ()> + Send + use<>)> {
-        let listener = TcpListener::bind(address).await?;
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        let listener = socket.listen(BACKLOG)?;
         let address = listener.local_addr()?;
         let shared = Arc::new(Shared::new(behaviour));
         let jobs = shared.jobs.clone();
