@@ -162,6 +162,7 @@ pub(super) fn iban(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
     }
     let rotated = input.text[at + 4..end].chars().chain(input.text[at..at + 4].chars());
     let append = |rest: u32, value: u32| (rest * if value < 10 { 10 } else { 100 } + value) % 97;
-    let is_valid = rotated.filter_map(|character| character.to_digit(36)).fold(0, append) == 1;
+    let is_valid = rotated.filter_map(|character| character.to_digit(36)).fold(0, append) == 1
+        && ("02"..="98").contains(&&input.text[at + 2..at + 4]);
     Ok((is_valid && !input.byte(end)?.is_ascii_alphanumeric()).then_some(end))
 }

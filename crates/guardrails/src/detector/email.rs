@@ -130,6 +130,8 @@ fn is_mailbox(input: Input<'_>, local: Range<usize>, domain: Range<usize>) -> De
     let is_code = domain.split_once('.').is_some_and(|(object, member)| {
         ["self", "np", "torch"].contains(&object) && !member.starts_with("edu") && member != "com"
     }) || (SSH_DOMAINS.contains(&domain) && local.contains('-'));
+    // In `f'@functools.wraps'`, a string starts with a decorator.
+    let is_code = is_code || local.ends_with('\'');
     // Archives of mailing lists also have the ids of messages in their URLs.
     let is_message_id = ends_with_word(split_gap(before).0, &["message id", "msgid", "in-reply-to"])
         || (before.ends_with(b"/") && local.bytes().filter(u8::is_ascii_digit).count() > 13);
@@ -166,7 +168,7 @@ fn domain_length(text: &str) -> Option<usize> {
         return None;
     }
     let (mut offset, mut longest) = (0, None);
-    for label in text.split('.').take_while(|label| !label.is_empty()) {
+    for label in text.split('.').take_while(|label| !label.is_empty() && !label.starts_with('-')) {
         let top_level = &label[..label.find(|it: char| !it.is_alphabetic()).unwrap_or(label.len())];
         if offset > 0 && top_level.len() >= 2 && !FILE_ENDINGS.contains(&top_level) {
             longest = Some(offset + top_level.len());
