@@ -5,11 +5,14 @@ use ring::digest::{SHA256, digest};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The rules were written with the packages of these folders in view, and with Cargo's.
-const TUNED_FOLDERS: [&str; 6] =
-    ["tests/js", ".npm-access", ".npm-mcp", ".venv", ".venv-frameworks", ".venv-litellm"];
-/// No rule was written from a package that only these have. Move a folder above before you tune on it.
-const HELD_OUT_FOLDERS: [&str; 8] = [
+/// The folders with packages other than Cargo's.
+const FOLDERS: [&str; 14] = [
+    "tests/js",
+    ".npm-access",
+    ".npm-mcp",
+    ".venv",
+    ".venv-frameworks",
+    ".venv-litellm",
     ".npm-agents",
     ".venv-access",
     ".venv-cluster",
@@ -27,21 +30,16 @@ const EXTENSIONS: &[&str] = &[
 ];
 /// A larger file fits into few context windows.
 const FILE_BYTES_MAX: u64 = 500_000;
-/// This keeps a few generated SDKs from being most of the text.
-const PACKAGE_BYTES_MAX: usize = 2_000_000;
-
-pub(super) struct Package {
-    pub(super) folder: PathBuf,
-    pub(super) is_held_out: bool,
-}
+/// The limit of each part of a package. It keeps a few generated SDKs from being most of the text.
+const PART_BYTES_MAX: usize = 4_000_000;
 
 /// Returns a hash that is the same on every machine.
 pub(super) fn stable_hash(text: &str) -> u32 {
     digest(&SHA256, text.as_bytes()).as_ref()[..4].iter().fold(0, |hash, byte| hash << 8 | u32::from(*byte))
 }
 
-/// Returns one version of each package, by a name such as `cargo/serde`.
-pub(super) fn packages(repository: &Path, cargo_home: &Path) -> Result<BTreeMap<String, Package>> {
+/// Returns the folder of one version of each package, by a name such as `cargo/serde`.
+pub(super) fn packages(repository: &Path, cargo_home: &Path) -> Result<BTreeMap<String, PathBuf>> {
     let mut packages = BTreeMap::new();
     let registries = entries(&cargo_home.join("registry/src"))?;
     let lock = std::fs::read_to_string(repository.join("Cargo.lock"))?;
@@ -51,9 +49,9 @@ pub(super) fn packages(repository: &Path, cargo_home: &Path) -> Result<BTreeMap<
         let folder =
             registries.iter().map(|it| it.1.join(format!("{name}-{version}"))).find(|it| it.is_dir());
         let folder = folder.with_context(|| format!("{name} is missing: run cargo fetch"))?;
-        packages.insert(format!("cargo/{name}"), Package { folder, is_held_out: false });
+        packages.insert(format!("cargo/{name}"), folder);
     }
-    for root in TUNED_FOLDERS.into_iter().chain(HELD_OUT_FOLDERS) {
+    for root in FOLDERS {
         let (registry, folder) = if root.starts_with(".venv") {
             let python =
                 entries(&repository.join(root).join("lib"))?.pop().context("no Python is installed")?;
@@ -61,7 +59,6 @@ pub(super) fn packages(repository: &Path, cargo_home: &Path) -> Result<BTreeMap<
         } else {
             ("npm", repository.join(root).join("node_modules"))
         };
-        let is_held_out = HELD_OUT_FOLDERS.contains(&root);
         let is_package = |(name, path): &(String, PathBuf)| {
             path.is_dir()
                 && !name.starts_with('.')
@@ -69,14 +66,15 @@ pub(super) fn packages(repository: &Path, cargo_home: &Path) -> Result<BTreeMap<
                 && !UNPINNED.contains(&name.as_str())
         };
         for (name, folder) in entries(&folder)?.into_iter().filter(is_package) {
-            packages.entry(format!("{registry}/{name}")).or_insert(Package { folder, is_held_out });
+            packages.entry(format!("{registry}/{name}")).or_insert(folder);
         }
     }
     Ok(packages)
 }
 
-/// Returns the texts of a package's files, or a fixed sample of a large package's.
-pub(super) fn texts(package: &Path) -> Result<Vec<String>> {
+/// Returns two fixed samples of a package's files. The rules were written with the first in view. The second,
+/// which only a large package has, is held out: take another before you tune on it.
+pub(super) fn parts(package: &Path) -> Result<[Vec<String>; 2]> {
     let (mut folders, mut files) = (vec![package.to_owned()], Vec::new());
     while let Some(folder) = folders.pop() {
         for (name, path) in entries(&folder)? {
@@ -91,16 +89,14 @@ pub(super) fn texts(package: &Path) -> Result<Vec<String>> {
         }
     }
     files.sort();
-    let (mut texts, mut n_bytes) = (Vec::new(), 0);
+    let (mut parts, mut n_bytes) = (<[Vec<String>; 2]>::default(), 0);
     for (_, path) in files {
         let text = String::from_utf8_lossy(&std::fs::read(path)?).into_owned();
         n_bytes += text.len();
-        if n_bytes > PACKAGE_BYTES_MAX {
-            break;
-        }
-        texts.push(text);
+        let Some(part) = parts.get_mut(n_bytes / PART_BYTES_MAX) else { break };
+        part.push(text);
     }
-    Ok(texts)
+    Ok(parts)
 }
 
 fn entries(folder: &Path) -> Result<Vec<(String, PathBuf)>> {
