@@ -351,6 +351,18 @@ def test_clients_connect_and_agents_get_the_settings_that_their_tests_use(reader
 
 
 @with_nodes
+@runs("docs/learned-routing.md", 2)
+def test_a_new_learned_route_uses_its_dearest_target(reader):
+    reader.start_provider()
+    admin = reader.start_node()
+    assert "too few examples: 0" in reader.run("--strategy learned")
+    reader.run("--pacing-quality-min")
+    report = admin.get("/learned-routes/auto")
+    assert (report["warnings"], report["pacing_quality_min"]) == ([], 0.85)
+    assert chat(admin.key()["secret"], "auto").headers["x-quorate-model"] == "openai/gpt-6.1-sol"
+
+
+@with_nodes
 @runs("docs/routing.md", 11)
 def test_the_routes_of_the_routing_page_choose_their_targets(reader):
     reader.start_provider()

@@ -79,6 +79,7 @@ impl Rights {
             | Change::PutMcpServer { .. }
             | Change::DeleteMcpServer { .. }
             | Change::EditMcpServer { .. }
+            | Change::EditLearning { .. }
             | Change::EditPrompt { .. }
             | Change::DeletePrompt { .. } => self.require(Permission::Configure),
         }
@@ -216,6 +217,7 @@ impl Rights {
             guardrails,
             read_bodies,
             mcp,
+            class,
         } = spec;
         let has_models = match allowed_models {
             AllowedModels::All => ceiling.allowed_models == AllowedModels::All,
@@ -251,6 +253,7 @@ impl Rights {
             ("record_bodies", *record_bodies == ceiling.record_bodies || (*record_bodies && reads_bodies)),
             ("guardrails", guardrails.is_superset(&ceiling.guardrails)),
             ("read_bodies", !read_bodies || reads_bodies),
+            ("class", ceiling.class.is_interactive() || !class.is_interactive()),
         ];
         rules.into_iter().try_for_each(|(field, holds)| {
             self.ensure(holds, format_args!("may not loosen or replace a key's {field}"))

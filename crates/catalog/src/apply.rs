@@ -5,12 +5,14 @@
 
 mod account_and_login_changes;
 mod cascade_to_keys_and_budgets;
+mod learning_edits;
 mod mcp_edits;
 mod track_tenants_moved_between_orgs;
 
 pub use track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers};
 
 use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
+use crate::learning::LearningTable;
 use crate::organisation_team_and_user_specs::check_markup;
 use crate::{
     AccessChange, ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec,
@@ -97,6 +99,7 @@ impl Catalog {
             purged: Vec::new(),
             access: Vec::new(),
             mcp_edits: Vec::new(),
+            learning: LearningTable::new(),
             placements,
         };
         match transaction.run(changes) {
@@ -124,6 +127,8 @@ struct Transaction<'a> {
     access: Vec<AccessChange>,
     /// The same for the pins and grants of MCP servers.
     mcp_edits: Vec<(Name, McpEdit)>,
+    /// The edited states of learned routes, which replace the stored ones in [`Self::commit`].
+    learning: LearningTable,
     placements: Placements,
 }
 
@@ -147,6 +152,7 @@ impl Transaction<'_> {
             self.catalog.revision = self.revision;
         }
         self.commit_mcp_edits();
+        self.commit_learning();
         self.access.into_iter().for_each(|change| self.catalog.write_access(change, self.at));
         let content = &mut self.catalog.content;
         for target in self.purged {
@@ -203,6 +209,7 @@ impl Transaction<'_> {
             Change::PutMcpServer { expected, spec } => self.put(expected, spec),
             Change::DeleteMcpServer { expected, name } => self.delete::<crate::McpServerSpec>(expected, name),
             Change::EditMcpServer { name, edit } => self.edit_mcp(name, edit),
+            Change::EditLearning { route, epoch, edit } => self.edit_learning(route, epoch, edit),
             Change::EditPrompt { expected, name, edit } => self.edit_prompt(expected, name, edit),
             Change::DeletePrompt { expected, name } => self.delete::<PromptSpec>(expected, name),
             Change::PurgeCache { target } => self.purge(target),
@@ -363,6 +370,8 @@ impl Transaction<'_> {
 
 #[cfg(test)]
 mod guardrail_prompt_and_cache_purge_tests;
+#[cfg(test)]
+mod learning_tests;
 #[cfg(test)]
 mod tenant_recreate_and_reparent_tests;
 #[cfg(test)]

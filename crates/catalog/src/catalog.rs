@@ -11,10 +11,12 @@ mod check_references;
 mod find_user_by_login_or_scim_id;
 pub(crate) mod generic_table_and_undo;
 mod indirectly_disabled_keys;
+mod learned_routes;
 pub(crate) mod litellm_key_lookup;
 pub(crate) mod owner_tenants_and_limits;
 pub(crate) mod seal_provider_object_ids;
 
+use crate::learning::LearningTable;
 use crate::tables::keys_by_id_and_user::KeyTable;
 use crate::versioned_object::Table;
 use crate::{
@@ -49,6 +51,8 @@ pub struct Catalog {
     pub(crate) receivers: Table<ReceiverSpec>,
     #[serde(skip)]
     pub(crate) mcp: McpTables,
+    #[serde(skip)]
+    pub(crate) learning: LearningTable,
 }
 
 /// The identity and the secret that a cluster was created with.

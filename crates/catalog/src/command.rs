@@ -5,12 +5,13 @@ pub(crate) mod account_and_login_change;
 pub(crate) mod expected_revision;
 
 use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_TENANCY};
+use crate::learning::LearningEdit;
 use crate::{
     AccessChange, ApiKeyText, Digest, Expected, GuardrailSpec, KeySpec, McpEdit, McpServerSpec, ModelSpec,
     NewKey, ObjectId, OrganisationSpec, Pepper, PromptEdit, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec,
     UserSpec,
 };
-use quorate_domain::{ClusterId, KeyId, Name, NodeId, Secret, Span};
+use quorate_domain::{ClusterId, KeyId, Name, NodeId, Revision, Secret, Span};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -261,6 +262,17 @@ pub enum Change {
         #[serde(with = "crate::stored::json")]
         edit: McpEdit,
     },
+    /// Changes what a route has learned.
+    EditLearning {
+        /// The route's name.
+        #[serde(deserialize_with = "quorate_domain::RouteName::deserialize_field")]
+        route: Name,
+        /// The epoch of the route's evidence when the edit was prepared.
+        epoch: Revision,
+        /// The change.
+        #[serde(with = "crate::stored::json")]
+        edit: LearningEdit,
+    },
 }
 
 impl Command {
@@ -313,6 +325,7 @@ impl Change {
             | Self::DeleteReceiver { .. }
             | Self::PutMcpServer { .. }
             | Self::DeleteMcpServer { .. }
+            | Self::EditLearning { .. }
             | Self::EditMcpServer { .. } => LEVEL_TENANCY,
             Self::PutGuardrail { .. }
             | Self::DeleteGuardrail { .. }
@@ -358,6 +371,7 @@ impl fmt::Display for Change {
             Self::PutMcpServer { spec, .. } => write!(f, "put mcp-server {}", spec.name),
             Self::DeleteMcpServer { name, .. } => write!(f, "delete mcp-server {name}"),
             Self::EditMcpServer { name, edit } => write!(f, "{} mcp-server {name}", edit.action()),
+            Self::EditLearning { route, edit, .. } => write!(f, "{} route {route}", edit.action()),
             Self::EditPrompt { name, .. } => write!(f, "edit prompt {name}"),
             Self::DeletePrompt { name, .. } => write!(f, "delete prompt {name}"),
             Self::PurgeCache { target: Some(target) } => write!(f, "purge the cache of {target}"),

@@ -1,5 +1,6 @@
 //! API keys: their settings, roles, secrets and digests.
 
+pub(crate) mod class;
 pub(crate) mod creator;
 pub(crate) mod key_owner_permissions_and_expiry;
 pub(crate) mod peppered_digest;

@@ -17,6 +17,7 @@ mod credential_encryption;
 mod deprecated_rust_aliases;
 mod guardrail;
 mod key;
+pub mod learning;
 mod mcp;
 mod model;
 mod organisation_team_and_user_specs;
@@ -51,6 +52,7 @@ pub use command::{Actor, Apply, Change, Command, Founding};
 pub use command_outcome::{Outcome, Rejection};
 pub use credential_encryption::{EncryptionKey, Keyring, KeyringError};
 pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
+pub use key::class::KeyClass;
 pub use key::creator::{Creator, CreatorId};
 pub use key::key_owner_permissions_and_expiry::{
     AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, NewKey, OnRevocation, Owner, WithoutQuorum,
@@ -95,6 +97,7 @@ pub use provider::{
 pub use receiver::{Receiver, ReceiverKind, ReceiverSpec, Smtp, SmtpSecurity};
 pub use route::body_field_path::{FieldPath, FieldPathError};
 pub use route::cache_policy::{CachePolicy, CacheScope, SemanticPolicy};
+pub use route::learning_policy::LearningPolicy;
 pub use route::target_conditions::{Conditions, ConditionsError, RequestAttributes};
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
 pub use tables::accounts_and_logins::{AccessTables, Account, Group, Login, Principal};

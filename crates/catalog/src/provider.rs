@@ -9,8 +9,8 @@ pub(crate) mod media_host;
 pub(crate) mod passthrough_paths;
 
 use crate::{
-    Auth, BaseUrl, Credential, CredentialPool, HeaderName, HealthCheck, MediaHost, Multiplier, Object,
-    ObjectId, PassthroughPath, Rejection, Text,
+    Auth, BaseUrl, Credential, CredentialPool, Fraction, HeaderName, HealthCheck, MediaHost, Multiplier,
+    Object, ObjectId, PassthroughPath, Rejection, Text,
 };
 use quorate_domain::{Name, Span};
 use schemars::JsonSchema;
@@ -73,6 +73,9 @@ pub struct ProviderSpec {
     /// The hosts from which the gateway fetches media for the provider. Without any, the provider gets the URLs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub media_hosts: Vec<MediaHost>,
+    /// The part of each rate limit and concurrency limit that background requests get when capacity is short.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub background_share: Option<Fraction>,
 }
 
 /// The paths of PEM files on each node.
@@ -236,6 +239,10 @@ impl ProviderSpec {
         let invalid = |problem| Rejection::Invalid { object: ObjectId::Provider(self.name.clone()), problem };
         if self.media_hosts.len() > MEDIA_HOSTS_MAX {
             return Err(invalid(format!("media_hosts has more than {MEDIA_HOSTS_MAX} entries")));
+        }
+        let shares = Fraction::percent(1)..=Fraction::percent(90);
+        if self.background_share.is_some_and(|share| !shares.contains(&share)) {
+            return Err(invalid("background_share must be from 1% to 90%, so that no class starves".into()));
         }
         self.billing_problem().map(invalid).map_or(Ok(()), Err)
     }

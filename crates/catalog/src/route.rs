@@ -2,11 +2,12 @@
 
 pub(crate) mod body_field_path;
 pub(crate) mod cache_policy;
+pub(crate) mod learning_policy;
 pub(crate) mod target_conditions;
 
 use crate::{
-    CachePolicy, Conditions, FieldPath, Object, ObjectId, Parameters, PublicHeader, Rejection,
-    RequestAttributes, guardrail,
+    CachePolicy, Conditions, FieldPath, Fraction, LearningPolicy, Object, ObjectId, Parameters, PublicHeader,
+    Rejection, RequestAttributes, guardrail,
 };
 use quorate_domain::{Name, Span, Tags};
 use schemars::JsonSchema;
@@ -31,7 +32,7 @@ pub struct RouteSpec {
     #[schemars(with = "quorate_domain::RouteName")]
     pub name: Name,
     /// The load balancing strategy, which chooses the first target: `ordered`, `weighted`, `least_latency`,
-    /// `least_busy`, `cheapest` or `consistent`.
+    /// `least_busy`, `cheapest`, `consistent` or `learned`.
     #[serde(default)]
     pub strategy: Strategy,
     /// The 1 to 64 models that serve the route. Each is a model's name or a table. If the first choice fails,
@@ -75,6 +76,13 @@ pub struct RouteSpec {
     /// The parameters that are set or removed in each request to the route.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parameters: Option<Box<Parameters>>,
+    /// The share of its best target's quality that a `learned` route keeps, written as `0.95` or `"95%"`. That
+    /// is also the default. See `docs/learned-routing.md`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quality_min: Option<Fraction>,
+    /// How a `learned` route samples its traffic and paces its clients' budgets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub learning: Option<Box<LearningPolicy>>,
 }
 
 /// A model that receives copies of requests. Its responses are discarded, and no client pays for them.
@@ -115,9 +123,11 @@ pub enum Strategy {
     LeastBusy,
     /// Chooses the target whose prices are lowest for the request.
     Cheapest,
-    /// Chooses the same target for all requests of a session or an end user, so that they hit the provider's
-    /// prompt cache. Users are spread in proportion to the weights.
+    /// Chooses the same target for all requests of a session, an end user or a conversation, so that they hit
+    /// the provider's prompt cache. Users are spread in proportion to the weights.
     Consistent,
+    /// Chooses the cheapest target with which the route keeps `quality_min`, by what it has learned.
+    Learned,
 }
 
 /// A model behind a route.
@@ -200,6 +210,8 @@ impl RouteSpec {
             shadow: None,
             retries: None,
             fall_back_on_any_error: false,
+            quality_min: None,
+            learning: None,
             parameters: None,
             auto_cache_marks: false,
             record_bodies: false,
@@ -238,7 +250,52 @@ impl RouteSpec {
             return Err(invalid("the name * needs prefix = true".to_owned()));
         }
         self.parameters.as_deref().map_or(Ok(()), Parameters::check).map_err(invalid)?;
+        self.check_learning().map_err(invalid)?;
         self.cache.as_ref().map_or(Ok(()), CachePolicy::check).map_err(invalid)
+    }
+
+    /// Returns whether the route learns, if only in shadow mode.
+    #[must_use]
+    pub fn learns(&self) -> bool {
+        self.strategy == Strategy::Learned || self.learning.as_ref().is_some_and(|policy| policy.shadow)
+    }
+
+    /// Returns the settings for learning, or their defaults.
+    #[must_use]
+    pub fn learning_policy(&self) -> &LearningPolicy {
+        self.learning.as_deref().unwrap_or(&LearningPolicy::DEFAULT)
+    }
+
+    /// Returns `quality_min`, or its default.
+    #[must_use]
+    pub fn quality_floor(&self) -> Fraction {
+        self.quality_min.unwrap_or(Fraction::percent(95))
+    }
+
+    /// Returns the targets that a learned route chooses among. The others are its fallbacks.
+    pub fn learned_targets(&self) -> impl Iterator<Item = &Target> {
+        let first = self.targets.iter().map(|target| target.priority.unwrap_or(0)).min();
+        self.targets
+            .iter()
+            .filter(move |target| target.weight > 0 && Some(target.priority.unwrap_or(0)) == first)
+    }
+
+    fn check_learning(&self) -> Result<(), String> {
+        self.learning_policy().check(self.quality_floor())?;
+        let problem = if !self.learns() {
+            return Ok(());
+        } else if !(2..=8).contains(&self.learned_targets().count()) {
+            "a route that learns needs 2 to 8 targets with a weight in its first priority group"
+        } else if self.prefix {
+            "a prefix route cannot learn, because each name stands for other models"
+        } else if self.strategy == Strategy::Learned
+            && self.targets.iter().any(|it| it.difficulty_max.is_some())
+        {
+            "the strategy learned replaces difficulty_max: remove that from the targets"
+        } else {
+            return Ok(());
+        };
+        Err(problem.to_owned())
     }
 
     /// Returns a requested model name without the route's prefix, or unchanged if this is not a prefix route.
@@ -273,7 +330,8 @@ impl RouteSpec {
 
     pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
         let shadow = self.shadow.iter().map(|shadow| &shadow.model);
-        let helpers = self.cache.iter().flat_map(CachePolicy::helper_routes).cloned().map(ObjectId::Route);
+        let helpers = self.cache.iter().flat_map(CachePolicy::helper_routes);
+        let helpers = helpers.chain(&self.learning_policy().judge_route).cloned().map(ObjectId::Route);
         let models = self.models().chain(shadow).cloned().map(ObjectId::Model);
         models.chain(helpers).chain(guardrail::references(&self.guardrails))
     }

@@ -93,6 +93,7 @@ pub(crate) fn provider(provider: &str, credential: Option<&str>) -> ProviderSpec
         price_factor: None,
         forward_credential: false,
         media_hosts: Vec::new(),
+        background_share: None,
         passthrough: Vec::new(),
     }
 }

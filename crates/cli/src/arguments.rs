@@ -40,7 +40,7 @@ use crate::commands::provider_test::ProviderVerb;
 use crate::commands::recover_lost_quorum::RecoverVerb;
 use crate::commands::request_records::RequestsVerb;
 use crate::commands::rotate_certificate_authority::AuthorityVerb;
-use crate::commands::route::RouteFields;
+use crate::commands::route::RouteVerb;
 use crate::commands::save_and_restore_snapshot::SnapshotVerb;
 use crate::commands::serve::Serve;
 use crate::commands::spend_report::Spend;
@@ -194,7 +194,7 @@ pub(crate) enum RemoteCommand {
     /// A route has targets and fallbacks. Most options correspond to keys of the configuration file. See
     /// `docs/routing.md`.
     #[command(subcommand)]
-    Route(Verb<RouteFields>),
+    Route(RouteVerb),
     /// Purge the response cache.
     ///
     /// `route set --cache-ttl` turns the cache on. See `docs/cache.md`.

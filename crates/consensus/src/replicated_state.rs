@@ -5,6 +5,7 @@
 //! compute the same state (I9).
 
 mod apply_tenancy_to_budgets_and_alerts;
+pub(crate) mod json_sections;
 mod leader_history;
 mod log_digest;
 mod receiver_positions;

@@ -7,6 +7,7 @@ mod cacheable_request;
 mod cacheable_response;
 mod canonical_hash;
 mod chat_view;
+mod conversation;
 mod embedding_inputs;
 mod exempt_fields;
 mod filter_json_values;
@@ -31,11 +32,12 @@ pub use cacheable_request::is_free_of_side_effects;
 pub use cacheable_response::{AnswerCheck, has_vectors, is_cacheable_answer};
 pub use canonical_hash::canonical_hash;
 pub use chat_view::ChatView;
+pub use conversation::{Conversation, Opening};
 pub use embedding_inputs::{EmbeddingInputs, Embeddings};
 pub use hidden_turns::HiddenTurns;
 pub use linked_media::{Media, MediaLink, inline_media, media_links};
 pub use output_items::{ItemCollector, OutputItem};
-pub use question_and_answer::{Question, answer_text};
+pub use question_and_answer::{Question, answer_text, visible_text};
 pub use request_editor::{Author, RequestEditor};
 pub use rewrite_body::{
     NotJson, has_token_input, rewrite_request, rewrite_response, rewrite_value, wants_raw_output,

@@ -1,7 +1,7 @@
 //! The names of the kinds of alerts, which rules fire and receivers select.
 
 /// Every kind of alert.
-pub const ALERT_KINDS: [&str; 14] = [
+pub const ALERT_KINDS: [&str; 16] = [
     "budget_threshold",
     "budget_forecast",
     "spend_anomaly",
@@ -10,6 +10,8 @@ pub const ALERT_KINDS: [&str; 14] = [
     "provider_outage",
     "credentials_rejected",
     "mcp_tool_changed",
+    "route_retreated",
+    "samples_failing",
     "node_unreachable",
     "disk_filling",
     "replicas_differ",

@@ -10,7 +10,8 @@ use std::sync::Arc;
 
 /// The one whose spending a budget limits. Written `key:17`, `user:ann`, `team:search`, `org:acme`,
 /// `key:17/model:gpt-4o`, `tag:batch`, `end-user:acme/u-1`, `end-user:acme/*`, `end-user:acme/u-1/model:gpt-4o`,
-/// `provider:openai`, `model:gpt-4o-eu`, `credential:openai/2`, `mcp:github`, `mcp:github/search`, `cluster`.
+/// `provider:openai`, `model:gpt-4o-eu`, `credential:openai/2`, `mcp:github`, `mcp:github/search`, `cluster`,
+/// `learning:auto`.
 ///
 /// The order of variants is a stored format: add at the end, never reorder.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -44,6 +45,8 @@ pub enum Subject {
     Mcp(Name, Option<Arc<str>>),
     /// Every request of every key. Needs cluster level 4.
     Cluster,
+    /// The samples of a learned route, and their judge. Needs cluster level 4.
+    Learning(#[serde(deserialize_with = "RouteName::deserialize_field")] Name),
 }
 
 /// Between a key or an end user and the route it is limited on.
@@ -56,7 +59,7 @@ pub enum ParseSubjectError {
     #[error(
         "{0:?} is not a subject: write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, \
          end-user:ORG/ID, end-user:ORG/ID/model:ROUTE, end-user:ORG/*, provider:NAME, model:NAME, \
-         mcp:SERVER, mcp:SERVER/TOOL, credential:PROVIDER/NUMBER or cluster"
+         mcp:SERVER, mcp:SERVER/TOOL, credential:PROVIDER/NUMBER, learning:ROUTE or cluster"
     )]
     UnknownKind(String),
     /// The part after the colon is not a name.
@@ -76,7 +79,7 @@ impl Subject {
     /// Returns whether releases before cluster level 4 cannot decode the subject.
     #[must_use]
     pub fn needs_level_4(&self) -> bool {
-        matches!(self, Self::EndUserModel(..) | Self::Mcp(..) | Self::Cluster)
+        matches!(self, Self::EndUserModel(..) | Self::Mcp(..) | Self::Cluster | Self::Learning(_))
             || matches!(self, Self::KeyModel(_, route) if route.is_for_routes_only())
     }
 
@@ -99,6 +102,7 @@ impl Subject {
             | Self::Model(_)
             | Self::Mcp(..)
             | Self::Cluster
+            | Self::Learning(_)
             | Self::Credential(..) => self.to_string(),
         }
     }
@@ -109,6 +113,7 @@ impl fmt::Display for Subject {
         match self {
             Self::Organisation(name) => write!(f, "org:{name}"),
             Self::Cluster => f.write_str("cluster"),
+            Self::Learning(route) => write!(f, "learning:{route}"),
             Self::Team(name) => write!(f, "team:{name}"),
             Self::User(name) => write!(f, "user:{name}"),
             Self::Key(id) => write!(f, "key:{id}"),
@@ -139,6 +144,7 @@ impl FromStr for Subject {
         let (kind, rest) = text.split_once(':').ok_or_else(unknown)?;
         match kind.to_ascii_lowercase().as_str() {
             "org" | "organisation" | "organization" => Ok(Self::Organisation(Name::parse(rest)?)),
+            "learning" => Ok(Self::Learning(Name::parse_route(rest)?)),
             "team" => Ok(Self::Team(Name::parse(rest)?)),
             "user" => Ok(Self::User(Name::parse(rest)?)),
             "tag" => Ok(Self::Tag(Name::parse(rest)?)),

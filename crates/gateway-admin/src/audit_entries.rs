@@ -1,6 +1,7 @@
 //! Describes catalogue changes for the audit log, by the fields that they change. Pure.
 
 use quorate_audit::Change as Described;
+use quorate_catalog::learning::LearningEdit;
 use quorate_catalog::{
     AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, McpEdit, McpServerSpec, NewKey, Object,
     PromptEdit, PromptSpec, ProviderSpec, ReceiverSpec, Text, UserSpec,
@@ -159,6 +160,7 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Descr
         Change::PutMcpServer { spec, .. } => mcp_server(catalog, &spec.name, Some(spec)),
         Change::DeleteMcpServer { name, .. } => mcp_server(catalog, name, None),
         Change::EditMcpServer { name, edit } => Some(mcp_edit(name, edit)),
+        Change::EditLearning { route, edit, .. } => learning_edit(route, edit),
         Change::EditPrompt { name, edit, .. } => prompt(catalog, name, Some(edit)),
         Change::DeletePrompt { name, .. } => prompt(catalog, name, None),
         Change::Access(change) => access(catalog, change),
@@ -167,6 +169,17 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Descr
             Some(action("purge", object, &Value::Null))
         }
     }
+}
+
+/// Leaves out the examples and the weights.
+fn learning_edit(route: &Name, edit: &LearningEdit) -> Option<Described> {
+    let details = match edit {
+        LearningEdit::Report(_) | LearningEdit::Upload { is_first: false, .. } => return None,
+        LearningEdit::Publish { router, .. } => json!({ "examples": router.inputs.examples }),
+        LearningEdit::RollBack(version) => json!({ "version": version }),
+        LearningEdit::Upload { .. } | LearningEdit::Retreat => Value::Null,
+    };
+    Some(action(edit.action(), format!("route {route}"), &details))
 }
 
 /// Leaves out digests, and the personal data of profiles.
@@ -322,6 +335,7 @@ pub(crate) fn pin_to_current(catalog: &Catalog, change: &mut Change) -> bool {
         | Change::RevokeKey { .. }
         | Change::Access(_)
         | Change::EditMcpServer { .. }
+        | Change::EditLearning { .. }
         | Change::PurgeCache { .. } => {
             return true;
         }

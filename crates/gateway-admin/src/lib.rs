@@ -21,6 +21,7 @@ mod error;
 mod health;
 mod jobs;
 mod json_response;
+mod learning;
 mod log_filter;
 mod login_limit;
 mod logins;

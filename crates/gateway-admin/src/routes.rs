@@ -21,6 +21,8 @@ use crate::cluster::{
     format_upgrade as upgrade, init_and_join, join_tokens, list_nodes, membership_history, node_actions,
     node_diagnostics, status, transfer_leader,
 };
+use crate::learning::endpoints as learning;
+use crate::learning::report::LearningReport;
 use crate::log_filter::{self, LogFilter};
 use crate::logins::{accounts, invitations, sessions, single_sign_on as sso};
 use crate::node_traits::provider_test::ProviderTest;
@@ -30,6 +32,7 @@ use crate::openapi::response_schemas::*;
 use crate::records::{reconcile, requests, spend};
 use crate::state::Admin;
 use crate::{audit_log, jobs, offboard, playground, provider_health};
+use axum::extract::DefaultBodyLimit;
 use axum::handler::Handler;
 use axum::response::IntoResponse;
 use axum::routing::{self, MethodRouter};
@@ -329,6 +332,15 @@ pub(crate) static ROUTES: &[Row] = routes! {
         crud::set::<RouteSpec>, [Conditional] RouteSpec => 200 Route;
     Configure     delete "/routes/{*name}", "Delete a route":
         crud::remove::<RouteSpec>, [Conditional] () => 204 ();
+    /// Write a slash in a route's name as `%2F`.
+    ReadCluster   get    "/learned-routes/{name}", "Show what a route has learned and saved":
+        learning::show, [Read] () => 200 LearningReport;
+    /// The body may have 64 MiB. Without `examples`, the router is fitted to the stored ones.
+    Configure     post   "/learned-routes/{name}/train", "Fit a new router":
+        learning::train.layer(DefaultBodyLimit::max(learning::TRAINING_BYTES_MAX)),
+        [] learning::TrainingRequest => 200 LearningReport;
+    Configure     post   "/learned-routes/{name}/rollback", "Use an earlier router until the next training":
+        learning::roll_back, [] learning::RollbackRequest => 200 LearningReport;
     ReadCluster   get    "/guardrails", "List guardrails":
         crud::list::<GuardrailSpec>, [Paged] () => 200 List<Guardrail>;
     Configure     post   "/guardrails", "Create a guardrail":

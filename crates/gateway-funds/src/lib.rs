@@ -5,6 +5,7 @@
 //! and the ledger sync requests grants. The loops are separate so that requests covered by a grant are still
 //! served when there is no leader.
 
+mod background_turns;
 mod deprecated_rust_aliases;
 mod detect_new_end_user;
 mod job_command_queue;
@@ -21,6 +22,7 @@ mod session_open;
 mod shared_state;
 mod wake_queued_requests;
 
+pub use background_turns::{BackgroundTurns, HeldTurn};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Treasurer, Unmet};
 pub use detect_new_end_user::NewEndUser;

@@ -27,7 +27,6 @@ mod usage_to_cost;
 pub use apply_settlement::Settlement;
 pub use budget_queue::{BudgetQueue, NotReserved, Queued};
 pub(crate) use expected_usage::Expected;
-pub(crate) use learned_prompt_overheads::PromptOverheads;
 pub(crate) use learned_usage_estimates::Estimates;
 pub(crate) use reservation::AttemptReservation;
 pub(crate) use reserve::Reserver;

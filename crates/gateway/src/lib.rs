@@ -13,6 +13,7 @@
 //! | `mcp_servers` | Connections, credentials and lists of MCP servers |
 //! | `billing` | Bounds, reserves and settles the cost of an attempt |
 //! | `guardrails` | Compiles guardrails, and calls the external ones |
+//! | `learner` | Remembers the conversations of learned routes, and reports their samples |
 //! | `targets` | Models, providers and their health |
 //! | `admission` | Checks keys and finds a request's budgets |
 //! | `request` | Types that the stages share |
@@ -29,6 +30,7 @@ mod endpoints;
 mod error;
 mod fair_cpu_scheduling;
 mod guardrails;
+mod learner;
 mod mcp_servers;
 mod memory_budget;
 mod node_context;

@@ -10,6 +10,7 @@
 //! | [`run_input_guardrails`] | `Screened` | Runs the input guardrails |
 //! | [`cache`] | `Cached` | Serves a cached response, or waits for an identical request |
 //! | [`deduplicate`] | `IdempotencyRecord` | Replays a duplicate, or claims its `Idempotency-Key` |
+//! | [`learn`] | `LearnedRequest` | Chooses the first target of a learned route, and later has a sample judged |
 //! | [`dispatch`] | `ProviderResponse` | Per target: reserves, sends, and awaits the first content |
 //! | [`relay`] | `Outcome` | Streams the response to the client and settles it |
 //! | [`finish`] | the response | Reports the request in metrics, the log and its record |
@@ -24,6 +25,7 @@ mod cache;
 mod deduplicate;
 pub(crate) mod dispatch;
 mod finish;
+pub(crate) mod learn;
 mod owner_store;
 mod parse;
 mod provider_response;
@@ -50,6 +52,7 @@ use axum::response::Response;
 use cache::Cached;
 use deduplicate::deduplicate;
 use dispatch::dispatch;
+use learn::LearnedRequest;
 use relay::relay;
 use std::sync::Arc;
 
@@ -95,11 +98,17 @@ pub(crate) async fn serve_inference(
         let outcome = async {
             let record =
                 deduplicate(&services.deduplicator, &mut exchange, &mut request, &mut client).await?;
+            let mut learned = LearnedRequest::begin(&services, &exchange, &mut request, &mut client);
             let response = dispatch(&services, &mut exchange, request, &mut client).await;
+            learned.iter_mut().for_each(|learned| learned.dispatched(&services, &mut exchange));
             if let (true, Some(memory)) = (drops_body, &mut exchange.memory) {
                 memory.release_body();
             }
-            Ok(relay(&services.relay(), &mut exchange, response, record, &mut client).await)
+            let mut outcome = relay(&services.relay(), &mut exchange, response, record, &mut client).await;
+            if let Some(learned) = learned {
+                learned.relayed(&services, &exchange, &mut outcome).await;
+            }
+            Ok(outcome)
         };
         let (Ok(outcome) | Err(outcome)) = outcome.await;
         // A stream was already sent by `relay`, so this only delivers a buffered response or an error.

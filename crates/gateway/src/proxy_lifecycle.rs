@@ -4,6 +4,7 @@ use crate::billing::jobs::JobPoller;
 use crate::mcp_servers::{Connection, McpSettings};
 use crate::node_context::{NodeContext, Recording};
 use crate::pipeline::Services;
+use crate::receive_provider_hints::BackgroundNotice;
 use crate::request_caps_and_timeouts::{JobLimits, Limits};
 use crate::targets::connection_test;
 use crate::targets::health_checks::HealthChecker;
@@ -22,6 +23,7 @@ use quorate_routing::TargetStatus;
 use quorate_upstream::Upstream;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 
 /// The dependencies and settings of a [`Proxy`].
 pub struct Parts {
@@ -71,6 +73,13 @@ impl Proxy {
     /// Refuses requests beyond this much memory from now on. Until then there is no limit.
     pub fn limit_memory(&self, bytes: usize) {
         self.services.node.memory.set_limit(bytes);
+    }
+
+    /// Lets up to `requests_max` background requests wait this long for a provider's capacity. They are served
+    /// while [`Self::receive_gossip`] runs. Only the first call has an effect.
+    pub fn allow_background_waits(&self, wait: Duration, requests_max: usize) {
+        let places = Semaphore::new(requests_max.min(Semaphore::MAX_PERMITS));
+        self.services.background_waits.get_or_init(|| (wait, places));
     }
 
     /// Replaces the default timing of jobs. Only a call before the first job has an effect.
@@ -126,10 +135,20 @@ impl Proxy {
         self.health_checker().run().await;
     }
 
-    /// Applies what other nodes gossip about providers, until the replica stops.
+    /// Applies what other nodes gossip about providers and divides background shares with them, until the
+    /// replica stops.
     pub async fn receive_gossip(self: Arc<Self>) {
-        let Services { node, targets, estimates, .. } = &*self.services;
-        receive_provider_hints::receive(node, targets, &estimates.overheads).await;
+        let Services { node, reserver, .. } = &*self.services;
+        tokio::select! {
+            () = receive_provider_hints::receive(&self.services) => {}
+            () = reserver.capacity.turns.run(|session, limits| node.gossip(&BackgroundNotice::new(session, limits))) => {}
+        }
+    }
+
+    /// Shares this node's observations of learned routes with its cluster, until the future is dropped.
+    pub async fn share_learning(self: Arc<Self>) {
+        let Services { node, learner, .. } = &*self.services;
+        tokio::join!(learner.reports.run(node), learner.recent.run(node));
     }
 
     /// Waits until the node has learned a higher prompt overhead, and returns all of them for saving.

@@ -3,6 +3,7 @@
 mod admitted;
 mod attempt_summary;
 pub(crate) mod attribution;
+mod background_wait;
 mod build_upstream_body;
 mod called_endpoint;
 pub(crate) mod caller_credential;
@@ -28,14 +29,17 @@ mod realtime_turn;
 mod requested_output;
 mod response_channel;
 mod routing_attributes;
+mod routing_notes;
 mod routing_preferences;
 pub(crate) mod stored_id_mapping;
+mod stream_copy;
 pub(crate) mod trace_context;
 
 pub(crate) use admitted::Admitted;
 pub(crate) use attempt_summary::{
     AttemptSummary, CLIENT_CLOSED, INCOMPLETE_AUDIO, PROVIDER_ERROR, error_code,
 };
+pub(crate) use background_wait::BackgroundWait;
 pub(crate) use build_upstream_body::target_model;
 pub(crate) use called_endpoint::{BodyFormat, Endpoint};
 pub use charged_amount::Charged;
@@ -61,5 +65,7 @@ pub(crate) use realtime_turn::Turn;
 pub(crate) use requested_output::{OutputExtent, longest_output};
 pub(crate) use response_channel::{Client, StreamSender, is_event_stream, response_from, streamed_body};
 pub(crate) use routing_attributes::Attributes;
+pub(crate) use routing_notes::{RoutingNotes, RoutingReason};
 pub(crate) use routing_preferences::{EncryptedInput, Preferences};
+pub(crate) use stream_copy::StreamCopy;
 pub(crate) use trace_context::Trace;

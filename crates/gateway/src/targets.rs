@@ -10,12 +10,14 @@ mod outages;
 mod provider_connections;
 mod reasoning_affinity;
 mod recent_calls;
+mod recent_map;
 
 pub(crate) use attempt_target::{CredentialChoice, SentTo, Target};
 pub(crate) use circuit_breakers::TargetHealth;
 pub(crate) use complete_model_from_catalogue::Models;
 pub(crate) use provider_connections::{Providers, tls_files};
 pub(crate) use reasoning_affinity::ReasoningOrigins;
+pub(crate) use recent_map::RecentMap;
 
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Label, caller_credential};
@@ -110,7 +112,7 @@ impl Targets {
         let (attributes, payer) = (request.attributes(), &request.payer);
         let mut targets = request.route.spec.targets.iter().filter(|target| target.is_for(&attributes));
         let first = targets.find_map(|target| self.forwarding_provider_of(&target.model))?;
-        let is_callers_own = !request.has_left_route && !payer.is_shadow && !payer.is_for_cache;
+        let is_callers_own = !request.has_left_route && !payer.is_shadow && !payer.is_gateways_own;
         caller_credential::for_provider(payer.headers.expose(), provider)
             .filter(|_| is_callers_own && first == *provider.name())
     }

@@ -103,7 +103,8 @@ impl Cause {
     }
 
     /// Returns whether the provider's rate limit was hit.
-    pub(crate) const fn is_rate_limit(self) -> bool {
+    #[must_use]
+    pub const fn is_rate_limit(self) -> bool {
         matches!(self, Self::Status(429) | Self::ErrorInside(Some(429)))
     }
 

@@ -153,8 +153,9 @@ impl Plan {
         // the client gets the provider's own error.
         let order = if order.is_too_small && !too_long.is_empty() { too_long } else { order };
         let order = if choice.breadth == Breadth::One { order.first() } else { order };
-        let is_too_weak =
-            |index: u8| route.targets.get(usize::from(index)).is_some_and(|target| choice.excess(target) > 0);
+        let is_too_weak = |index: u8| {
+            route.targets.get(usize::from(index)).is_some_and(|target| choice.is_too_weak(target, &stats))
+        };
         let hedged = if route.hedge.is_some() {
             order.skipping(1).without(is_too_weak)
         } else {

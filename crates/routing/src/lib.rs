@@ -8,6 +8,7 @@
 //! | `target_order` | Sorts a route's targets by health, preference and the route's strategy |
 //! | `provider_preferences`, `session_affinity` | Supply the client's inputs to that order |
 //! | `difficulty`, `latency_average` | Measure prompts and targets for that order |
+//! | [`learned`] | Learns which prompts a cheaper target can take |
 //! | `attempt_failure` | Classifies a failure: which retry may help, and which breaker counts it |
 //! | `target_health` | Holds a node's circuit breakers and failed health checks |
 //! | `circuit_breaker`, `credential_pool` | Implement one breaker, and the choice of a credential |
@@ -20,6 +21,7 @@ mod deprecated_rust_aliases;
 mod difficulty;
 mod failover_plan;
 mod latency_average;
+pub mod learned;
 mod load_balancing_order;
 mod openrouter_provider_preferences;
 mod priority_groups;

@@ -19,6 +19,13 @@ pub struct TargetStats {
     pub measure: Option<u64>,
 }
 
+impl TargetStats {
+    /// On a learned route, the `measure` of the target that the router has chosen.
+    pub const CHOSEN: u64 = 0;
+    /// The same for the best target. Those with a higher one may be too weak for the prompt.
+    pub const BEST: u64 = 1;
+}
+
 /// The inputs with which one request orders its targets.
 #[derive(Clone, Copy, Debug)]
 pub struct TargetChoice {
@@ -157,15 +164,25 @@ impl TargetChoice {
             match self.strategy {
                 Strategy::Weighted => self.draw_first(targets, equals),
                 Strategy::LeastLatency => self.draw_two(equals),
-                Strategy::Ordered | Strategy::LeastBusy | Strategy::Cheapest | Strategy::Consistent => {}
+                Strategy::Ordered
+                | Strategy::LeastBusy
+                | Strategy::Cheapest
+                | Strategy::Consistent
+                | Strategy::Learned => {}
             }
         }
         let order = TargetOrder::of(candidates.iter().map(|candidate| candidate.index));
         TargetOrder { is_too_small: n_fit == 0 && length > 0, ..order }
     }
 
+    /// Returns whether a target is not meant for this prompt.
+    pub(crate) fn is_too_weak(&self, target: &Target, stats: impl Fn(&Name) -> Option<TargetStats>) -> bool {
+        let measure = || stats(&target.model)?.measure;
+        self.excess(target) > 0 || self.strategy == Strategy::Learned && measure() > Some(TargetStats::BEST)
+    }
+
     /// Returns the amount by which the prompt's difficulty exceeds a target's maximum.
-    pub(crate) fn excess(&self, target: &Target) -> u8 {
+    fn excess(&self, target: &Target) -> u8 {
         self.difficulty.saturating_sub(target.difficulty_max.unwrap_or(u8::MAX))
     }
 
@@ -177,7 +194,7 @@ impl TargetChoice {
     fn score(&mut self, target: &Target, measure: Option<u64>, affinity: Affinity) -> Score {
         let measure = match self.strategy {
             Strategy::Ordered | Strategy::Weighted => return Score::Known(0),
-            Strategy::LeastLatency | Strategy::Cheapest => measure,
+            Strategy::LeastLatency | Strategy::Cheapest | Strategy::Learned => measure,
             Strategy::LeastBusy => measure.map(|n_in_flight| self.busy(n_in_flight, target.weight.max(1))),
             Strategy::Consistent => Some(affinity.distance(target.model.as_str(), target.weight)),
         };

@@ -16,13 +16,18 @@ impl SeededRng {
         self.below(100) < u64::from(percent)
     }
 
+    /// Returns true with this probability.
+    pub fn sample(&mut self, probability: f64) -> bool {
+        (self.below(1_000_000) as f64) < probability * 1e6
+    }
+
     pub(crate) const fn draw(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(1);
         mix(self.0)
     }
 
     /// Returns a number below `end`, or zero if `end` is zero.
-    pub(crate) fn below(&mut self, end: u64) -> u64 {
+    pub fn below(&mut self, end: u64) -> u64 {
         // The high half of the product is uniform.
         let product = u128::from(self.draw()) * u128::from(end);
         u64::try_from(product >> 64).expect("the high half of a product of two u64 is one")

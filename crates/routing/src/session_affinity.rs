@@ -5,7 +5,7 @@ use quorate_domain::CredentialId;
 
 /// The hash of a session or end user. It is the same on every node and in every release, so that related
 /// requests hit the provider's prompt cache regardless of the node that sends them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Affinity(u64);
 
 impl Affinity {

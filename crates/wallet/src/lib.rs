@@ -58,9 +58,11 @@
 //! before the client sees the end of its response. Overspend ([`Wallet::overdraw`]) is on disk before the
 //! request is sent.
 
+mod background_queue;
 mod crash_surviving_spend_tally;
 mod deprecated_rust_aliases;
 mod ledger_sync_state;
+mod limit_load;
 mod per_request_charge_receipt;
 mod request_cost;
 mod request_queue;
@@ -71,9 +73,11 @@ mod spending_without_quorum;
 mod wallet;
 mod window_account;
 
+pub use background_queue::{BackgroundQueue, Demand, Turn};
 pub use crash_surviving_spend_tally::{FinalTally, TallyStore};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Marked, Marks, Speech, Withheld};
+pub use limit_load::LimitLoad;
 pub use per_request_charge_receipt::{Receipt, ReceiptLine};
 pub use request_cost::{Charge, Cost, Need};
 pub use reservation::{Overrun, Reservation};

@@ -44,6 +44,7 @@ impl BudgetTransfers {
             | Subject::Tag(_)
             | Subject::Provider(_)
             | Subject::Cluster
+            | Subject::Learning(_)
             | Subject::Mcp(..)
             | Subject::Model(_)
             | Subject::Credential(..) => None,

@@ -106,6 +106,7 @@ impl Catalog {
             Subject::EndUserModel(name, _, route) => {
                 self.organisations.contains_key(name) && self.routes.contains_key(route)
             }
+            Subject::Learning(route) => self.routes.contains_key(route),
             Subject::Team(name) => self.teams.contains_key(name),
             Subject::User(name) => self.users.contains_key(name),
             Subject::Key(id) => self.keys.contains_key(id),

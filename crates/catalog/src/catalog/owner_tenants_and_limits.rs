@@ -50,6 +50,7 @@ impl Catalog {
             | Subject::Model(_)
             | Subject::Credential(..)
             | Subject::Cluster
+            | Subject::Learning(_)
             | Subject::Mcp(..) => None,
         }
     }

@@ -1,6 +1,6 @@
 //! API keys: their owners, permissions and lifetimes.
 
-use crate::{BoundPolicy, Creator, Digest, McpAccess, ObjectId, Role, Text, guardrail};
+use crate::{BoundPolicy, Creator, Digest, KeyClass, McpAccess, ObjectId, Role, Text, guardrail};
 use quorate_domain::{AddressRange, KeyId, LogTime, Name, Revision, Tags};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -86,6 +86,9 @@ pub struct KeySpec {
     /// The MCP servers and tools that the key may use, within its tenants' lists. `None` takes those lists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mcp: Option<McpAccess>,
+    /// The priority of the key's requests at a provider's limits.
+    #[serde(skip_serializing_if = "KeyClass::is_interactive")]
+    pub class: KeyClass,
 }
 
 /// Whether a request must name its end user.

@@ -1,7 +1,9 @@
 //! The V1 layout of a key's settings. Only `from_v1` changes when the spec gains a field.
 
 use super::{Layout, frozen_enum, stored_spec};
-use crate::{AllowedModels, BoundPolicy, EndUserPolicy, KeySpec, OnRevocation, Owner, Text, WithoutQuorum};
+use crate::{
+    AllowedModels, BoundPolicy, EndUserPolicy, KeyClass, KeySpec, OnRevocation, Owner, Text, WithoutQuorum,
+};
 use quorate_domain::{LogTime, Name, Tags};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -72,6 +74,7 @@ impl Layout for KeySpec {
             allowed_addresses: BTreeSet::new(),
             created_by: None,
             mcp: None,
+            class: KeyClass::Interactive,
         })
     }
 
@@ -79,6 +82,7 @@ impl Layout for KeySpec {
         !self.allowed_addresses.is_empty()
             || self.created_by.is_some()
             || self.mcp.is_some()
+            || !self.class.is_interactive()
             || matches!(&self.allowed_models, AllowedModels::Only(routes) if routes.iter().any(Name::is_for_routes_only))
     }
 }

@@ -35,7 +35,7 @@ impl Layout for ProviderSpec {
     }
 
     fn needs_tenancy(&self) -> bool {
-        self.has_billing_fields() || !self.media_hosts.is_empty()
+        self.has_billing_fields() || !self.media_hosts.is_empty() || self.background_share.is_some()
     }
 
     fn to_v1(&self) -> Option<(String, ProviderSpecV1)> {
@@ -75,6 +75,7 @@ impl Layout for ProviderSpec {
             price_factor: None,
             forward_credential: false,
             media_hosts: Vec::new(),
+            background_share: None,
             passthrough: Vec::new(),
         })
     }

@@ -56,6 +56,9 @@ impl Layout for RouteSpec {
         self.retries.is_some()
             || self.fall_back_on_any_error
             || self.parameters.is_some()
+            || self.strategy == Strategy::Learned
+            || self.quality_min.is_some()
+            || self.learning.is_some()
             || self.targets.iter().any(|target| target.priority.is_some())
             || routes.any(Name::is_for_routes_only)
     }
@@ -83,6 +86,8 @@ impl Layout for RouteSpec {
             shadow: v1.shadow,
             retries: None,
             fall_back_on_any_error: false,
+            quality_min: None,
+            learning: None,
             parameters: None,
             auto_cache_marks: false,
             record_bodies: false,

@@ -156,6 +156,11 @@ pub(crate) struct KeyFields {
     /// Use only models with zero data retention.
     #[arg(long, help_heading = "Restrictions")]
     zero_retention: Option<bool>,
+    /// The priority of the key's requests at a provider's limits.
+    ///
+    /// See `docs/routing.md#background-keys`.
+    #[arg(long, value_parser = ["interactive", "background"], ignore_case = true, help_heading = "Restrictions")]
+    class: Option<String>,
     /// Record the bodies of requests and responses.
     ///
     /// This has no effect with --zero-retention. See `docs/records.md#bodies`.
@@ -253,7 +258,7 @@ const COLUMNS: &[Column] = &[
     ("ID", "/id"),
 ];
 /// The fields of a key that `key set` writes back.
-const WRITABLE_FIELDS: [&str; 18] = [
+const WRITABLE_FIELDS: [&str; 19] = [
     "label",
     "owner",
     "allowed_models",
@@ -272,6 +277,7 @@ const WRITABLE_FIELDS: [&str; 18] = [
     "guardrails",
     "read_bodies",
     "mcp",
+    "class",
 ];
 const SHOWN_ONCE: &str = "this is the only time the secret is shown";
 
@@ -303,6 +309,7 @@ impl KeyFields {
             .with("read_bodies", self.read_bodies)
             .with("guardrails", listed(&self.guardrail))
             .with("mcp", self.mcp.given())
+            .with("class", self.class.as_deref().map(str::to_ascii_lowercase))
             .nested("bounds", self.bounds.given());
         match self.expires.as_deref().map(|text| (text, duration::millis(text))) {
             None => parts,
@@ -417,6 +424,7 @@ fn reword(key: &mut Value) {
         ("/without_quorum", "closed"),
         ("/on_revocation", "finish_streams"),
         ("/end_user", "optional"),
+        ("/class", "interactive"),
         ("/bounds/unknown_fields", "pass"),
         ("/bounds/allowance", "-"),
         ("/bounds/hosted_tool_calls", "8"),

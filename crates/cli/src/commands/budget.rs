@@ -27,7 +27,8 @@ pub(crate) enum BudgetVerb {
         /// The subject that the limit applies to.
         ///
         /// Write cluster, key:LABEL, key:LABEL/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID,
-        /// end-user:ORG/* (each end user separately), provider:NAME, model:NAME, mcp:SERVER, mcp:SERVER/TOOL or
+        /// end-user:ORG/* (each end user separately), provider:NAME, model:NAME, mcp:SERVER, mcp:SERVER/TOOL,
+        /// learning:ROUTE or
         /// credential:PROVIDER/NUMBER. A key's id works in place of its label.
         subject: NamedSubject,
         /// The amount, with its unit and period.

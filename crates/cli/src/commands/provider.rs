@@ -116,6 +116,11 @@ pub(crate) struct ProviderFields {
     /// This option can be repeated. The given hosts replace the list, and `-` clears it.
     #[arg(long, value_name = "HOST")]
     media_host: Vec<String>,
+    /// The part of its limits that background keys get when capacity is short, such as 30%.
+    ///
+    /// `-` restores the default of 20%.
+    #[arg(long, value_name = "SHARE", allow_hyphen_values = true)]
+    background_share: Option<String>,
 }
 
 /// Converts a value such as `POST ocr,price=0.01` to the admin API's form.
@@ -222,6 +227,7 @@ impl Fields for ProviderFields {
             .with("forward_credential", self.forward_credential)
             .with("passthrough", (!self.passthrough.is_empty()).then_some(passthrough))
             .with("media_hosts", (!self.media_host.is_empty()).then_some(media_hosts))
+            .with("background_share", self.background_share.clone())
             .with("when_client_leaves", self.when_client_leaves.clone())
             .nested("tls", tls)
             .nested("retry", retry)

@@ -134,7 +134,7 @@ fn print_chart(mut items: Vec<Value>, report: &Value, output: &Output) {
     let saved =
         if has_saved { format!("; the cache saved {}", dollars(&total["saved_usd"])) } else { String::new() };
     let net = net
-        .map(|_| format!(", or {} after embedding and judging", signed_dollars(&total["net_saved_usd"])))
+        .map(|_| format!(", or {} after embedding and judging", dollars(&total["net_saved_usd"])))
         .unwrap_or_default();
     let charged =
         charge.map(|_| format!("; {} with mark-ups", dollars(&total["charge_usd"]))).unwrap_or_default();
@@ -172,14 +172,9 @@ fn format_amounts(item: &mut Value, highest: u64) {
     (item["bar"], item["change"]) = (bar(cost, highest).into(), change(before, cost).into());
     for pointer in ["/cost_usd", "/charge_usd", "/saved_usd", "/net_saved_usd", "/previous/cost_usd"] {
         if let Some(amount) = item.pointer_mut(pointer) {
-            *amount = signed_dollars(amount).into();
+            *amount = dollars(amount).into();
         }
     }
-}
-
-fn signed_dollars(amount: &Value) -> String {
-    let loss = amount.as_str().and_then(|text| text.strip_prefix('-'));
-    loss.map_or_else(|| dollars(amount), |loss| format!("-{}", dollars(&loss.into())))
 }
 
 fn nanos(dollars: &Value) -> u64 {

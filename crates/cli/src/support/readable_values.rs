@@ -8,6 +8,9 @@ const NANOS_PER_DOLLAR: u128 = 100 * NANOS_PER_CENT;
 
 /// Rounds the admin API's dollars to cents, or to two significant digits if they are less than a cent.
 pub(crate) fn dollars(amount: &Value) -> String {
+    if let Some(loss) = amount.as_str().and_then(|text| text.strip_prefix('-')) {
+        return format!("-{}", dollars(&loss.into()));
+    }
     let Some(Ok(nanos)) = amount.as_str().map(quorate_input::number::dollars) else { return cell(amount) };
     let nanos = u128::from(nanos.get());
     let step = match nanos {

@@ -10,6 +10,7 @@ mod compare_with_frozen_bytes;
 mod guardrail_and_prompt_samples;
 mod idempotency_samples;
 mod job_samples;
+mod learning_samples;
 mod ledger_samples;
 mod mcp_samples;
 mod membership_samples;
@@ -88,6 +89,7 @@ fn commands(samples: &mut Samples) {
         alert_samples::commands(),
         receiver_samples::commands(),
         mcp_samples::commands(),
+        learning_samples::commands(),
         guardrail_and_prompt_samples::commands(),
         access_samples::commands(),
         bulk_import_samples::commands(),
@@ -133,6 +135,7 @@ fn frozen_samples_round_trip_and_cover_every_variant() {
     alert_samples::check(&mut samples);
     receiver_samples::check(&mut samples);
     mcp_samples::check(&mut samples);
+    learning_samples::check(&mut samples);
     guardrail_and_prompt_samples::check(&mut samples);
     access_samples::check(&mut samples);
     tenancy_samples::check(&mut samples);

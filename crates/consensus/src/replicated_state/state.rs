@@ -1,5 +1,6 @@
 //! The replicated state and its snapshot form. One writer applies entries, and readers take short locks.
 
+use super::json_sections::{StoredLearning, StoredMcp, StoredReceivers, StoredTenancy};
 use super::leader_history::LeaderHistory;
 use super::log_digest::{DigestHasher, LogDigest};
 use super::receiver_positions::PositionChanges;
@@ -14,15 +15,13 @@ use parking_lot::{Mutex, RwLock};
 use quorate_alerts::{Alerts, Conditions};
 use quorate_audit::{AuditLog, Note};
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
-use quorate_catalog::{AccessTables, Catalog, McpTables, Receiver, TenancyTables};
-use quorate_domain::{LogTime, Name};
+use quorate_catalog::{AccessTables, Catalog};
+use quorate_domain::LogTime;
 use quorate_idempotency::Records;
 use quorate_ledger::{Ledger, Violation};
 use quorate_membership::Membership;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The state that the cluster agrees on. Hold a read lock only briefly, and never hold two during slow work.
@@ -82,18 +81,6 @@ pub(crate) struct SnapshotState {
     #[serde(skip)]
     alerts: Alerts,
 }
-
-/// The tables of level 4 as JSON, so that they can gain fields.
-#[derive(Serialize, Deserialize)]
-struct StoredTenancy(#[serde(with = "quorate_catalog::stored::json")] TenancyTables);
-
-/// The alert receivers, also as JSON.
-#[derive(Serialize, Deserialize)]
-struct StoredReceivers(#[serde(with = "quorate_catalog::stored::json")] BTreeMap<Name, Arc<Receiver>>);
-
-/// The MCP servers with their pins and grants, also as JSON.
-#[derive(Serialize, Deserialize)]
-struct StoredMcp(#[serde(with = "quorate_catalog::stored::json")] McpTables);
 
 impl State {
     /// Applies a batch, and returns the outcomes in the order of the proposals. It cannot fail and is
@@ -404,6 +391,9 @@ impl SnapshotState {
         if !catalog.mcp_servers().is_empty() {
             sections.put("mcp", &StoredMcp(catalog.mcp().clone()));
         }
+        if !catalog.learning().is_empty() {
+            sections.put("learning", &StoredLearning::of(catalog.learning()));
+        }
         if !ledger.increases().is_empty() {
             sections.put("increases", ledger.increases());
         }
@@ -446,6 +436,7 @@ impl SnapshotState {
                 .require::<Catalog>("catalog")?
                 .with_receivers(sections.take("receivers")?.map(|StoredReceivers(it)| it).unwrap_or_default())
                 .with_mcp_tables(sections.take("mcp")?.map(|StoredMcp(it)| it).unwrap_or_default())
+                .with_learning(sections.take("learning")?.map(StoredLearning::into_table).unwrap_or_default())
                 .with_content_tables(sections.take("content")?.unwrap_or_default())
                 .with_access_tables(sections.take("access")?.unwrap_or_default())
                 .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),

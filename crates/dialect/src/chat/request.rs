@@ -324,7 +324,12 @@ impl ChatRequest {
 
     /// Returns `false` only if the client sent no field of this name, at any depth.
     fn may_have_field(&self, name: &str) -> bool {
-        self.scanned.as_ref().map_or(&self.body, |scanned| &scanned.body).may_have_field(name)
+        self.client_json().may_have_field(name)
+    }
+
+    /// Returns the body as the client sent it.
+    pub(crate) fn client_json(&self) -> &JsonBody {
+        self.scanned.as_ref().map_or(&self.body, |scanned| &scanned.body)
     }
 
     /// Checks whether the provider receives a translation instead of the client's body.

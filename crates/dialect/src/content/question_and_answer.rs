@@ -58,14 +58,22 @@ impl Question {
 
 /// Returns the reply in a complete response, without reasoning. Returns `None` if it has none, or calls a tool.
 #[must_use]
-pub fn answer_text(api: ClientApi, mut body: &[u8], is_stream: bool) -> Option<String> {
+pub fn answer_text(api: ClientApi, body: &[u8], is_stream: bool) -> Option<String> {
+    let (answer, calls_tool) = visible_text(api, body, is_stream);
+    (!calls_tool && !answer.trim().is_empty()).then_some(answer)
+}
+
+/// Returns the text of a complete response without its reasoning and its tool calls, and whether it has any calls.
+#[must_use]
+pub fn visible_text(api: ClientApi, mut body: &[u8], is_stream: bool) -> (String, bool) {
     let (mut answer, mut calls_tool) = (String::new(), false);
     let mut visit = |path: &[Step<'_>], value: Node<'_>, form| {
         if path.is_empty() {
             return;
         }
-        calls_tool |= form != Form::Text || path.iter().any(|step| has_type(step, "_call"));
-        if !path.iter().any(is_aside) && (!is_stream || text_of(api, path, form).is_some()) {
+        let is_call = form != Form::Text || path.iter().any(|step| has_type(step, "_call"));
+        calls_tool |= is_call;
+        if !is_call && !path.iter().any(is_aside) && (!is_stream || text_of(api, path, form).is_some()) {
             answer.push_str(&decode(value.raw()));
         }
     };
@@ -77,9 +85,9 @@ pub fn answer_text(api: ClientApi, mut body: &[u8], is_stream: bool) -> Option<S
             body = &body[end..];
         }
     } else {
-        walk_response(parse(body)?, &mut visit);
+        parse(body).into_iter().for_each(|response| walk_response(response, &mut visit));
     }
-    (!calls_tool && !answer.trim().is_empty()).then_some(answer)
+    (answer, calls_tool)
 }
 
 fn has_type(step: &Step<'_>, word: &str) -> bool {

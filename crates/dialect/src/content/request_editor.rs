@@ -42,6 +42,11 @@ impl<'a> RequestEditor<'a> {
         self.0.remove(name).map(|value| value.raw().to_owned())
     }
 
+    /// Tells the provider not to store the response.
+    pub fn forbid_storage(&mut self) {
+        self.0.set("store", Json::literal("false"));
+    }
+
     /// Sets the model, unless the request names one.
     pub fn set_default_model(&mut self, model: &str) {
         if self.0.text_at("model").is_none_or(|named| named.is_empty()) {

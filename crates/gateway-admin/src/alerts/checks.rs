@@ -8,6 +8,7 @@ use super::spend_totals::{daily_spend, soft_budget_spend};
 use crate::budgets::{enum_names, window_settings};
 use crate::catalog::mcp_tools;
 use crate::error::AdminError;
+use crate::learning::upkeep;
 use crate::state::Admin;
 use quorate_alerts::{BudgetUsage, Finding, Incident, Observer, Rules};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Subject, Unit, Window};
@@ -52,6 +53,7 @@ impl Admin {
         let (rejected, mut undecided) = rejected_credentials::incidents(self).await?;
         findings.extend(findings_of(rejected));
         findings.extend(findings_of(mcp_tools::incidents(&replica.catalog().read())));
+        findings.extend(findings_of(upkeep::incidents(&replica.catalog().read(), now)));
         for budget in budgets_to_check(rules, &**replica) {
             let subject = budget.1.subject.clone();
             findings.extend(budget_findings(rules, &**replica, &subject, hard_usage(budget), now));

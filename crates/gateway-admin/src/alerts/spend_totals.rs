@@ -34,6 +34,7 @@ pub(super) fn selector(subject: &Subject) -> Option<(Vec<Field>, Values)> {
         Subject::EndUser(..)
         | Subject::EndUserModel(..)
         | Subject::EndUserDefault(_)
+        | Subject::Learning(_)
         | Subject::Credential(..) => None,
     }
 }

@@ -3,7 +3,7 @@
 use crate::budgets::parse_definition::NewBudget;
 use crate::catalog::key_request_bodies::parse_expiry;
 use quorate_catalog::{
-    AllowedModels, BoundPolicy, Catalog, Digest, EndUserPolicy, KeySpec, MalformedKey, McpAccess,
+    AllowedModels, BoundPolicy, Catalog, Digest, EndUserPolicy, KeyClass, KeySpec, MalformedKey, McpAccess,
     OnRevocation, Owner, Role, Text, WithoutQuorum,
 };
 use quorate_domain::{AddressRange, KeyId, Name, Subject, Tags};
@@ -75,6 +75,8 @@ pub struct KeyEntry {
     /// The only MCP servers and tools that the key may use, as `SERVER` or `SERVER/TOOL`. By default it gets those
     /// of its team and organisation. See `docs/mcp.md#access`.
     pub mcp: Option<McpAccess>,
+    /// The priority at a provider's limits: `interactive` or `background`. See `docs/routing.md#background-keys`.
+    pub class: KeyClass,
     /// The key's own limits. Each is a text such as `"$50/month"`, or a table like those of `[[budgets]]`
     /// without `subject` and `end_users_max`.
     pub budgets: Vec<NewBudget>,
@@ -147,6 +149,7 @@ impl KeyEntry {
             disabled_by: (self.disabled == Some(true)).then_some(Role::Admin),
             allowed_addresses: self.allowed_addresses.iter().copied().collect(),
             mcp: self.mcp.clone(),
+            class: self.class,
             created_by: None,
         })
     }

@@ -156,6 +156,7 @@ impl CatalogPlan {
             }
             Subject::Model(name) => format!("model {name}"),
             Subject::Mcp(name, _) => format!("mcp-server {name}"),
+            Subject::Learning(name) => format!("route {name}"),
             Subject::Team(name) => format!("team {name}"),
             Subject::User(name) => format!("user {name}"),
             _ => return true,

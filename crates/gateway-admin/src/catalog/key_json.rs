@@ -7,7 +7,7 @@ use quorate_domain::{LogTime, Name};
 use serde_json::{Map, Value, json};
 
 /// The restrictions that a new key takes from its creator's, unless the request gives them.
-const INHERITED: [&str; 12] = [
+const INHERITED: [&str; 13] = [
     "owner",
     "allowed_models",
     "allowed_addresses",
@@ -20,6 +20,7 @@ const INHERITED: [&str; 12] = [
     "record_bodies",
     "guardrails",
     "mcp",
+    "class",
 ];
 
 /// The fields of a rendered key that an update cannot change.
@@ -102,6 +103,7 @@ pub(crate) fn settings(spec: &KeySpec) -> Value {
     (object["bounds"], object["record_bodies"], object["guardrails"]) =
         (json!(spec.bounds), json!(spec.record_bodies), json!(spec.guardrails));
     object["allowed_addresses"] = json!(spec.allowed_addresses);
+    object["class"] = json!(spec.class);
     object
 }
 

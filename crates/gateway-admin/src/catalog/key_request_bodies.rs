@@ -3,7 +3,7 @@
 use crate::budgets::parse_definition::NewBudget;
 use crate::error::AdminError;
 use quorate_catalog::{
-    AllowedModels, BoundPolicy, EndUserPolicy, KeySpec, McpAccess, OnRevocation, Owner, Role, Text,
+    AllowedModels, BoundPolicy, EndUserPolicy, KeyClass, KeySpec, McpAccess, OnRevocation, Owner, Role, Text,
     WithoutQuorum,
 };
 use quorate_domain::{AddressRange, LogTime, Name, Span, Tags};
@@ -40,6 +40,8 @@ pub(crate) struct KeyInput {
     /// The only MCP servers and tools that the key may use, as `SERVER` or `SERVER/TOOL`. By default it gets those
     /// of its team and organisation. See `docs/mcp.md#access`.
     mcp: Option<McpAccess>,
+    /// The priority at a provider's limits: `interactive` or `background`. See `docs/routing.md#background-keys`.
+    class: KeyClass,
     /// Ignored, so that a key which was read can be written back.
     #[serde(rename = "created_by")]
     _created_by: Option<String>,
@@ -74,6 +76,8 @@ pub(crate) struct NewKeyInput {
     /// The only MCP servers and tools that the key may use, as `SERVER` or `SERVER/TOOL`. By default it gets those
     /// of its team and organisation. See `docs/mcp.md#access`.
     mcp: Option<McpAccess>,
+    /// The priority at a provider's limits: `interactive` or `background`. See `docs/routing.md#background-keys`.
+    class: KeyClass,
     /// The key's own budgets. They are stored first, so that the key is never usable without them.
     budgets: Vec<NewBudget>,
 }
@@ -147,6 +151,7 @@ impl KeyInput {
             disabled_by: None,
             allowed_addresses: self.allowed_addresses,
             mcp: self.mcp,
+            class: self.class,
             created_by: None,
         })
     }
@@ -176,6 +181,7 @@ impl NewKeyInput {
             read_bodies: self.read_bodies,
             allowed_addresses: self.allowed_addresses,
             mcp: self.mcp,
+            class: self.class,
             ..KeyInput::default()
         };
         (role, input, budgets)

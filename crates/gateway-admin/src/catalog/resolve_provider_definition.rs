@@ -1,8 +1,8 @@
 //! Provider definitions, with omitted fields filled in from the vendor's preset.
 
 use quorate_catalog::{
-    Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, MediaHost, Multiplier,
-    PassthroughPath, ProviderSpec, ProviderTls, RetryRules, Timeouts, WhenClientLeaves,
+    Auth, BaseUrl, Credential, CredentialPool, Dialect, Fraction, HeaderName, HealthCheck, MediaHost,
+    Multiplier, PassthroughPath, ProviderSpec, ProviderTls, RetryRules, Timeouts, WhenClientLeaves,
 };
 use quorate_dialect::Vendor;
 use quorate_dialect::chat::CostField;
@@ -89,6 +89,10 @@ pub struct ProviderInput {
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
     media_hosts: Vec<MediaHost>,
+    /// The part of each rate limit and concurrency limit that background requests get when capacity is short, from
+    /// `"1%"` to `"90%"`. The default is `"20%"`. See `docs/routing.md#background-keys`.
+    #[serde(default)]
+    background_share: Option<Fraction>,
 }
 
 /// An error in applying a vendor's defaults.
@@ -171,6 +175,7 @@ impl TryFrom<ProviderInput> for ResolvedProvider {
             price_factor: input.price_factor,
             forward_credential: input.forward_credential,
             media_hosts: input.media_hosts,
+            background_share: input.background_share,
             passthrough: input.passthrough,
         }))
     }

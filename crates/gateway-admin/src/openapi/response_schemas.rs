@@ -139,9 +139,10 @@ objects! {
     Record: Consumption {
         id kind request_id ended_at: String, node: u64, key: Number;
         started_at operation api error user team organisation end_user session route provider model trace_id cache
-        cache_check saved_usd cache_cost_usd charge_usd prompt name comment response_id response_model finish_reasons job: Text,
+        cache_check saved_usd cache_cost_usd charge_usd prompt name comment response_id response_model finish_reasons job
+        routing_reason routing_choice: Text,
         duration_ms first_token_ms score: Option<f64>, stream: bool,
-        status prompt_version credential: Number, tags: Vec<String>, properties: Texts, guardrails: Vec<GuardrailResult>,
+        status prompt_version routing_version credential: Number, tags: Vec<String>, properties: Texts, guardrails: Vec<GuardrailResult>,
         budgets: Vec<u64>, attempts: Vec<Attempt>, key_label: Text, failure: Option<Failure>
     }
     Failure { summary: String, provider_code provider_message model: Text, has_provider_message: bool, limit: Option<RefusingLimit> }

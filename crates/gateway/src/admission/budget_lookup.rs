@@ -6,7 +6,7 @@ use crate::error::{McpError, RequestError, excerpt};
 use crate::node_context::NodeContext;
 use crate::request::{Payer, ToolCall};
 use quorate_catalog::{ApiKey, Attribution, Catalog, EndUser, EndUserPolicy};
-use quorate_domain::{Subject, Unit};
+use quorate_domain::{Name, Subject, Unit};
 use quorate_wallet::Charge;
 use std::sync::Arc;
 
@@ -87,6 +87,15 @@ impl Admission {
         Ok(budgets)
     }
 
+    /// Returns the budgets of a learned route's samples: its own, and the cluster's dollars. Returns `None` if it
+    /// has none of its own.
+    pub(crate) fn learning_budgets(&self, route: &Name) -> Option<Vec<Charge>> {
+        let [own, cluster] = [Subject::Learning(route.clone()), Subject::Cluster]
+            .map(|subject| self.node.funds.budgets_of(&[subject]).unwrap_or_default());
+        let dollars = cluster.into_iter().filter(|charge| charge.unit == Unit::NanoUsd);
+        (!own.is_empty()).then(|| own.into_iter().chain(dollars).collect())
+    }
+
     /// Repeats admission after a wait, and updates the payer to the current key and budgets.
     ///
     /// # Errors
@@ -97,7 +106,11 @@ impl Admission {
             Box::pin(self.tool_budgets(&key, &payer.attribution, call)).await?
         } else {
             self.keys.route(&key, model)?;
-            if payer.is_shadow { Vec::new() } else { self.budgets(&key, &payer.attribution).await? }
+            match &payer.learning_route {
+                Some(route) => self.learning_budgets(route).ok_or(RequestError::QuotaUnavailable)?,
+                None if payer.is_shadow => Vec::new(),
+                None => self.budgets(&key, &payer.attribution).await?,
+            }
         };
         let change = if budgets == payer.budgets { BudgetSet::Unchanged } else { BudgetSet::Changed };
         (payer.key, payer.budgets) = (key, budgets);

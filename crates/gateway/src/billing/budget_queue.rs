@@ -193,7 +193,7 @@ impl BudgetQueue {
 }
 
 fn allows_overspending(payer: &Payer) -> bool {
-    payer.key.spec.without_quorum == WithoutQuorum::Open
+    payer.key.spec.without_quorum == WithoutQuorum::Open && payer.learning_route.is_none()
 }
 
 /// Returns whether the reservation takes something of every budget.

@@ -48,7 +48,7 @@ impl Sizer {
     /// Sets the terms of a chat request for this target: the vendor's rules and the key's policy.
     pub(crate) fn set_terms(&self, request: &mut Admitted, target: &Target) {
         let Inference::Chat(chat) = &mut request.inference else { return };
-        let (policy, is_limited) = (request.payer.key.spec.bounds, needs_a_bound(&request.payer.budgets));
+        let (policy, is_limited) = (request.payer.bound_policy(), needs_a_bound(&request.payer.budgets));
         let limits_calls = chat.has_hosted_tools()
             && (is_limited || needs_a_bound(&provider_budget_lookup::of_target(&self.node, target)));
         let rules = BillingRules::of(target.vendor_name(), target.model.spec.upstream_model.as_str());
@@ -176,13 +176,8 @@ impl Sizer {
 /// The request has no bound, a budget needs one, and its key has no allowance.
 pub(crate) fn size_of(request: &Admitted, model: &ModelSpec) -> Result<Option<Size>, RequestError> {
     let inference = &request.inference;
-    let allowance = request
-        .payer
-        .key
-        .spec
-        .bounds
-        .allowance
-        .filter(|allowance| covers(*allowance, &request.payer.budgets));
+    let allowance =
+        request.payer.bound_policy().allowance.filter(|allowance| covers(*allowance, &request.payer.budgets));
     match (bounded_size(request, model), allowance) {
         (Ok(size), _) => Ok(Some(size)),
         (Err(_), _) if !needs_a_bound(&request.payer.budgets) => Ok(None),
@@ -248,7 +243,7 @@ fn tier_in(headers: &HeaderMap) -> Option<&str> {
 }
 
 fn parallel(request: &Admitted) -> u64 {
-    request.payer.key.spec.bounds.parallel_requests.get().into()
+    request.payer.bound_policy().parallel_requests.get().into()
 }
 
 pub(crate) fn needs_a_bound(budgets: &[Charge]) -> bool {

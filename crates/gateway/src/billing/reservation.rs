@@ -4,7 +4,7 @@ use super::learned_usage_estimates::AttemptSize;
 use crate::request::Permits;
 use quorate_dialect::operations::Workload;
 use quorate_domain::Tokens;
-use quorate_gateway_funds::HeldJob;
+use quorate_gateway_funds::{HeldJob, HeldTurn};
 use quorate_wallet::{Cost, Receipt, Reservation};
 
 /// The budget and permits that an attempt holds. Dropping it charges it in full.
@@ -18,6 +18,8 @@ pub(crate) struct AttemptReservation {
     pub(crate) permits: Permits,
     /// One request of the target's rate limits, held until it is known whether the attempt is sent.
     pub(crate) request_slot: Option<Reservation>,
+    /// The attempt's part of the target's background share, held until the attempt is settled.
+    pub(super) turn: Option<Box<HeldTurn>>,
     /// The job of a background response. It holds the parts of the reservation that can be refunded.
     pub(crate) job: Option<Box<HeldJob>>,
     /// The size of a request that is not a chat request.

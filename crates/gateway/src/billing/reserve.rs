@@ -236,6 +236,7 @@ impl Reserver {
             lowered_limit,
             permits: request.payer.permits.clone(),
             request_slot: None,
+            turn: None,
             job: None,
             workload: inference.workload(),
             always_searches: inference

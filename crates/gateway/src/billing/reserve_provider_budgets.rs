@@ -2,6 +2,8 @@
 //!
 //! An exhausted budget here rejects no request. It acts like a 429 from the provider: the request moves on to
 //! the next credential or target, and queues only at the last one.
+//!
+//! A background request first needs a turn, so that few of them ever queue ahead of an interactive request.
 
 use super::budget_queue::{BudgetQueue, window_ends_in};
 use super::cost_bound::Size;
@@ -12,14 +14,15 @@ use super::reservation::AttemptReservation;
 use crate::admission::{Admission, BudgetSet};
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
-use crate::request::{Admitted, Charged, Client, FailedAttempt};
+use crate::request::{Admitted, Charged, Client, FailedAttempt, Inference};
 use crate::targets::Target;
-use quorate_catalog::Model;
+use quorate_catalog::{Fraction, Model};
 use quorate_dialect::chat::Unbounded;
 use quorate_domain::{Tokens, Unit};
-use quorate_gateway_funds::{Cause as Shortage, Refusal};
+use quorate_gateway_funds::{BackgroundTurns, Cause as Shortage, HeldTurn, Refusal};
+use quorate_ledger::Kind;
 use quorate_routing::{Cause, CoolDown};
-use quorate_wallet::{Charge, Cost, Need, Reservation};
+use quorate_wallet::{Charge, Cost, Demand, Need, Reservation};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,11 +32,16 @@ pub(crate) const BUSY: Cause = Cause::Status(429);
 const BUSY_COOLDOWN: Duration = Duration::from_millis(100);
 /// The cooldown for a request that exceeds the whole limit, and so will not fit later either.
 const TOO_BIG_COOLDOWN: Duration = Duration::from_secs(60);
+/// The cooldown for a background request without a turn. It exceeds a plan's patience, so that the request
+/// waits for its turn and does not poll.
+const NO_TURN_COOLDOWN: Duration = Duration::from_secs(5);
+const DEFAULT_BACKGROUND_SHARE: Fraction = Fraction::percent(20);
 /// A non-zero cost, which makes a budget of requests count the attempt.
 const ONE_REQUEST: Cost = Cost { tokens: Tokens::new(1), ..Cost::NOTHING };
 
 /// Reserves the capacity of targets.
 pub(crate) struct ProviderCapacity {
+    pub(crate) turns: Arc<BackgroundTurns>,
     node: Arc<NodeContext>,
     admission: Arc<Admission>,
     queue: BudgetQueue,
@@ -48,6 +56,7 @@ impl ProviderCapacity {
     ) -> Self {
         let queue = BudgetQueue::new(node, admission);
         Self {
+            turns: BackgroundTurns::new(node.funds.clone()),
             node: Arc::clone(node),
             admission: Arc::clone(admission),
             queue,
@@ -79,13 +88,20 @@ impl ProviderCapacity {
             {
                 Err(FailedAttempt::skipped(Cause::Unsuited, unbounded))
             }
-            Ok(_) | Err(_) => match self.node.funds.try_reserve(&budgets, &need) {
-                Ok(taken) => Ok(taken),
-                Err(_) => self.queue(request, (&budgets, &need), wait, client).await,
+            Ok(_) | Err(_) => match self.take_turn(request, target, (&budgets, &need), wait) {
+                Some((turn, wait)) => {
+                    reserved.turn = turn;
+                    match self.node.funds.try_reserve(&budgets, &need) {
+                        Ok(taken) => Ok(taken),
+                        Err(_) => self.queue(request, (&budgets, &need), wait, client).await,
+                    }
+                }
+                None => Err(FailedAttempt::HeldBack(CoolDown { cause: BUSY, left: NO_TURN_COOLDOWN })),
             },
         };
         match taken {
             Ok(mut taken) => {
+                reserved.turn.iter_mut().for_each(|turn| turn.mark_reserved());
                 reserved.request_slot = Some(taken.split(Unit::Requests));
                 reserved.reservation.join(taken);
                 Ok(reserved)
@@ -102,6 +118,35 @@ impl ProviderCapacity {
         if let Some(slot) = reserved.request_slot.take() {
             self.node.funds.settle(slot, &ONE_REQUEST).await;
         }
+    }
+
+    /// Returns the request's turn if it needs one, and how long it may queue. Returns `None` if it must wait for
+    /// a turn.
+    fn take_turn(
+        &self,
+        request: &mut Admitted,
+        target: &Target,
+        (budgets, need): (&[Charge], &Need),
+        wait: Duration,
+    ) -> Option<(Option<Box<HeldTurn>>, Duration)> {
+        // A realtime conversation cannot pause.
+        let can_wait = !matches!(request.inference, Inference::Turn(_));
+        let Some(waiting) = request.payer.background_wait().filter(|_| can_wait) else {
+            return Some((None, wait));
+        };
+        let share = target.config.spec.background_share.unwrap_or(DEFAULT_BACKGROUND_SHARE);
+        let demand = Demand {
+            amounts: budgets.iter().map(|charge| (charge.budget, need.most_of(*charge))).collect(),
+            share_ppm: (share.get() * 1e6).round() as u32,
+        };
+        let awaited = waiting.turn.take_if(|turn| turn.is_for(&demand));
+        // With only the usual wait, a long queue of interactive requests would keep it out for ever.
+        let until = waiting.until.filter(|_| awaited.is_some() || !wait.is_zero());
+        let Some(turn) = awaited.or_else(|| self.turns.try_take(&demand)) else {
+            waiting.demands.push(demand);
+            return None;
+        };
+        Some((Some(Box::new(turn)), until.map_or(wait, |until| until.since(self.node.now()).max(wait))))
     }
 
     /// Queues for the target's budgets, and then repeats admission.
@@ -127,12 +172,15 @@ impl ProviderCapacity {
             () = stop_waiting.cancelled() => return Err(RequestError::NotReady.into()),
             reserved = reserve => reserved,
         };
-        let taken = reserved.map_err(|refusal| FailedAttempt::HeldBack(self.cooldown(&refusal)))?;
+        let taken = reserved
+            .map_err(|refusal| held_back(request, self.cooldown(&refusal), self.may_pass(&refusal)))?;
         let (payer, model) = request.payer_and_model();
         let failed = match self.admission.readmit(payer, model).await {
             Ok(BudgetSet::Unchanged) => return Ok(taken),
             // The request starts over with its new budgets.
-            Ok(BudgetSet::Changed) => FailedAttempt::HeldBack(CoolDown { cause: BUSY, left: Duration::ZERO }),
+            Ok(BudgetSet::Changed) => {
+                held_back(request, CoolDown { cause: BUSY, left: Duration::ZERO }, true)
+            }
             Err(error) => error.into(),
         };
         funds.cancel(taken);
@@ -151,6 +199,17 @@ impl ProviderCapacity {
         let expected = self.estimates.for_budgets(budgets, model, &request.inference);
         let need = request.inference.need(&model.spec, size, Tokens::ZERO, &expected);
         Need { expected: need.expected.min(bound.tokens), ..bound.into() }
+    }
+
+    /// Returns whether time alone can end the shortage.
+    fn may_pass(&self, refusal: &Refusal) -> bool {
+        match refusal {
+            Refusal::Denied { cause: Shortage::TooBig, .. } => false,
+            Refusal::Denied { cause: Shortage::Spent, budget, .. } => {
+                self.node.ledger().budget(*budget).is_none_or(|it| it.spec().kind != Kind::Lifetime)
+            }
+            Refusal::Denied { .. } | Refusal::Unavailable => true,
+        }
     }
 
     /// Returns how long the request should avoid the target.
@@ -173,6 +232,14 @@ impl ProviderCapacity {
         };
         CoolDown { cause: BUSY, left }
     }
+}
+
+/// Returns the failure of a target without capacity. A background request waits for a shortage that may pass.
+fn held_back(request: &mut Admitted, cooldown: CoolDown, may_pass: bool) -> FailedAttempt {
+    if let Some(waiting) = request.payer.background_wait().filter(|_| may_pass) {
+        waiting.note_pause(cooldown.left);
+    }
+    FailedAttempt::HeldBack(cooldown)
 }
 
 /// Returns whether a token or money limit applies, and the request is unbounded only for want of an output

@@ -4,7 +4,7 @@
 //! score is recorded with the caller's key, and is shown only beside a request of that key.
 
 use crate::error::RequestError;
-use crate::pipeline::{Accepted, Authenticated, Services, accept, authenticate, finish};
+use crate::pipeline::{Accepted, Authenticated, Services, accept, authenticate, finish, learn};
 use crate::request::Kind;
 use crate::request_caps_and_timeouts::Limits;
 use axum::Json;
@@ -35,6 +35,7 @@ pub(super) async fn create(State(services): State<Arc<Services>>, request: Reque
                     field,
                     expected,
                 })?;
+        learn::rate(&services, key.id, &record.request_id, record.score.unwrap_or_default());
         let reply = json!({ "request_id": record.request_id, "score": record.score });
         store.record(RequestRecord { key: Some(key.id.get()), ..record });
         Ok::<_, RequestError>((StatusCode::ACCEPTED, Json(reply)).into_response())

@@ -133,6 +133,7 @@ impl Denial {
             | Subject::EndUserModel(..)
             | Subject::EndUserDefault(_)
             | Subject::Cluster
+            | Subject::Learning(_)
             | Subject::Mcp(..)
             // A request that finds these spent fails over to another target, and is not rejected.
             | Subject::Provider(_)

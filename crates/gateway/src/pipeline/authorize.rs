@@ -68,6 +68,7 @@ pub(crate) async fn authorize(
         drops_signatures: false,
         ignored_parameters: None,
         has_left_route: false,
+        learned_choice: None,
     }))
 }
 

@@ -13,6 +13,7 @@ mod semantic_model_calls;
 mod semantic_settings;
 mod store_response;
 
+pub(super) use safe_to_replay::is_repeatable;
 pub(super) use store_response::Fill;
 
 use super::parse::replace_body;

@@ -19,10 +19,12 @@ mod routing_inputs;
 pub(crate) mod settle_failure;
 mod shadow;
 mod state;
+mod wait_in_background;
 
 pub(crate) use failover::record_failure;
 pub(crate) use reserve_with_any_credential::reserve_with_any_credential;
 pub(crate) use routing_inputs::plan;
+pub(super) use shadow::copy_for_model;
 pub(crate) use state::DispatchState;
 
 use super::provider_response::ProviderResponse;
@@ -65,6 +67,10 @@ pub(super) async fn dispatch(
     if services.shows_details {
         serving_details::add_remaining(response.headers_mut(), &services.node, &request.payer.budgets);
     }
+    if cached_route.is_some() || exchange.is_shadow || request.route.spec.learns() {
+        let limit = response.headers_mut().get(X_MAX_TOKENS);
+        exchange.lowered_limit = limit.and_then(|it| it.to_str().ok()?.parse().ok()).map(Tokens::new);
+    }
     if let Some(route) = cached_route {
         note_quality(exchange, (&route, &request), response.headers_mut());
     }
@@ -76,9 +82,6 @@ pub(super) async fn dispatch(
 fn note_quality(exchange: &mut Exchange, (route, request): (&Route, &Admitted), headers: &HeaderMap) {
     let model = exchange.attempts.last().and_then(|attempt| attempt.model.as_ref());
     let is_cheaper = model.is_some_and(|model| route.spec.fallbacks.budget.contains(&model.spec.name));
-    let notes = exchange.notes();
-    notes.is_substitute =
+    exchange.notes().is_substitute =
         is_cheaper || request.route.spec.name != route.spec.name || headers.contains_key(X_MAX_TOOL_CALLS);
-    notes.lowered_limit =
-        headers.get(X_MAX_TOKENS).and_then(|it| it.to_str().ok()?.parse().ok()).map(Tokens::new);
 }

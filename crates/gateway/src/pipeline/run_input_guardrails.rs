@@ -12,6 +12,7 @@ use crate::guardrails::{
 };
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Endpoint, Exchange, Kind};
+use bytes::Bytes;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Guardrail, GuardrailAction, RouteSpec};
 use quorate_dialect::content::{has_token_input, rewrite_request, wants_raw_output};
@@ -54,6 +55,31 @@ pub(crate) async fn screen(
         Some(_) => Box::pin(apply(services, endpoint, exchange, &mut request)).await?,
     };
     Ok((Screened(request), output))
+}
+
+/// Runs a request's output guardrails on a buffered response that goes to another model.
+pub(super) async fn screen_response(
+    services: &Services,
+    exchange: &Exchange,
+    request: &Screened,
+    body: Bytes,
+) -> Result<Bytes, RequestError> {
+    let node = &services.node;
+    let on_output =
+        || request.directives.iter().flat_map(|it| &it.guardrails).filter(|it| it.spec.screens_output());
+    let mut screen = Screen::new(services.detectors.rules(node, on_output())?, Placeholders::default());
+    let body = Document::Response.rewrite(&body, &mut screen).unwrap_or_default();
+    if let Some(finding) = screen.findings.block() {
+        return Err(blocked(finding, Direction::Output, None));
+    }
+    match External::among(on_output(), Direction::Output, || caller(node, exchange, request)) {
+        Some(external) => {
+            external
+                .screen((node, &services.targets.providers), (Document::Response, body), &mut screen)
+                .await
+        }
+        None => Ok(body),
+    }
 }
 
 /// Refuses content that cannot be screened, if a guardrail of the key or of these routes applies.

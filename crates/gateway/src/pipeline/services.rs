@@ -6,6 +6,7 @@ use crate::admission::Admission;
 use crate::billing::jobs::Jobs;
 use crate::billing::{Estimates, Reserver, Settler};
 use crate::guardrails::Detectors;
+use crate::learner::Learner;
 use crate::mcp_servers::McpServers;
 use crate::node_context::NodeContext;
 use crate::request_caps_and_timeouts::Limits;
@@ -14,6 +15,8 @@ use quorate_cache::Cache;
 use quorate_gateway_admin::KeyReports;
 use quorate_upstream::Upstream;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::Semaphore;
 
 /// The services of the request path.
 pub(crate) struct Services {
@@ -23,9 +26,12 @@ pub(crate) struct Services {
     pub(crate) shows_details: bool,
     pub(crate) admission: Arc<Admission>,
     pub(crate) targets: Targets,
+    pub(crate) learner: Learner,
     pub(crate) mcp: McpServers,
     pub(crate) estimates: Arc<Estimates>,
     pub(crate) reserver: Reserver,
+    /// How long background requests wait for capacity, and how many may. Until it is set, none does.
+    pub(crate) background_waits: OnceLock<(Duration, Semaphore)>,
     pub(crate) settler: Settler,
     pub(crate) jobs: Jobs,
     pub(super) deduplicator: Deduplicator,
@@ -48,8 +54,10 @@ impl Services {
             mcp: McpServers::new(&admission.keys, &upstream),
             targets: Targets::new(&node, upstream),
             reserver: Reserver::new(&node, &admission, &estimates),
+            background_waits: OnceLock::new(),
             settler: Settler::new(&node, &estimates),
             deduplicator: Deduplicator::new(&node, &admission, limits.idempotency),
+            learner: Learner::default(),
             jobs: Jobs::new(&node),
             detectors: Detectors::default(),
             cache: OnceLock::new(),

@@ -15,9 +15,11 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
 use quorate_catalog::{Ability, EndUser, ModelRequirements, Route};
 use quorate_dialect::chat::ChatRequest;
-use quorate_dialect::{NativeRequest, PreparedRequest, TargetModel};
+use quorate_dialect::wire::JsonBody;
+use quorate_dialect::{ClientApi, NativeRequest, Operation, PreparedRequest, TargetModel, UrlParams};
 use quorate_domain::Name;
 use quorate_routing::{Affinity, ProviderPreferences};
+use serde_json::Value;
 use std::sync::Arc;
 
 const ANTHROPIC_BETA: &str = "anthropic-beta";
@@ -54,6 +56,8 @@ pub(crate) struct Admitted {
     pub(crate) ignored_parameters: Option<Vec<String>>,
     /// Whether the request has moved on to one of its fallback routes.
     pub(crate) has_left_route: bool,
+    /// The target that a learned route has chosen. Without one, such a route uses its best target.
+    pub(crate) learned_choice: Option<Name>,
 }
 
 impl Admitted {
@@ -64,6 +68,26 @@ impl Admitted {
         child.idempotency_key = None;
         child.preferences.iter_mut().for_each(|preferences| preferences.fallback_routes.clear());
         child
+    }
+
+    /// Turns a copy into the gateway's own request to another route. `body` is in OpenAI's format, without the
+    /// model. Admission goes by the client's model, so its key need not be allowed that route.
+    pub(crate) fn asking(mut self, route: Arc<Route>, operation: Operation, mut body: Value) -> Option<Self> {
+        body["model"] = route.spec.name.as_str().into();
+        let body = Bytes::from(body.to_string());
+        let input = (&HeaderMap::new(), &JsonBody::new(body.clone()), &UrlParams::default());
+        (self.payer.is_gateways_own, self.payer.attribution.route) = (true, route.spec.name.clone());
+        Some(Self {
+            model_override: Some(Name::parse_route(self.model()).ok()?),
+            inference: Inference::decode(ClientApi::OpenAi, operation, input).ok()?.0,
+            route,
+            body,
+            native: None,
+            native_call: None,
+            forwarded_headers: HeaderMap::new(),
+            was_sent: true,
+            ..self
+        })
     }
 
     /// Returns the body as the client sent it.
@@ -83,15 +107,15 @@ impl Admitted {
 
     /// Returns the name that a wildcard model stands for: the client's, without the route's prefix.
     pub(crate) fn wildcard_name(&self) -> &str {
-        // The cache's own requests are admitted under the client's model, but ask for another.
-        let model = if self.payer.is_for_cache { self.inference.model() } else { self.model() };
+        // The gateway's own requests are admitted under the client's model, but ask for another.
+        let model = if self.payer.is_gateways_own { self.inference.model() } else { self.model() };
         self.route.spec.without_prefix(model).unwrap_or_default()
     }
 
     /// Continues on another route. The next attempt repeats admission, and pays from that route's budgets.
     pub(crate) fn switch_route(&mut self, model: Name, route: Arc<Route>) {
         self.payer.attribution.route = route.spec.name.clone();
-        (self.route, self.has_left_route) = (route, true);
+        (self.route, self.has_left_route, self.learned_choice) = (route, true, None);
         (self.model_override, self.was_sent) = (Some(model), true);
     }
 

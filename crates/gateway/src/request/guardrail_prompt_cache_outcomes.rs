@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_catalog::Guardrail;
-use quorate_domain::{Name, Tokens};
+use quorate_domain::Name;
 use quorate_guardrails::Findings;
 use std::sync::Arc;
 
@@ -24,8 +24,6 @@ pub(crate) struct ContentNotes {
     pub(crate) is_for_cache: bool,
     /// Whether a cheaper model or another route responded, or a budget limited tool calls. That is not cached.
     pub(crate) is_substitute: bool,
-    /// The output limit to which a budget lowered the client's.
-    pub(crate) lowered_limit: Option<Tokens>,
 }
 
 /// The value of `x-quorate-cache`.

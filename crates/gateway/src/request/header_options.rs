@@ -46,6 +46,11 @@ impl RequestOptions {
             session: headers.get(X_SESSION).map(|name| Affinity::of(name.as_bytes())),
         })
     }
+
+    /// Returns `wait`, or the shorter one that these headers ask for.
+    pub(crate) fn shorten_wait(headers: &HeaderMap, wait: Duration) -> Duration {
+        number(headers, &X_MAX_WAIT_MS).ok().flatten().map_or(wait, |ms| wait.min(Duration::from_millis(ms)))
+    }
 }
 
 fn number(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, RequestError> {

@@ -9,6 +9,7 @@ use super::id_and_log_label::{Label, RequestId};
 use super::key_owners::KeyOwners;
 use super::mcp_target::McpNotes;
 use super::provider_fault::ProviderFault;
+use super::routing_notes::RoutingNotes;
 use super::trace_context::{self, TRACEPARENT, Trace};
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
@@ -17,7 +18,7 @@ use http::HeaderMap;
 use quorate_catalog::{ApiKey, Attribution, Catalog, Model, Provider};
 use quorate_dialect::chat::{Generation, Usage};
 use quorate_dialect::{ClientApi, Operation};
-use quorate_domain::{Clock, CredentialId, MonoTime, Name, Span};
+use quorate_domain::{Clock, CredentialId, MonoTime, Name, Span, Tokens};
 use quorate_ledger::JobId;
 use quorate_wallet::Receipt;
 use std::sync::Arc;
@@ -61,6 +62,9 @@ pub(crate) struct Exchange {
     pub(crate) labels: Option<Box<ClientLabels>>,
     pub(crate) content: Option<Box<ContentNotes>>,
     pub(crate) mcp: Option<Box<McpNotes>>,
+    pub(crate) routing: Option<Box<RoutingNotes>>,
+    /// The output limit to which a budget lowered the client's. It is noted only for the cache and for learning.
+    pub(crate) lowered_limit: Option<Tokens>,
     pub(crate) trace: Option<Trace>,
     /// Identifies the captured bodies, if there are any.
     pub(crate) bodies_id: Option<u64>,
@@ -110,6 +114,8 @@ impl Exchange {
             labels: None,
             content: None,
             mcp: None,
+            routing: None,
+            lowered_limit: None,
             trace: recording
                 .and_then(|it| Trace::of(headers, it.sampled_share, trace_context::seed(boot, number))),
             bodies_id: None,
@@ -137,6 +143,7 @@ impl Exchange {
         Self {
             number: node.next_request_number(),
             is_child: true,
+            routing: None,
             receipt: self.receipt.as_ref().map(|_| Receipt::default()),
             attempts: Vec::new(),
             credentials: Vec::new(),
@@ -177,6 +184,14 @@ impl Exchange {
     pub(crate) fn restart(&mut self, timeout: Option<Duration>) {
         self.started = self.clock.mono();
         self.set_timeout(timeout);
+    }
+
+    /// Returns whether a budget may have shortened the response. A provider may stop short of the limit, or
+    /// report only a part of the output.
+    pub(crate) fn is_cut_by_budget(&self) -> bool {
+        let is_near =
+            |limit: Tokens| self.usage.as_ref().is_none_or(|usage| usage.completion.get() >= limit.get() / 2);
+        self.lowered_limit.is_some_and(is_near)
     }
 
     pub(crate) fn elapsed(&self) -> Duration {

@@ -1,10 +1,11 @@
 //! The key and the budgets that pay for a request.
 
+use super::background_wait::BackgroundWait;
 use super::concurrency_permits::Permits;
 use super::mcp_target::ToolCall;
 use http::HeaderMap;
-use quorate_catalog::{ApiKey, Attribution};
-use quorate_domain::{BudgetId, Secret, Unit};
+use quorate_catalog::{ApiKey, Attribution, BoundPolicy};
+use quorate_domain::{BudgetId, Name, Secret, Unit};
 use quorate_wallet::Charge;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -25,12 +26,15 @@ pub struct Payer {
     pub permits: Permits,
     /// Whether the request is a shadow, which none of the client's budgets pays for.
     pub is_shadow: bool,
-    /// Whether the semantic cache makes the request for the client, so that no request limit counts it.
-    pub(crate) is_for_cache: bool,
+    /// Whether the gateway has written the request, to embed or to judge. No request limit counts it.
+    pub(crate) is_gateways_own: bool,
+    /// Set if the request is a sample, which the budgets of this learned route pay for.
+    pub(crate) learning_route: Option<Name>,
     /// Set if it pays for a tool instead of a model.
     pub(crate) tool_call: Option<Box<ToolCall>>,
     /// The budgets that need nothing more: they have counted an earlier part of the request, or it is a cache hit.
     counted: Vec<BudgetId>,
+    background_wait: Option<Box<BackgroundWait>>,
 }
 
 impl Payer {
@@ -53,10 +57,34 @@ impl Payer {
             budgets,
             permits: Permits::default(),
             is_shadow: false,
-            is_for_cache: false,
+            is_gateways_own: false,
+            learning_route: None,
             tool_call: None,
             counted: Vec::new(),
+            background_wait: None,
         }
+    }
+
+    /// Returns the state of a request that uses providers' background share, or `None` for an interactive one.
+    pub(crate) fn background_wait(&mut self) -> Option<&mut BackgroundWait> {
+        let is_background = self.is_shadow || !self.key.spec.class.is_interactive();
+        is_background.then(|| &mut **self.background_wait.get_or_insert_default())
+    }
+
+    /// Returns the payer of a learned route's sample. It has no budgets until admission is repeated.
+    pub(crate) fn for_learning(&self, route: Name) -> Self {
+        let fresh = Self::sharing(
+            Arc::clone(&self.headers),
+            Arc::clone(&self.key),
+            self.attribution.clone(),
+            Vec::new(),
+        );
+        Self { is_shadow: true, is_gateways_own: self.is_gateways_own, learning_route: Some(route), ..fresh }
+    }
+
+    /// Returns the key's settings for bounds. They may allow an overrun, so they do not apply to a sample.
+    pub(crate) fn bound_policy(&self) -> BoundPolicy {
+        if self.learning_route.is_some() { BoundPolicy::default() } else { self.key.spec.bounds }
     }
 
     /// Returns the budgets that the next attempt must reserve: all but those whose permit is already held, and
@@ -66,7 +94,7 @@ impl Payer {
         if !self.counted.is_empty() {
             budgets.to_mut().retain(|charge| !self.counted.contains(&charge.budget));
         }
-        if self.is_for_cache {
+        if self.is_gateways_own {
             budgets.to_mut().retain(|charge| charge.unit != Unit::Requests);
         }
         budgets

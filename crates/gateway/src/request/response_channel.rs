@@ -1,5 +1,6 @@
 //! The channel from a request's task to its client: one response, and perhaps a stream of chunks.
 
+use super::stream_copy::StreamCopy;
 use axum::BoxError;
 use axum::body::Body;
 use axum::response::Response;
@@ -25,13 +26,19 @@ const LAGS_AFTER: Duration = Duration::from_secs(1);
 pub(crate) struct Client {
     /// `None` once the response is sent.
     response: Option<oneshot::Sender<Response>>,
+    copy: Option<StreamCopy>,
 }
 
 impl Client {
     /// Creates a client, and the receiver of its response. Dropping the receiver disconnects the client.
     pub(crate) fn new() -> (Self, oneshot::Receiver<Response>) {
         let (sender, receiver) = oneshot::channel();
-        (Self { response: Some(sender) }, receiver)
+        (Self { response: Some(sender), copy: None }, receiver)
+    }
+
+    /// Returns a copy that fills as the client is sent a stream.
+    pub(crate) fn copy_stream(&mut self) -> StreamCopy {
+        self.copy.insert(StreamCopy::new()).clone()
     }
 
     /// Returns whether the client no longer waits for a response.
@@ -59,7 +66,13 @@ impl Client {
         let (interrupt, interrupt_receiver) = oneshot::channel();
         let body = StreamBody { chunks: chunk_receiver, interrupt: Some(interrupt_receiver) };
         self.respond(response_from(status, headers, Body::new(body)));
-        StreamSender { chunks, interrupt: Some(interrupt), is_connected: true, has_lagged: false }
+        StreamSender {
+            chunks,
+            interrupt: Some(interrupt),
+            is_connected: true,
+            has_lagged: false,
+            copy: self.copy.take(),
+        }
     }
 }
 
@@ -78,6 +91,7 @@ pub(crate) struct StreamSender {
     interrupt: Option<oneshot::Sender<Interrupt>>,
     is_connected: bool,
     has_lagged: bool,
+    copy: Option<StreamCopy>,
 }
 
 impl StreamSender {
@@ -86,6 +100,7 @@ impl StreamSender {
     /// Aborts the body after [`STALLED_AFTER`], so that a client that resumes reading cannot mistake a
     /// truncated response for a complete one.
     pub(crate) async fn send(&mut self, chunk: Bytes) {
+        self.copy.iter().for_each(|copy| copy.push(&chunk));
         if self.is_connected && !chunk.is_empty() {
             if self.chunks.capacity() == 0 && !self.has_lagged {
                 self.has_lagged = tokio::time::timeout(LAGS_AFTER, self.chunks.reserve()).await.is_err();
@@ -98,8 +113,11 @@ impl StreamSender {
         }
     }
 
-    /// Sends a chunk if that needs no wait. Otherwise returns it, for [`StreamSender::send`].
+    /// Sends a chunk if that needs no wait and no copy. Otherwise returns it, for [`StreamSender::send`].
     pub(crate) fn try_send(&mut self, chunk: Bytes) -> Result<(), Bytes> {
+        if self.copy.is_some() {
+            return Err(chunk);
+        }
         if chunk.is_empty() || !self.is_connected {
             return Ok(());
         }

@@ -5,6 +5,7 @@
 //! that with its peers, and tries that provider first. This memory is a hint: if it is missing, the wrong
 //! account rejects the request free of charge and the route's other accounts are tried.
 
+use super::recent_map::RecentMap;
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, EncryptedInput, Preferences};
 use parking_lot::Mutex;
@@ -15,7 +16,6 @@ use quorate_domain::Name;
 use quorate_routing::Cause;
 use quorate_upstream::Provider;
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Entries per generation of [`ReasoningOrigins`]. Two generations take about 6 MiB.
@@ -23,14 +23,7 @@ const GENERATION_MAX: usize = 50_000;
 
 /// The providers that produced recent encrypted items.
 #[derive(Debug, Default)]
-pub(crate) struct ReasoningOrigins(Mutex<Generations>);
-
-/// When `current` is full it replaces `previous`, which drops the entries that were not used for longest.
-#[derive(Debug, Default)]
-struct Generations {
-    current: HashMap<Fingerprint, Name>,
-    previous: HashMap<Fingerprint, Name>,
-}
+pub(crate) struct ReasoningOrigins(Mutex<RecentMap<Fingerprint, Name, GENERATION_MAX>>);
 
 /// The message that tells peers where an item came from.
 #[derive(Serialize, Deserialize)]
@@ -41,19 +34,13 @@ pub(crate) struct OriginNotice {
 
 impl ReasoningOrigins {
     fn insert(&self, item: Fingerprint, provider: Name) {
-        let mut table = self.0.lock();
-        if table.current.len() >= GENERATION_MAX {
-            table.previous = std::mem::take(&mut table.current);
-        }
-        table.current.insert(item, provider);
+        self.0.lock().insert(item, provider);
     }
 
     /// Returns the provider of the last known item, and keeps that entry from being dropped.
     fn find(&self, items: &[Fingerprint]) -> Option<Name> {
-        let (item, provider) = items.iter().rev().find_map(|item| {
-            let table = self.0.lock();
-            Some((*item, table.current.get(item).or_else(|| table.previous.get(item))?.clone()))
-        })?;
+        let (item, provider) =
+            items.iter().rev().find_map(|item| Some((*item, self.0.lock().get(item)?.clone())))?;
         self.insert(item, provider.clone());
         Some(provider)
     }

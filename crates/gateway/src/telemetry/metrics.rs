@@ -52,6 +52,7 @@ pub struct Metrics {
     hedges: Counter,
     cooldowns_received: Counter,
     streams_open: Gauge,
+    background_waiting: Gauge,
     streams_cut: Counter,
     overloaded: Counter,
     prompts_counted: Counter,
@@ -108,6 +109,7 @@ impl Metrics {
             hedges: Counter::default(),
             cooldowns_received: Counter::default(),
             streams_open: Gauge::default(),
+            background_waiting: Gauge::default(),
             streams_cut: Counter::default(),
             overloaded: Counter::default(),
             prompts_counted: Counter::default(),
@@ -159,6 +161,7 @@ impl Metrics {
         registry.register("attempt_failures", "Failed attempts, by reason", self.attempt_failures.family());
         registry.register("hedges", "Hedged requests. The losing attempt is charged like a request whose client disconnected", self.hedges.clone());
         registry.register("notices_heard", "Provider cooldowns that this node received from other nodes", self.cooldowns_received.clone());
+        registry.register("background_waiting", "Requests of background keys that wait for a provider's capacity", self.background_waiting.clone());
         registry.register("streams_open", "Streams being sent to clients", self.streams_open.clone());
         registry.register("requests_overloaded", "Requests that were refused because their key had no share of memory left", self.overloaded.clone());
         registry.register("streams_cut", "Streams that broke, ended with an error, or were ended by key revocation after their first content", self.streams_cut.clone());
@@ -269,9 +272,15 @@ impl Metrics {
     }
 
     /// Counts a stream as open until the returned guard is dropped.
-    pub(crate) fn stream_open(&self) -> OpenStream {
+    pub(crate) fn stream_open(&self) -> GaugeGuard {
         self.streams_open.inc();
-        OpenStream(self.streams_open.clone())
+        GaugeGuard(self.streams_open.clone())
+    }
+
+    /// Counts a background request as waiting until the result is dropped.
+    pub(crate) fn background_waiting(&self) -> GaugeGuard {
+        self.background_waiting.inc();
+        GaugeGuard(self.background_waiting.clone())
     }
 
     pub(crate) fn prompt_counted(&self) {
@@ -362,10 +371,10 @@ impl Metrics {
     }
 }
 
-/// A guard that counts a stream as open.
-pub(crate) struct OpenStream(Gauge);
+/// A guard that counts in a gauge until it is dropped.
+pub(crate) struct GaugeGuard(Gauge);
 
-impl Drop for OpenStream {
+impl Drop for GaugeGuard {
     fn drop(&mut self) {
         self.0.dec();
     }

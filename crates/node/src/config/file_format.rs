@@ -328,6 +328,8 @@ pub struct Limits {
     pub connections_max: usize,
     /// How long a request queues for budget that other requests hold. A client may ask for less.
     pub budget_wait_ms: u64,
+    /// How long a request of a background key waits for a provider's capacity. A client may ask for less.
+    pub background_wait_ms: u64,
     /// When a budget is nearly spent, a request's output limit is lowered, but not below this number of
     /// tokens. 0 means no minimum.
     pub output_tokens_min: u64,
@@ -374,6 +376,7 @@ impl Default for Limits {
             in_flight_bytes_max: 0,
             connections_max: 0,
             budget_wait_ms: 2_000,
+            background_wait_ms: 120_000,
             output_tokens_min: 256,
             keep_alive_ms: 25_000,
             request_ms: 0,

@@ -294,6 +294,7 @@ fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
         | Change::DeleteReceiver { .. }
         | Change::DeleteMcpServer { .. }
         | Change::EditMcpServer { .. }
+        | Change::EditLearning { .. }
         | Change::Access(_)
         | Change::PurgeCache { .. }
         | Change::UpdateKey { .. }

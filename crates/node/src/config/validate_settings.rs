@@ -84,6 +84,8 @@ pub struct Settings {
     pub capacity: Capacity,
     /// How long a request may queue for budget that other requests hold.
     pub budget_wait: Duration,
+    /// How long a request of a background key may wait for a provider's capacity.
+    pub background_wait: Duration,
     /// The lowest output limit to which a request is reduced when a budget is nearly spent.
     pub output_tokens_min: Tokens,
     /// The idle time after which a stream gets a keep-alive, or `None` for never.
@@ -174,6 +176,7 @@ impl Settings {
             body_bytes_max: config.limits.body_bytes_max,
             capacity: Capacity::check(&config.limits, &mut problems),
             budget_wait: Duration::from_millis(config.limits.budget_wait_ms),
+            background_wait: Duration::from_millis(config.limits.background_wait_ms),
             output_tokens_min: Tokens::new(config.limits.output_tokens_min),
             keep_alive: nonzero_duration(config.limits.keep_alive_ms),
             request_time: nonzero_duration(config.limits.request_ms),
@@ -483,7 +486,7 @@ mod tests {
                 line 5: cluster.peer_address: is needed, because other nodes cannot reach this one at 0.0.0.0 or ::
                 line 8: cluster.election_ms: must be at least three times cluster.heartbeat_ms
                 line 11: keys[0].secret: environment variable NO_SUCH_VARIABLE_AT_ALL is not set
-                line 12: budgets[0]: subject: "group:x" is not a subject: write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID, end-user:ORG/ID/model:ROUTE, end-user:ORG/*, provider:NAME, model:NAME, mcp:SERVER, mcp:SERVER/TOOL, credential:PROVIDER/NUMBER or cluster"#]],
+                line 12: budgets[0]: subject: "group:x" is not a subject: write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID, end-user:ORG/ID/model:ROUTE, end-user:ORG/*, provider:NAME, model:NAME, mcp:SERVER, mcp:SERVER/TOOL, credential:PROVIDER/NUMBER, learning:ROUTE or cluster"#]],
         );
     }
 

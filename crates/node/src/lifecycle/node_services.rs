@@ -115,6 +115,7 @@ impl Node {
         client.spawn_until_stop("notices", Arc::clone(proxy).receive_gossip());
         client.spawn_until_stop("health checks", Arc::clone(proxy).check_providers());
         client.spawn_until_stop("jobs", Arc::clone(proxy).settle_jobs());
+        client.spawn_until_stop("learning reports", Arc::clone(proxy).share_learning());
         client.spawn_until_stop("cache", Arc::clone(&self.cache).run());
         tracing::info!(client = %self.settings.client_listen, admin = %self.settings.admin_listen, "serving");
         client
@@ -198,8 +199,8 @@ impl Node {
         })
     }
 
-    /// Creates this node's funds. Also starts the tasks that refresh time zones, check alerts and advance log
-    /// time.
+    /// Creates this node's funds. Also starts the tasks that refresh time zones, fit routers, check alerts and
+    /// advance log time.
     pub(super) fn start_funds(
         &self,
         replica: &Arc<dyn GatewayReplica>,
@@ -221,6 +222,7 @@ impl Node {
             "time zones",
             time_zones::refresh(Arc::clone(replica), Arc::clone(&self.clock)),
         );
+        background.spawn_until_stop("learned routes", Arc::clone(&self.admin).maintain_learned_routes());
         if let Some(settings) = &self.settings.alerts {
             check_and_deliver_alerts::start(settings, self.alert_sender(replica), &self.admin, background);
             check_bills_daily::start(settings, &self.admin, replica, &self.clock, background);
@@ -284,6 +286,7 @@ impl Node {
             proxy.accept_tokens(tokens);
         }
         proxy.limit_memory(self.settings.capacity.in_flight_bytes);
+        proxy.allow_background_waits(self.settings.background_wait, self.settings.capacity.connections / 4);
         proxy.cache_in(Arc::clone(&self.cache));
         proxy
     }

@@ -161,6 +161,9 @@ table!(
     column!(96, "limit_resets_at_ms", Integer, failure.limit_resets_at_ms),
     nested!(97, List("attempt_provider_codes"), "element", Label, attempt_provider_codes[]),
     column!(98, "cache_cost_nano_usd", Integer, cache_cost_nano_usd),
+    column!(99, "routing_reason", Label, routing_reason),
+    column!(100, "routing_choice", Label, routing_choice),
+    column!(101, "routing_version", Integer, routing_version),
 );
 
 table!(

@@ -75,6 +75,9 @@ impl RequestRecord {
             "attempts": attempts.collect::<Vec<_>>(),
         }));
         shown["cache_cost_usd"] = NanoUsd::new(self.cache_cost_nano_usd.unwrap_or(0)).to_string().into();
+        shown["routing_reason"] = json!(self.routing_reason);
+        shown["routing_choice"] = json!(self.routing_choice);
+        shown["routing_version"] = self.routing_version.into();
         shown["failure"] = self.error.as_ref().map(|code| self.failure_json(code)).into();
         shown
     }

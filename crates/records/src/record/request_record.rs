@@ -106,6 +106,12 @@ pub struct RequestRecord {
     pub saved_nano_usd: Option<u64>,
     /// What the semantic cache spent on embedding and judging. Those calls are charged in their own records.
     pub cache_cost_nano_usd: Option<u64>,
+    /// Why a learned route chose its target, such as `predicted` or `conversation`.
+    pub routing_reason: Option<Text>,
+    /// The target that it chose. After a fallback and in shadow mode, `model` may be another.
+    pub routing_choice: Option<Text>,
+    /// The version of its router.
+    pub routing_version: Option<u64>,
     /// The prompt template.
     pub prompt: Option<Text>,
     /// Its version.

@@ -7,6 +7,7 @@
     reason = "a test that finds something else has failed"
 )]
 
+mod background_turns;
 mod estimated_reservations;
 mod excess_charges_after_session_end;
 mod grants_and_watermarks;

@@ -44,6 +44,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "gateway-admin",
         &[
+            "routing",
             "bills",
             "input",
             "access",
@@ -170,6 +171,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "guardrails",
             "cache",
             "records",
+            "routing",
             "gateway",
             "node",
             "fake-provider",

@@ -172,6 +172,7 @@ pub(super) fn provider() -> ProviderSpec {
         price_factor: None,
         forward_credential: false,
         media_hosts: Vec::new(),
+        background_share: None,
         passthrough: Vec::new(),
     }
 }
@@ -239,6 +240,8 @@ pub(super) fn put_route(strategy: Strategy) -> Change {
         shadow,
         retries: None,
         fall_back_on_any_error: false,
+        quality_min: None,
+        learning: None,
         parameters: None,
         auto_cache_marks: false,
         record_bodies: false,
@@ -275,6 +278,7 @@ pub(super) fn key_spec() -> KeySpec {
         disabled_by: None,
         allowed_addresses: BTreeSet::new(),
         mcp: None,
+        class: quorate_catalog::KeyClass::Interactive,
         created_by: None,
         label: text("ci"),
         owner: Owner {

@@ -40,6 +40,10 @@ pub(super) fn check(samples: &mut Samples) {
     let provider = ProviderSpec { media_hosts, ..specs().0 };
     assert_eq!(provider.level(), 4);
     samples.check("v4_media_hosts", Kind::State, &provider);
+    let provider = ProviderSpec { background_share: serde_json::from_str("0.3").unwrap(), ..specs().0 };
+    let key = KeySpec { class: quorate_catalog::KeyClass::Background, ..specs().3 };
+    assert_eq!([provider.level(), key.level()], [4; 2]);
+    samples.check("v4_background_class", Kind::State, &(provider, key));
 }
 
 fn with_parameters_and_priorities() -> (ModelSpec, RouteSpec, Vec<quorate_domain::Subject>) {

@@ -120,6 +120,26 @@ impl<'a> Node<'a> {
         std::iter::from_fn(move || only.take().or_else(|| children.next_value()))
     }
 
+    /// Returns the last of [`Self::items`]. In an indexed list of objects, it does not visit the others.
+    pub(crate) fn last_item(self) -> Option<Self> {
+        let from_end = || {
+            let (Index { offset, spans }, items) =
+                (self.index?, self.raw.strip_suffix(']')?.trim_ascii_end());
+            let end = offset + items.len();
+            let spans = &spans[..spans.partition_point(|span| (span.start as usize) < end)];
+            // A short object has no span. At most one end of a text is a valid object.
+            let near = items.len().saturating_sub(INDEXED_BYTES_MIN)..items.len();
+            let mut ends = near.filter(|at| items.as_bytes()[*at] == b'{').map(|at| &items[at..]);
+            if let Some(short) = ends.find(|end| serde_json::from_str::<&RawValue>(end).is_ok()) {
+                return Some(Self::of_text(short));
+            }
+            let own = spans.iter().rposition(|span| span.end as usize == end)?;
+            let start = spans[own].start as usize;
+            Some(Self::of_text(items.get(start.checked_sub(offset)?..)?).indexed(start, &spans[own + 1..]))
+        };
+        from_end().or_else(|| self.items().last())
+    }
+
     /// Starts to read the content of a list or an object.
     pub(super) const fn children(self) -> Children<'a> {
         Children { parent: self, at: 1 }

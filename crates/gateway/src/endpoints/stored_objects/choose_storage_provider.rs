@@ -4,7 +4,7 @@ use super::batch_cost_bound::Candidate;
 use crate::endpoints::direct_call::DirectRequest;
 use crate::error::{RequestError, excerpt};
 use http::HeaderName;
-use quorate_catalog::{Catalog, Dialect, Model, ModelRequirements, Provider, RouteSpec};
+use quorate_catalog::{Catalog, Dialect, Model, ModelRequirements, Provider, RouteSpec, Strategy};
 use quorate_dialect::{PathStyle, Vendor};
 use quorate_domain::Name;
 use std::collections::BTreeSet;
@@ -88,5 +88,9 @@ pub(super) fn usable_models(
     let (attributes, needs) = (request.attributes(), ModelRequirements::of_key(&request.key.spec));
     let targets = route.targets.iter().filter(|target| target.is_for(&attributes));
     let models = targets.filter_map(|target| catalog.model(target.model.as_str()));
-    models.filter(|model| needs.are_met_by(&model.spec)).collect()
+    let mut models: Vec<_> = models.filter(|model| needs.are_met_by(&model.spec)).collect();
+    // A batch is not routed line by line, so a learned route gives it to its best target.
+    let best = catalog.best_target(&route.name).filter(|_| route.strategy == Strategy::Learned);
+    models.sort_by_key(|model| Some(&model.spec.name) != best);
+    models
 }

@@ -26,19 +26,25 @@ pub(super) fn has_no_side_effects(
     controls: &Controls,
     request: &Admitted,
 ) -> bool {
-    if endpoint.operation == Operation::Embeddings {
-        return true;
-    }
     let is_ignored = |field: &str| controls.ignored_fields.iter().any(|ignored| ignored == field);
-    if !is_free_of_side_effects(endpoint.api, &request.body, is_ignored) {
+    endpoint.operation == Operation::Embeddings || is_repeatable(node, endpoint.api, request, is_ignored)
+}
+
+/// Does the same for a chat request. An unknown field passes if it `is_ignored`.
+pub(in crate::pipeline) fn is_repeatable(
+    node: &NodeContext,
+    api: ClientApi,
+    request: &Admitted,
+    is_ignored: impl Fn(&str) -> bool,
+) -> bool {
+    if !is_free_of_side_effects(api, &request.body, is_ignored) {
         return false;
     }
     let (catalog, route) = (node.catalog(), &request.route.spec);
     let of_models = route.models().filter_map(|name| catalog.models().get(name)?.spec.parameters.as_ref());
     let mut added = of_models.chain(&route.parameters).flat_map(|it| [&it.default, &it.forced]);
-    added.all(|fields| {
-        serde_json::to_vec(fields).is_ok_and(|it| is_free_of_side_effects(endpoint.api, &it, |_| false))
-    })
+    added
+        .all(|fields| serde_json::to_vec(fields).is_ok_and(|it| is_free_of_side_effects(api, &it, |_| false)))
 }
 
 impl ResponseCheck {

@@ -6,12 +6,9 @@ use crate::pipeline::finish::{ExchangeGuard, finish};
 use crate::pipeline::relay::relay;
 use crate::pipeline::run_input_guardrails::Screened;
 use crate::pipeline::services::Services;
-use crate::request::{Admitted, Client, Exchange, Inference, Kind};
+use crate::request::{Client, Exchange, Kind};
 use axum::body::to_bytes;
-use bytes::Bytes;
-use http::HeaderMap;
-use quorate_dialect::wire::JsonBody;
-use quorate_dialect::{ClientApi, Operation, UrlParams};
+use quorate_dialect::{ClientApi, Operation};
 use quorate_domain::Name;
 use serde_json::Value;
 use std::sync::Arc;
@@ -46,32 +43,14 @@ impl ChildRequest<'_> {
     }
 
     async fn response(
-        mut self,
+        self,
         services: &Arc<Services>,
         (exchange, parent): (&Exchange, &Screened),
         cost_to: oneshot::Sender<u64>,
     ) -> Option<Value> {
         let route = services.node.catalog().route(self.route.as_str())?;
-        self.body["model"] = self.route.as_str().into();
-        let body = Bytes::from(self.body.to_string());
-        let input = (&HeaderMap::new(), &JsonBody::new(body.clone()), &UrlParams::default());
-        let (inference, _) = Inference::decode(ClientApi::OpenAi, self.operation, input).ok()?;
-        // Admission goes by the client's model, so its key need not be allowed this route.
-        let model_override = Some(Name::parse_route(parent.model()).ok()?);
-        let mut request = parent.derive(|parent| Admitted {
-            route,
-            body,
-            inference,
-            native: None,
-            native_call: None,
-            forwarded_headers: HeaderMap::new(),
-            model_override,
-            was_sent: true,
-            ..parent
-        });
-        request.payer.is_for_cache = true;
-        request.payer.attribution.route = self.route.clone();
-
+        let request = parent.child().asking(route, self.operation, self.body)?;
+        let request = parent.derive(|_| request);
         let mut exchange = ExchangeGuard::new(&services.node, exchange.child(&services.node));
         (exchange.kind, exchange.api, exchange.is_stream) =
             (Kind::Inference(self.operation), ClientApi::OpenAi, false);

@@ -7,12 +7,13 @@ use quorate_domain::Name;
 use serde_json::{Value, json};
 
 /// The targets, the fallbacks and the cache's scope are described separately.
-const UNRELATED_IN_ROUTE: [&str; 9] = [
+const UNRELATED_IN_ROUTE: [&str; 10] = [
     "auto_cache_marks",
     "cache",
     "fall_back_on_any_error",
     "fallbacks",
     "hedge_ms",
+    "learning",
     "record_bodies",
     "retries",
     "shadow",
@@ -20,7 +21,8 @@ const UNRELATED_IN_ROUTE: [&str; 9] = [
 ];
 const UNRELATED_IN_MODEL: [&str; 6] =
     ["completion", "cooldown", "media_tokens_max", "price", "prompt_overhead", "tokenizer"];
-const UNRELATED_IN_PROVIDER: [&str; 9] = [
+const UNRELATED_IN_PROVIDER: [&str; 10] = [
+    "background_share",
     "credential",
     "health_check",
     "http1_only",

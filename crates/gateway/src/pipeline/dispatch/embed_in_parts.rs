@@ -7,9 +7,10 @@ use super::read_response::RESPONSE_BYTES_MAX;
 use super::reserve_and_send::send;
 use super::resolve_target::{begin_attempt, resolve_target};
 use super::state::{DispatchState, EmbeddingParts};
+use super::wait_in_background;
 use crate::error::RequestError;
 use crate::pipeline::provider_response::ProviderResponse;
-use crate::request::{Charged, FailedAttempt, Inference, NativeCall};
+use crate::request::{BackgroundWait, Charged, FailedAttempt, Inference, NativeCall};
 use crate::targets::Target;
 use axum::response::Response;
 use bytes::Bytes;
@@ -100,6 +101,7 @@ async fn send_with_retries(
 ) -> Result<Response<()>, FailedAttempt> {
     let retries_max = state.services.limits.attempts_max.saturating_sub(1);
     let mut backoffs = BACKOFFS.into_iter().take(retries_max.into());
+    state.request.payer.background_wait().into_iter().for_each(BackgroundWait::forget_targets);
     loop {
         // A client with an idempotency key comes back for the response.
         if state.client.is_gone() && state.request.idempotency_key.is_none() {
@@ -116,6 +118,9 @@ async fn send_with_retries(
             Ok(()) => send_next(state, target, &mut parts.split, state.request.options.budget_wait).await,
             Err(cooldown) => Err(FailedAttempt::HeldBack(cooldown)),
         };
+        if sent.is_err() && wait_in_background::wait(state).await? {
+            continue;
+        }
         let pause = sent.as_ref().err().and_then(|failed| pause_after(failed, backoffs.next()?));
         let Some(pause) = pause.filter(|pause| *pause <= PAUSE_MAX.min(state.exchange.time_left())) else {
             return sent;

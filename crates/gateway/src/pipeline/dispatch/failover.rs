@@ -5,9 +5,10 @@ use super::attempt::attempt;
 use super::no_target_error;
 use super::routing_inputs::plan;
 use super::state::DispatchState;
+use super::wait_in_background;
 use crate::error::{RequestError, discourage_retry};
 use crate::pipeline::provider_response::ProviderResponse;
-use crate::request::{Charged, FailedAttempt, Outcome};
+use crate::request::{BackgroundWait, Charged, FailedAttempt, Outcome};
 use axum::response::IntoResponse;
 use quorate_routing::{AttemptFailure, Cause, GiveUp, Plan, Step};
 
@@ -79,7 +80,7 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
                 () = state.client.gone() => return Err(Outcome::client_gone()),
             },
             Step::GiveUp(reason) => {
-                if extend(state, &mut plan, reason).await {
+                if Box::pin(extend(state, &mut plan, reason)).await? {
                     continue;
                 }
                 if state.leg.is_some() && state.client.is_gone() {
@@ -115,17 +116,35 @@ pub(crate) fn record_failure(state: &DispatchState<'_>, plan: &mut Plan, failure
     }
 }
 
-/// Finds more to try for a plan that has given up: the client's next fallback route, or else the hedge's
-/// target.
-async fn extend(state: &mut DispatchState<'_>, current: &mut Plan, reason: GiveUp) -> bool {
-    if !matches!(reason, GiveUp::Useless(_)) && switch_to_next_route(state) {
+/// Finds more to try for a plan that has given up: the client's next fallback route, the hedge's target, or the
+/// same route again once a background request has waited for capacity.
+async fn extend(state: &mut DispatchState<'_>, current: &mut Plan, reason: GiveUp) -> Result<bool, Outcome> {
+    let is_useless = matches!(reason, GiveUp::Useless(_));
+    if !is_useless && switch_to_next_route(state) {
+        state.request.payer.background_wait().into_iter().for_each(BackgroundWait::forget_targets);
         *current = plan(state.services, state.request, state.exchange);
-        return true;
+        return Ok(true);
     }
-    let Some(leg) = state.leg else { return false };
-    let resumes = leg.resume_with_hedge_target(current, state.client).await;
-    state.exchange.skip_wait();
-    resumes && !state.is_too_late_to_retry()
+    if let Some(leg) = state.leg {
+        let resumes = leg.resume_with_hedge_target(current, state.client).await;
+        state.exchange.skip_wait();
+        if resumes {
+            return Ok(!state.is_too_late_to_retry());
+        }
+    }
+    if is_useless {
+        return Ok(false);
+    }
+    match wait_in_background::wait(state).await {
+        Ok(true) => {
+            state.exchange.credentials.clear();
+            *current = plan(state.services, state.request, state.exchange);
+            Ok(true)
+        }
+        Ok(false) => Ok(false),
+        Err(FailedAttempt::Rejected(error)) => Err(error.into()),
+        Err(_) => Err(Outcome::client_gone()),
+    }
 }
 
 /// Moves to the next route in the request's `models`, skipping those that were deleted meanwhile.

@@ -6,6 +6,7 @@ use super::read_response::receive;
 use super::reserve_with_any_credential::reserve_with_any_credential;
 use super::settle_failure;
 use super::state::DispatchState;
+use super::wait_in_background;
 use crate::admission::SendGuard;
 use crate::billing::AttemptReservation;
 use crate::error::{RequestError, attempt_error};
@@ -187,8 +188,9 @@ fn record_result(
         Ok(response) => {
             targets.health.record_response(sent_to, matches!(response, ProviderResponse::Events(_)));
         }
-        Err(FailedAttempt::Target { failure, .. }) => {
+        Err(FailedAttempt::Target { failure, charged, .. }) => {
             targets.health.record_failure(sent_to, failure, state.exchange);
+            wait_in_background::note_failure(state, *failure, *charged);
         }
         Err(_) => {}
     }

@@ -43,7 +43,13 @@ pub(super) async fn resolve_target(
 pub(super) fn begin_attempt(state: &mut DispatchState<'_>, target: &mut Target) -> Result<(), CoolDown> {
     target.apply_to(state.request);
     let health = &state.services.targets.health;
-    health.begin_attempt(state.request, target, state.exchange)
+    health.begin_attempt(state.request, target, state.exchange).inspect_err(|cooldown| {
+        if let Some(waiting) =
+            state.request.payer.background_wait().filter(|_| cooldown.cause.is_rate_limit())
+        {
+            waiting.note_pause(cooldown.left);
+        }
+    })
 }
 
 /// Returns whether to skip this target while looking for the account that can decrypt the request. A provider

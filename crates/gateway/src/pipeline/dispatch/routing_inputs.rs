@@ -5,9 +5,11 @@ use crate::pipeline::services::Services;
 use crate::request::{Admitted, Exchange};
 use crate::targets::Targets;
 use quorate_catalog::Strategy;
+use quorate_catalog::learning::ListPrice;
+use quorate_dialect::content::Conversation;
 use quorate_domain::{Name, Tokens};
 use quorate_routing::{
-    Breadth, Plan, Policy, ProviderPreferences, SeededRng, TargetChoice, TargetStats, TargetStatus,
+    Affinity, Breadth, Plan, Policy, ProviderPreferences, SeededRng, TargetChoice, TargetStats, TargetStatus,
 };
 use std::cell::OnceCell;
 use std::time::Duration;
@@ -25,7 +27,7 @@ pub(crate) fn plan(services: &Services, request: &Admitted, exchange: &Exchange)
     let choice = TargetChoice {
         strategy,
         lots: SeededRng::of_request(exchange.number),
-        affinity: request.affinity(),
+        affinity: request.affinity().or_else(|| affinity_of_prompt(request, strategy)),
         breadth: preferences.map_or(Breadth::All, ProviderPreferences::breadth),
         difficulty: difficulty(request),
     };
@@ -57,9 +59,17 @@ pub(crate) fn plan(services: &Services, request: &Admitted, exchange: &Exchange)
                 request.inference.is_too_long_for(&model.spec, &least_prompt, request.client_body())
             }
         };
-        let measure = measure(targets, request, name, strategy, output);
+        let measure = measure(services, request, name, strategy, output);
         Some(TargetStats { is_too_small, standing: standing(targets, name), rank, measure })
     })
+}
+
+/// Identifies a conversation by the start of its prompt. With the system prompt alone, all requests of an
+/// application would go to one target.
+fn affinity_of_prompt(request: &Admitted, strategy: Strategy) -> Option<Affinity> {
+    let chat = request.inference.as_chat().filter(|_| strategy == Strategy::Consistent)?;
+    let opening = Conversation::of(chat).opening();
+    Some(Affinity::of(&[opening.system, opening.questions.first()?.0].concat()))
 }
 
 fn standing(targets: &Targets, name: &Name) -> TargetStatus {
@@ -73,19 +83,28 @@ fn standing(targets: &Targets, name: &Name) -> TargetStatus {
 /// Returns the figure by which the strategy sorts a model, if it has one. `output` is the likely response
 /// length.
 fn measure(
-    targets: &Targets,
+    services: &Services,
     request: &Admitted,
     name: &Name,
     strategy: Strategy,
     output: Tokens,
 ) -> Option<u64> {
-    let inference = &request.inference;
+    let (targets, inference) = (&services.targets, &request.inference);
     match strategy {
         Strategy::Ordered | Strategy::Weighted | Strategy::Consistent => None,
         Strategy::LeastLatency => {
             u64::try_from(targets.loads.average_latency(name, inference.is_stream())?.as_micros()).ok()
         }
         Strategy::LeastBusy => Some(targets.loads.in_flight(name)),
+        Strategy::Learned if request.learned_choice.as_ref() == Some(name) => Some(TargetStats::CHOSEN),
+        Strategy::Learned => {
+            let catalog = services.node.catalog();
+            if catalog.best_target(&request.route.spec.name) == Some(name) {
+                return Some(TargetStats::BEST);
+            }
+            // Among the others, the dearer is taken to be the better.
+            Some(u64::MAX - ListPrice::of(&catalog.models().get(name)?.spec.price).blended() / 2)
+        }
         Strategy::Cheapest => {
             let prompt = Tokens::new((inference.client_len() / BYTES_PER_TOKEN) as u64);
             let model = targets.models.complete(&targets.models.stored(name)?, request.wildcard_name())?;

@@ -15,6 +15,7 @@ use crate::request::{Admitted, Client, Exchange};
 use axum::response::Response;
 use http_body_util::BodyExt as _;
 use quorate_catalog::{Route, RouteSpec};
+use quorate_domain::Name;
 use quorate_routing::SeededRng;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -27,11 +28,7 @@ pub(super) fn send_if_sampled(services: &Arc<Services>, original: &Exchange, req
     if !SeededRng::of_request(!original.number).sample_percent(shadow.percent) {
         return;
     }
-    // The copy keeps the provider preferences, so it never reaches a provider that the request excludes.
-    let mut copy = Box::new(request.child());
-    let mut spec = RouteSpec::to(copy.route.spec.name.clone(), shadow.model.clone());
-    spec.parameters.clone_from(&copy.route.spec.parameters);
-    copy.route = Arc::new(Route { spec, ..(*copy.route).clone() });
+    let mut copy = Box::new(copy_for_model(request.child(), &shadow.model));
     (copy.payer.budgets, copy.payer.is_shadow) = (Vec::new(), true);
     let mut exchange = ExchangeGuard::new(&services.node, original.child(&services.node));
     exchange.is_shadow = true;
@@ -51,6 +48,14 @@ pub(super) fn send_if_sampled(services: &Arc<Services>, original: &Exchange, req
         };
         tokio::join!(serve, discard(response));
     });
+}
+
+/// Directs a request to one model. It keeps its provider preferences, so it never reaches a provider that it
+/// excludes.
+pub(in crate::pipeline) fn copy_for_model(request: Admitted, model: &Name) -> Admitted {
+    let mut spec = RouteSpec::to(request.route.spec.name.clone(), model.clone());
+    spec.parameters.clone_from(&request.route.spec.parameters);
+    Admitted { route: Arc::new(Route { spec, ..(*request.route).clone() }), ..request }
 }
 
 /// Reads a response to its end, as a client would.

@@ -1,7 +1,9 @@
 //! Turns a finished exchange into its record.
 
 use crate::node_context::NodeContext;
-use crate::request::{AttemptSummary, Charged, ClientLabels, Exchange, KeyOwners, Kind, McpNotes, Trace};
+use crate::request::{
+    AttemptSummary, Charged, ClientLabels, Exchange, KeyOwners, Kind, McpNotes, RoutingNotes, Trace,
+};
 use quorate_catalog::{ApiKey, Attribution, EndUser, StoredObjectRef};
 use quorate_dialect::chat::Generation;
 use quorate_dialect::{ClientApi, Operation};
@@ -34,6 +36,7 @@ pub(super) struct FinishedRequest {
     elapsed: Duration,
     labels: Option<Box<ClientLabels>>,
     mcp: Option<Box<McpNotes>>,
+    routing: Option<Box<RoutingNotes>>,
     trace: Option<Trace>,
     bodies_id: Option<u64>,
     response_id: Option<String>,
@@ -89,6 +92,7 @@ impl FinishedRequest {
             labels: exchange.labels.take().filter(|_| !exchange.is_shadow),
             trace: exchange.trace,
             mcp: exchange.mcp.take(),
+            routing: exchange.routing.take(),
             bodies_id: exchange.bodies_id.filter(|_| !exchange.is_child),
             response_id: exchange.response_id.take(),
             generation: exchange.generation.take(),
@@ -143,6 +147,11 @@ impl FinishedRequest {
         if let Some(notes) = &self.mcp {
             (record.api, record.operation) = ("mcp".into(), notes.method.unwrap_or("mcp").into());
             (record.provider, record.model) = (record.route.clone(), tool_name(self.route.as_ref(), notes));
+        }
+        if let Some(notes) = &self.routing {
+            record.routing_reason = Some(notes.reason.name().into());
+            record.routing_choice = Some((&notes.choice).into());
+            record.routing_version = notes.version.map(u64::from);
         }
         if let Some(failure) = self.failure {
             record.failure = *failure;

@@ -5,7 +5,6 @@ use super::explain_failure;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request::{ContentNotes, Exchange};
-use quorate_domain::Tokens;
 use quorate_guardrails::Effect;
 use quorate_guardrails::service::Direction;
 use quorate_records::{Failure, GuardrailResult, RequestRecord, Text};
@@ -38,15 +37,11 @@ impl OpenRecord {
         let request = is_recorded.then(|| FinishedRequest::take(node, exchange, status, error, failure));
         // A child has a copy of its parent's notes.
         let notes = exchange.content.take().filter(|_| !exchange.is_child).unwrap_or_default();
-        // A provider may stop short of the limit, or report only a part of the output.
-        let is_cut = |limit: Tokens| {
-            exchange.usage.as_ref().is_none_or(|usage| usage.completion.get() >= limit.get() / 2)
-        };
         Self {
             is_complete: status == 200
                 && error.is_none()
                 && !notes.is_substitute
-                && !notes.lowered_limit.is_some_and(is_cut),
+                && !exchange.is_cut_by_budget(),
             cost_nano_usd: last_charge.reported.money.get(),
             notes,
             node: Arc::clone(node),

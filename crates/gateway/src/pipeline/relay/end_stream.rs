@@ -222,7 +222,7 @@ async fn settle(
 ) {
     let is_truncated = is_stopped_by_us || matches!(stream.reader.end(), StreamEnd::Cut);
     let (usage, assumed) = (stream.final_usage(is_truncated), stream.assumed_cost());
-    if exchange.receipt.is_some() {
+    if exchange.receipt.is_some() || exchange.routing.is_some() {
         exchange.response_id = stream.reader.chunk_head().map(|head| head.id);
         exchange.note_generation(|| stream.reader.generation());
     }

@@ -1,0 +1,40 @@
+//! The sections of a snapshot that hold JSON.
+
+use quorate_catalog::learning::{LearningTable, RouteLearning};
+use quorate_catalog::{McpTables, Receiver, TenancyTables};
+use quorate_domain::Name;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The tables of level 4 as JSON, so that they can gain fields.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct StoredTenancy(#[serde(with = "quorate_catalog::stored::json")] pub(super) TenancyTables);
+
+/// The alert receivers, also as JSON.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct StoredReceivers(
+    #[serde(with = "quorate_catalog::stored::json")] pub(super) BTreeMap<Name, Arc<Receiver>>,
+);
+
+/// The MCP servers with their pins and grants, also as JSON.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct StoredMcp(#[serde(with = "quorate_catalog::stored::json")] pub(super) McpTables);
+
+/// What routes have learned, also as JSON.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct StoredLearning(Vec<StoredRouteLearning>);
+
+/// The name is outside the JSON, which would refuse the spaces that a route's name may have.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct StoredRouteLearning(Name, #[serde(with = "quorate_catalog::stored::json")] Arc<RouteLearning>);
+
+impl StoredLearning {
+    pub(crate) fn of(table: &LearningTable) -> Self {
+        Self(table.iter().map(|(name, state)| StoredRouteLearning(name.clone(), Arc::clone(state))).collect())
+    }
+
+    pub(super) fn into_table(self) -> LearningTable {
+        self.0.into_iter().map(|StoredRouteLearning(name, state)| (name, state)).collect()
+    }
+}

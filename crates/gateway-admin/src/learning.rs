@@ -1,0 +1,6 @@
+//! Learned routes: the report of their evidence, an operator's training and rollback, and the leader's upkeep.
+
+pub(crate) mod endpoints;
+pub(crate) mod report;
+mod route_snapshot;
+pub(crate) mod upkeep;

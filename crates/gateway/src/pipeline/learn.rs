@@ -1,0 +1,147 @@
+//! The steps of a request to a learned route: chooses its target before `dispatch`, and learns from it afterwards.
+
+mod decide;
+mod judge;
+mod route_view;
+mod sample;
+mod sample_calls;
+
+use super::run_input_guardrails::Screened;
+use super::services::Services;
+use crate::billing::chat_cost;
+use crate::learner::{RatedRequest, hint_key};
+use crate::request::{Client, Exchange, Outcome, RoutingNotes, RoutingReason};
+use decide::{Decision, decide, response_key};
+use quorate_catalog::learning::{Fixed, LearningTotals};
+use quorate_catalog::{Model, Strategy};
+use quorate_dialect::ClientApi;
+use quorate_domain::KeyId;
+use quorate_routing::ProviderPreferences;
+use route_view::RouteView;
+use sample::Sample;
+use std::sync::Arc;
+
+/// A request to a route that learns.
+pub(super) struct LearnedRequest {
+    route: RouteView,
+    decision: Decision,
+    sample: Option<Box<Sample>>,
+    may_retain: bool,
+}
+
+impl LearnedRequest {
+    /// Chooses the request's first target. Returns `None` unless its route learns, and the client leaves the
+    /// choice to the route.
+    #[inline]
+    pub(super) fn begin(
+        services: &Services,
+        exchange: &Exchange,
+        request: &mut Screened,
+        client: &mut Client,
+    ) -> Option<Box<Self>> {
+        if !request.route.spec.learns()
+            || request.provider_preferences().and_then(ProviderPreferences::strategy).is_some()
+        {
+            return None;
+        }
+        let route = RouteView::of(&services.node, request)?;
+        let decision = decide(services, &route, request);
+        let may_retain = !request.needs().zero_retention;
+        let sample = may_retain.then(|| Sample::draw(services, &route, exchange, request, client)).flatten();
+        if request.route.spec.strategy == Strategy::Learned && !route.policy().shadow {
+            request.learned_choice = Some(route.models[decision.target].spec.name.clone());
+        }
+        Some(Box::new(Self { route, decision, sample, may_retain }))
+    }
+
+    /// Notes the reason, and tells the other nodes where the conversation is before its next turn can arrive.
+    pub(super) fn dispatched(&mut self, services: &Services, exchange: &mut Exchange) {
+        let Self { route, decision, .. } = self;
+        let choice = route.models[decision.target].spec.name.clone();
+        let reason = match last_model(exchange) {
+            _ if route.policy().shadow => RoutingReason::Shadow,
+            Some(model) if model.spec.name != choice => {
+                // A conversation follows a fallback only to the best target.
+                let best = route.index_of(model).filter(|index| *index == route.best);
+                decision.target = best.unwrap_or(decision.target);
+                RoutingReason::Fallback
+            }
+            Some(_) | None => decision.reason,
+        };
+        let may_be_paced = reason == RoutingReason::Pacing
+            || reason == RoutingReason::Conversation && route.policy().pacing_quality_min.is_some();
+        if let (true, Some(notes)) = (may_be_paced, &mut exchange.content) {
+            // Another client must not get from the cache what this one's budget has lowered.
+            notes.is_substitute = true;
+        }
+        let version = route.version.as_ref().map(|version| version.number);
+        exchange.routing = Some(Box::new(RoutingNotes { reason, choice, version }));
+        if let Some(conversation) = decision.conversation {
+            services.learner.recent.set_target(conversation, decision.target, services.node.now());
+        }
+    }
+
+    /// Counts the saving, and starts the comparison if the request was sampled. Leaves the outcome as it is.
+    pub(super) async fn relayed(
+        self: Box<Self>,
+        services: &Arc<Services>,
+        exchange: &Exchange,
+        outcome: &mut Outcome,
+    ) {
+        let is_served =
+            outcome.response.status().is_success() && exchange.label.route.as_ref() == Some(&self.route.id.0);
+        let Some(model) = last_model(exchange).filter(|_| is_served) else { return };
+        services.learner.reports.add_totals(&self.route.id, self.totals(exchange, model));
+        let (Self { route, decision, sample, may_retain }, recent) = (*self, &services.learner.recent);
+        if let Some(id) = exchange.response_id.as_deref().filter(|_| exchange.api == ClientApi::Responses) {
+            recent.set_target(response_key(&route, id), decision.target, services.node.now());
+        }
+        let Some(target) = route.index_of(model) else { return };
+        if let Some(prompt) = decision.prompt.filter(|_| may_retain && target != route.best) {
+            let rated = RatedRequest { route: route.id.clone(), prompt, target, client: route.client() };
+            recent.await_rating(hint_key((route.key.id, exchange.label.request())), rated);
+        }
+        if let Some(sample) = sample {
+            Box::pin(sample.start(services, (route, target), exchange, outcome)).await;
+        }
+    }
+
+    fn totals(&self, exchange: &Exchange, served: &Model) -> LearningTotals {
+        let cost_at = |model: &Model| {
+            let cost = exchange.usage.as_ref().map_or(0, |usage| chat_cost(usage, &model.spec).money.get());
+            i64::try_from(cost).unwrap_or(i64::MAX)
+        };
+        let saving = |from: &Model, to: &Model| {
+            if from.spec.name == to.spec.name { 0 } else { cost_at(from) - cost_at(to) }
+        };
+        let [best, chosen] = [self.route.best, self.decision.target].map(|index| &self.route.models[index]);
+        let (is_shadow, is_cheaper) = (self.route.policy().shadow, self.decision.target != self.route.best);
+        LearningTotals {
+            requests: 1,
+            cheaper_requests: is_cheaper.into(),
+            cost_nano_usd: exchange.charged.total().money.get(),
+            saved_nano_usd: if is_cheaper && !is_shadow { saving(best, served) } else { 0 },
+            shadow_saved_nano_usd: if is_shadow && self.route.version.is_some() {
+                saving(served, chosen)
+            } else {
+                0
+            },
+            ..LearningTotals::default()
+        }
+    }
+}
+
+/// Passes a client's feedback to the route that served its request, if that learns.
+pub(crate) fn rate(services: &Services, key: KeyId, request_id: &str, score: f64) {
+    if (0.0..=1.0).contains(&score) && !services.node.catalog().learning().is_empty() {
+        services.learner.recent.rate(
+            &services.learner.reports,
+            hint_key((key, request_id)),
+            Fixed::new(score),
+        );
+    }
+}
+
+fn last_model(exchange: &Exchange) -> Option<&Arc<Model>> {
+    exchange.attempts.last()?.model.as_ref()
+}

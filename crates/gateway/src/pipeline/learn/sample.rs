@@ -1,0 +1,235 @@
+//! Sends a sampled request to the route's other targets, and has all responses judged.
+
+use super::decide::{identify, prompt_of, text_conversation};
+use super::judge;
+use super::route_view::RouteView;
+use super::sample_calls::{SampleCalls, check_complete};
+use crate::drain::detach;
+use crate::error::ErrorCode;
+use crate::learner::hint_key;
+use crate::memory_budget::MemoryClaim;
+use crate::pipeline::cache::is_repeatable;
+use crate::pipeline::dispatch::copy_for_model;
+use crate::pipeline::parse::replace_body;
+use crate::pipeline::respond::client_format;
+use crate::pipeline::run_input_guardrails::{Screened, screen, screen_response};
+use crate::pipeline::services::Services;
+use crate::request::{Admitted, Client, Endpoint, Exchange, Outcome, StreamCopy};
+use axum::body::{Body, to_bytes};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures_util::future::join_all;
+use http::header::CONTENT_TYPE;
+use quorate_catalog::learning::{Example, Fixed, PromptFeatures};
+use quorate_catalog::{Ability, Model, ModelRequirements, Route};
+use quorate_dialect::content::RequestEditor;
+use quorate_dialect::{ClientApi, Operation};
+use quorate_routing::SeededRng;
+use quorate_routing::learned::{choose, margin};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use tokio::sync::OwnedSemaphorePermit;
+
+/// A sampled request, as it was before its first attempt.
+pub(super) struct Sample {
+    request: Screened,
+    prompt: PromptFeatures,
+    tool_loop: Option<u64>,
+    judge: Arc<Route>,
+    stream: StreamCopy,
+    _claims: (OwnedSemaphorePermit, MemoryClaim),
+}
+
+impl Sample {
+    /// Samples a request at the route's rate, if every target and the judge may see it.
+    pub(super) fn draw(
+        services: &Services,
+        route: &RouteView,
+        exchange: &Exchange,
+        request: &Screened,
+        client: &mut Client,
+    ) -> Option<Box<Self>> {
+        let (node, judge) = (&services.node, route.policy().judge_route.as_ref()?);
+        // The seed differs from those of load balancing and of shadow traffic.
+        let mut rng = SeededRng::of_request(exchange.number ^ node.replica.boot().get());
+        if !rng.sample(route.sample_rate) {
+            return None;
+        }
+        let judge = node.catalog().route(judge.as_str())?;
+        let is_eligible = services.admission.learning_budgets(&route.id.0).is_some()
+            && !request.is_background()
+            && is_repeatable(node, exchange.api, request, |_| false)
+            && may_reach_all(services, route, &judge, request);
+        let turns = text_conversation(request).filter(|_| is_eligible)?;
+        if services.targets.forwards_credential(&route.stored.spec) {
+            services
+                .learner
+                .reports
+                .add_sample(&route.id, Err("a target needs the caller's credential".to_owned()));
+            return None;
+        }
+        let prompt = prompt_of(&turns)?;
+        let tool_loop = request
+            .inference
+            .needs(Ability::Tools)
+            .then(|| hint_key((identify(route, request, &turns).0, &prompt.words)));
+        let slot = Arc::clone(&services.learner.sample_slots).try_acquire_owned().ok()?;
+        let mut memory = node.memory.claim(route.key.id);
+        memory.cover(request.body.len()).ok()?;
+        let (request, stream) = (unstored_copy(exchange.api, request)?, client.copy_stream());
+        Some(Box::new(Self { request, prompt, tool_loop, judge, stream, _claims: (slot, memory) }))
+    }
+
+    /// Takes the response of the target that has served the client, and goes on in a task of its own.
+    pub(super) async fn start(
+        self: Box<Self>,
+        services: &Arc<Services>,
+        (route, served): (RouteView, usize),
+        exchange: &Exchange,
+        outcome: &mut Outcome,
+    ) {
+        let body = if exchange.is_stream {
+            self.stream.take()
+        } else {
+            // A buffered response is already in memory.
+            let body =
+                to_bytes(std::mem::take(outcome.response.body_mut()), usize::MAX).await.unwrap_or_default();
+            *outcome.response.body_mut() = body.clone().into();
+            Some(body)
+        };
+        let is_usable = check_complete(exchange, outcome).is_ok() && !services.node.drain.is_draining();
+        let Some(body) = body.filter(|_| is_usable) else { return };
+        let (services, in_flight) = (Arc::clone(services), services.node.drain.track());
+        let calls = SampleCalls { parent: exchange.child(&services.node), route: route.id.clone(), services };
+        detach(async move {
+            let result = self.compare(&calls, &route, (served, body)).await;
+            if let Err(cause) = &result {
+                let label = &calls.parent.label;
+                tracing::info!(request = label.request(), route = label.route(), cause, "a sample failed");
+            }
+            calls
+                .services
+                .learner
+                .reports
+                .add_sample(&route.id, result.map(|scores| self.example(&route, scores)));
+            drop(in_flight);
+        });
+    }
+
+    /// Returns each target's score.
+    async fn compare(
+        &self,
+        calls: &SampleCalls,
+        route: &RouteView,
+        served: (usize, Bytes),
+    ) -> Result<Vec<Fixed>, String> {
+        let replies =
+            route.models.iter().enumerate().map(|(index, model)| {
+                self.reply(calls, model, (index == served.0).then(|| served.1.clone()))
+            });
+        let mut replies = join_all(replies).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        // Judges favour a position, so each target gets each position equally often.
+        let shift = SeededRng::of_request(calls.parent.number).below(replies.len() as u64) as usize;
+        replies.rotate_left(shift);
+        let response = self.ask_judge(calls, &replies).await;
+        let response =
+            response.map_err(|code| format!("the judge {} failed: {code}", self.judge.spec.name))?;
+        let mut scores =
+            judge::scores(&response, replies.len()).ok_or("the judge's reply has no list of scores")?;
+        scores.rotate_right(shift);
+        Ok(scores)
+    }
+
+    /// Returns a target's reply, as the request's output guardrails leave it.
+    async fn reply(
+        &self,
+        calls: &SampleCalls,
+        model: &Model,
+        known: Option<Bytes>,
+    ) -> Result<String, String> {
+        let (name, Exchange { api, is_stream, .. }) = (&model.spec.name, &calls.parent);
+        let failed = |code| format!("the target {name} failed: {code}");
+        let body = match known {
+            Some(body) => body,
+            None => {
+                calls.send(self.request.derive(|it| copy_for_model(it, name)), *api).await.map_err(failed)?
+            }
+        };
+        let internal: Response = (
+            [(CONTENT_TYPE, if *is_stream { "text/event-stream" } else { "application/json" })],
+            Body::from(body),
+        )
+            .into_response();
+        let body = to_bytes(client_format::for_client(*api, internal).await.into_body(), usize::MAX).await;
+        let text = judge::reply_text(*api, &body.unwrap_or_default(), *is_stream);
+        let document =
+            json!({ "choices": [{ "message": { "role": "assistant", "content": text } }] }).to_string();
+        let screened = screen_response(&calls.services, &calls.parent, &self.request, document.into()).await;
+        let screened = match screened.map_err(|error| error.classify().2) {
+            // The client would have got nothing, which must count against the target.
+            Err(ErrorCode::GuardrailBlocked) => return Ok(String::new()),
+            screened => screened.map_err(|code| failed(code.as_str()))?,
+        };
+        let screened: Value = serde_json::from_slice(&screened).unwrap_or_default();
+        Ok(screened["choices"][0]["message"]["content"].as_str().unwrap_or_default().to_owned())
+    }
+
+    /// The judge's request passes the input guardrails of the sampled request, and those of the judge's route.
+    async fn ask_judge(&self, calls: &SampleCalls, replies: &[String]) -> Result<Bytes, &'static str> {
+        let body = judge::request(&self.request.body, replies);
+        let request = self.request.child().asking(Arc::clone(&self.judge), Operation::Chat, body);
+        let mut request = Box::new(request.ok_or("invalid_request")?);
+        calls.charge_to_learning(&mut request);
+        if let Some(directives) = &mut request.directives {
+            directives.requested = directives.guardrails.iter().map(|it| it.spec.name.to_string()).collect();
+        }
+        let endpoint = Endpoint::new(ClientApi::OpenAi, Operation::Chat);
+        let screened = screen(&calls.services, &endpoint, &mut calls.parent.clone(), request).await;
+        calls.send(screened.map_err(|error| error.classify().2.as_str())?.0, ClientApi::OpenAi).await
+    }
+
+    /// The margin is that of the router's own choice, whatever pacing or a fallback have made of it.
+    fn example(self, route: &RouteView, scores: Vec<Fixed>) -> Example {
+        let example = Example {
+            prompt: self.prompt,
+            scores,
+            client: Some(route.client()),
+            tool_loop: self.tool_loop,
+            margin: None,
+        };
+        let floor = route.stored.spec.quality_floor();
+        let chosen =
+            route.version.as_ref().map(|version| choose(&version.router, &example.prompt, floor.get()));
+        let margin =
+            chosen.map(|chosen| margin(&example, chosen, route.best, floor, route.policy().judge_error_rate));
+        Example { margin, ..example }
+    }
+}
+
+/// Copies a request. Providers must not store the copy's response, because its client could never delete that.
+fn unstored_copy(api: ClientApi, request: &Screened) -> Option<Screened> {
+    let mut copy = request.derive(|copy| copy);
+    if matches!(api, ClientApi::OpenAi | ClientApi::Responses)
+        && let Some(mut editor) = RequestEditor::for_fields(&request.body, &["model"])
+        && editor.get("store").map_or(api == ClientApi::Responses, |store| store == "true")
+    {
+        editor.forbid_storage();
+        replace_body(&Endpoint::new(api, Operation::Chat), &mut copy, editor.edited()?).ok()?;
+    }
+    Some(copy)
+}
+
+/// Returns whether the request's conditions, region and preferences allow every target, and one of the judge's.
+fn may_reach_all(services: &Services, route: &RouteView, judge: &Route, request: &Admitted) -> bool {
+    let (attributes, needs) = (request.attributes(), request.needs());
+    let of_judge = ModelRequirements { abilities: Default::default(), ..request.needs() };
+    let allows = |needs: &ModelRequirements<'_>, model: &Model| {
+        needs.are_met_by(&model.spec)
+            && request.provider_preferences().is_none_or(|it| it.rank(&model.spec).is_some())
+    };
+    let mut judges =
+        judge.spec.targets.iter().filter_map(|target| services.targets.models.stored(&target.model));
+    route.stored.spec.learned_targets().all(|target| target.is_for(&attributes))
+        && route.models.iter().all(|model| allows(&needs, model))
+        && judges.any(|model| allows(&of_judge, &model))
+}

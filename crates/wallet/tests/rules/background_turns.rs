@@ -1,0 +1,146 @@
+//! The order and the share of background requests.
+
+use crate::wallet_fixture::{Cluster, TEAM, at, cost};
+use quorate_domain::{Amount, BudgetId, Refill, SessionId};
+use quorate_ledger::Kind;
+use quorate_wallet::{BackgroundQueue, Demand, LimitLoad, Turn};
+
+const A: BudgetId = BudgetId::new(1);
+const B: BudgetId = BudgetId::new(2);
+
+fn demand(budget: BudgetId, amount: u64) -> Demand {
+    Demand { amounts: vec![(budget, Amount::new(amount))], share_ppm: 200_000 }
+}
+
+fn permits(limit: u64, here: u64, elsewhere: u64) -> LimitLoad {
+    let [limit, here, elsewhere] = [limit, here, elsewhere].map(Amount::new);
+    LimitLoad { limit, here, elsewhere, nodes: 1, ..LimitLoad::default() }
+}
+
+fn per_minute(limit: u64, spent: u64) -> LimitLoad {
+    LimitLoad { period: Some(Refill::Minute.span()), spent: Amount::new(spent), ..permits(limit, 0, 0) }
+}
+
+fn take_all(queue: &mut BackgroundQueue, amount: u64, load: LimitLoad, millis: u64) -> Vec<Turn> {
+    std::iter::from_fn(|| queue.try_take(&demand(A, amount), |_| Some(load), at(millis))).take(999).collect()
+}
+
+fn served(queue: &mut BackgroundQueue, load: LimitLoad, millis: u64) -> Vec<u64> {
+    queue.serve(|_| Some(load), at(millis)).into_iter().map(|(number, _)| number).collect()
+}
+
+#[test]
+fn permits_are_taken_up_to_half_of_the_limit_and_never_fewer_than_the_share() {
+    for (limit, here, elsewhere, expected) in [
+        (100, 0, 0, 50),
+        (100, 10, 0, 40),
+        (100, 10, 15, 25),
+        (100, 100, 0, 20),
+        (100, 0, 100, 20),
+        (1, 1, 0, 1),
+    ] {
+        let turns = take_all(&mut BackgroundQueue::default(), 1, permits(limit, here, elsewhere), 0);
+        assert_eq!(turns.len(), expected, "{here} + {elsewhere} of {limit}");
+    }
+}
+
+#[test]
+fn a_turn_that_the_wallet_holds_counts_once() {
+    let mut queue = BackgroundQueue::default();
+    let mut turns = take_all(&mut queue, 1, permits(100, 20, 0), 0);
+    turns.iter_mut().for_each(|turn| queue.mark_reserved(turn));
+    assert_eq!(take_all(&mut queue, 1, permits(100, 30, 0), 0).len(), 20);
+}
+
+#[test]
+fn a_spent_rate_limit_gives_exactly_the_share_whatever_the_size_of_requests() {
+    // A request without a bound counts as 600.
+    for (amount, peers, expected) in [(1, 0, 12_000), (100, 0, 120), (100, 2, 40), (6_000, 0, 2), (0, 0, 20)]
+    {
+        let (mut queue, mut count) = (BackgroundQueue::default(), 0);
+        for millis in (0..60_000).step_by(20).chain([59_999]) {
+            (0..peers).for_each(|peer| queue.note_peer(SessionId::new(peer), &[A], at(millis)));
+            for mut turn in take_all(&mut queue, amount, per_minute(60_000, 60_000), millis) {
+                queue.mark_reserved(&mut turn);
+                queue.release(turn);
+                count += 1;
+            }
+        }
+        assert_eq!(count, expected, "{amount} each");
+    }
+}
+
+#[test]
+fn a_burst_leaves_half_of_a_bucket_and_an_unused_share_is_not_saved_up() {
+    for (spent, expected) in [(0, 30), (20, 10), (60, 1)] {
+        assert_eq!(
+            take_all(&mut BackgroundQueue::default(), 1, per_minute(60, spent), 900_000).len(),
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_turn_that_reserves_nothing_is_refunded() {
+    let (mut queue, load) = (BackgroundQueue::default(), per_minute(60, 60));
+    let turn = take_all(&mut queue, 1, load, 0).remove(0);
+    queue.release(turn);
+    assert_eq!(take_all(&mut queue, 1, load, 0).len(), 1);
+}
+
+#[test]
+fn a_node_divides_by_all_nodes_at_first_and_then_by_those_that_it_hears_from() {
+    let (mut queue, load) = (BackgroundQueue::default(), LimitLoad { nodes: 3, ..permits(60, 0, 0) });
+    queue.note_peer(SessionId::new(7), &[A], at(0));
+    queue.note_peer(SessionId::new(8), &[B], at(0));
+    assert_eq!(
+        [0, 100, 999, 1_000].map(|millis| take_all(&mut queue, 1, load, millis).len()),
+        [10, 5, 0, 15]
+    );
+}
+
+#[test]
+fn a_node_announces_a_limit_until_its_requests_have_ended() {
+    let mut queue = BackgroundQueue::default();
+    let turn = take_all(&mut queue, 1, permits(1, 0, 0), 0).remove(0);
+    assert_eq!(queue.active_limits(at(5_000)), [A]);
+    queue.release(turn);
+    assert_eq!(queue.active_limits(at(5_000)), []);
+}
+
+#[test]
+fn small_requests_do_not_overtake_a_large_one_but_other_limits_are_served() {
+    let (mut queue, load) = (BackgroundQueue::default(), per_minute(600, 200));
+    queue.join(3, vec![demand(A, 1)]);
+    queue.join(2, vec![demand(A, 500)]);
+    queue.join(1, vec![demand(A, 2)]);
+    queue.join(4, vec![demand(A, 1), demand(B, 1)]);
+    assert_eq!(served(&mut queue, load, 0), [1, 4]);
+    assert!(take_all(&mut queue, 1, load, 0).is_empty());
+    assert_eq!(served(&mut queue, load, 999), [0; 0]);
+    assert_eq!(served(&mut queue, load, 1_000), [2]);
+    queue.leave(3);
+    assert!(!queue.has_waiting());
+}
+
+#[test]
+fn the_load_counts_spending_once_and_other_nodes_grants_only_after_a_recall() {
+    let mut cluster = Cluster::new(6_000, 1, Kind::Bucket(Refill::Minute));
+    let load = |cluster: &Cluster| {
+        let load = LimitLoad::of(TEAM.budget, &cluster.ledger, &cluster.wallet).unwrap();
+        [load.spent, load.here, load.elsewhere].map(Amount::get)
+    };
+    cluster.other_asks(TEAM, 100);
+    let reservation = cluster.run(&[TEAM], 10, at(0));
+    assert_eq!(load(&cluster), [0, 10, 0]);
+    let _overrun = reservation.settle(&cost(7));
+    assert_eq!(load(&cluster), [0, 7, 0]);
+    cluster.sync(at(1));
+    assert_eq!(load(&cluster), [7, 0, 0]);
+    cluster.pass(50);
+    cluster.other_asks(TEAM, 4_000);
+    assert_eq!(load(&cluster), [2, 0, 4_100]);
+
+    let lifetime = Cluster::new(6_000, 1, Kind::Lifetime);
+    assert_eq!(LimitLoad::of(TEAM.budget, &lifetime.ledger, &lifetime.wallet), None);
+}
