@@ -28,7 +28,7 @@ const ASSETS: &[(&str, &str)] = assets! {
     "forms/limit.js" "forms/schema.js" "forms/slot.js" "forms/summary.js" "forms/tools.js"
     "pages/alerts.js" "pages/audit.js" "pages/bills.js" "pages/budget.js" "pages/budgets.js" "pages/cache.js"
     "pages/cluster.js" "pages/connect.js" "pages/guardrails.js" "pages/invitations.js" "pages/jobs.js"
-    "pages/keys.js" "pages/login.js" "pages/mcp.js" "pages/overview.js" "pages/playground.js"
+    "pages/keys.js" "pages/learning.js" "pages/login.js" "pages/mcp.js" "pages/overview.js" "pages/playground.js"
     "pages/prompts.js" "pages/requests.js" "pages/routing.js" "pages/spend.js" "pages/start.js"
     "pages/tenant.js" "pages/tenants.js"
 };

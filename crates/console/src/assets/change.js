@@ -8,13 +8,14 @@ import { button, copyable, field, form, toast, valuesOf } from "./widgets.js";
 
 /** @import { Json } from "./api.js" */
 /** @import { Child } from "./dom.js" */
+/** @typedef {[method: string, path: string, body?: Json]} Call */
 /**
  * @typedef {object} Change
  * @property {string} title
  * @property {string} verb The text of the confirming button.
  * @property {Child} [intro]
  * @property {(import("./widgets.js").Field | false)[]} [fields]
- * @property {(values: Record<string, string>) => [method: string, path: string, body?: Json]} request
+ * @property {(values: Record<string, string>) => Call | Promise<Call>} request
  * @property {(values: Record<string, string>) => string} command
  * @property {(result: Json) => void} [done] By default the page is drawn again.
  * @property {boolean} [isRefused]
@@ -57,7 +58,7 @@ export function openDialog(title, content) {
 /** @type {(change: Change) => void} */
 function confirm({ title, verb, intro, fields = [], request, command, done = () => go(), isRefused }) {
   const submit = async (/** @type {Record<string, string>} */ values) => {
-    const [method, target, body] = request(values);
+    const [method, target, body] = await request(values);
     const result = await call(method, target, body, values.reason);
     dialog.close();
     done(result);

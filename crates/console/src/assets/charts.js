@@ -3,7 +3,15 @@
 import { h } from "./dom.js";
 
 /** @import { Child } from "./dom.js" */
-/** @typedef {{label: string, x: string[], format: (value: number) => string}} Axes */
+/**
+ * @typedef {object} Axes
+ * @property {string} label
+ * @property {string[]} x
+ * @property {(value: number) => string} format
+ * @property {number} [bottom] The lowest value of a line chart, by default 0.
+ * @property {{x: string, y: string}} [titles]
+ */
+/** @typedef {{name: string, colour: string, dashes?: string, shape?: "area" | "dot", points: number[][]}} Line */
 
 /** @type {(index: number) => string} */
 export const colour = (index) => `var(--series-${index})`;
@@ -35,15 +43,17 @@ function roundUp(value) {
 }
 
 /** @type {(axes: Axes, top: number, shapes: Child) => HTMLElement} */
-function frame({ label, x, format }, top, shapes) {
+function frame({ label, x, format, bottom = 0, titles }, top, shapes) {
   const ticks = (/** @type {string[]} */ texts) => texts.map((text) => h("span", text));
   const grid = h("path", { d: "M0 0H100M0 50H100M0 100H100", stroke: "var(--line)" });
   return h(
-    "div.chart",
+    titles ? "div.chart.titled" : "div.chart",
     { role: "img", "aria-label": label },
-    h("div.y", ticks([top, top / 2, 0].map(format))),
+    titles && h("b", titles.y),
+    h("div.y", ticks([top, (top + bottom) / 2, bottom].map(format))),
     h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, grid, shapes),
     h("div.x", ticks([x[0], x[x.length >> 1], x[x.length - 1]])),
+    titles && h("b", titles.x),
   );
 }
 
@@ -69,11 +79,15 @@ export function bars(axes, series) {
 
 /**
  * Returns lines through points, whose first coordinate runs from 0 to 1.
- * @type {(axes: Axes, top: number, series: {name: string, colour: string, dashes?: string, points: number[][]}[]) => Child}
+ * @type {(axes: Axes, top: number, series: Line[]) => Child}
  */
 export function lines(axes, top, series) {
-  const shapes = series.map(({ colour, dashes, points }) => {
-    const d = `M${points.map(([x, y]) => `${100 * x} ${100 - (100 * y) / (top || 1)}`).join("L")}`;
+  const { bottom = 0 } = axes;
+  const shapes = series.map(({ colour, dashes, shape, points }) => {
+    const d = `M${points.map(([x, y]) => `${100 * x} ${100 - (100 * (y - bottom)) / (top - bottom || 1)}`).join("L")}`;
+    if (shape === "area") return h("path.area", { d, style: { fill: colour } });
+    // A circle would be stretched with the chart, but the cap of a stroke is not.
+    if (shape === "dot") return h("path.dot", { d: `${d}h0.001`, stroke: colour });
     return h("path", { d, stroke: colour, "stroke-width": dashes ? 1.5 : 2.5, "stroke-dasharray": dashes });
   });
   return [frame(axes, top, shapes), legend(series.map(({ name, colour }) => [name, colour]))];

@@ -88,6 +88,7 @@ export const subjectName = (subject) =>
   subject
     .replace(/^end-user:(.*)\/\*$/, "Each end user of $1")
     .replace(/^key:(\d{10,})(?=$|\/)/, (_, id) => keyName({ id }))
+    .replace(/^learning:/, "Samples of route ")
     .replace(/^mcp:/, subject.includes("/") ? "Tool " : "MCP server ")
     .replace(/^([a-z-]+):/, (_, kind) => `${words(kind === "org" ? "organisation" : kind.replace("-", " "))} `)
     .replace("/model:", " on ");
@@ -116,6 +117,7 @@ export const ALERT_KINDS = {
   budget_forecast: "Budget will not last",
   spend_anomaly: "Unusual spend",
   mcp_tool_changed: "MCP tool awaits approval",
+  route_retreated: "Learned route went back to its best target",
 };
 
 /**

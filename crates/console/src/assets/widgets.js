@@ -35,6 +35,7 @@ const TONES = {
     "deactivated",
     "firing",
     "not_delivered",
+    "retreated",
   ],
   accent: ["leader"],
 };

@@ -22,7 +22,10 @@ export const STRATEGIES = {
   least_busy: "The least busy first",
   cheapest: "The cheapest first",
   consistent: "The same target for a whole conversation",
+  learned: "Learned: the cheapest that is good enough",
 };
+/** @type {(route: Json) => boolean} */
+export const learns = ({ strategy, learning }) => strategy === "learned" || Boolean(learning?.shadow);
 /** @type {Record<string, string>} */
 export const DETECTORS = {
   pii: "Personal data",
@@ -104,6 +107,10 @@ export const LAYOUTS = {
       hint: "Use a cloud identity in place of an API key.",
     },
     dialect: { label: "API format", choices: { openai: "OpenAI" }, isRare: true },
+    background_share: {
+      isRare: true,
+      hint: "The part of its limits that background keys get when capacity is short. The default is 0.2.",
+    },
     media_hosts: { isRare: true, hint: "The gateway fetches images and documents from these hosts for the provider." },
     headers: { input: "secret", isRare: true },
     when_client_leaves: {
@@ -139,7 +146,31 @@ export const LAYOUTS = {
       hint: "If a target is down, overloaded or rejects its key, the next one is its fallback.",
       item: { label: "Target", fields: { model: { from: "/models", hint: "" } } },
     },
-    strategy: { choices: STRATEGIES, hint: "" },
+    strategy: {
+      choices: STRATEGIES,
+      hint: "",
+      // A learned route samples nothing without a judge, so the form asks for one.
+      onChange(route) {
+        if (route.strategy === "learned") route.learning ??= {};
+        else if (Object.keys(route.learning ?? {}).length === 0) route.learning = undefined;
+      },
+    },
+    quality_min: {
+      label: "Quality floor",
+      unset: "0.95",
+      hint: "The share of its best target's quality that the route keeps, such as 0.95 or 95%.",
+      when: (route) => learns(route) || route.learning,
+    },
+    learning: {
+      label: "Learning settings",
+      hint: "They apply with the learned strategy, or in shadow mode.",
+      fields: {
+        judge_route: { from: "/routes" },
+        sample_rate: { hint: "The share of requests that also goes to the other targets, such as 0.02 or 2%." },
+        shadow: { label: "Shadow mode" },
+        pacing_quality_min: { label: "Floor with pacing", unset: "No pacing" },
+      },
+    },
     fall_back_on_any_error: {
       hint: "Also try the fallbacks if a provider rejects a request, or no longer has the model.",
     },
@@ -218,6 +249,7 @@ export const LAYOUTS = {
         unset: "Never",
         hint: "It works until the end of this day in UTC, or for ever without a date.",
       },
+      class: { isRare: true, hint: "At a provider's limit, background requests wait and interactive ones go first." },
       allowed_addresses: { label: "Client addresses", isRare: true, item: { label: "Address" } },
       guardrails: { ...GUARDRAILS, isRare: true },
       passthrough: { from: "/providers", isRare: true },

@@ -137,6 +137,7 @@ const SUBJECTS = [
   ["A provider", "provider:%", "/providers"],
   ["A model", "model:%", "/models"],
   ["An MCP server or tool", "mcp:%"],
+  ["The samples of a learned route", "learning:%", "/routes"],
   ["A tag", "tag:%"],
   ["The whole cluster", "cluster"],
   ["Another subject", "%"],

@@ -18,17 +18,18 @@ const NO_RECEIVER = "There is no receiver yet, so alerts appear only in this con
 /** @type {(kind: string) => string} */
 const kindName = (kind) => ALERT_KINDS[kind] ?? words(kind);
 
+/** @type {(alert: Json) => Child} */
+function about(alert) {
+  const name = alert.subject.replace(/^\w+:/, "");
+  if (alert.kind === "route_retreated") return objectLink("route", name, `Route ${name}`);
+  return alert.kind === "mcp_tool_changed" ? objectLink("mcp-server", name, subjectOf(alert)) : subjectOf(alert);
+}
+
 /** @type {Column[]} */
 export const ALERT_COLUMNS = [
   ["Time", (row) => time(row.at)],
   ["Alert", (row) => [kindName(row.kind), " ", row.state !== "event" && badge(row.state)]],
-  [
-    "About",
-    (row) =>
-      row.kind === "mcp_tool_changed"
-        ? objectLink("mcp-server", row.subject.replace("mcp:", ""), subjectOf(row))
-        : subjectOf(row),
-  ],
+  ["About", about],
   ["Message", (row) => sentence(row.message), "wrap"],
 ];
 

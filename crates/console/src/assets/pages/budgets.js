@@ -66,6 +66,9 @@ const columns = () => [
   can("write_tenants") && ["Actions", (row) => (isSoft(row) ? softActions(row) : editBudget(row)), "right"],
 ];
 
+/** @type {(budgets: Json[]) => HTMLElement} */
+export const limitsTable = (budgets) => table(columns(), budgets, "No budget or rate limit is set.");
+
 /** @type {import("../location.js").Page} */
 export async function budgets() {
   const [tab, links] = tabs(["hard_limits", "soft_budgets", "jobs"]);
@@ -109,11 +112,7 @@ export async function limitsCard(subjects) {
   return card(
     "Limits",
     [
-      table(
-        columns(),
-        lists.flatMap((list) => list ?? []),
-        "No budget or rate limit is set.",
-      ),
+      limitsTable(lists.flatMap((list) => list ?? [])),
       note,
       hidden.length > 0 && h("small", `Limits that your role cannot read may also apply: ${hidden.join(", ")}.`),
     ],
@@ -125,18 +124,19 @@ export async function limitsCard(subjects) {
  * Returns all limits on a member's keys: their own, their tags', and their tenants'.
  * @returns {Promise<Child>}
  */
-export const ownLimits = async () =>
-  card("Limits that apply to you", table(columns(), await items("/budgets"), "No budget or rate limit is set."));
+export const ownLimits = async () => card("Limits that apply to you", limitsTable(await items("/budgets")));
 
-/** @type {(subject: string, style?: string) => Child} */
-export const newBudget = (subject, style) =>
+/** @type {(subject: string, style?: string, text?: string) => Child} */
+export const newBudget = (subject, style, text = "New limit") =>
   changeButton(
-    "New limit",
+    text,
     "write_tenants",
     () =>
       openEditor({
         title: "New budget or rate limit",
-        intro: h("p", subject.startsWith("mcp:") && `${subjectName(subject)}: all callers share this limit. `, HARD),
+        intro: subject.startsWith("learning:")
+          ? h("p", `${subjectName(subject)} stop at this limit. Clients' requests go on.`)
+          : h("p", subject.startsWith("mcp:") && `${subjectName(subject)}: all callers share this limit. `, HARD),
         operation: "post /budgets",
         layout: { fields: { ...BUDGET_FIELDS, subject: { ...BUDGET_FIELDS.subject, isHidden: Boolean(subject) } } },
         initial: { subject, ...MONTHLY },

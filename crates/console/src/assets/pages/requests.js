@@ -29,6 +29,18 @@ import {
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
+/** @type {Record<string, (choice: string) => string>} */
+const ROUTING_REASONS = {
+  predicted: (choice) => `The router chose ${choice} as the cheapest target that keeps the quality floor.`,
+  pacing: (choice) => `The router chose ${choice} by a lower quality floor, because a budget was being spent too fast.`,
+  conversation: (choice) => `The conversation stayed on ${choice}, which served its previous turn.`,
+  no_evidence: (choice) => `The route had no router yet, so it chose its best target, ${choice}.`,
+  retreat: (choice) => `The route had discarded its router, so it chose its best target, ${choice}.`,
+  not_text: (choice) => `The router reads only text chats, so the route chose its best target, ${choice}.`,
+  fallback: (choice) => `The route chose ${choice}, but that target failed or was not allowed.`,
+  shadow: (choice) => `The route would have chosen ${choice}. Shadow mode only records that choice.`,
+};
+
 /** @type {(row: Json) => HTMLElement} */
 const result = ({ status, error }) =>
   badge([status, error?.replace(/^mcp/, "MCP")].filter(Boolean).join(" "), error ? "bad" : "good");
@@ -188,6 +200,8 @@ async function detail(id) {
     ...(isMcp(request)
       ? { "MCP server": serverLink(request), Tool: similar("model", toolName(request)) ?? toolName(request) }
       : { Route: similar("route"), Model: similar("model"), Provider: similar("provider") }),
+    "Why this model": ROUTING_REASONS[request.routing_reason]?.(request.routing_choice) ?? request.routing_reason,
+    Router: request.routing_version && objectLink("route", request.route, `Version ${request.routing_version}`),
     Node: request.node,
     Operation: `${request.operation} (${request.api}${request.stream ? ", streamed" : ""})`,
     Cache: request.cache,

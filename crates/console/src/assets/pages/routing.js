@@ -4,13 +4,14 @@ import { can, get, items, mayUse, path } from "../api.js";
 import { changeButton } from "../change.js";
 import { h } from "../dom.js";
 import { count, duration, exactDuration, percent, time, words } from "../format.js";
-import { STRATEGIES } from "../forms/layouts.js";
+import { learns, STRATEGIES } from "../forms/layouts.js";
 import { href } from "../location.js";
 import { createObject, editAndDelete, objectLink, settingsCard } from "../objects.js";
 import { snippets } from "../snippets.js";
-import { badge, card, heading, link, listing, partial, stat, table, tabs } from "../widgets.js";
+import { badge, card, failure, heading, link, listing, partial, stat, table, tabs } from "../widgets.js";
 import { limitsCard } from "./budgets.js";
 import { addModels, CONNECTION_TEST, newProvider, priceText, testProvider } from "./connect.js";
+import { evidence } from "./learning.js";
 import { monthTotals } from "./spend.js";
 
 /** @import { Json } from "../api.js" */
@@ -35,6 +36,12 @@ export const healthBadge = ({ state, credentials_rejected }) =>
 /** @type {(ms?: number) => string} */
 const latency = (ms) => (ms == null ? "–" : duration(ms));
 
+/** @type {(route: Json) => Child} */
+const strategy = (route) => [
+  STRATEGIES[route.strategy]?.split(":")[0],
+  route.learning?.shadow && [" ", badge("learns_in_shadow_mode", "accent")],
+];
+
 /** @type {(kind: string, health: Health) => Column[]} */
 function columns(kind, { of }) {
   /** @type {Column[]} */
@@ -52,7 +59,7 @@ function columns(kind, { of }) {
   const byKind = {
     route: [
       ["Targets", (route) => h("ul.field", route.targets.map(target))],
-      ["Strategy", (route) => route.targets.length > 1 && STRATEGIES[route.strategy]?.split(":")[0]],
+      ["Strategy", (route) => route.targets.length > 1 && strategy(route)],
       ["Cache", (route) => route.cache && exactDuration(route.cache.ttl_ms)],
       ["Guardrails", (route) => route.guardrails?.join(", ")],
     ],
@@ -119,6 +126,7 @@ async function route(name) {
       editAndDelete("route", object),
     ),
     totals,
+    learns(object) && can("read_cluster") && (await evidence(object).catch(failure)),
     can("read_cluster") && card("Targets", table(columns("model", health).slice(0, 4), targets, "")),
     await settingsCard("route", object),
     card("Call it", snippets(name)),

@@ -1,0 +1,183 @@
+// The evidence of a learned route: its state, its saving, its curve of cost and quality, and its routers.
+
+import { get, items, path } from "../api.js";
+import { action } from "../change.js";
+import { colour, lines } from "../charts.js";
+import { h } from "../dom.js";
+import { cli, count, dollars, percent, plural, sentence, time } from "../format.js";
+import { badge, card, facts, stat, table } from "../widgets.js";
+import { limitsTable, newBudget } from "./budgets.js";
+
+/** @import { Json } from "../api.js" */
+/** @import { Child } from "../dom.js" */
+
+const FILE_MEGABYTES_MAX = 32;
+
+/** @type {(fraction: number) => string} */
+const share = (fraction) => percent(fraction, 1);
+
+/**
+ * Returns the sections that a route's page has if the route learns.
+ * @type {(route: Json) => Promise<Child>}
+ */
+export async function evidence(route) {
+  const [report, budgets] = await Promise.all([
+    get(path`/learned-routes/${route.name}`),
+    items("/budgets", { subject: `learning:${route.name}` }),
+  ]);
+  const state = [
+    h("div.row", badge(report.state), report.shadow && badge("shadow_mode", "accent")),
+    h("p.lead", report.summary),
+    [...report.warnings].map((warning) => h("p.notice.warn", warning)),
+  ];
+  return [
+    card(
+      "Learned routing",
+      state,
+      budgets.length === 0 && newBudget(`learning:${route.name}`, "", "New budget for samples"),
+      action("Train", "configure", () => training(route)),
+    ),
+    saving(report),
+    card("Cost and quality", report.expected ? plot(report) : h("p.empty", "The route has no router to plot.")),
+    card("Samples", [samples(report), limitsTable(budgets)]),
+    report.versions.length > 0 && card("Versions of the router", versions(report)),
+  ];
+}
+
+/** @type {(report: Json) => Child} */
+function saving({ shadow, totals }) {
+  const learningCost = totals.learning_cost_usd;
+  const net = (/** @type {string} */ label, /** @type {string} */ saved) =>
+    stat(label, dollars(Number(saved) - learningCost), `${dollars(saved)} before the cost of learning`);
+  return h(
+    "div.stats",
+    (!shadow || Number(totals.saved_usd) !== 0) && net("Net saving", totals.saved_usd),
+    shadow && net("Would have saved", totals.shadow_saved_usd),
+    stat("Cost of learning", dollars(learningCost), "For samples and their judge"),
+    stat(
+      "Cheaper target chosen",
+      percent(totals.cheaper_requests, totals.requests),
+      `Of ${plural(totals.requests, "request")} since learning began`,
+    ),
+  );
+}
+
+/** @type {(report: Json) => Child} */
+function plot({ curve, expected, quality_min, pacing_quality_min, confidence, best_target }) {
+  const settings = [...curve];
+  // Both axes end at a tenth, so that their labels are round.
+  const highest = (/** @type {string} */ name) => Math.ceil(10 * Math.max(1, ...settings.map((it) => it[name]))) / 10;
+  const lowest = Math.min(pacing_quality_min ?? quality_min, ...settings.map((it) => it.quality_low));
+  const [right, bottom] = [highest("cost"), Math.max(Math.ceil(10 * lowest - 1) / 10, 0)];
+  const along = (/** @type {string} */ name, rows = settings) =>
+    rows.map((it) => [it.cost / right, Math.max(it[name], 0)]);
+  const level = (/** @type {number} */ floor) => [0, 1].map((x) => [x, floor]);
+  const chosen = `Chosen: ${share(expected.quality)} of the quality for ${share(expected.cost)} of the cost`;
+  /** @type {import("../charts.js").Line[]} */
+  const series = [
+    {
+      name: `Interval, with ${share(confidence)} confidence at each edge`,
+      colour: `color-mix(in srgb, ${colour(0)} 28%, transparent)`,
+      shape: "area",
+      points: [...along("quality_high"), ...along("quality_low").reverse()],
+    },
+    { name: "Expected quality", colour: colour(0), points: along("quality") },
+    { name: `Floor: ${share(quality_min)}`, colour: colour(3), dashes: "6 4", points: level(quality_min) },
+  ];
+  if (pacing_quality_min !== null) {
+    const name = `Floor with pacing: ${share(pacing_quality_min)}`;
+    series.push({ name, colour: colour(2), dashes: "2 4", points: level(pacing_quality_min) });
+  }
+  series.push({ name: chosen, colour: colour(1), shape: "dot", points: along("quality", [expected]) });
+  const axes = { label: chosen, x: [0, right / 2, right].map(share), format: share, bottom };
+  return [
+    h(
+      "p.muted",
+      `Both are relative to sending every request to ${best_target}. `,
+      "The route chooses the cheapest measured point whose whole interval keeps the floor.",
+    ),
+    lines({ ...axes, titles: { x: "Cost", y: "Quality" } }, highest("quality_high"), series),
+  ];
+}
+
+/** @type {(report: Json) => Child} */
+const samples = ({ examples, ratings, totals }) =>
+  facts({
+    "Judged samples": count(totals.samples),
+    "Failed samples": h(totals.failed_samples ? "span.bad" : "span", count(totals.failed_samples)),
+    "Last failure": totals.last_failure && sentence(totals.last_failure),
+    Stored: `${plural(examples, "example")} and ${plural(ratings, "rating")}`,
+  });
+
+/** @type {(report: Json) => Child} */
+function versions(report) {
+  const rollBack = (/** @type {number} */ version) =>
+    action(version > (report.version ?? version) ? "Use" : "Roll back", "configure", () => ({
+      title: `Use version ${version} for ${report.route}`,
+      verb: "Use this version",
+      intro: h("p", "No newer version replaces it until you train the route again, or the route retreats."),
+      request: () => ["POST", path`/learned-routes/${report.route}/rollback`, { version }],
+      command: () => cli(["route", "rollback", report.route], { to: `${version}` }),
+    }));
+  const use = (/** @type {Json} */ { version, usable }) => {
+    if (version === report.version) return [badge("in_use", "good"), report.pinned && [" ", badge("pinned", "warn")]];
+    return usable ? rollBack(version) : badge("for_other_targets");
+  };
+  return table(
+    [
+      ["Version", (row) => row.version],
+      ["Fitted", (row) => time(row.created_at)],
+      ["Examples", (row) => count(row.examples), "right"],
+      ["Cost", ({ expected }) => expected && share(expected.cost), "right"],
+      ["Quality", ({ expected }) => expected && share(expected.quality), "right"],
+      ["At least", ({ expected }) => expected && share(expected.quality_low), "right"],
+      ["State", use, "right"],
+    ],
+    report.versions,
+    "",
+  );
+}
+
+/** @type {(route: Json) => import("../change.js").Change} */
+function training({ name, targets }) {
+  /** @type {HTMLInputElement} */
+  let input;
+  const scores = Object.fromEntries([...targets].map(({ model }) => [model, 1]));
+  return {
+    title: `Train route ${name}`,
+    verb: "Train",
+    intro: [
+      h("p", "A file has 200 to 10,000 lines like this one, with prompts that resemble your traffic:"),
+      h("pre", JSON.stringify({ prompt: "What is 2 + 2?", scores })),
+    ],
+    fields: [
+      {
+        name: "examples",
+        hint: "They replace those of an earlier file. Without a file, the router is fitted to the stored examples.",
+        control: (attributes) => (input = h("input", { ...attributes, type: "file" })),
+      },
+    ],
+    async request() {
+      const file = input.files?.[0];
+      return ["POST", path`/learned-routes/${name}/train`, { examples: file && (await readText(file)) }];
+    },
+    command: () => cli(["route", "train", name], { examples: input.files?.[0]?.name }),
+  };
+}
+
+/**
+ * Reads UTF-8, or UTF-16 with a byte order mark, as the CLI does.
+ * @type {(file: File) => Promise<string>}
+ */
+async function readText(file) {
+  if (file.size > FILE_MEGABYTES_MAX << 20) throw new Error(`The file is larger than ${FILE_MEGABYTES_MAX} MiB.`);
+  // A browser refuses to read a file that has changed since it was chosen.
+  const buffer = await file.arrayBuffer().catch(() => null);
+  if (!buffer) throw new Error("The file has changed or cannot be read. Choose it again.");
+  const encoding = { 255: "utf-16le", 254: "utf-16be" }[new Uint8Array(buffer)[0]];
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(buffer);
+  } catch {
+    throw new Error("The file is not text in UTF-8 or UTF-16.");
+  }
+}
