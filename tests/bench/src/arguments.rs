@@ -46,6 +46,11 @@ pub(crate) enum Role {
         /// The embeddings of its questions.
         vectors: PathBuf,
     },
+    /// The accuracy of learned routing.
+    RoutingQuality {
+        /// The folder with the labelled data.
+        data: PathBuf,
+    },
     /// The one who measures.
     Measure(Box<Plan>),
 }
@@ -117,6 +122,10 @@ impl Arguments {
                 "edge" => {
                     let nodes = words.next().context("edge needs a number of keys and one of nodes")?;
                     return Ok(Self { role: Role::Edge { keys: value.parse()?, nodes: nodes.parse()? } });
+                }
+                "quality" if value == "routing" => {
+                    let data = words.next().context("quality routing needs a data folder")?;
+                    return Ok(Self { role: Role::RoutingQuality { data: data.into() } });
                 }
                 "quality" => {
                     let vectors =

@@ -19,6 +19,7 @@ mod canned;
 mod clock;
 mod content;
 mod edge;
+mod generated_examples;
 mod goals;
 mod http;
 mod instructions;
@@ -38,6 +39,7 @@ mod quorate;
 mod records;
 mod report;
 mod rounds;
+mod routing;
 mod sample;
 mod scale;
 mod startup;
@@ -45,6 +47,7 @@ mod statistics;
 mod target;
 mod tls;
 mod tools;
+mod two_targets;
 mod workloads;
 mod writes;
 
@@ -75,6 +78,7 @@ fn run() -> Result<()> {
         Role::Admission => serving()?.block_on(admission::measure()),
         Role::Edge { keys, nodes } => edge::measure(keys, nodes, &serving()?),
         Role::Quality { data, vectors } => quality::measure(&data, &vectors),
+        Role::RoutingQuality { data } => quality::learned_routing::measure(&data),
         Role::Measure(plan) => measuring()?.block_on(rounds::measure(&plan)),
     }
 }

@@ -44,12 +44,21 @@ pub(crate) async fn measure(plan: &Plan, nodes: [&Target; 2], body: &str) -> Res
 
 /// Does the same with each node's own HTTP request.
 pub(crate) async fn measure_requests(plan: &Plan, nodes: &[(&Target, Vec<u8>); 2]) -> Result<[Sums; 2]> {
+    measure_after(plan, nodes, WARM_UP_REQUESTS).await
+}
+
+/// Does the same after this many requests to warm up.
+pub(crate) async fn measure_after(
+    plan: &Plan,
+    nodes: &[(&Target, Vec<u8>); 2],
+    n_warm_up: f64,
+) -> Result<[Sums; 2]> {
     let load_both = async |sums: &mut [Sums; 2]| {
         try_join_all(nodes.iter().zip(sums).map(|((target, bytes), sums)| sample(plan, target, bytes, sums)))
             .await
     };
     let mut warm_up = <[Sums; 2]>::default();
-    while warm_up.iter().any(|sums| sums.requests < WARM_UP_REQUESTS) {
+    while warm_up.iter().any(|sums| sums.requests < n_warm_up) {
         load_both(&mut warm_up).await?;
     }
     let mut sums = warm_up.map(|it| Sums { warm_up_requests: it.requests, ..Sums::default() });

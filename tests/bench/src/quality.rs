@@ -1,9 +1,10 @@
-//! The accuracy of the semantic cache and of the built-in guardrails (`make quality`).
+//! The accuracy of the semantic cache, the built-in guardrails and learned routing (`make quality`).
 
 mod dependency_sources;
 mod false_findings;
 mod findings;
 mod generated_logs;
+pub(crate) mod learned_routing;
 mod personal_data;
 mod semantic_cache;
 

@@ -16,7 +16,7 @@ use crate::target::{self, Target};
 use crate::tls::Certificate;
 use crate::workloads::{HUGE, WORKLOADS};
 use crate::writes;
-use crate::{access, content, instructions, latency, memory, mixed_traffic, nginx, scale, tools};
+use crate::{access, content, instructions, latency, memory, mixed_traffic, nginx, routing, scale, tools};
 use anyhow::{Result, ensure};
 use std::fs;
 use std::net::SocketAddr;
@@ -26,7 +26,8 @@ use std::time::Duration;
 /// Before anything counts, each target has run this long with each body.
 const WARM_UP: Duration = Duration::from_millis(500);
 
-const PARTS: [&str; 8] = ["traffic", "mixed", "memory", "scale", "records", "content", "access", "tools"];
+const PARTS: [&str; 9] =
+    ["traffic", "mixed", "memory", "scale", "records", "content", "access", "tools", "routing"];
 /// For LiteLLM and for 4 MB bodies. A request can take a tenth of a second, so more would outlast the round.
 const FEW_CONNECTIONS: usize = 4;
 
@@ -58,6 +59,7 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
             ("content", Some(binary)) => content::measure(plan, binary, upstream).await,
             ("access", Some(binary)) => access::measure(plan, binary, upstream).await,
             ("tools", Some(binary)) => tools::measure(plan, binary, canned, &mut goals).await,
+            ("routing", Some(binary)) => routing::measure(plan, binary, canned, &mut goals).await,
             (_, _) => Ok(String::new()),
         };
         match section {
