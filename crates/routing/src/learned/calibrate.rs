@@ -12,7 +12,7 @@ use quorate_catalog::learning::{Fixed, OperatingPoint, Predictor};
 pub const CONFIDENCE: f64 = 0.99;
 /// The one-sided normal quantile of [`CONFIDENCE`].
 pub(super) const Z: f64 = 2.326;
-const STEPS: usize = 100;
+const STEPS: usize = 200;
 /// The variance of this many complete failures is added, because a small sample may show none by chance.
 pub(super) const UNSEEN_FAILURES: f64 = 3.0;
 
@@ -45,15 +45,20 @@ pub(super) fn curve(cases: &[Case], predictors: &[Predictor], best: usize) -> Ve
     held_out.into_iter().zip(in_use).map(point).collect()
 }
 
-/// Returns the quantiles of the tolerance at which an example moves to the next cheaper target.
+/// Returns the quantiles of the tolerance at which an example moves to a cheaper target.
 fn tolerances<'a>(losses: impl Iterator<Item = &'a [f64]>, predictors: &[Predictor]) -> Vec<f64> {
     let mut crossings = Vec::new();
     for losses in losses {
-        let mut dearer = (0.0, 0.0);
-        for (loss, saving) in losses.iter().zip(predictors.iter().map(|it| it.saving.get())) {
-            crossings.extend((saving > dearer.1).then(|| (loss - dearer.0) / (saving - dearer.1)));
-            dearer = (*loss, saving);
-        }
+        // An example skips a target if a still cheaper one pays off earlier.
+        let next = |&(_, from_loss, from_saving): &(f64, f64, f64)| {
+            let targets = losses.iter().zip(predictors.iter().map(|it| it.saving.get()));
+            let cheaper = targets.filter(|(_, saving)| *saving > from_saving);
+            let moves =
+                cheaper.map(|(loss, saving)| ((loss - from_loss) / (saving - from_saving), *loss, saving));
+            moves.min_by(|one, other| one.0.total_cmp(&other.0))
+        };
+        crossings
+            .extend(std::iter::successors(next(&(0.0, 0.0, 0.0)), next).map(|(tolerance, ..)| tolerance));
     }
     crossings.sort_by(f64::total_cmp);
     // Each stays below its crossing after it is rounded.

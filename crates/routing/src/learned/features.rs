@@ -43,9 +43,10 @@ pub(super) fn lengths(prompt: &PromptFeatures) -> [f64; LENGTH_FEATURES] {
     ]
 }
 
-/// Returns the value of each of a prompt's words. Together they form a vector of length one.
+/// Returns the value of each of a prompt's words. Forty form a vector of length one, and more a shorter one,
+/// because most words of a long prompt say little about its difficulty.
 pub(super) fn word_value(prompt: &PromptFeatures) -> f64 {
-    (prompt.words.len().max(1) as f64).sqrt().recip()
+    2.5 * (prompt.words.len().max(1) as f64).powf(-0.75)
 }
 
 struct Words {

@@ -16,7 +16,7 @@ use std::fmt;
 pub const EXAMPLES_MIN: usize = 200;
 /// A router is fitted again after this many new samples or ratings, or a tenth of its examples if that is more.
 const NEW_EVIDENCE_MIN: usize = 50;
-const FOLDS: u64 = 5;
+const FOLDS: u64 = 10;
 /// A target that saves a smaller share of the price is not worth any loss.
 const SAVING_MIN: f64 = 0.01;
 /// Quality is a ratio to the best target's mean score, which is meaningless near zero.

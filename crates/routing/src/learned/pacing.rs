@@ -7,9 +7,9 @@
 use quorate_domain::{Amount, LogTime, Window};
 
 /// The share of a budget that is kept for peaks near its end, and for spend that is not yet reported.
-const RESERVE: f64 = 0.02;
+const RESERVE: f64 = 0.04;
 /// Pressure is full once the rest of the window has this much less to spend than an even pace would leave.
-const SHORTFALL_MAX: f64 = 0.15;
+const SHORTFALL_MAX: f64 = 0.05;
 
 /// Returns how far a budget is ahead of its calendar, from 0 (not at all) to 1.
 #[must_use]

@@ -44,7 +44,7 @@ fn choices(router: &Router, floor: f64) -> [usize; 4] {
 
 #[test]
 fn features_are_a_stored_format() {
-    assert_eq!(prompt("Prove 17, naïve 法国!").words, [0]);
+    assert_eq!(prompt("Prove 17, naïve 法国!").words, [688, 1083, 4061, 4284, 6789, 7433, 8167]);
     assert_eq!(prompt("a B 12"), prompt("97 b A"));
     let (start, end) = ("é word ".repeat(60), "法 ".repeat(100));
     assert_eq!(features(&format!("{start}middle{end}"), 9), features(&format!("{start}{end}"), 9));
@@ -146,6 +146,20 @@ fn the_steps_of_a_tool_loop_count_as_one_piece_of_evidence() {
         fit(&state, [1, 99, 100], NO_ERRORS).unwrap().point_for(0.95).unwrap().best_share.get()
     };
     assert!(best_share(true) > 0.85 && best_share(false) < 0.6);
+}
+
+#[test]
+fn a_small_shortfall_is_drift_only_if_a_targets_score_has_fallen_too() {
+    let drifts = |cheap_right, mean_margin: f64| {
+        let mut rng = SeededRng::of_request(0);
+        let sample = |at: usize| {
+            let (right, mean) = if at < 1_000 { (85, 0.02) } else { (cheap_right, mean_margin) };
+            let margin = Some(Fixed::new(mean + [0.5, -0.5][at % 2]));
+            Arc::new(Example { margin, ..example(&mut rng, ("a", [right, 0, 90]), 10) })
+        };
+        has_drifted(&(0..1_200).map(sample).collect::<Vec<_>>())
+    };
+    assert_eq!([drifts(50, -0.1), drifts(85, -0.1), drifts(50, 0.02)], [true, false, false]);
 }
 
 #[test]
