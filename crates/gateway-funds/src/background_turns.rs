@@ -3,7 +3,7 @@
 use crate::Funds;
 use parking_lot::Mutex;
 use quorate_domain::{BudgetId, MonoTime, SessionId};
-use quorate_wallet::{BackgroundQueue, Demand, LimitLoad, Turn};
+use quorate_wallet::{BackgroundQueue, Cost, Demand, LimitLoad, Turn};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -114,6 +114,11 @@ impl HeldTurn {
     /// Records that the request has its reservation, so that the turn is no longer refunded.
     pub fn mark_reserved(&mut self) {
         self.turns.queue.lock().mark_reserved(&mut self.turn);
+    }
+
+    /// Ends the turn, and counts this cost against the share.
+    pub fn settle(mut self, cost: &Cost) {
+        self.turns.queue.lock().settle(&mut self.turn, cost);
     }
 }
 

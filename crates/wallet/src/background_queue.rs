@@ -8,8 +8,8 @@
 //! The nodes that have background requests divide both equally. A request with a turn then reserves like any
 //! other, so a wrong decision here can cost fairness but never exceeds a limit.
 
-use crate::LimitLoad;
-use quorate_domain::{Amount, BudgetId, MonoTime, SessionId};
+use crate::{Cost, LimitLoad};
+use quorate_domain::{Amount, BudgetId, MonoTime, SessionId, Unit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -46,6 +46,8 @@ struct TurnPart {
     amount: Amount,
     /// The time in which the share of a rate earns the amount. It is zero for idle capacity and for permits.
     micros: u64,
+    /// The unit, if the amount is only a bound or an estimate of the cost.
+    settles_in: Option<Unit>,
 }
 
 /// The background requests of one node.
@@ -63,10 +65,14 @@ pub struct BackgroundQueue {
 #[derive(Debug, Default)]
 struct LimitState {
     turns: u64,
+    /// The amounts of these turns.
+    held: Amount,
     /// The amounts of the turns that the wallet does not show yet.
     unreserved: Amount,
     /// The instant from which the share of a rate covers another request.
     due_micros: u64,
+    /// The time that turns paid beyond their actual cost. The next turns spend it first.
+    credit_micros: u64,
     active_since: MonoTime,
     /// `None` while the node has no background requests here.
     last_asked: Option<MonoTime>,
@@ -137,11 +143,24 @@ impl BackgroundQueue {
         }
     }
 
+    /// Counts a turn's actual cost against the share, in place of what it reserved.
+    pub fn settle(&mut self, turn: &mut Turn, cost: &Cost) {
+        for part in &mut turn.parts {
+            let Some(unit) = part.settles_in.take() else { continue };
+            let scaled = u128::from(part.micros) * u128::from(cost.to_charge(unit).get());
+            let micros = u64::try_from(scaled / u128::from(part.amount.get().max(1))).unwrap_or(u64::MAX);
+            let state = self.limits.entry(part.budget).or_default();
+            state.credit_micros = state.credit_micros.saturating_add(part.micros.saturating_sub(micros));
+            state.due_micros = state.due_micros.saturating_add(micros.saturating_sub(part.micros));
+        }
+    }
+
     /// Ends a turn. One that reserved nothing does not count against the share.
     pub fn release(&mut self, turn: Turn) {
         for part in turn.parts {
             let state = self.limits.entry(part.budget).or_default();
             state.turns = state.turns.saturating_sub(1);
+            state.held = state.held.saturating_sub(part.amount);
             if !turn.is_reserved {
                 state.unreserved = state.unreserved.saturating_sub(part.amount);
                 state.due_micros = state.due_micros.saturating_sub(part.micros);
@@ -191,7 +210,7 @@ impl BackgroundQueue {
             return Err(short);
         }
         for &(budget, amount) in &demand.amounts {
-            let part = TurnPart { budget, amount, micros: 0 };
+            let part = TurnPart { budget, amount, micros: 0, settles_in: None };
             // The ledger rejects a request that exceeds the whole limit, which no wait would help.
             match load(budget).filter(|load| amount <= load.limit) {
                 None => parts.push(TurnPart { amount: Amount::ZERO, ..part }),
@@ -207,9 +226,12 @@ impl BackgroundQueue {
         for part in &parts {
             let state = self.limits.entry(part.budget).or_default();
             state.turns += 1;
+            state.held = state.held.saturating_add(part.amount);
             state.unreserved = state.unreserved.saturating_add(part.amount);
             let from = state.due_micros.max(now.micros().saturating_sub(SAVED_MICROS));
-            state.due_micros = from.saturating_add(part.micros);
+            let credit = state.credit_micros.min(part.micros);
+            state.credit_micros -= credit;
+            state.due_micros = from.saturating_add(part.micros - credit);
         }
         Ok(Turn { parts, is_reserved: false })
     }
@@ -225,16 +247,23 @@ impl BackgroundQueue {
         let nodes = if now.since(state.active_since) < NOTICE_DELAY { known.max(load.nodes) } else { known };
         let amount = if part.amount.is_zero() { load.limit.split(UNBOUNDED_PARTS) } else { part.amount };
         let share = u128::from(load.limit.get()) * u128::from(share_ppm);
+        // Reservations can be far above the cost, and take capacity until they are settled.
+        let held = u128::from(state.held.saturating_add(amount).get());
+        let may_hold =
+            load.unit == Unit::Requests || state.turns == 0 || held <= share / MILLION / u128::from(nodes);
         let micros = match load.period {
-            Some(period) if state.due_micros <= now.micros() => {
+            Some(period)
+                if may_hold && state.due_micros.saturating_sub(state.credit_micros) <= now.micros() =>
+            {
                 let whole = u128::from(period.millis()) * 1_000 * MILLION * u128::from(known);
                 u64::try_from(whole.saturating_mul(amount.get().into()) / share.max(1)).unwrap_or(u64::MAX)
             }
-            None if u128::from(state.turns) < (share / MILLION / u128::from(nodes)).max(1) => 0,
+            None if may_hold => 0,
             Some(_) | None if state.has_idle(amount, load, nodes) => 0,
             Some(_) | None => return None,
         };
-        Some(TurnPart { budget: part.budget, amount, micros })
+        let settles_in = matches!(load.unit, Unit::Tokens | Unit::NanoUsd).then_some(load.unit);
+        Some(TurnPart { budget: part.budget, amount, micros, settles_in })
     }
 }
 

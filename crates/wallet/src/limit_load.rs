@@ -5,8 +5,10 @@ use quorate_domain::{Amount, BudgetId, Span, Unit};
 use quorate_ledger::Ledger;
 
 /// The use of a rate limit or concurrency limit by requests of all classes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LimitLoad {
+    /// The limit's unit.
+    pub unit: Unit,
     /// The number of permits, or the capacity of the bucket.
     pub limit: Amount,
     /// The time in which a rate limit refills. `None` for a concurrency limit.
@@ -38,6 +40,7 @@ impl LimitLoad {
         let taken = wallet.account(id).map(|own| own.in_flight().saturating_add(own.statement().used));
         let reserved = if account.is_central() { account.outstanding() } else { Amount::ZERO };
         Some(Self {
+            unit: spec.unit,
             limit: spec.limit,
             period,
             spent: account.used().saturating_add(account.beyond_grants()).saturating_sub(refilled),

@@ -103,12 +103,13 @@ impl Settler {
     pub(crate) fn cancel(&self, reserved: AttemptReservation) {
         let held = reserved.request_slot.into_iter().chain([reserved.reservation]);
         held.for_each(|reservation| self.node.funds.cancel(reservation));
+        reserved.turn.into_iter().for_each(|turn| turn.settle(&Cost::NOTHING));
         reserved.job.into_iter().for_each(|job| job.release_later());
     }
 
     /// Applies a settlement. The attempt's permits are released only after its charge is durable.
     async fn apply(&self, reserved: AttemptReservation, settlement: Settlement) -> Charged {
-        let AttemptReservation { reservation, bound, permits, job, .. } = reserved;
+        let AttemptReservation { reservation, bound, permits, job, turn, .. } = reserved;
         if let Some(estimated) = reservation.estimated() {
             let debt = settlement.charged(bound).total().tokens.amount().saturating_sub(estimated);
             if !debt.is_zero() {
@@ -117,6 +118,9 @@ impl Settler {
         }
         let charged = settlement.apply(&self.node.funds, reservation, bound).await;
         drop(permits);
+        if let Some(turn) = turn {
+            turn.settle(&charged.total());
+        }
         match job {
             None => charged,
             Some(job) if settlement == Settlement::Free => {

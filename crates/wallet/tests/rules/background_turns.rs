@@ -1,7 +1,7 @@
 //! The order and the share of background requests.
 
 use crate::wallet_fixture::{Cluster, TEAM, at, cost};
-use quorate_domain::{Amount, BudgetId, Refill, SessionId};
+use quorate_domain::{Amount, BudgetId, Refill, SessionId, Unit};
 use quorate_ledger::Kind;
 use quorate_wallet::{BackgroundQueue, Demand, LimitLoad, Turn};
 
@@ -14,11 +14,16 @@ fn demand(budget: BudgetId, amount: u64) -> Demand {
 
 fn permits(limit: u64, here: u64, elsewhere: u64) -> LimitLoad {
     let [limit, here, elsewhere] = [limit, here, elsewhere].map(Amount::new);
-    LimitLoad { limit, here, elsewhere, nodes: 1, ..LimitLoad::default() }
+    LimitLoad { limit, here, elsewhere, nodes: 1, unit: Unit::Permits, period: None, spent: Amount::ZERO }
 }
 
 fn per_minute(limit: u64, spent: u64) -> LimitLoad {
-    LimitLoad { period: Some(Refill::Minute.span()), spent: Amount::new(spent), ..permits(limit, 0, 0) }
+    LimitLoad {
+        unit: Unit::Requests,
+        period: Some(Refill::Minute.span()),
+        spent: Amount::new(spent),
+        ..permits(limit, 0, 0)
+    }
 }
 
 fn take_all(queue: &mut BackgroundQueue, amount: u64, load: LimitLoad, millis: u64) -> Vec<Turn> {
@@ -67,6 +72,28 @@ fn a_spent_rate_limit_gives_exactly_the_share_whatever_the_size_of_requests() {
             }
         }
         assert_eq!(count, expected, "{amount} each");
+    }
+}
+
+#[test]
+fn a_share_of_tokens_counts_what_was_used_and_limits_what_is_reserved() {
+    let load = LimitLoad { unit: Unit::Tokens, ..per_minute(60_000, 60_000) };
+    for (used, expected) in [(100, 1_150..=1_200), (2_000, 60..=61), (0, 3_000..=3_600)] {
+        let (mut queue, mut count) = (BackgroundQueue::default(), 0);
+        let mut running: Vec<(u64, Turn)> = Vec::new();
+        for millis in (0..600_000).step_by(20) {
+            for (_, mut turn) in running.extract_if(.., |(end, _)| *end <= millis) {
+                queue.mark_reserved(&mut turn);
+                queue.settle(&mut turn, &cost(used));
+                queue.release(turn);
+                count += 1;
+            }
+            running.extend(
+                take_all(&mut queue, 1_000, load, millis).into_iter().map(|turn| (millis + 2_000, turn)),
+            );
+            assert!(running.len() <= 12);
+        }
+        assert!(expected.contains(&count), "{count} requests of {used}");
     }
 }
 
