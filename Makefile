@@ -478,12 +478,17 @@ instructions: bench-binaries ## count a node's instructions per request with cal
 	@$(call install_missing,valgrind)
 	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --instructions tests/bench/instructions.json
 
+.PHONY: quality-routing
+quality-routing: bench-binaries .venv/ready ## only the accuracy of learned routing (DATA=folder)
+	$(TARGET)/release/quorate-bench quality routing $(DATA)
+	QUORATE_BIN=$(TARGET)/release/quorate ROUTING_EXAMPLES=$(DATA)/routing/mmlu.jsonl.gz \
+	  .venv/bin/python -m pytest -rP tests/learning/test_online.py
+
 .PHONY: quality
 # The guardrails' false findings are counted in the sources of these packages, and of Cargo's.
 quality: tests/js/node_modules/ready $(patsubst %,.npm-%/ready,access agents mcp)
 quality: $(patsubst %,.venv-%/ready,access cluster exporters frameworks lint litellm llama phoenix presidio)
-quality: setup .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of guardrails (DATA=folder; tests/bench/README.md); needs root
+quality: setup .venv/ready .conda-llama/ready .model-embedder/ready quality-routing ## accuracy of the semantic cache, guardrails and learned routing (DATA=folder; tests/bench/README.md); needs root
 	cargo fetch --locked
-	cargo build --release --package quorate-bench
 	PYTHONPATH=tests .venv/bin/python tests/content/embed_questions.py $(DATA)/banking77/train.csv $(TARGET)/banking77.jsonl
 	$(TARGET)/release/quorate-bench quality $(DATA) $(TARGET)/banking77.jsonl
