@@ -128,9 +128,10 @@ def test_background_requests_leave_half_of_a_rate_limit(cluster, site):
     assert [site.ask(site.interactive, node=cluster.nodes[1]).status_code for _ in range(5)] == [200] * 4 + [503]
 
 
-def test_a_waiting_request_takes_the_first_target_that_has_room(sites):
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_waiting_request_takes_the_first_target_that_has_room(sites, order):
     first, second = sites(), sites()
-    first.admin.route(f"{first.name}-both", first.name, second.name)
+    first.admin.route(f"{first.name}-both", *[first.name, second.name][::order])
     first.fill()
     second.fill()
     call = first.queue(first.background, "either", f"{first.name}-both")
@@ -198,17 +199,19 @@ def test_each_part_of_an_embeddings_request_waits_for_its_turn(site):
     assert [request.json()["input"] for request in site.provider.received] == [["a"], ["b"]]
 
 
-def test_a_shadow_uses_the_background_share_and_does_not_wait(sites):
+def test_a_shadow_has_the_class_of_its_key_and_does_not_wait(sites):
     site, shadow = sites(), sites()
     site.admin.route(f"{site.name}-copied", site.name, shadow={"model": shadow.name, "percent": 100})
     shadow.fill()
     held_back = 'quorate_attempt_failures_total{reason="CoolingDown"}'
     before = metric(site.node, held_back)
-    assert site.ask(site.interactive, model=f"{site.name}-copied").status_code == 200
+    assert site.ask(site.background, model=f"{site.name}-copied").status_code == 200
     eventually(lambda: metric(site.node, held_back) > before, what="a dropped shadow")
+    assert site.ask(site.interactive, "copy", model=f"{site.name}-copied").status_code == 200
+    eventually(lambda: "copy" in shadow.prompts(), what="an interactive key's shadow")
     shadow.released.release()
     assert shadow.ask(shadow.background, "next").status_code == 200
-    assert shadow.prompts() == ["hold", "next"]
+    assert shadow.prompts() == ["hold", "copy", "next"]
 
 
 def test_only_an_admin_raises_a_class_and_the_audit_log_shows_it(cluster, site):

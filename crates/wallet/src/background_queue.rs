@@ -214,6 +214,16 @@ impl BackgroundQueue {
             // The ledger rejects a request that exceeds the whole limit, which no wait would help.
             match load(budget).filter(|load| amount <= load.limit) {
                 None => parts.push(TurnPart { amount: Amount::ZERO, ..part }),
+                // It would stop the wallet's queue or this one for long, so it goes only when it need not wait.
+                Some(load) if exceeds_share(amount, demand.share_ppm, &load) => {
+                    let used = load.spent.saturating_add(load.here).saturating_add(load.elsewhere);
+                    let is_free = used.saturating_add(amount) <= load.limit;
+                    parts.push(
+                        self.fit(&part, demand.share_ppm, &load, now)
+                            .filter(|_| is_free)
+                            .ok_or_else(Vec::new)?,
+                    );
+                }
                 Some(load) => match self.fit(&part, demand.share_ppm, &load, now) {
                     Some(part) => parts.push(part),
                     None => short.push(budget),
@@ -265,6 +275,12 @@ impl BackgroundQueue {
         let settles_in = matches!(load.unit, Unit::Tokens | Unit::NanoUsd).then_some(load.unit);
         Some(TurnPart { budget: part.budget, amount, micros, settles_in })
     }
+}
+
+/// Returns whether a request needs more tokens or dollars than the share of a rate earns in a whole period.
+fn exceeds_share(amount: Amount, share_ppm: u32, load: &LimitLoad) -> bool {
+    matches!(load.unit, Unit::Tokens | Unit::NanoUsd)
+        && u128::from(amount.get()) * MILLION > u128::from(load.limit.get()) * u128::from(share_ppm)
 }
 
 impl LimitState {

@@ -67,7 +67,7 @@ impl Payer {
 
     /// Returns the state of a request that uses providers' background share, or `None` for an interactive one.
     pub(crate) fn background_wait(&mut self) -> Option<&mut BackgroundWait> {
-        let is_background = self.is_shadow || !self.key.spec.class.is_interactive();
+        let is_background = self.learning_route.is_some() || !self.key.spec.class.is_interactive();
         is_background.then(|| &mut **self.background_wait.get_or_insert_default())
     }
 

@@ -171,3 +171,14 @@ fn the_load_counts_spending_once_and_other_nodes_grants_only_after_a_recall() {
     let lifetime = Cluster::new(6_000, 1, Kind::Lifetime);
     assert_eq!(LimitLoad::of(TEAM.budget, &lifetime.ledger, &lifetime.wallet), None);
 }
+
+#[test]
+fn a_request_above_the_whole_share_of_tokens_holds_up_no_other() {
+    let load = |spent| LimitLoad { unit: Unit::Tokens, ..per_minute(60_000, spent) };
+    let mut queue = BackgroundQueue::default();
+    queue.join(1, vec![demand(A, 40_000)]);
+    queue.join(2, vec![demand(A, 100)]);
+    assert_eq!(served(&mut queue, load(55_000), 0), [2]);
+    assert_eq!(served(&mut queue, load(55_000), 60_000), [0; 0]);
+    assert_eq!(take_all(&mut BackgroundQueue::default(), 40_000, load(20_000), 0).len(), 1);
+}

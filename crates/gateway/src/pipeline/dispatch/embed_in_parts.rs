@@ -101,7 +101,8 @@ async fn send_with_retries(
 ) -> Result<Response<()>, FailedAttempt> {
     let retries_max = state.services.limits.attempts_max.saturating_sub(1);
     let mut backoffs = BACKOFFS.into_iter().take(retries_max.into());
-    state.request.payer.background_wait().into_iter().for_each(BackgroundWait::forget_targets);
+    // Each part may wait as long as a whole request.
+    state.request.payer.background_wait().into_iter().for_each(|wait| *wait = BackgroundWait::default());
     loop {
         // A client with an idempotency key comes back for the response.
         if state.client.is_gone() && state.request.idempotency_key.is_none() {

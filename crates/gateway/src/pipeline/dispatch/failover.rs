@@ -2,6 +2,7 @@
 //! routes.
 
 use super::attempt::attempt;
+use super::hedge_leg_coordination::HedgeLeg;
 use super::no_target_error;
 use super::routing_inputs::plan;
 use super::state::DispatchState;
@@ -132,16 +133,18 @@ async fn extend(state: &mut DispatchState<'_>, current: &mut Plan, reason: GiveU
             return Ok(!state.is_too_late_to_retry());
         }
     }
-    if is_useless {
+    // A new plan would pay the hedge's target a second time.
+    if is_useless || state.leg.is_some_and(HedgeLeg::was_hedge_charged) {
         return Ok(false);
     }
     match wait_in_background::wait(state).await {
-        Ok(true) => {
+        Ok(true) if !state.leg.is_some_and(HedgeLeg::was_hedge_charged) => {
+            state.request.may_use_cheaper = true;
             state.exchange.credentials.clear();
             *current = plan(state.services, state.request, state.exchange);
             Ok(true)
         }
-        Ok(false) => Ok(false),
+        Ok(_) => Ok(false),
         Err(FailedAttempt::Rejected(error)) => Err(error.into()),
         Err(_) => Err(Outcome::client_gone()),
     }

@@ -55,6 +55,10 @@ impl HedgeLeg {
         }
     }
 
+    pub(super) fn was_hedge_charged(&self) -> bool {
+        self.shared.was_hedge_charged.load(Ordering::Acquire)
+    }
+
     /// Lets a primary that has given up continue with the hedge's target, once the hedge has failed.
     ///
     /// A hedge makes only one attempt, so the primary may do better there: with another credential, after a
@@ -66,7 +70,7 @@ impl HedgeLeg {
         tokio::select! {
             biased;
             () = client.gone() => false,
-            () = self.shared.hedge_failed.cancelled() => !self.shared.was_hedge_charged.load(Ordering::Acquire),
+            () = self.shared.hedge_failed.cancelled() => !self.was_hedge_charged(),
         }
     }
 }

@@ -38,7 +38,7 @@ pub(super) async fn wait(state: &mut DispatchState<'_>) -> Result<bool, FailedAt
     let (node, capacity, payer) = (&services.node, &services.reserver.capacity, &mut state.request.payer);
     let Some((longest, places)) = services.background_waits.get() else { return Ok(false) };
     let longest = RequestOptions::shorten_wait(payer.headers.expose(), *longest);
-    let may_wait = !state.exchange.is_child && !payer.is_shadow;
+    let may_wait = !state.exchange.is_child || payer.learning_route.is_some();
     let Some(waiting) = payer.background_wait().filter(|it| may_wait && !it.was_charged) else {
         return Ok(false);
     };
