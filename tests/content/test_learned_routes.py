@@ -275,7 +275,7 @@ def test_a_budget_ahead_of_its_calendar_lowers_only_its_own_floor(route):
     key = route.admin.key(owner=owner, budgets=[budget])
     subject = f"key:{key['id']}"
     assert route.outcome(HARD, key=key, seed=1) == ("strong", "predicted")
-    # This is ahead on any day, because pacing keeps 2 % in reserve.
+    # This is ahead on any day, because pacing keeps a reserve.
     route.admin.made_known(route.admin.call("POST", "/apply", {"budgets": [{"subject": subject, **budget}], "spent": {subject: "99"}}))
     assert route.outcome(HARD, key=key) == ("cheap", "pacing")
     assert route.outcome(HARD, key=route.admin.key(owner=owner)) == ("strong", "predicted")

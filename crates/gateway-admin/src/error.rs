@@ -238,7 +238,7 @@ impl AdminError {
             Self::BodyTooLarge => (
                 StatusCode::PAYLOAD_TOO_LARGE,
                 "body_too_large",
-                "split the document; the limit is 4 MiB per request",
+                "split the document; the limit is 4 MiB per request, or 64 MiB to train a route",
             ),
             Self::Request(_) => {
                 (StatusCode::BAD_REQUEST, "invalid_request", "correct the path, query parameter or header")

@@ -117,7 +117,8 @@ export const ALERT_KINDS = {
   budget_forecast: "Budget will not last",
   spend_anomaly: "Unusual spend",
   mcp_tool_changed: "MCP tool awaits approval",
-  route_retreated: "Learned route went back to its best target",
+  route_retreated: "Learned route went back to its dearest target",
+  samples_failing: "Learned route cannot check its quality",
 };
 
 /**

@@ -51,7 +51,7 @@ impl<'a> Conversation<'a> {
             match &*name {
                 "system" | "instructions" => found.system = value,
                 "systemInstruction" | "system_instruction" => {
-                    found.system = value.get("parts").unwrap_or(value)
+                    found.system = value.get("parts").unwrap_or(value);
                 }
                 "messages" | "input" | "contents" => found.turns = value,
                 "prompt" if found.turns.is_null() => found.turns = value,

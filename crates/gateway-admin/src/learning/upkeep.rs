@@ -32,7 +32,7 @@ impl Admin {
                 match if earlier.contains(&route) { Ok(()) } else { self.maintain(&route).await } {
                     Ok(()) => checked.push(route),
                     Err(error) => {
-                        tracing::warn!(%error, route = %route.route.spec.name, "cannot update a router")
+                        tracing::warn!(%error, route = %route.route.spec.name, "cannot update a router");
                     }
                 }
             }
@@ -71,7 +71,7 @@ pub(crate) fn incidents(catalog: &Catalog, now: LogTime) -> Vec<Incident> {
         Some(Incident {
             kind: "route_retreated",
             subject: format!("learning:{name}"),
-            message: format!("route {name} went back to its best target and learns anew, because {cause}"),
+            message: format!("route {name} went back to its dearest target and learns anew, because {cause}"),
         })
     };
     let failing = |snapshot: &RouteSnapshot| {

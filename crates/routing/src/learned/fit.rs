@@ -42,7 +42,9 @@ impl fmt::Display for NoFit {
                 write!(f, "there are too few examples: {count} of at least {EXAMPLES_MIN}")
             }
             Self::NoVariation => f.write_str("the scores have no variation: every example has the same ones"),
-            Self::ScoresTooLow => f.write_str("even the best target scores nearly zero"),
+            Self::ScoresTooLow => {
+                f.write_str("even the best target scores nearly zero, against the highest score")
+            }
             Self::EqualPrices => f.write_str("all targets have the same price"),
         }
     }

@@ -21,7 +21,7 @@ const kindName = (kind) => ALERT_KINDS[kind] ?? words(kind);
 /** @type {(alert: Json) => Child} */
 function about(alert) {
   const name = alert.subject.replace(/^\w+:/, "");
-  if (alert.kind === "route_retreated") return objectLink("route", name, `Route ${name}`);
+  if (["route_retreated", "samples_failing"].includes(alert.kind)) return objectLink("route", name, `Route ${name}`);
   return alert.kind === "mcp_tool_changed" ? objectLink("mcp-server", name, subjectOf(alert)) : subjectOf(alert);
 }
 

@@ -73,8 +73,9 @@ pub(super) fn identify(
     request: &Admitted,
     turns: &Conversation<'_>,
 ) -> (Option<u64>, [Option<u64>; 2]) {
-    let owner = (&route.id, route.key.id, request.affinity());
-    let is_session = request.options.session.is_some() && !request.inference.needs(Ability::Tools);
+    let has_tools = request.inference.needs(Ability::Tools);
+    let owner = (&route.id, route.key.id, request.affinity(), has_tools);
+    let is_session = request.options.session.is_some() && !has_tools;
     let named = turns.previous_response().map(|id| response_key(route, &id));
     if let Some(key) = named.or_else(|| is_session.then(|| hint_key(owner))) {
         return (Some(key), [Some(key), None]);
@@ -115,7 +116,7 @@ fn budget_pressure(services: &Services, request: &Admitted) -> f64 {
         of_dollars.filter_map(|it| ledger.budget(it.budget)).filter(|it| it.spec().kind.refill().is_none());
     let pressures = budgets.map(|budget| {
         let account = budget.current();
-        let spent = account.used().saturating_add(account.beyond_grants()).saturating_add(account.held());
+        let spent = account.used().saturating_add(account.beyond_grants());
         pressure(spent, budget.spec().limit, account.window(), ledger.time())
     });
     pressures.fold(0.0, f64::max)

@@ -28,7 +28,7 @@ impl SampleCalls {
     /// Replaces the client's budgets. The first attempt repeats admission, which finds the route's.
     pub(super) fn charge_to_learning(&self, request: &mut Admitted) {
         request.payer = request.payer.for_learning(self.route.0.clone());
-        (request.was_sent, request.may_use_cheaper) = (true, false);
+        request.was_sent = true;
     }
 
     /// Returns the whole response in the internal format, or an error code.
