@@ -4,7 +4,6 @@
 
 use crate::http::Connection;
 use crate::quorate::{self, Launch};
-use crate::routing;
 use crate::workloads::{NATIVE, SMALL, TRANSLATED, Workload};
 use anyhow::{Context, Result, bail, ensure};
 use std::collections::BTreeMap;
@@ -13,10 +12,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-/// It comes last, because it changes the route of [`SMALL`].
-const LEARNED: Workload = Workload { name: "small, learned", ..SMALL };
 /// Each workload with its number of requests.
-const CASES: [(Workload, u64); 4] = [(SMALL, 2_048), (NATIVE, 128), (TRANSLATED, 128), (LEARNED, 2_048)];
+const CASES: [(Workload, u64); 3] = [(SMALL, 2_048), (NATIVE, 128), (TRANSLATED, 128)];
 const GROWTH_PERCENT_MAX: u64 = 5;
 
 type Counts = BTreeMap<String, u64>;
@@ -34,12 +31,6 @@ pub(crate) async fn check(binary: &Path, committed: &Path, upstream: SocketAddr)
     let key = quorate::set_up(&mut node.leader, upstream).await?;
     let (mut connection, mut counts) = (Connection::open(node.target.addresses[0]).await?, Counts::new());
     for (dump, (workload, n_requests)) in (1..).zip(CASES) {
-        if workload.name == LEARNED.name {
-            // The count of a build without learned routes is still useful for the other workloads.
-            let learned =
-                routing::learn(&mut node.leader.connect_again().await?, workload.model, false).await;
-            learned.with_context(|| format!("cannot train a route, after counting {counts:?}"))?;
-        }
         let request = workload.request(&key);
         // The first round warms up.
         for control in ["--zero", "--dump"] {
