@@ -1,5 +1,6 @@
 """Every route with every role, inside and outside its scope; what a role may hand out; paging; disabled keys."""
 
+import json
 import re
 from types import SimpleNamespace
 
@@ -149,6 +150,14 @@ def cluster_steps(admin, mcp_server):
         yield ADMIN, "PUT", f"/{kind}/{name}", spec
         yield ADMIN, "DELETE", f"/{kind}/{name}", None
         yield ADMIN, "POST", f"/{kind}", {"name": name, **spec}
+    cheap, dear = f"{name}-cheap", f"{name}-dear"
+    for model, price in ((cheap, 1), (dear, 9)):
+        admin.model(model, admin.items("/models")[0]["provider"], price={"input": price, "output": price})
+    admin.route(cheap, cheap, dear, strategy="learned")
+    examples = "\n".join(json.dumps({"prompt": "a", "scores": {cheap: at % 2, dear: 1}}) for at in range(200))
+    yield ADMIN, "POST", f"/learned-routes/{cheap}/train", {"examples": examples}
+    yield ADMIN, "POST", f"/learned-routes/{cheap}/rollback", {"version": 1}
+    yield CLUSTER, "GET", f"/learned-routes/{cheap}", None
     server = f"/mcp-servers/{name}"
     admin.get(f"{server}/tools")
     mcp_server.add_tool("echo", description=name)

@@ -37,7 +37,7 @@ providers = [
 mcp_servers = [{ name = "s", url = "URL" }]
 guardrails = [{ name = "g", kind = "words", action = "observe", words = ["hello"] }]
 routes = [
-  { name = "r", targets = [{ model = "m" }], guardrails = ["g"] },
+  { name = "r", targets = [{ model = "m" }], guardrails = ["g"], learning = {} },
   { name = "cached", targets = [{ model = "m" }], cache = { ttl_ms = 1, semantic = { embedding_route = "r" } } },
 ]
 keys = [
