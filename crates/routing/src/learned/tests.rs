@@ -125,7 +125,8 @@ fn equally_bad_replies_and_one_bad_tool_loop_are_no_drift() {
     let drifts = |right, tool_loop| {
         let sample = example(&mut SeededRng::of_request(0), ("a", right), 0);
         let margin = Some(margin(&sample, 0, 2, Fraction::percent(95), Fraction::percent(10)));
-        has_drifted(&vec![Arc::new(Example { margin, tool_loop, ..sample }); 5_000])
+        let sample = Arc::new(Example { margin, tool_loop, ..sample });
+        has_drifted(&vec![sample; 5_000])
     };
     assert_eq!(
         [drifts([0; 3], None), drifts([0, 0, 100], Some(1)), drifts([0, 0, 100], None)],
