@@ -32,7 +32,7 @@ pub(crate) const BUSY: Cause = Cause::Status(429);
 const BUSY_COOLDOWN: Duration = Duration::from_millis(100);
 /// The cooldown for a request that exceeds the whole limit, and so will not fit later either.
 const TOO_BIG_COOLDOWN: Duration = Duration::from_secs(60);
-/// The cooldown for a background request without a turn. It exceeds a plan's patience, so that the request
+/// The cooldown for a background request without a turn. It exceeds a plan's wait limit, so the request
 /// waits for its turn and does not poll.
 const NO_TURN_COOLDOWN: Duration = Duration::from_secs(5);
 const DEFAULT_BACKGROUND_SHARE: Fraction = Fraction::percent(20);

@@ -67,7 +67,7 @@ pub(super) fn response_key(route: &RouteView, id: &str) -> u64 {
 
 /// Returns a request's conversation, and the names that its previous turn may have had.
 ///
-/// An agent runs several conversations in one session, so its tool loops are told apart by their questions.
+/// An agent runs several conversations in one session, so its tool loops are identified by their questions.
 pub(super) fn identify(
     route: &RouteView,
     request: &Admitted,
