@@ -40,6 +40,10 @@ pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
     let text = match bytes.as_slice() {
         [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
         [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0x1F, 0x8B, ..] | [b'P', b'K', 3, 4, ..] | [0x28, 0xB5, 0x2F, 0xFD, ..] => {
+            let advice = "it is compressed, not UTF-8 text: unpack it, or export it as text";
+            return Err(io::Error::new(ErrorKind::InvalidData, advice));
+        }
         _ => String::from_utf8(bytes).ok(),
     };
     let not_text = || io::Error::new(ErrorKind::InvalidData, "it is not UTF-8 text: save it as UTF-8");
@@ -61,5 +65,6 @@ mod tests {
             assert_eq!(decode(bytes).unwrap(), "é\nb");
         }
         assert!(decode(b"\xe9".into()).is_err() && decode(b"a\0b\0".into()).is_err());
+        assert!(decode(b"\x1f\x8b\x08".into()).unwrap_err().to_string().contains("unpack it"));
     }
 }
