@@ -10,6 +10,7 @@
 mod availability_and_recovery;
 mod concurrency_permits;
 mod conservation_and_crash_loss;
+mod enough_end_users;
 mod fault_impact_time_bounds;
 mod fault_intervals;
 mod findings;
@@ -41,7 +42,7 @@ use indexed_history::IndexedHistory;
 use required_checks_and_bounds::MILLISECOND;
 
 /// The checkers. Each returns `None` if the history has no data for it.
-const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 17] = [
+const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 18] = [
     run_completed_its_plan::check,
     never_over_budget::check,
     no_false_denial::check,
@@ -53,6 +54,7 @@ const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 17] = [
     concurrency_permits::check,
     idempotency::check,
     job_settlement::check,
+    enough_end_users::check,
     linearizable_registers::check,
     linearizable_key_set::check,
     linearizable_budgets::check,

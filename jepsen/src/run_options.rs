@@ -62,6 +62,8 @@ pub(crate) enum WorkloadKind {
     Keys,
     /// Creates batches, and often never asks for their results
     Jobs,
+    /// Spends the small budgets of many short-lived end users
+    EndUsers,
 }
 
 impl WorkloadKind {

@@ -21,7 +21,8 @@ use crate::run_options::{Nemesis, RunOptions, WorkloadKind};
 use crate::set_up_test_cluster::{Environment, PROVIDER, Phase};
 use crate::workloads::chat_request::ATTEMPT_MAX_MS;
 use crate::workloads::{
-    Client, Grants, Idempotency, Jobs, Keys, Permits, Quota, Rates, Registers, Revocation, Teams, Workload,
+    Client, EndUsers, Grants, Idempotency, Jobs, Keys, Permits, Quota, Rates, Registers, Revocation, Teams,
+    Workload,
 };
 use anyhow::{Context, Result, ensure};
 use hyper::Method;
@@ -34,6 +35,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+/// The longest time for which clients run before the faults begin.
+const WARM_UP_MAX: Duration = Duration::from_secs(30);
 /// The time for which clients continue after every node has recovered, to show that the recovery lasts.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
 /// The extra wait beyond the recovery bound, so that the history proves that a late node missed it.
@@ -65,6 +68,7 @@ pub(crate) async fn run(options: &RunOptions) -> Result<Vec<Finding>> {
         WorkloadKind::Idempotency => execute::<Idempotency>(options, &recorder).await,
         WorkloadKind::Registers => execute::<Registers>(options, &recorder).await,
         WorkloadKind::Jobs => execute::<Jobs>(options, &recorder).await,
+        WorkloadKind::EndUsers => execute::<EndUsers>(options, &recorder).await,
         WorkloadKind::Keys => execute::<Keys>(options, &recorder).await,
     };
     if let Err(error) = executed {
@@ -123,6 +127,9 @@ async fn execute<W: Workload>(options: &RunOptions, recorder: &Arc<Recorder>) ->
         let client = Client::new(Arc::clone(&env), number, W::CLIENTS + 1);
         clients.spawn(run_client(Arc::clone(&workload), client));
     }
+    // After a timeout, the checkers decide whether the run did enough.
+    let _ = eventually(WARM_UP_MAX, "warm-up", || async { workload.is_warm().then_some(()).context("cold") })
+        .await;
     run_nemeses(&env, options).await?;
     env.phase.send_replace(Phase::Healed);
     env.nodes.iter().for_each(|node| node.serves.store(false, Ordering::Relaxed));

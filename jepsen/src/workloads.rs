@@ -11,6 +11,7 @@ pub(crate) mod history_recording_client;
 mod repeat_idempotency_keys;
 mod revoke_keys_in_use;
 mod spend_budgets_to_exhaustion;
+mod spend_end_user_budgets;
 mod spend_grants_without_quorum;
 mod transfer_limits_between_teams;
 
@@ -23,6 +24,7 @@ pub(crate) use history_recording_client::Client;
 pub(crate) use repeat_idempotency_keys::Idempotency;
 pub(crate) use revoke_keys_in_use::Revocation;
 pub(crate) use spend_budgets_to_exhaustion::Quota;
+pub(crate) use spend_end_user_budgets::EndUsers;
 pub(crate) use spend_grants_without_quorum::Grants;
 pub(crate) use transfer_limits_between_teams::Teams;
 
@@ -44,6 +46,11 @@ pub(crate) trait Workload: Send + Sync + Sized + 'static {
 
     /// Performs a client's next operation, or a few related ones.
     fn step(&self, client: &mut Client) -> impl Future<Output = Result<()>> + Send;
+
+    /// Returns whether the clients have built up enough state for the faults to begin.
+    fn is_warm(&self) -> bool {
+        true
+    }
 
     /// Performs the final operations, after all faults are healed and the clients have stopped.
     fn last_reads(&self, _client: &mut Client) -> impl Future<Output = Result<()>> + Send {

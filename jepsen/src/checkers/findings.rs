@@ -29,6 +29,8 @@ pub(crate) enum Check {
     Once,
     /// I16, I17: each job that a provider ran was charged its bill, once.
     Jobs,
+    /// Enough end users were served, reached their limit, began concurrently and came back after a fault.
+    EndUsers,
     /// Reads, writes and compare-and-sets of registers are linearizable.
     Registers,
     /// Operations on the set of API keys are linearizable.

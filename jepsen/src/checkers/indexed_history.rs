@@ -72,6 +72,8 @@ pub(crate) struct BudgetHistory {
     pub(crate) malformed: Vec<usize>,
     /// The time at which its last request ended, for both the client and the provider.
     pub(crate) idle_since: u64,
+    /// The position of each of its requests in [`IndexedHistory::requests`], and the amount that it reserves.
+    needs: Vec<(usize, u64)>,
 }
 
 /// The ledger's response to an `explain` operation.
@@ -122,11 +124,12 @@ impl<'a> IndexedHistory<'a> {
             &operations(history, &pairs, "limit")?,
             operations(history, &pairs, "explain")?,
         )?;
-        for request in &requests {
+        for (position, request) in requests.iter().enumerate() {
             let last = request.bills.iter().filter_map(|bill| bill.to).chain(request.op.completed).max();
-            for name in request.op.input.needs.keys() {
+            for (name, need) in &request.op.input.needs {
                 if let Some(budget) = budgets.get_mut(name) {
                     budget.idle_since = budget.idle_since.max(last.unwrap_or_default());
+                    budget.needs.push((position, *need));
                 }
             }
         }
@@ -156,9 +159,9 @@ impl<'a> IndexedHistory<'a> {
     }
 
     /// Returns the requests that `budget` limits, each with the amount that it reserves.
-    pub(crate) fn limited_by<'c>(&'c self, budget: &str) -> impl Iterator<Item = (&'c ClientRequest, u64)> {
-        let need = move |request: &'c ClientRequest| Some((request, *request.op.input.needs.get(budget)?));
-        self.requests.iter().filter_map(need)
+    pub(crate) fn limited_by(&self, budget: &str) -> impl Iterator<Item = (&ClientRequest, u64)> {
+        let needs = self.budgets.get(budget).into_iter().flat_map(|budget| &budget.needs);
+        needs.map(|(position, need)| (&self.requests[*position], *need))
     }
 
     /// Returns a balance's amount in doubt, or 0 if no fault can have left anything in doubt.
@@ -228,6 +231,7 @@ fn budgets(
             reads: Vec::new(),
             malformed: Vec::new(),
             idle_since: 0,
+            needs: Vec::new(),
         };
         ensure!(budgets.insert(name.clone(), budget).is_none(), "two budgets are called {name}");
     }

@@ -27,7 +27,7 @@ pub(crate) struct Plan {
 /// The value of `budget`, which creates a budget.
 ///
 /// Every node must know the budget before its first request, because a lagging node would admit requests
-/// without counting them.
+/// without counting them. For an end user's copy, every node must know the template.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Budget {
     /// The workload's name for the budget, which all events use.
@@ -82,6 +82,9 @@ pub(crate) struct Request {
     /// The amount that the request reserves from each of its budgets, which is the most that it can cost.
     /// `x-quorate-min-tokens` keeps the node from reducing it.
     pub(crate) needs: BTreeMap<String, u64>,
+    /// The `x-quorate-end-user` header, which no two organisations share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) end_user: Option<String>,
     /// The `Idempotency-Key` header.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) idempotency: Option<String>,
@@ -172,7 +175,7 @@ pub(crate) struct BillEntry {
 
 /// The result of `explain`: the response of `GET /budgets/ID/explain`, with `budget` added. The invocation's
 /// value is `{"budget": NAME}`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Balance {
     pub(crate) budget: String,
     pub(crate) limit: u64,

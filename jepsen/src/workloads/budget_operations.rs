@@ -3,7 +3,7 @@
 use super::Client;
 use crate::admin_client::{Admin, outcome};
 use crate::history::Kind;
-use crate::history::event_payload_types::{Budget, Limit, Span, Unit};
+use crate::history::event_payload_types::{Balance, Budget, Limit, Span, Unit};
 use crate::history_recorder::{Actor, Recorder};
 use crate::prices::{format_dollars, parse_dollars};
 use anyhow::Result;
@@ -39,6 +39,16 @@ pub(super) async fn create_budget(
     let created = admin.create("/budgets", &fields).await?;
     recorder.record(&actor, Kind::Ok, "budget", &spec)?;
     Ok(CreatedBudget { id: created["id"].as_u64().unwrap_or_default(), spec })
+}
+
+/// Records a budget that the cluster will copy from a template at an end user's first request.
+///
+/// # Errors
+/// Fails if the history cannot be written.
+pub(super) fn record_copy(recorder: &Recorder, spec: &Budget) -> Result<()> {
+    let actor = Actor::other("run");
+    recorder.record(&actor, Kind::Invoke, "budget", spec)?;
+    recorder.record(&actor, Kind::Ok, "budget", spec)
 }
 
 /// Describes a budget that never resets.
@@ -103,6 +113,35 @@ impl Client {
     pub(super) async fn explain_anywhere(&mut self, budget: &CreatedBudget) -> Result<()> {
         for node in 0..self.env.nodes.len() {
             if self.read_balance(node, budget, true).await? == Kind::Ok {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the balance of an end user's copy, like [`Self::explain_anywhere`].
+    ///
+    /// A copy that does not exist is recorded as unspent, because the next request would get a fresh one. The
+    /// checkers then reject any bill for it.
+    ///
+    /// # Errors
+    /// Fails if the history cannot be written.
+    pub(super) async fn explain_copy(&mut self, subject: &str, spec: &Budget) -> Result<()> {
+        let (path, first, n_nodes) =
+            (format!("/budgets?subject={subject}"), self.any_node(), self.env.nodes.len());
+        for node in (first..n_nodes).chain(0..first) {
+            let Ok(reply) = self.env.admin.send(node, Method::GET, &path, None).await else { continue };
+            let Value::Array(copies) = reply.ok_json().unwrap_or_default()["items"].take() else { continue };
+            let kind = if let Some(copy) = copies.iter().find(|copy| copy["unit"] == json!(spec.unit)) {
+                let id = copy["id"].as_u64().unwrap_or_default();
+                self.read_balance(node, &CreatedBudget { id, spec: spec.clone() }, true).await?
+            } else {
+                let (budget, limit) = (spec.budget.clone(), spec.limit);
+                let unspent = Balance { budget, limit, free: limit, ..Balance::default() };
+                self.perform("explain", node, json!({"budget": spec.budget}), async { (Kind::Ok, unspent) })
+                    .await?
+            };
+            if kind == Kind::Ok {
                 break;
             }
         }

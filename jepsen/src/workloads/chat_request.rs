@@ -104,6 +104,7 @@ pub(crate) struct ChatRequest<'a> {
     pub(crate) shape: RequestShape,
     /// The amount that the request reserves from each of its budgets.
     pub(crate) needs: Vec<(String, u64)>,
+    pub(crate) end_user: Option<&'a str>,
     pub(crate) idempotency: Option<String>,
     /// Whether a grant on the node certainly covers the request.
     pub(crate) covered: bool,
@@ -112,7 +113,7 @@ pub(crate) struct ChatRequest<'a> {
 impl<'a> ChatRequest<'a> {
     /// Returns a request of the default shape that has no idempotency key and is not marked as covered.
     pub(crate) fn new(key: &'a Key, needs: Vec<(String, u64)>) -> Self {
-        Self { key, shape: RequestShape::default(), needs, idempotency: None, covered: false }
+        Self { key, shape: RequestShape::default(), needs, end_user: None, idempotency: None, covered: false }
     }
 }
 
@@ -199,6 +200,9 @@ impl Client {
             headers.insert("mcp-method", HeaderValue::from_static("tools/call"));
             headers.insert("mcp-name", HeaderValue::from_static(TOOL));
         }
+        if let Some(user) = chat.end_user {
+            headers.insert("x-quorate-end-user", HeaderValue::from_str(user)?);
+        }
         if let Some(name) = &chat.idempotency {
             headers.insert("idempotency-key", HeaderValue::from_str(name)?);
             headers.insert("x-quorate-max-wait-ms", HeaderValue::from(JOIN_MS));
@@ -207,6 +211,7 @@ impl Client {
             id: id.clone(),
             key: chat.key.name.clone(),
             needs: BTreeMap::from_iter(chat.needs),
+            end_user: chat.end_user.map(str::to_owned),
             idempotency: chat.idempotency,
             covered: chat.covered,
             leaves: chat.shape.timeout < TIMEOUT,

@@ -10,6 +10,9 @@ use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// More operations than a run has. Each client has a range of this many numbers for its additional clients.
+const OPERATIONS_MAX: u64 = 100_000_000;
+
 /// One client, with its own stream of random numbers.
 #[derive(Debug)]
 pub(crate) struct Client {
@@ -31,13 +34,13 @@ impl Client {
         Self { env, rng, number, process: number, n_clients, n_operations: 0 }
     }
 
-    /// Creates `count` additional clients for concurrent operations.
-    pub(crate) fn others(&self, count: u64) -> Vec<Self> {
-        // These numbers are unused unless a client has changed its process number a million times.
-        let first = self.n_clients * 1_000_000;
-        (first..first + count)
-            .map(|number| Self::new(Arc::clone(&self.env), number, self.n_clients))
-            .collect()
+    /// Creates `count` additional clients for concurrent operations. Each call returns new ones.
+    pub(crate) fn others(&mut self, count: u64) -> Vec<Self> {
+        let first = (self.number + 1) * OPERATIONS_MAX + self.n_operations;
+        self.n_operations += count;
+        // Their process numbers advance in steps that skip every client's range.
+        let n_clients = (self.n_clients + 1) * OPERATIONS_MAX;
+        (first..first + count).map(|number| Self::new(Arc::clone(&self.env), number, n_clients)).collect()
     }
 
     /// Returns an id that is unique within the run.

@@ -150,7 +150,7 @@ impl Workload for Quota {
                 (&self.teams[0], [requests.into(), vec![("tokens".to_owned(), shape.tokens())]].concat())
             }
         };
-        client.chat(node, ChatRequest { key, shape, needs, idempotency: None, covered: false }).await?;
+        client.chat(node, ChatRequest { shape, ..ChatRequest::new(key, needs) }).await?;
         Ok(())
     }
 
