@@ -7,6 +7,7 @@
 pub(crate) mod builder;
 pub(crate) mod check_for_client;
 mod chunk_progress;
+pub(crate) mod chunk_reader;
 pub(crate) mod chunk_writer;
 pub(crate) mod citation;
 pub(crate) mod collect_citations;

@@ -68,7 +68,9 @@ impl ClientApi {
                 (&stripped, decode(stripped.root(), url_params).map_err(invalid)?, Some(error))
             }
         };
-        let DecodedRequest { builder, losses, has_web_search } = decoded;
+        let DecodedRequest { mut builder, losses, has_web_search } = decoded;
+        // The decoder has not seen a conversation that was stripped.
+        builder.n_text_messages.take_if(|_| untranslatable.is_some());
         let again = (source.clone(), url_params.clone());
         let write_again = move || {
             let decoded = decode(again.0.root(), &again.1).expect("decoding is pure, and has succeeded once");

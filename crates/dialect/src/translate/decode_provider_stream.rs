@@ -3,7 +3,7 @@
 use super::restore_tools_and_reasoning::{Restorer, Translation};
 use crate::api_and_operation_enums::dialect::Dialect;
 use crate::api_and_operation_enums::provider_api::ProviderApi;
-use crate::chat::response::chunk_writer::{PROGRESS_CHUNK, unreadable_event};
+use crate::chat::response::chunk_writer::unreadable_event;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::operations::stored_id_rewrite::{self, IdSealer};
 use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat_streams, responses};
@@ -180,8 +180,7 @@ impl StreamDecoder {
     fn decode_and_attach(&mut self, event: &[u8], output: &mut Vec<u8>) {
         let start = output.len();
         if self.decoder.only_adds_output(event) {
-            output.extend_from_slice(PROGRESS_CHUNK);
-            return attach_native_response::attach_event(event, output, start);
+            return attach_native_response::attach_to_progress(event, output);
         }
         self.decode(event, output);
         // The client may understand an event that the gateway does not.

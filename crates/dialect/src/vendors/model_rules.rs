@@ -6,19 +6,25 @@
 use crate::api_and_operation_enums::dialect::Dialect;
 use quorate_domain::RequestRules;
 use serde::Deserialize;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
     serde_json::from_str(include_str!("../../data/request_rules.json")).expect("a test parses the table")
 });
 
-/// For each first byte of a name, the rows that can apply to it. Every request looks its model up.
-static ROWS_BY_INITIAL: LazyLock<[Vec<&Row>; 256]> = LazyLock::new(|| {
-    std::array::from_fn(|initial| {
-        let has_initial = |prefix: &String| prefix.bytes().next().is_none_or(|it| usize::from(it) == initial);
-        ROWS.iter().filter(|row| row.models.is_empty() || row.models.iter().any(has_initial)).collect()
-    })
-});
+/// The limits of [`MATCHED`]. With wildcard routes, clients choose the names.
+const MATCHED_MODELS_MAX: usize = 1_024;
+const MATCHED_NAME_BYTES_MAX: usize = 256;
+
+/// The built-in rules for a model's name at each dialect and vendor.
+type Matches = Vec<(Dialect, String, ModelRules<'static>)>;
+
+thread_local! {
+    /// The models that were looked up. [`ROWS`] never change and overrides are not kept, so no entry goes stale.
+    static MATCHED: RefCell<BTreeMap<String, Matches>> = const { RefCell::new(BTreeMap::new()) };
+}
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -82,12 +88,39 @@ impl<'a> ModelRules<'a> {
         model: &str,
         overrides: Option<&'a RequestRules>,
     ) -> Self {
+        let mut rules: Self = Self::built_in(dialect, vendor.unwrap_or_default(), model);
+        if let Some(overrides) = overrides {
+            rules.layers.insert(0, overrides);
+            rules.names_model = true;
+        }
+        rules
+    }
+
+    fn built_in(dialect: Dialect, vendor: &str, model: &str) -> ModelRules<'static> {
+        MATCHED.with_borrow_mut(|matched| {
+            let mut known = matched.get(model).into_iter().flatten();
+            if let Some((.., rules)) = known.find(|it| it.0 == dialect && it.1 == vendor) {
+                return rules.clone();
+            }
+            let rules = Self::match_rows(dialect, vendor, model);
+            if matched.len() == MATCHED_MODELS_MAX {
+                matched.clear();
+            }
+            if model.len() <= MATCHED_NAME_BYTES_MAX {
+                matched.entry(model.to_owned()).or_default().push((
+                    dialect,
+                    vendor.to_owned(),
+                    rules.clone(),
+                ));
+            }
+            rules
+        })
+    }
+
+    fn match_rows(dialect: Dialect, vendor: &str, model: &str) -> ModelRules<'static> {
         let name = family_name(model);
-        let candidates = &ROWS_BY_INITIAL[usize::from(name.bytes().next().unwrap_or_default())];
-        let rows = candidates.iter().filter(|row| row.applies_to(dialect, vendor.unwrap_or_default(), &name));
-        let mut rules =
-            Self { layers: overrides.into_iter().collect(), names_model: overrides.is_some(), facts: 0 };
-        for row in rows {
+        let mut rules = ModelRules { layers: Vec::new(), names_model: false, facts: 0 };
+        for row in ROWS.iter().filter(|row| row.applies_to(dialect, vendor, &name)) {
             rules.layers.push(&row.rules);
             rules.facts |= row.fact.map_or(0, |fact| 1 << (fact as u8));
             rules.names_model |= !row.models.is_empty();
@@ -179,5 +212,22 @@ mod tests {
         assert!(!rules(None).allows(|rules| rules.forced_tool));
         assert!(rules(Some(&overrides)).allows(|rules| rules.forced_tool));
         assert_eq!(rules(Some(&overrides)).get(|rules| rules.sampling.as_deref()), Some(&[][..]));
+    }
+
+    #[test]
+    fn remembered_rules_are_bounded_and_keep_no_override_or_other_provider() {
+        let (model, overrides) = ("claude-sonnet-5-5", RequestRules::default());
+        for (dialect, vendor) in
+            [(Dialect::Anthropic, ""), (Dialect::OpenAi, ""), (Dialect::OpenAi, "mistral")]
+        {
+            assert_eq!(ModelRules::of(dialect, Some(vendor), model, Some(&overrides)).layers[0], &overrides);
+            assert_eq!(
+                ModelRules::of(dialect, Some(vendor), model, None).layers,
+                ModelRules::match_rows(dialect, vendor, model).layers
+            );
+        }
+        (0..=MATCHED_MODELS_MAX)
+            .for_each(|it| drop(ModelRules::of(Dialect::OpenAi, None, &it.to_string(), None)));
+        assert!(MATCHED.with_borrow(BTreeMap::len) <= MATCHED_MODELS_MAX);
     }
 }

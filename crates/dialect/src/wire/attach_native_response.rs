@@ -15,6 +15,10 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::sync::LazyLock;
 
+/// A chunk that counts as one token. No client sees it.
+pub(crate) const PROGRESS_CHUNK: &[u8] =
+    b"data: {\"choices\":[{\"index\":0,\"delta\":{\"content\":\".\"}}]}\n\n";
+const PROGRESS_LINE: &[u8] = PROGRESS_CHUNK.split_at(PROGRESS_CHUNK.len() - 1).0;
 const NAME: &[u8] = b"original:";
 
 const FIELD: &[u8] = br#","original":"#;
@@ -31,13 +35,28 @@ pub(crate) fn attach_event(event: &[u8], translated: &mut Vec<u8>, start: usize)
         // Remove the blank line that ends the event.
         translated.pop();
     }
+    write_lines(lines, translated);
+}
+
+/// Appends [`PROGRESS_LINE`], with a native event that only adds output.
+pub(crate) fn attach_to_progress(event: &[u8], into: &mut Vec<u8>) {
+    into.extend_from_slice(PROGRESS_LINE);
+    write_lines(sse::lines(event), into);
+}
+
+/// Checks whether [`attach_to_progress`] wrote an event, so that its lines need not be read.
+pub(crate) fn is_progress(event: &[u8]) -> bool {
+    event.strip_prefix(PROGRESS_LINE).is_some_and(|rest| rest.starts_with(NAME))
+}
+
+fn write_lines<'a>(lines: impl Iterator<Item = &'a [u8]>, into: &mut Vec<u8>) {
     for line in lines {
-        translated.extend_from_slice(NAME);
-        translated.push(b' ');
-        translated.extend_from_slice(line);
-        translated.push(b'\n');
+        into.extend_from_slice(NAME);
+        into.push(b' ');
+        into.extend_from_slice(line);
+        into.push(b'\n');
     }
-    translated.push(b'\n');
+    into.push(b'\n');
 }
 
 /// Adds an empty `original` line to each event after `start` except the last, which carries their content.
@@ -62,6 +81,7 @@ fn mark_all_but_last(translated: &mut Vec<u8>, start: usize) {
 /// Appends the native event that is attached to a translated one, and returns it. It is empty if a later event
 /// carries it.
 pub(crate) fn extract_event<'a>(event: &[u8], into: &'a mut Vec<u8>) -> Option<&'a [u8]> {
+    let event = event.strip_prefix(PROGRESS_LINE).unwrap_or(event);
     let (start, mut lines) =
         (into.len(), sse::lines(event).filter_map(|it| it.strip_prefix(NAME)).peekable());
     lines.peek()?;

@@ -41,6 +41,27 @@ impl<const LANES: usize> Block<LANES> {
         self.mask(|lane| lane.simd_eq(u8x16::splat(byte)))
     }
 
+    /// Returns the mask of the bytes with one of two values.
+    #[inline]
+    pub(crate) fn either(self, one: u8, other: u8) -> u64 {
+        self.mask(|lane| lane.simd_eq(u8x16::splat(one)) | lane.simd_eq(u8x16::splat(other)))
+    }
+
+    /// Checks whether any byte has this value, which is cheaper than a mask.
+    #[inline]
+    pub(crate) fn contains(self, byte: u8) -> bool {
+        let matches = self.0.iter().map(|lane| u8x16::from_array(*lane).simd_eq(u8x16::splat(byte)));
+        matches.fold(u8x16::splat(0), |any, lane| any | lane).to_bitmask() != 0
+    }
+
+    /// Checks whether any byte is a control character.
+    #[inline]
+    pub(crate) fn has_control(self) -> bool {
+        let least =
+            self.0.iter().fold(u8x16::splat(u8::MAX), |least, lane| least.min(u8x16::from_array(*lane)));
+        within(least, &(0..=0x1F)).to_bitmask() != 0
+    }
+
     /// Returns the mask of the bytes in this range.
     #[inline]
     #[must_use]

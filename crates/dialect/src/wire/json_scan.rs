@@ -119,6 +119,13 @@ fn decode_string(value: &str) -> Option<Cow<'_, str>> {
     plain_text(value).map(Cow::Borrowed).or_else(unescaped)
 }
 
+/// Decodes the string with which `bytes` start, and returns it with the rest. They need not be valid JSON.
+pub(crate) fn split_string(bytes: &[u8]) -> Option<(Cow<'_, str>, &[u8])> {
+    bytes.first().filter(|first| **first == b'"')?;
+    let (string, rest) = bytes.split_at(validate::string(bytes, 0)?);
+    Some((decode_string(str::from_utf8(string).ok()?)?, rest))
+}
+
 /// Decodes JSON as `serde_json` does. It checks the encoding once, where that checks it for each string.
 pub(crate) fn from_slice<'a, T: Deserialize<'a>>(json: &'a [u8]) -> serde_json::Result<T> {
     simdutf8::basic::from_utf8(json).map_or_else(|_| serde_json::from_slice(json), serde_json::from_str)

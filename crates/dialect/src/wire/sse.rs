@@ -1,5 +1,6 @@
 //! Splits, reads and writes server-sent events.
 
+use super::byte_masks::Block;
 use bytes::BytesMut;
 use serde::Serialize;
 use std::borrow::Cow;
@@ -31,7 +32,13 @@ enum State {
 impl Splitter {
     /// Returns the end offset of the first event in `bytes`. The input must continue where the last call
     /// stopped: at the offset it returned, or after all its bytes if it returned `None`.
+    #[inline]
     pub(crate) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
+        let usual = if matches!(self.at, State::LineStart) { end_of_usual_event(bytes) } else { None };
+        usual.or_else(|| self.find_end_by_lines(bytes))
+    }
+
+    fn find_end_by_lines(&mut self, bytes: &[u8]) -> Option<usize> {
         let mut at = 0;
         loop {
             let rest = &bytes[at..];
@@ -65,6 +72,38 @@ impl Splitter {
     pub(crate) const fn is_at_an_end(&self) -> bool {
         matches!(self.at, State::AfterCr { blank: true })
     }
+}
+
+/// Returns the end of an event that is complete and has no CR near it, without splitting it into lines.
+#[inline]
+fn end_of_usual_event(bytes: &[u8]) -> Option<usize> {
+    let (mut at, mut starts_line) = (0, 1);
+    while at < bytes.len() {
+        let block: Block = Block::of(&bytes[at..]);
+        if block.contains(b'\r') {
+            return None;
+        }
+        let line_ends = block.equal(b'\n');
+        let blank_lines = line_ends & (line_ends << 1 | starts_line);
+        if blank_lines != 0 {
+            return Some(at + blank_lines.trailing_zeros() as usize + 1);
+        }
+        (at, starts_line) = (at + u64::BITS as usize, line_ends >> (u64::BITS - 1));
+    }
+    None
+}
+
+/// Returns the length of the first line. Most lines are too short to repay a call of `memchr2`.
+#[inline]
+fn line_length(bytes: &[u8]) -> usize {
+    let (lanes, rest) = bytes.as_chunks::<16>();
+    for (number, lane) in lanes.iter().enumerate() {
+        let ends = Block::<1>::of(lane).either(b'\n', b'\r');
+        if ends != 0 {
+            return number * lane.len() + ends.trailing_zeros() as usize;
+        }
+    }
+    bytes.len() - rest.len() + rest.iter().take_while(|byte| !matches!(byte, b'\n' | b'\r')).count()
 }
 
 /// Returns the whole of an event whose start is buffered, and empties the buffer. Most events arrive whole.
@@ -113,7 +152,7 @@ pub(crate) fn lines(mut rest: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         rest = &rest[rest.iter().position(|byte| !matches!(byte, b'\n' | b'\r'))?..];
         let line;
-        (line, rest) = rest.split_at(memchr::memchr2(b'\n', b'\r', rest).unwrap_or(rest.len()));
+        (line, rest) = rest.split_at(line_length(rest));
         Some(line)
     })
 }
@@ -208,5 +247,15 @@ mod tests {
         assert!(Event::read(b"event: error\ndata: {}\n\n").is_error);
         assert!(is_comment(b": a\r\n:b\n\n") && is_comment(b"\n"));
         assert!(!is_comment(b": a\noriginal: event: ping\n\n") && !is_comment(b"data: a\n\n"));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn blocks_and_lines_give_the_same_ends(text in "(a{0,70}(\n|\n|\n\n|\n\n|\r|\r\n)){0,5}a{0,20}") {
+            for bytes in (0..text.len()).map(|start| &text.as_bytes()[start..]) {
+                assert_eq!(Splitter::default().find_end(bytes), Splitter::default().find_end_by_lines(bytes));
+                assert_eq!(line_length(bytes), memchr::memchr2(b'\n', b'\r', bytes).unwrap_or(bytes.len()));
+            }
+        }
     }
 }

@@ -20,11 +20,27 @@ use scan_state::{Scan, shortened};
 impl Features {
     /// Scans a request body, which must be valid JSON.
     pub(crate) fn of(api: ClientApi, body: &JsonBody) -> Self {
+        Self::scan(api, body, None)
+    }
+
+    /// Does the same, but skips `messages` if their decoder has counted them and seen only text.
+    pub(crate) fn of_decoded(api: ClientApi, body: &JsonBody, n_text_messages: Option<u32>) -> Self {
+        // The scan reads these fields of a message or a result, and decoders do not.
+        let has_unread_field = ["audio", "citations", "output"].iter().any(|name| body.may_have_field(name));
+        let found = Self::scan(api, body, n_text_messages.filter(|_| !has_unread_field));
+        debug_assert_eq!(format!("{found:?}"), format!("{:?}", Self::of(api, body)));
+        found
+    }
+
+    fn scan(api: ClientApi, body: &JsonBody, n_text_messages: Option<u32>) -> Self {
         let (request, body) = (body.root(), body.bytes());
         let mut scan =
             Scan { api, body, found: Self::NONE.clone(), tool_bytes_max: 0, references: Vec::new() };
         for (name, value) in request.fields().filter(|(_, value)| !value.is_null()) {
-            scan.top_level_field(&name, value);
+            match n_text_messages.filter(|_| name == "messages") {
+                Some(count) => scan.found.messages = scan.found.messages.saturating_add(count),
+                None => scan.top_level_field(&name, value),
+            }
         }
         scan.apply_shared_call_limit(request);
         scan.found.reasoning_max = top_level_options::reasoning_max(request);

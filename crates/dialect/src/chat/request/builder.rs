@@ -34,6 +34,9 @@ pub(crate) struct RequestBuilder<'a> {
     /// Fields whose values are the same in both APIs.
     #[serde(flatten)]
     pub(crate) copied_fields: BTreeMap<&'static str, &'a RawValue>,
+    /// The number of the client's `messages`, if their decoder saw only text, thinking, calls and their results.
+    #[serde(skip)]
+    pub(crate) n_text_messages: Option<u32>,
     stream: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     stream_options: Option<StreamOptions>,

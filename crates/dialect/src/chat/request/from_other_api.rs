@@ -3,6 +3,7 @@
 //! A provider of the client's own API needs no translation. So a conversation is only counted, and
 //! written in the internal format on first use.
 
+use super::billable_features::Features;
 use super::builder::RequestBuilder;
 use super::message_and_media_counts::MediaCounts;
 use super::{ChatRequest, DeferredBody, InternalBody, Scanned, n_choices, n_messages, scan_top_level_fields};
@@ -24,7 +25,8 @@ impl ChatRequest {
         mut builder: RequestBuilder<'_>,
         write_again: impl FnOnce() -> JsonBody + Send + 'static,
     ) -> Result<Self, InvalidRequest> {
-        let scanned = Some(Scanned::of(api, native));
+        let features = Features::of_decoded(api, native, builder.n_text_messages);
+        let scanned = Some(Arc::new(Scanned { api, body: native.clone(), features }));
         let Some(media) = MediaCounts::of_builder(&builder) else {
             return Ok(Self { scanned, ..Self::of_internal(&builder.body(native.bytes().len()))? });
         };

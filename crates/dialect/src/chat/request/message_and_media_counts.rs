@@ -154,7 +154,10 @@ impl<'a> DeserializeSeed<'a> for Entry<'a, '_> {
     fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
         match self.entry_kind {
             EntryKind::Part => deserializer.deserialize_any(self),
-            EntryKind::UnreadMessage => deserializer.deserialize_map(IgnoredAny).map(drop),
+            EntryKind::UnreadMessage => {
+                let is_object = <&RawValue>::deserialize(deserializer)?.get().starts_with('{');
+                if is_object { Ok(()) } else { Err(D::Error::custom("a message is not an object")) }
+            }
             EntryKind::Message | EntryKind::Tool | EntryKind::Function => deserializer.deserialize_map(self),
         }
     }

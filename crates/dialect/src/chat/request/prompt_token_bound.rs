@@ -176,6 +176,9 @@ impl ChatRequest {
 /// Some providers, such as Cohere, normalise before tokenizing. A few characters then decompose into two or
 /// three (UAX 15, composition exclusions).
 pub(crate) fn normalisation_growth(body: &[u8]) -> u64 {
+    if body.is_ascii() {
+        return 0;
+    }
     let growth = |at: usize| {
         let character = body[at..body.len().min(at + 4)].utf8_chunks().next()?.valid().chars().next()?;
         match u32::from(character) {

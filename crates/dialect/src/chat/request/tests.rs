@@ -200,3 +200,28 @@ fn rewrite_always_enables_include_usage() {
         r#"{"stream_options":{"include_usage":true},"stream":true,"model":"m","messages":[]}"#
     );
 }
+
+#[test]
+fn decoding_a_conversation_hides_none_of_its_billable_features() {
+    let fields = [
+        r#""content":"a""#,
+        r#""content":[{"type":"image"}]"#,
+        r#""content":{"type":"image"}"#,
+        r#""content":[{"type":"image"}],"content":"a""#,
+        r#""content":[{"type":"image","type":"text"}]"#,
+        r#""content":[{"type":"web_search_tool_result"}]"#,
+        r#""content":"a","output":[{"type":"image"}]"#,
+        r#""content":"a","\u0061udio":{}"#,
+        r#""content":"a","citations":{"enabled":true}"#,
+        r#""content":"a","tools":[{"type":"new"}]"#,
+    ];
+    let nested = |it: &str| [it.to_owned(), format!(r#""content":[{{"type":"tool_result",{it}}}]"#)];
+    for fields in fields.into_iter().flat_map(nested) {
+        for role in ["user", "assistant", "system"] {
+            let text = format!(r#"{{"model":"m","messages":[{{"role":"{role}",{fields}}}]}}"#);
+            let (api, body) = (ClientApi::Anthropic, JsonBody::new(text.into()));
+            let (request, _) = api.decode_json(&body, &crate::UrlParams::default()).unwrap();
+            assert_eq!(format!("{:?}", request.features()), format!("{:?}", Features::of(api, &body)));
+        }
+    }
+}

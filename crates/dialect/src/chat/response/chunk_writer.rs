@@ -13,10 +13,6 @@ use std::mem;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// A placeholder chunk that stands for at least one output token, beside a native event that the client receives.
-pub(crate) const PROGRESS_CHUNK: &[u8] =
-    b"data: {\"choices\":[{\"index\":0,\"delta\":{\"content\":\".\"}}]}\n\n";
-
 /// A writer of one stream's chunks, with their shared metadata and the state of tool calls.
 #[derive(Debug)]
 pub(crate) struct ChunkWriter {

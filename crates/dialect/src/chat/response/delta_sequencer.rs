@@ -96,6 +96,11 @@ impl DeltaSequencer {
         Ok(fragments)
     }
 
+    /// Checks whether content would pass at once and leave the state unchanged.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.open.is_none() && self.queue.is_empty()
+    }
+
     /// Returns the fragments that are still queued when the stream ends.
     ///
     /// # Errors

@@ -96,7 +96,7 @@ pub(crate) fn call_id(id: String, response_id: &str, index: usize) -> String {
 }
 
 /// A chunk of a stream.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 pub(crate) struct Chunk<'a> {
     #[serde(default)]
     pub(crate) id: Option<String>,
@@ -115,13 +115,13 @@ pub(crate) struct Chunk<'a> {
     pub(crate) search_results: Option<&'a RawValue>,
     /// `None` if the field is missing or `null`.
     #[serde(borrow, default)]
-    error: Option<&'a RawValue>,
+    pub(super) error: Option<&'a RawValue>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 pub(crate) struct ChunkChoice {
     #[serde(default)]
-    error: Option<Box<RawValue>>,
+    pub(super) error: Option<Box<RawValue>>,
     #[serde(default, deserialize_with = "null_as_default")]
     pub(crate) delta: ParsedDelta,
     #[serde(default)]

@@ -12,6 +12,7 @@ use super::model_and_finish_reasons::Generation;
 use super::parse_usage::ReportedUsage;
 use super::provider_error::ProviderError;
 use super::read_usage_and_error::{ERROR_KEY, Envelope};
+use crate::wire::attach_native_response::is_progress;
 use crate::wire::sse::{Event, Splitter, is_comment, write_json_event};
 use bytes::{Bytes, BytesMut};
 use memchr::memmem::Finder;
@@ -175,7 +176,7 @@ impl StreamReader {
             Some(end) => {
                 let end = self.partial_event.len() + end;
                 self.partial_event.extend_from_slice(bytes);
-                let joined = self.partial_event.split().freeze();
+                let joined = std::mem::take(&mut self.partial_event).freeze();
                 Ok(self.read_events(&joined, end))
             }
             None if self.partial_event.len() + bytes.len() > self.event_bytes_max => {
@@ -263,6 +264,10 @@ impl StreamReader {
             // the bytes were split.
             return EventAction::Hide;
         }
+        if is_progress(&buffer[span.clone()]) && self.only_counts_content() {
+            self.progress.n_chunks += 1;
+            return EventAction::Pass;
+        }
         let event = Event::read(&buffer[span.clone()]);
         let Some(data) = &event.data else { return EventAction::Pass };
         if is_done(data) {
@@ -283,12 +288,18 @@ impl StreamReader {
                 && EMPTY_STRING.find(&self.first_event).is_some()
                 && self.chunk_head().is_some_and(|head| head.id.is_empty());
             if self.progress.n_chunks == 1 {
-                self.first_event = buffer.slice(span);
+                // A slice would keep a whole read buffer until the stream ends.
+                self.first_event = Bytes::copy_from_slice(&buffer[span]);
             } else if is_second_after_no_id || (is_generating && self.progress.finished) {
-                self.later_event = buffer.slice(span);
+                self.later_event = Bytes::copy_from_slice(&buffer[span]);
             }
         }
         action
+    }
+
+    /// Checks whether a chunk with nothing but content changes only the count. The first two may be kept.
+    const fn only_counts_content(&self) -> bool {
+        self.progress.n_chunks >= 2 && matches!(self.progress.usage, ReportedUsage::Absent)
     }
 
     /// Reads a chunk's usage and error. Searches for the keys first, so most chunks are never parsed.

@@ -8,6 +8,7 @@ use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
@@ -51,6 +52,7 @@ struct Block<'a> {
     #[serde(borrow)]
     citations: Option<&'a RawValue>,
     is_error: Option<bool>,
+    tools: Option<IgnoredAny>,
 }
 
 #[derive(Default, Deserialize)]
@@ -75,6 +77,8 @@ pub(super) struct MessageDecoder<'a> {
     /// The tools of the request, to which a message may add.
     pub(super) tools: ToolList<'a>,
     pub(super) losses: Losses,
+    /// Whether any content may cost more than its bytes, so that the scan for billable features must read it.
+    pub(super) needs_scan: bool,
 }
 
 impl<'a> MessageDecoder<'a> {
@@ -86,6 +90,7 @@ impl<'a> MessageDecoder<'a> {
     }
 
     pub(super) fn message(&mut self, message: &InputMessage<'a>) -> Result<(), Untranslatable> {
+        self.needs_scan |= message.tools.is_some();
         match (&*message.role, Text::of(message.content)) {
             ("system", _) => self.system(message.content)?,
             ("user", Some(text)) => self.push("user", vec![Part::text(text)]),
@@ -117,6 +122,7 @@ impl<'a> MessageDecoder<'a> {
                 self.add_part(raw, &block, &mut parts)?;
                 continue;
             }
+            self.needs_scan |= block.tools.is_some();
             let result = block.content.map_or(Ok(Vec::new()), |content| self.parts(content))?;
             self.messages.push(Message {
                 role: "tool",
@@ -140,6 +146,7 @@ impl<'a> MessageDecoder<'a> {
                 "tool_use" => message.tool_calls.push(call(&block)?),
                 // The work of a hosted tool. The text that follows has what the model made of it.
                 kind if kind.ends_with("_tool_use") || kind.ends_with("_tool_result") => {
+                    self.needs_scan = true;
                     self.losses.ignore_if(true, &format!("{CONTENT}.{kind}"));
                 }
                 _ => self.add_part(raw, &block, &mut parts)?,
@@ -167,6 +174,7 @@ impl<'a> MessageDecoder<'a> {
         block: &Block<'a>,
         parts: &mut Vec<Part<'a>>,
     ) -> Result<(), Untranslatable> {
+        self.needs_scan |= block.kind != "text";
         let source: Source<'a> = block.source.and_then(|raw| self.read(raw).ok()).unwrap_or_default();
         self.losses.ignore_if(block.context.is_some(), "messages.content.context");
         self.losses
@@ -218,6 +226,7 @@ pub(super) struct InputMessage<'a> {
     role: Cow<'a, str>,
     #[serde(borrow)]
     content: &'a RawValue,
+    tools: Option<IgnoredAny>,
 }
 
 /// Writes a block that loads or removes a tool as text.

@@ -27,16 +27,17 @@ pub(crate) fn decode(root: Node<'_>) -> Result<DecodedRequest<'_>, Untranslatabl
         decode_tool(root, tool, &mut decoder.tools)?;
     }
     rest.take_raw("system").map(|system| decoder.system(system)).transpose()?;
-    for message in rest.take::<Vec<InputMessage<'_>>>("messages")?.unwrap_or_default() {
-        decoder.message(&message)?;
-    }
-    let MessageDecoder { mut messages, mut tools, mut losses, .. } = decoder;
+    let inputs = rest.take::<Vec<InputMessage<'_>>>("messages")?.unwrap_or_default();
+    decoder.messages.reserve(inputs.len());
+    inputs.iter().try_for_each(|message| decoder.message(message))?;
+    let MessageDecoder { mut messages, mut tools, mut losses, needs_scan, .. } = decoder;
     // A mark on the request as a whole stands for one on its last block.
     if let (Some(mark), Some(last)) = (rest.take_raw("cache_control"), messages.last_mut()) {
         last.cache_control = Some(mark);
     }
     let mut builder = RequestBuilder::default();
     builder.messages = messages;
+    builder.n_text_messages = inputs.len().try_into().ok().filter(|_| !needs_scan);
     let has_tools = !tools.functions.is_empty() || tools.web_search.is_some();
     if let Some(choice) = rest.take_raw("tool_choice").filter(|_| has_tools) {
         (builder.tool_choice, builder.parallel_tool_calls) = decode_tool_choice(choice, &mut tools)?;

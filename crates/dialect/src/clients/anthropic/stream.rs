@@ -8,11 +8,12 @@ use super::citations;
 use super::error::ErrorResponse;
 use super::response::{Block, Message, empty_object, stop_reason};
 use super::usage::Usage;
+use crate::chat::response::chunk_reader::ChunkReader;
 use crate::chat::response::collect_citations::{CitationCollector, Rest};
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
 use crate::chat::response::finish_reason::early_end;
-use crate::chat::response::full_decode::{Chunk, ParsedDelta, ThinkingDelta};
+use crate::chat::response::full_decode::{ParsedDelta, ThinkingDelta};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};
@@ -25,6 +26,7 @@ pub(crate) struct Encoder {
     open: Option<OpenBlock>,
     /// The number of blocks started so far.
     n_blocks: u64,
+    chunks: ChunkReader,
     sequence: DeltaSequencer,
     has_called: bool,
     /// The stop reason, held until it is sent together with the usage.
@@ -70,8 +72,6 @@ enum StreamEvent<'a> {
 #[derive(Serialize)]
 #[serde(tag = "type")]
 enum Delta<'a> {
-    #[serde(rename = "text_delta")]
-    Text { text: &'a str },
     #[serde(rename = "thinking_delta")]
     Thinking { thinking: &'a str },
     #[serde(rename = "signature_delta")]
@@ -150,7 +150,13 @@ impl Encoder {
     }
 
     fn encode_chunk(&mut self, data: &[u8], out: &mut Vec<u8>) -> Result<(), ProviderError> {
-        let chunk = Chunk::read(data)?;
+        if self.sequence.is_idle()
+            && let Some(text) = self.chunks.next_text(data)
+        {
+            self.write_text(&text, out);
+            return Ok(());
+        }
+        let chunk = self.chunks.read(data)?;
         self.usage = Usage::of(chunk.usage).unwrap_or(self.usage);
         if self.stage == Stage::NotStarted {
             self.begin(chunk.id.as_deref(), chunk.model.as_deref(), out);
@@ -201,11 +207,24 @@ impl Encoder {
         for thought in delta.thinking_blocks.unwrap_or_default() {
             self.finish_thinking(thought, out);
         }
-        for text in [non_empty(content.text), non_empty(delta.refusal)].into_iter().flatten() {
-            self.open_text(out);
-            self.citations.add_text(&text);
-            self.write_delta(Delta::Text { text: &text }, out);
+        for text in [content.text, delta.refusal].into_iter().flatten() {
+            self.write_text(&text, out);
         }
+    }
+
+    /// Writes a text delta. Most events are one, so only the values that vary go through serde.
+    fn write_text(&mut self, text: &str, out: &mut Vec<u8>) {
+        if text.is_empty() {
+            return;
+        }
+        self.open_text(out);
+        self.citations.add_text(text);
+        out.extend_from_slice(b"event: content_block_delta\n");
+        out.extend_from_slice(br#"data: {"type":"content_block_delta","index":"#);
+        serde_json::to_writer(&mut *out, &self.n_blocks.saturating_sub(1)).expect("a number serialises");
+        out.extend_from_slice(br#","delta":{"type":"text_delta","text":"#);
+        serde_json::to_writer(&mut *out, text).expect("a string serialises");
+        out.extend_from_slice(b"}}\n\n");
     }
 
     /// Ends a thinking block with its signature, or writes a redacted one. Each block has its own signature.

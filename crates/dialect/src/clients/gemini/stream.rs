@@ -6,11 +6,11 @@ use super::error::ErrorResponse;
 use super::grounding;
 use super::response::{Candidate, Content, Part, Response, finish_reason, finish_reason_for_partial_call};
 use super::usage::Usage;
+use crate::chat::response::chunk_reader::ChunkReader;
 use crate::chat::response::collect_citations::{CitationCollector, Rest};
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
 use crate::chat::response::finish_reason::early_end;
-use crate::chat::response::full_decode::Chunk;
 use crate::chat::response::provider_error::ProviderError;
 use crate::providers::gemini::logprobs::LogprobsResult;
 use crate::wire::attach_native_response;
@@ -22,6 +22,7 @@ use std::mem;
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
     model: String,
+    chunks: ChunkReader,
     sequence: DeltaSequencer,
     /// The tool call being assembled: its id, name and arguments.
     call: Option<[String; 3]>,
@@ -60,7 +61,7 @@ impl Encoder {
     }
 
     fn encode_chunk(&mut self, data: &[u8], out: &mut Vec<u8>) -> Result<(), ProviderError> {
-        let chunk = Chunk::read(data)?;
+        let chunk = self.chunks.read(data)?;
         non_empty(chunk.id).into_iter().for_each(|id| self.sequence.response_id = id);
         self.model = non_empty(chunk.model).unwrap_or_else(|| mem::take(&mut self.model));
         self.usage = Usage::of(chunk.usage).or(self.usage);

@@ -9,12 +9,13 @@ use super::logprobs::Logprob;
 use super::response::{Annotation, Item, Part, Response, Status};
 use super::usage::Usage;
 use crate::chat::request::decode_tools::CallForm;
+use crate::chat::response::chunk_reader::ChunkReader;
 use crate::chat::response::citation::Citation;
 use crate::chat::response::collect_citations::{CitationCollector, Rest};
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
 use crate::chat::response::finish_reason::early_end;
-use crate::chat::response::full_decode::{CalledTool, Chunk, ParsedDelta};
+use crate::chat::response::full_decode::{CalledTool, ParsedDelta};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};
@@ -41,6 +42,7 @@ pub(crate) struct Encoder {
     usage: Option<Usage>,
     output: Vec<Item>,
     open: Option<OpenItem>,
+    chunks: ChunkReader,
     sequence: DeltaSequencer,
     /// The log probabilities to send with the next text delta.
     logprobs: Vec<Logprob>,
@@ -136,6 +138,7 @@ impl Default for Encoder {
             usage: None,
             output: Vec::new(),
             open: None,
+            chunks: ChunkReader::default(),
             sequence: DeltaSequencer::default(),
             logprobs: Vec::new(),
             logprobs_bytes: 0,
@@ -269,7 +272,7 @@ impl Encoder {
     }
 
     fn encode_chunk(&mut self, data: &[u8], out: &mut Vec<u8>) -> Result<(), ProviderError> {
-        let chunk = Chunk::read(data)?;
+        let chunk = self.chunks.read(data)?;
         self.usage = Usage::of(chunk.usage).or(self.usage);
         if self.stage == Stage::NotStarted {
             self.id = chunk.id.unwrap_or_default();

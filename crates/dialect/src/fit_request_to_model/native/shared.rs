@@ -9,6 +9,7 @@ use crate::wire::editable_json::Json;
 use memchr::memmem;
 use quorate_domain::IdentifierPattern;
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
 /// Checks whether a request may contain `text`. This spares most requests a scan of their conversation.
 pub(super) fn mentions(request: &Json<'_>, text: &str) -> bool {
@@ -16,7 +17,8 @@ pub(super) fn mentions(request: &Json<'_>, text: &str) -> bool {
 }
 
 pub(super) fn may_have_tokens(request: &Json<'_>) -> bool {
-    mentions(request, PREFIX)
+    static TOKEN: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::Finder::new(PREFIX));
+    TOKEN.find(request.raw().as_bytes()).is_some()
 }
 
 /// Checks whether a field holds a reasoning token. A native response has none, so it is another model's.

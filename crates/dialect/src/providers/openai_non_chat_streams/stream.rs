@@ -2,10 +2,10 @@
 //!
 //! No client sees these chunks. They travel alongside the native events and report progress and usage.
 
-use crate::chat::response::chunk_writer::PROGRESS_CHUNK;
 use crate::chat::response::count_hosted_calls;
 use crate::chat::response::model_and_finish_reasons::responses_finish_reason;
 use crate::chat::response::usage_extensions::ServerToolUse;
+use crate::wire::attach_native_response::PROGRESS_CHUNK;
 use crate::wire::sse::{DONE, Event, leading_type, write_event};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

@@ -1,12 +1,12 @@
 //! A borrowed JSON value that is inspected without decoding it.
 
 use super::validate::{INDEXED_BYTES_MIN, Span};
-use super::{decode_string, end_of_string, end_of_value, span_of};
+use super::{decode_string, end_of_any_string, end_of_plain_string, end_of_value, plain_text, span_of};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
 
-const NEAR_SPANS: usize = 8;
+const NEAR_SPANS: usize = 12;
 
 /// One value of a text that is known to be valid JSON.
 ///
@@ -15,6 +15,8 @@ const NEAR_SPANS: usize = 8;
 pub(crate) struct Node<'a> {
     raw: &'a str,
     index: Option<Index<'a>>,
+    /// Whether the value is known to be a string without escapes.
+    is_plain: bool,
 }
 
 /// A value's place in the index of its body.
@@ -40,7 +42,7 @@ impl<'a> Node<'a> {
 
     /// Wraps the text of a value.
     pub(crate) const fn of_text(raw: &'a str) -> Self {
-        Self { raw, index: None }
+        Self { raw, index: None, is_plain: false }
     }
 
     pub(super) const fn indexed(self, offset: usize, spans: &'a [Span]) -> Self {
@@ -59,7 +61,7 @@ impl<'a> Node<'a> {
             offset: offset + start,
             spans: if raw.len() < INDEXED_BYTES_MIN { &[] } else { spans },
         });
-        Self { raw, index }
+        Self { raw, index, is_plain: false }
     }
 
     /// Returns the value as it is written.
@@ -93,7 +95,7 @@ impl<'a> Node<'a> {
     pub(crate) fn fields(self) -> impl Iterator<Item = (Cow<'a, str>, Self)> {
         let mut children = if self.is_object() { self } else { Self::of_text("") }.children();
         std::iter::from_fn(move || {
-            Some((decode_string(children.next_name()?.raw).unwrap_or_default(), children.next_value()?))
+            Some((children.next_name()?.text().unwrap_or_default(), children.next_value()?))
         })
     }
 
@@ -146,8 +148,15 @@ impl<'a> Node<'a> {
     }
 
     /// Decodes a string.
+    #[inline]
     pub(crate) fn text(self) -> Option<Cow<'a, str>> {
-        decode_string(self.raw)
+        if self.is_plain { self.plain_text().map(Cow::Borrowed) } else { decode_string(self.raw) }
+    }
+
+    /// Returns the content of a string without escapes.
+    #[inline]
+    pub(super) fn plain_text(self) -> Option<&'a str> {
+        if self.is_plain { self.raw.get(1..self.raw.len() - 1) } else { plain_text(self.raw) }
     }
 
     /// Decodes the string in the field `name`, under the conditions of [`Node::get`].
@@ -175,14 +184,25 @@ impl<'a> Children<'a> {
         if bytes[start] != b'"' {
             return None;
         }
-        self.at = end_of_string(bytes, start) + 1;
-        self.parent.raw.get(start..self.at).map(Node::of_text)
+        let plain_end = end_of_plain_string(bytes, start);
+        self.at = plain_end.unwrap_or_else(|| end_of_any_string(bytes, start)) + 1;
+        Some(Node { raw: self.parent.raw.get(start..self.at)?, index: None, is_plain: plain_end.is_some() })
     }
 
     /// Returns the next item, or the value of the field whose name was just read.
     #[inline]
     pub(super) fn next_value(&mut self) -> Option<Node<'a>> {
-        let start = self.next_start()?;
+        let (start, bytes) = (self.next_start()?, self.parent.raw.as_bytes());
+        if bytes[start] == b'"'
+            && let Some(quote) = end_of_plain_string(bytes, start)
+        {
+            self.at = quote + 1;
+            return Some(Node { raw: self.parent.raw.get(start..self.at)?, index: None, is_plain: true });
+        }
+        if matches!(bytes[start], b']' | b'}') { None } else { self.value_at(start) }
+    }
+
+    fn value_at(&mut self, start: usize) -> Option<Node<'a>> {
         let (length, index) = match &mut self.parent.index {
             None => (None, None),
             Some(index) => {
@@ -192,7 +212,7 @@ impl<'a> Children<'a> {
         };
         self.at = length.map_or_else(|| end_of_value(self.parent.raw.as_bytes(), start), |it| start + it);
         let raw = self.parent.raw.get(start..self.at).filter(|raw| !raw.is_empty())?;
-        Some(Node { raw, index })
+        Some(Node { raw, index, is_plain: false })
     }
 
     #[inline]

@@ -4,7 +4,6 @@
 //! left to `serde_json`, so the results are the same.
 
 use super::borrowed_value::{Children, Node};
-use super::plain_text;
 use serde::de::value::{BorrowedStrDeserializer, MapDeserializer};
 use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -73,7 +72,7 @@ impl<'a> Deserializer<'a> for Validated<'a> {
 
     #[inline]
     fn deserialize_str<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value> {
-        match plain_text(self.0.raw()) {
+        match self.0.plain_text() {
             Some(text) => visitor.visit_borrowed_str(text),
             None => self.fallback().deserialize_str(visitor),
         }

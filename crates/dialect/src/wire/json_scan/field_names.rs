@@ -12,26 +12,41 @@ impl FieldNames {
     pub(super) const NONE: Self = Self([0; WORDS]);
 
     /// Adds a name as it is written. One with an escape could be any name.
-    #[inline]
     pub(super) fn add(&mut self, name: &[u8]) {
-        let Some(bits) = bits(name) else { return self.0 = [u64::MAX; WORDS] };
-        bits.into_iter().for_each(|(word, bit)| self.0[word] |= bit);
-        if name.len() > ANY_URL.len() && name.ends_with(ANY_URL.as_bytes()) {
-            self.add(ANY_URL.as_bytes());
+        if name.contains(&b'\\') {
+            self.0 = [u64::MAX; WORDS];
+        } else {
+            self.add_plain(name);
+        }
+    }
+
+    /// Adds a name that has no escape.
+    #[inline]
+    pub(super) fn add_plain(&mut self, name: &[u8]) {
+        let mut set = |name| bits(name).into_iter().for_each(|(word, bit)| self.0[word] |= bit);
+        set(name);
+        if name.ends_with(ANY_URL.as_bytes()) {
+            set(ANY_URL.as_bytes());
         }
     }
 
     pub(super) fn may_have(&self, name: &str) -> bool {
-        bits(name.as_bytes()).into_iter().flatten().all(|(word, bit)| self.0[word] & bit != 0)
+        bits(name.as_bytes()).into_iter().all(|(word, bit)| self.0[word] & bit != 0)
     }
 }
 
-/// Returns the two bits of a name, each as a word's index and a mask, or `None` if the name has an escape.
+/// Returns the two bits of a name, each as a word's index and a mask. Only its length and its ends count.
 #[inline]
-fn bits(name: &[u8]) -> Option<[(usize, u64); 2]> {
-    let step = |hash: u64, byte: &u8| (*byte != b'\\').then(|| hash.rotate_left(7) ^ u64::from(byte | 0x20));
-    let hash = name.iter().try_fold(0, step)?.wrapping_mul(0x9E37_79B9_7F4A_7C15);
-    Some([hash >> 52, hash >> 40].map(|place| (place as usize / 64 % WORDS, 1 << (place % 64))))
+fn bits(name: &[u8]) -> [(usize, u64); 2] {
+    const LOWER_CASE: u64 = u64::from_le_bytes([0x20; 8]);
+    let ends = match name.first_chunk().zip(name.last_chunk()) {
+        Some((first, last)) => {
+            u64::from(u32::from_le_bytes(*first)) << 32 | u64::from(u32::from_le_bytes(*last))
+        }
+        None => name.iter().fold(0, |ends, byte| ends << 8 | u64::from(*byte)),
+    };
+    let hash = ((ends | LOWER_CASE) ^ name.len() as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+    [hash >> 52, hash >> 40].map(|place| (place as usize / 64 % WORDS, 1 << (place % 64)))
 }
 
 #[cfg(test)]

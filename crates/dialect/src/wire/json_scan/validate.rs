@@ -7,8 +7,8 @@ use super::end_of_plain_string;
 use super::field_names::FieldNames;
 use crate::wire::byte_masks::Block;
 
-/// A shorter value is scanned again faster than it is looked up.
-pub(super) const INDEXED_BYTES_MIN: usize = 64;
+/// A shorter value is scanned again faster than it is looked up: a string then fits one vector.
+pub(super) const INDEXED_BYTES_MIN: usize = 18;
 /// The memory of a decoded value, however short its text is.
 const VALUE_BYTES: usize = 128;
 /// The first allocation of a decoded list or object, such as a B-tree's node.
@@ -103,8 +103,17 @@ impl Scanner<'_> {
     #[inline]
     fn name(&mut self, at: usize) -> Option<usize> {
         self.literal(at, b"\"")?;
-        let end = string(self.bytes, at)?;
-        self.names.add(&self.bytes[at + 1..end - 1]);
+        let end = match end_of_plain_string(self.bytes, at) {
+            Some(quote) => {
+                self.names.add_plain(&self.bytes[at + 1..quote]);
+                quote + 1
+            }
+            None => {
+                let quote = end_of_long_string(self.bytes, at)?;
+                self.names.add(&self.bytes[at + 1..quote]);
+                quote + 1
+            }
+        };
         let colon = self.after_space(end);
         Some(self.after_space(self.literal(colon, b":")?))
     }
@@ -140,7 +149,7 @@ impl Scanner<'_> {
 }
 
 #[inline]
-fn string(bytes: &[u8], open: usize) -> Option<usize> {
+pub(super) fn string(bytes: &[u8], open: usize) -> Option<usize> {
     end_of_plain_string(bytes, open).or_else(|| end_of_long_string(bytes, open)).map(|quote| quote + 1)
 }
 
@@ -150,7 +159,7 @@ fn end_of_long_string(bytes: &[u8], open: usize) -> Option<usize> {
     loop {
         let block: Block = Block::of(bytes.get(at..)?);
         let (quotes, backslashes) = (block.equal(b'"'), block.equal(b'\\'));
-        let mut ends = quotes | block.within(&(0..=0x1F));
+        let mut ends = if block.has_control() { quotes | controls(&bytes[at..]) } else { quotes };
         if backslashes | starts_escaped != 0 {
             let escaped;
             (escaped, starts_escaped) = escaped_bytes(backslashes, starts_escaped);
@@ -168,6 +177,12 @@ fn end_of_long_string(bytes: &[u8], open: usize) -> Option<usize> {
         }
         at += u64::BITS as usize;
     }
+}
+
+/// Returns the mask of a block's control characters. Valid JSON has them only between values.
+#[cold]
+fn controls(bytes: &[u8]) -> u64 {
+    <Block>::of(bytes).within(&(0..=0x1F))
 }
 
 /// Returns the mask of the bytes that a backslash escapes, and 1 if that includes the next block's first byte.
