@@ -473,6 +473,11 @@ bench: bench-binaries ## measure against nginx, a bare proxy, LiteLLM and the la
 	@$(if $(filter --only --body --keys-max,$(BENCH_ARGS)),,\
 	  sed -i -e '5r $(TARGET)/bench.md' -e '6,$$d' docs/performance-results.md)
 
+.PHONY: soak
+soak: bench-binaries ## three nodes serve new end users and must level off (MINUTES=120 BINARY=other/quorate); by default, plots into docs/
+	$(TARGET)/release/quorate-bench --quorate $(or $(BINARY),$(TARGET)/release/quorate) --soak $(or $(MINUTES),120) \
+	  --plots $(or $(PLOTS),$(if $(MINUTES)$(BINARY),$(TARGET),docs))
+
 .PHONY: instructions
 instructions: bench-binaries ## count a node's instructions per request with callgrind; fails at 5 % over tests/bench/instructions.json
 	@$(call install_missing,valgrind)

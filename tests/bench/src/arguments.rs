@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use std::net::SocketAddr;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -21,6 +22,11 @@ pub(crate) enum Role {
     /// The bare pass-through.
     Bare {
         /// The provider.
+        upstream: SocketAddr,
+    },
+    /// A slow network in front of a node.
+    Relay {
+        /// The node's peer address.
         upstream: SocketAddr,
     },
     /// A node of the cluster whose writes are measured.
@@ -68,7 +74,9 @@ pub(crate) struct Plan {
     pub(crate) plots: Option<PathBuf>,
     /// The file of instruction counts to check, in place of all other measurements.
     pub(crate) instructions: Option<PathBuf>,
-    /// The most keys that a node is given.
+    /// The length of a soak, which runs in place of all other measurements.
+    pub(crate) soak_minutes: Option<NonZeroU32>,
+    /// The most keys that a node is given. If it is set, it is also the number of idle end users.
     pub(crate) keys_max: u32,
     /// The machine's cores.
     pub(crate) cores: usize,
@@ -94,6 +102,7 @@ impl Default for Plan {
             litellm: None,
             plots: None,
             instructions: None,
+            soak_minutes: None,
             keys_max: u32::MAX,
             cores: std::thread::available_parallelism().map_or(2, usize::from),
             report: None,
@@ -103,6 +112,13 @@ impl Default for Plan {
             body: String::new(),
             only: String::new(),
         }
+    }
+}
+
+impl Plan {
+    /// Returns all cores as a list for `taskset`.
+    pub(crate) fn all_cores(&self) -> String {
+        format!("0-{}", self.cores - 1)
     }
 }
 
@@ -133,6 +149,7 @@ impl Arguments {
                     return Ok(Self { role: Role::Quality { data: value.into(), vectors: vectors.into() } });
                 }
                 "bare" => return Ok(Self { role: Role::Bare { upstream: value.parse()? } }),
+                "relay" => return Ok(Self { role: Role::Relay { upstream: value.parse()? } }),
                 "replica" => {
                     return Ok(Self { role: Role::Replica { folder: value.into(), leader: words.next() } });
                 }
@@ -141,6 +158,7 @@ impl Arguments {
                 "--litellm" => plan.litellm = Some(value.into()),
                 "--plots" => plan.plots = Some(value.into()),
                 "--instructions" => plan.instructions = Some(value.into()),
+                "--soak" => plan.soak_minutes = Some(value.parse()?),
                 "--keys-max" => plan.keys_max = value.parse()?,
                 "--report" => plan.report = Some(value.into()),
                 "--rounds" => plan.rounds = value.parse()?,

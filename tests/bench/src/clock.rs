@@ -9,6 +9,10 @@ pub(crate) fn now() -> Instant {
     Instant::now()
 }
 
+pub(crate) fn seconds_since(start: Instant) -> f64 {
+    (now() - start).as_secs_f64()
+}
+
 /// The machine's clock, for what is measured in this process.
 #[derive(Debug)]
 pub(crate) struct SystemClock {

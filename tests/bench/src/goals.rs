@@ -2,6 +2,10 @@
 
 /// Ten times the input may take this many times the time and memory.
 pub(crate) const GROWTH_MAX: f64 = 11.0;
+/// The log entries of a new end user's request, at a rate at which nothing is batched.
+pub(crate) const COLD_ENTRIES_MAX: f64 = 1.2;
+/// What each node may write to its disk for such a request.
+pub(crate) const COLD_WRITTEN_KB_MAX: f64 = 8.0;
 
 /// Figures that should not exceed their limits.
 #[derive(Debug, Default)]
@@ -20,6 +24,29 @@ impl Goals {
         }
         format!("\n### Goals\n\n| goal | limit | found | reached |\n|---|---|---|---|\n{}", self.0.concat())
     }
+}
+
+/// A measured value, with its limit if it has a goal.
+#[derive(Debug)]
+pub(crate) struct Figure {
+    pub(crate) name: String,
+    pub(crate) value: f64,
+    pub(crate) limit: Option<f64>,
+}
+
+impl Figure {
+    pub(crate) const fn new(name: String, value: f64) -> Self {
+        Self { name, value, limit: None }
+    }
+
+    pub(crate) fn at_most(self, limit: f64) -> Self {
+        Self { limit: Some(limit), ..self }
+    }
+}
+
+/// Formats a cell of a table. Only small values have decimals.
+pub(crate) fn cell(value: f64) -> String {
+    format!(" {value:.*} |", if value < 20.0 { 2 } else { 0 })
 }
 
 #[cfg(test)]

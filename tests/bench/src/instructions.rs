@@ -2,18 +2,26 @@
 //!
 //! Unlike times, the counts barely depend on the machine's load. They do depend on the compiler and the dependencies.
 
+use crate::end_users;
 use crate::http::Connection;
 use crate::quorate::{self, Launch};
+use crate::routing;
 use crate::workloads::{NATIVE, SMALL, TRANSLATED, Workload};
 use anyhow::{Context, Result, bail, ensure};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
+/// It comes after [`SMALL`], because it changes that route.
+const LEARNED: Workload = Workload { name: "small, learned", ..SMALL };
+/// Each request is from a new end user. It comes last, because it leaves work for the background.
+const COLD: Workload = Workload { name: "small, cold", ..SMALL };
 /// Each workload with its number of requests.
-const CASES: [(Workload, u64); 3] = [(SMALL, 2_048), (NATIVE, 128), (TRANSLATED, 128)];
+const CASES: [(Workload, u32); 5] =
+    [(SMALL, 2_048), (NATIVE, 128), (TRANSLATED, 128), (LEARNED, 2_048), (COLD, 1_024)];
 const GROWTH_PERCENT_MAX: u64 = 5;
 
 type Counts = BTreeMap<String, u64>;
@@ -31,10 +39,26 @@ pub(crate) async fn check(binary: &Path, committed: &Path, upstream: SocketAddr)
     let key = quorate::set_up(&mut node.leader, upstream).await?;
     let (mut connection, mut counts) = (Connection::open(node.target.addresses[0]).await?, Counts::new());
     for (dump, (workload, n_requests)) in (1..).zip(CASES) {
-        let request = workload.request(&key);
+        if workload.name == LEARNED.name {
+            // The count of a build without learned routes is still useful for the other workloads.
+            let learned =
+                routing::learn(&mut node.leader.connect_again().await?, workload.model, false).await;
+            learned.with_context(|| format!("cannot train a route, after counting {counts:?}"))?;
+        }
+        let is_cold = workload.name == COLD.name;
+        if is_cold {
+            let mut admin = node.leader.connect_again().await?;
+            let route = json!({"name": COLD.model, "strategy": "ordered", "targets": ["bench-model"]});
+            admin.call("POST", "/apply", &json!({"routes": [route]})).await?;
+            end_users::create_template(&mut admin, "week").await?;
+        }
+        let mut request = workload.request(&key);
         // The first round warms up.
-        for control in ["--zero", "--dump"] {
-            for _ in 0..n_requests {
+        for (first, control) in [(0, "--zero"), (n_requests, "--dump")] {
+            for user in first..first + n_requests {
+                if is_cold {
+                    request = end_users::numbered(&key, user);
+                }
                 ensure!(connection.exchange(&request).await? == 200, "a request failed");
             }
             let done = Command::new("callgrind_control")
@@ -45,7 +69,7 @@ pub(crate) async fn check(binary: &Path, committed: &Path, upstream: SocketAddr)
         }
         let profile = fs::read_to_string(format!("{}.{dump}", profiles.display()))?;
         let total = profile.lines().find_map(|line| line.strip_prefix("totals: ")).context("no totals")?;
-        counts.insert(workload.name.to_owned(), total.trim().parse::<u64>()? / n_requests);
+        counts.insert(workload.name.to_owned(), total.trim().parse::<u64>()? / u64::from(n_requests));
     }
     if !committed.exists() {
         fs::write(committed, serde_json::to_string_pretty(&counts)? + "\n")?;

@@ -4,9 +4,13 @@ use crate::clock;
 use crate::http::Connection;
 use crate::statistics;
 use crate::target::Target;
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use std::cell::Cell;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
+
+/// An event may leave work behind, such as freeing memory, so requests go on for this long after it.
+const AFTERMATH: Duration = Duration::from_secs(1);
 
 /// What one measurement found.
 #[derive(Clone, Copy, Debug, Default)]
@@ -51,6 +55,39 @@ pub(crate) async fn run(
     #[expect(clippy::cast_precision_loss, reason = "nobody counts to 2^53 answers")]
     let per_second = answers as f64 / elapsed;
     Ok(Found { answers, errors, per_second, p50: at(500), p99: at(990) })
+}
+
+/// Repeats a request during an event and its [`AFTERMATH`]. Returns the event's result and the longest latency.
+pub(crate) async fn slowest_ms_around<T>(
+    target: &Target,
+    request: &[u8],
+    event: impl Future<Output = Result<T>>,
+) -> Result<(T, f64)> {
+    let (is_done, mut connection) = (Cell::new(false), target.connect(0).await?);
+    // The first request may wait for a grant.
+    timed(&mut connection, request).await?;
+    let event = async {
+        let result = event.await;
+        tokio::time::sleep(AFTERMATH).await;
+        is_done.set(true);
+        result
+    };
+    let requests = async {
+        let mut slowest = 0.0_f64;
+        while !is_done.get() {
+            slowest = slowest.max(timed(&mut connection, request).await?);
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        Ok(slowest * 1e3)
+    };
+    tokio::try_join!(event, requests)
+}
+
+/// Returns the seconds of one request, which must succeed.
+pub(crate) async fn timed(connection: &mut Connection, request: &[u8]) -> Result<f64> {
+    let started = clock::now();
+    ensure!(connection.exchange(request).await? == 200, "{}", String::from_utf8_lossy(connection.body()));
+    Ok(clock::seconds_since(started))
 }
 
 /// The microseconds of each good answer, and how many were not good.

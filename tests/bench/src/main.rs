@@ -19,6 +19,7 @@ mod canned;
 mod clock;
 mod content;
 mod edge;
+mod end_users;
 mod generated_examples;
 mod goals;
 mod http;
@@ -27,6 +28,7 @@ mod latency;
 mod litellm;
 mod load;
 mod local;
+mod long_tail;
 mod machine;
 mod memory;
 mod mixed_traffic;
@@ -37,14 +39,17 @@ mod process;
 mod quality;
 mod quorate;
 mod records;
+mod relay;
 mod report;
 mod rounds;
 mod routing;
 mod sample;
 mod scale;
+mod soak;
 mod startup;
 mod statistics;
 mod target;
+mod three_nodes;
 mod tls;
 mod tools;
 mod two_targets;
@@ -74,6 +79,7 @@ fn run() -> Result<()> {
         Role::Provider => serving()?.block_on(target::provide()),
         Role::Canned => serving()?.block_on(canned::serve()),
         Role::Bare { upstream } => serving()?.block_on(bare::serve(upstream)),
+        Role::Relay { upstream } => serving()?.block_on(relay::serve(upstream)),
         Role::Replica { folder, leader } => serving()?.block_on(agreement::play(folder, leader)),
         Role::Admission => serving()?.block_on(admission::measure()),
         Role::Edge { keys, nodes } => edge::measure(keys, nodes, &serving()?),

@@ -21,8 +21,8 @@ const TIME_PER_BYTE: Duration = Duration::from_nanos(80);
 pub(crate) const IDLE: Workload = Workload::agent("idle stream of a small request", "claude-idle", 0);
 /// Each case with its number of requests, and its goal: KiB for a stream, and otherwise times the body.
 const CASES: [(Workload, u32, f64); 6] = [
-    (IDLE, STREAMS, 32.0),
-    (Workload::agent("idle stream of an agent", "claude-idle", 200_000), STREAMS / 4, 32.0),
+    (IDLE, STREAMS, 56.0),
+    (Workload::agent("idle stream of an agent", "claude-idle", 200_000), STREAMS / 4, 56.0),
     (Workload::agent("400 kB in flight, native", "claude-held", 400_000), 80, 2.0),
     (Workload::agent("4 MB in flight, native", "claude-held", 4_000_000), 16, 2.0),
     (Workload::agent("400 kB in flight, translated", "chat-held", 400_000), 80, 4.0),

@@ -1,4 +1,4 @@
-//! Draws bar charts as SVG. The axis is logarithmic, because the targets differ by orders of magnitude.
+//! Draws charts as SVG. The axis of bars is logarithmic, because the targets differ by orders of magnitude.
 
 use anyhow::Result;
 use std::fmt::Write as _;
@@ -7,6 +7,11 @@ use std::path::Path;
 const LABEL_WIDTH: f64 = 190.0;
 const AXIS_WIDTH: f64 = 480.0;
 const ROW_HEIGHT: f64 = 17.0;
+const PANELS_PER_ROW: usize = 3;
+const LINE_COLOURS: [&str; 3] = ["#2563eb", "#d97706", "#059669"];
+
+/// A title, and lines of evenly spaced samples.
+pub(crate) type Panel<'a> = (&'a str, &'a [Vec<f64>]);
 
 /// One bar. Consecutive bars of a group stand under one heading.
 #[derive(Debug)]
@@ -22,6 +27,39 @@ pub(crate) fn save(folder: Option<&Path>, name: &str, title: &str, bars: &[Bar])
     let file = format!("performance-{name}.svg");
     std::fs::write(folder.join(&file), draw(title, bars)?)?;
     Ok(format!("![{title}]({file})\n\n"))
+}
+
+/// Draws a grid of line charts over time, each with a linear axis from zero.
+pub(crate) fn draw_lines(panels: &[Panel<'_>], minutes: u32) -> Result<String> {
+    let (right, bottom) = (280 * PANELS_PER_ROW, 160 * panels.len().div_ceil(PANELS_PER_ROW));
+    let mut svg = format!(
+        r#"<svg xmlns="http://www.w3.org/2000/svg" width="{right}" height="{bottom}" font-family="sans-serif" font-size="12">
+<rect width="100%" height="100%" fill="white"/>
+"#
+    );
+    for (index, (title, lines)) in panels.iter().enumerate() {
+        let (x, y) = (45 + 280 * (index % PANELS_PER_ROW), 30 + 160 * (index / PANELS_PER_ROW));
+        let top = (1.05 * lines.iter().flatten().copied().fold(0.1, f64::max)).ceil();
+        writeln!(
+            svg,
+            r##"<g transform="translate({x} {y})"><text y="-9" font-weight="bold">{title}</text>
+<path d="M0 0H220V100H0ZM110 0V100M0 50H220" fill="none" stroke="#e5e7eb"/><g text-anchor="end" fill="gray">
+<text x="-5" y="8">{top}</text><text x="-5" y="104">0</text><text x="220" y="115">{minutes} min</text></g>"##
+        )?;
+        for (line, colour) in lines.iter().zip(LINE_COLOURS) {
+            write!(svg, r#"<polyline fill="none" stroke="{colour}" points=""#)?;
+            // Each pixel shows the highest of its samples.
+            let pixels = line.chunks(line.len().div_ceil(220).max(1));
+            let step = 220.0 / pixels.len() as f64;
+            for (at, samples) in (1..).zip(pixels) {
+                let share = samples.iter().copied().fold(0.0, f64::max) / top;
+                write!(svg, "{:.0},{:.1} ", f64::from(at) * step, 100.0 * (1.0 - share))?;
+            }
+            svg += "\"/>\n";
+        }
+        svg += "</g>\n";
+    }
+    Ok(svg + "</svg>\n")
 }
 
 fn draw(title: &str, bars: &[Bar]) -> Result<String> {

@@ -39,6 +39,11 @@ impl Running {
         self.0.id()
     }
 
+    /// Ends the process without a drain.
+    pub(crate) fn kill(&mut self) {
+        let _ = self.0.kill();
+    }
+
     /// Fails if it has ended.
     pub(crate) fn check(&mut self, log: &std::path::Path) -> Result<()> {
         let ended = self.0.try_wait()?;
@@ -90,6 +95,21 @@ pub(crate) fn memory_mib(root: u32, field: &str) -> f64 {
         line.trim().trim_end_matches(" kB").parse::<f64>().ok()
     };
     tree(root).into_iter().filter_map(kib).sum::<f64>() / 1_024.0
+}
+
+/// Sets a process's `VmHWM` back to its resident memory.
+pub(crate) fn reset_peak_memory(id: u32) -> Result<()> {
+    fs::write(format!("/proc/{id}/clear_refs"), "5").context("cannot reset the peak memory")
+}
+
+/// Returns the bytes that a process has caused to be written to disks.
+pub(crate) fn written_bytes(id: u32) -> Result<f64> {
+    let counters = fs::read_to_string(format!("/proc/{id}/io"))?;
+    Ok(counters
+        .lines()
+        .find_map(|line| line.strip_prefix("write_bytes: "))
+        .context("no write_bytes")?
+        .parse()?)
 }
 
 /// The processes under one, itself first.

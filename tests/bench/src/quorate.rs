@@ -71,6 +71,13 @@ impl Administrator {
         value.with_context(|| format!("there is no metric {series}"))
     }
 
+    /// Writes a new join token into the folder, and returns the line of `[cluster]` that names it.
+    pub(crate) async fn invite(&mut self, folder: &Path) -> Result<String> {
+        let (token, file) = (self.call("POST", "/tokens", &json!({})).await?, folder.join("token"));
+        fs::write(&file, token["token"].as_str().context("a join token without its text")?)?;
+        Ok(format!("join_token_file = '{}'\n", file.display()))
+    }
+
     /// Creates a key, and returns its secret.
     async fn create_key(&mut self, key: &Value) -> Result<String> {
         let created = self.call("POST", "/keys", key).await?;

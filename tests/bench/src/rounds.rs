@@ -16,7 +16,10 @@ use crate::target::{self, Target};
 use crate::tls::Certificate;
 use crate::workloads::{HUGE, WORKLOADS};
 use crate::writes;
-use crate::{access, content, instructions, latency, memory, mixed_traffic, nginx, routing, scale, tools};
+use crate::{
+    access, content, instructions, latency, long_tail, memory, mixed_traffic, nginx, routing, scale, soak,
+    tools,
+};
 use anyhow::{Result, ensure};
 use std::fs;
 use std::net::SocketAddr;
@@ -26,8 +29,8 @@ use std::time::Duration;
 /// Before anything counts, each target has run this long with each body.
 const WARM_UP: Duration = Duration::from_millis(500);
 
-const PARTS: [&str; 9] =
-    ["traffic", "mixed", "memory", "scale", "records", "content", "access", "tools", "routing"];
+const PARTS: [&str; 10] =
+    ["traffic", "mixed", "memory", "scale", "long-tail", "records", "content", "access", "tools", "routing"];
 /// For LiteLLM and for 4 MB bodies. A request can take a tenth of a second, so more would outlast the round.
 const FEW_CONNECTIONS: usize = 4;
 
@@ -44,6 +47,10 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
     if let (Some(binary), Some(counts)) = (&plan.quorate, &plan.instructions) {
         return instructions::check(binary, counts, canned).await;
     }
+    if let Some(minutes) = plan.soak_minutes {
+        println!("Machine: {machine}.");
+        return soak::run(plan, minutes.get(), upstream, canned).await;
+    }
     let Plan { rounds, slice, connections, .. } = plan;
     let run = format!("Machine: {machine}.\nRun: {rounds} rounds of {slice:?}, {connections} connections.\n");
     let (mut goals, mut sections, mut failed) = (Goals::default(), String::new(), Vec::new());
@@ -55,6 +62,7 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
             ("memory", Some(_)) => memory::measure(&binaries, canned, &mut goals).await,
             ("mixed", Some(binary)) => mixed_traffic::measure(plan, binary, canned).await,
             ("scale", Some(binary)) => scale::measure(plan, binary, canned, &mut goals).await,
+            ("long-tail", Some(_)) => long_tail::measure(plan, &binaries, canned, &mut goals).await,
             ("records", Some(binary)) => records::measure(plan, binary, upstream).await,
             ("content", Some(binary)) => content::measure(plan, binary, upstream).await,
             ("access", Some(binary)) => access::measure(plan, binary, upstream).await,

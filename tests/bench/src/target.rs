@@ -71,6 +71,12 @@ pub(crate) async fn bare(folder: &Path, upstream: SocketAddr) -> Result<Target> 
     Ok(Target::new("bare", vec![address], bare::KEY, process))
 }
 
+/// Starts a relay that delays the traffic to and from `upstream`.
+pub(crate) async fn relay(folder: &Path, upstream: SocketAddr) -> Result<(SocketAddr, Running)> {
+    let log = folder.join(format!("relay-{}.log", upstream.port()));
+    part(&["relay", &upstream.to_string()], OTHER_CORE, &log).await
+}
+
 /// An address that was free a moment ago: nginx cannot say which one it was given.
 pub(crate) fn free_address() -> Result<SocketAddr> {
     // The kernel may offer a port again before the process that was given it has bound it.

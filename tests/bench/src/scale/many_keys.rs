@@ -1,9 +1,9 @@
 //! One node with up to a million keys, each with a budget: memory, start-up, admission, a snapshot and a joining node.
 
 use crate::arguments::Plan;
-use crate::clock;
-use crate::goals::{GROWTH_MAX, Goals};
-use crate::http::Connection;
+use crate::clock::{self, seconds_since};
+use crate::goals::{GROWTH_MAX, Goals, cell};
+use crate::load::{self, timed};
 use crate::process::{self, poll};
 use crate::quorate::{self, Administrator, Cluster, Launch};
 use crate::startup::resident_mib;
@@ -17,7 +17,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const KEY_COUNTS: [u32; 3] = [10_000, 100_000, 1_000_000];
 const KEYS_USED: usize = 1_000;
@@ -27,7 +27,7 @@ const SNAPSHOT_ENTRIES: u32 = 5_000;
 const SETTLING: Duration = Duration::from_secs(5);
 
 /// Each figure's name, and whether it is a total that may grow with the keys.
-const FIGURES: [(&str, bool); 14] = [
+const FIGURES: [(&str, bool); 16] = [
     ("keys created per second", false),
     ("start-up, s", true),
     ("resident MiB beyond an empty node", true),
@@ -40,10 +40,14 @@ const FIGURES: [(&str, bool); 14] = [
     ("snapshot, MB", true),
     ("around a snapshot: slowest write, ms", false),
     ("around a snapshot: slowest request, ms", false),
+    ("around a snapshot: peak MiB", false),
+    ("around a snapshot: peak against the memory before", false),
     ("peak MiB", true),
     ("a joining node is ready after, s", true),
 ];
 const BYTES_PER_KEY: usize = 3;
+const SLOWEST_REQUEST: usize = 11;
+const SNAPSHOT_MEMORY: usize = 13;
 
 pub(super) async fn measure(
     plan: &Plan,
@@ -56,17 +60,28 @@ pub(super) async fn measure(
         eprintln!("bench: {n_keys} keys");
         columns.push((n_keys, figures(plan, binary, upstream, n_keys).await?));
     }
-    let heads: String = columns.iter().map(|(n_keys, _)| format!(" {n_keys} keys |")).collect();
-    let mut table = format!("| |{heads}\n|---|{}\n", "---|".repeat(columns.len()));
-    for (row, (name, _)) in FIGURES.iter().enumerate() {
-        let cell = |value: f64| format!(" {value:.*} |", if value < 20.0 { 2 } else { 0 });
-        writeln!(table, "| {name} |{}", columns.iter().map(|(_, all)| cell(all[row])).collect::<String>())?;
-    }
     if let [.., (few, before), (many, after)] = &columns[..] {
         goals.add(&format!("kB per key with a budget, at {many} keys"), 1.5, after[BYTES_PER_KEY] / 1_000.0);
         for (row, (name, _)) in FIGURES.iter().enumerate().filter(|(_, (_, grows))| *grows) {
             goals.add(&format!("{name}: {many} keys against {few}"), GROWTH_MAX, after[row] / before[row]);
         }
+    }
+    let mut heads: String = columns.iter().map(|(n_keys, _)| format!(" {n_keys} keys |")).collect();
+    if let Some(&(n_keys, own)) = columns.last() {
+        let what = format!("around a snapshot of {n_keys} keys");
+        goals.add(&format!("{what}: peak against the memory before"), 1.5, own[SNAPSHOT_MEMORY]);
+        if let Some(baseline) = &plan.baseline {
+            eprintln!("bench: {n_keys} keys, baseline");
+            let earlier = figures(plan, baseline, upstream, n_keys).await.context("the baseline failed")?;
+            let ratio = own[SLOWEST_REQUEST] / earlier[SLOWEST_REQUEST];
+            goals.add(&format!("{what}: slowest request against the baseline's"), 0.1, ratio);
+            write!(heads, " baseline, {n_keys} keys |")?;
+            columns.push((n_keys, earlier));
+        }
+    }
+    let mut table = format!("| |{heads}\n|---|{}\n", "---|".repeat(columns.len()));
+    for (row, (name, _)) in FIGURES.iter().enumerate() {
+        writeln!(table, "| {name} |{}", columns.iter().map(|(_, all)| cell(all[row])).collect::<String>())?;
     }
     Ok(table)
 }
@@ -77,7 +92,7 @@ async fn figures(
     upstream: SocketAddr,
     n_keys: u32,
 ) -> Result<[f64; FIGURES.len()]> {
-    let (folder, cores) = (tempfile::tempdir()?, format!("0-{}", plan.cores - 1));
+    let (folder, cores) = (tempfile::tempdir()?, plan.all_cores());
     let (peer, launch) = (free_address()?, Launch { cores: &cores, ..Launch::new(binary, folder.path()) });
     let config = |entries: u32| {
         format!("[cluster]\npeer_listen = '{peer}'\nfound = true\nsnapshot_entries = {entries}\n")
@@ -104,10 +119,12 @@ async fn figures(
     ensure!(node.leader.metric("quorate_budgets").await? > f64::from(n_keys), "budgets are missing");
     let scrape = seconds_since(started) * 1e3;
     tokio::time::sleep(SETTLING).await;
-    let mib = resident_mib(node.target.process.id())? - empty_mib;
+    let id = node.target.process.id();
+    let (mib, earlier_peak) = (resident_mib(id)? - empty_mib, process::memory_mib(id, "VmHWM"));
+    process::reset_peak_memory(id)?;
     let [snapshot, write, request] = cause_snapshot(&mut node, &keys[0], &snapshots).await?;
     let megabytes = node.leader.metric("quorate_snapshot_bytes").await? / 1e6;
-    let peak = process::memory_mib(node.target.process.id(), "VmHWM");
+    let peak = process::memory_mib(id, "VmHWM");
     // The writes during a long snapshot start another, and the joining node would have to install both.
     tokio::time::sleep(SETTLING).await;
     poll("the last snapshot's end", || Ok((!has_file(&snapshots, "tmp")?).then_some(()))).await?;
@@ -127,6 +144,8 @@ async fn figures(
         write,
         request,
         peak,
+        peak / (empty_mib + mib),
+        peak.max(earlier_peak),
         join,
     ])
 }
@@ -143,7 +162,7 @@ async fn admit(node: &Cluster, keys: &[String]) -> Result<[f64; 2]> {
 /// Writes to the log and sends requests until a snapshot has been taken. Returns its seconds, and the milliseconds of
 /// the slowest write and the slowest request.
 async fn cause_snapshot(node: &mut Cluster, key: &str, snapshots: &Path) -> Result<[f64; 3]> {
-    let (is_done, mut connection) = (Cell::new(false), node.target.connect(0).await?);
+    let is_done = Cell::new(false);
     let snapshot = async {
         poll("a snapshot's start", || Ok(has_file(snapshots, "tmp")?.then_some(()))).await?;
         let started = clock::now();
@@ -159,34 +178,21 @@ async fn cause_snapshot(node: &mut Cluster, key: &str, snapshots: &Path) -> Resu
             node.leader.call("PUT", "/teams/search", &team).await?;
             slowest = slowest.max(seconds_since(started));
         }
-        Ok(slowest * 1e3)
-    };
-    let requests = async {
-        let (request, mut slowest) = (SMALL.request(key), 0.0_f64);
-        while !is_done.get() {
-            slowest = slowest.max(timed(&mut connection, &request).await?);
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
         anyhow::Ok(slowest * 1e3)
     };
-    Ok(tokio::try_join!(snapshot, writes, requests)?.into())
+    let both = async { tokio::try_join!(snapshot, writes) };
+    let ((seconds, write), request) =
+        load::slowest_ms_around(&node.target, &SMALL.request(key), both).await?;
+    Ok([seconds, write, request])
 }
 
 /// Returns the seconds from the start of a new node until it admits requests.
 async fn join(leader: &mut Administrator, launch: Launch<'_>) -> Result<f64> {
     let folder = tempfile::tempdir()?;
-    let (token, file) = (leader.call("POST", "/tokens", &json!({})).await?, folder.path().join("token"));
-    fs::write(&file, token["token"].as_str().context("a join token without its text")?)?;
     let config =
-        format!("[cluster]\npeer_listen = '{}'\njoin_token_file = '{}'\n", free_address()?, file.display());
+        format!("[cluster]\npeer_listen = '{}'\n{}", free_address()?, leader.invite(folder.path()).await?);
     let started = clock::now();
     let _node = Launch { folder: folder.path(), ..launch }.start("joining", &config).await?;
-    Ok(seconds_since(started))
-}
-
-async fn timed(connection: &mut Connection, request: &[u8]) -> Result<f64> {
-    let started = clock::now();
-    ensure!(connection.exchange(request).await? == 200, "{}", String::from_utf8_lossy(connection.body()));
     Ok(seconds_since(started))
 }
 
@@ -194,8 +200,4 @@ fn has_file(folder: &Path, extension: &str) -> Result<bool> {
     Ok(fs::read_dir(folder)?
         .flatten()
         .any(|entry| entry.path().extension().is_some_and(|it| it == extension)))
-}
-
-fn seconds_since(start: Instant) -> f64 {
-    (clock::now() - start).as_secs_f64()
 }
