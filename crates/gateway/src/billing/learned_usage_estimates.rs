@@ -15,7 +15,7 @@ use quorate_ledger::Reserve;
 use quorate_wallet::Charge;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// The number of recent samples kept for each model.
 const SAMPLES_MAX: usize = 512;
@@ -127,6 +127,8 @@ struct ModelStats {
     prompt: AtomicU64,
     /// The estimated tokens of one choice.
     choice: AtomicU64,
+    /// Whether the next reader recomputes the estimates. Most models have no reader.
+    is_stale: AtomicBool,
     samples: Mutex<Samples>,
 }
 
@@ -170,11 +172,15 @@ impl ModelStats {
             revision,
             prompt: AtomicU64::new(UNKNOWN),
             choice: AtomicU64::new(UNKNOWN),
+            is_stale: AtomicBool::new(false),
             samples: Mutex::new(samples),
         }
     }
 
     fn expected(&self, prompt: Tokens) -> Expected {
+        if self.is_stale.load(Ordering::Relaxed) && self.is_stale.swap(false, Ordering::Relaxed) {
+            self.recompute();
+        }
         let prompt = match self.prompt.load(Ordering::Relaxed) {
             UNKNOWN => Tokens::new(UNKNOWN),
             ratio => Tokens::new(prompt.get().saturating_mul(ratio).div_ceil(RATIO_SCALE)),
@@ -190,10 +196,13 @@ impl ModelStats {
         samples.latest.push_back(sample);
         samples.total += 1;
         let is_first = samples.latest.len() == SAMPLES_MIN;
-        if samples.latest.len() < SAMPLES_MIN || !(is_first || samples.total.is_multiple_of(RECOMPUTE_EVERY))
-        {
-            return;
+        if is_first || (samples.latest.len() > SAMPLES_MIN && samples.total.is_multiple_of(RECOMPUTE_EVERY)) {
+            self.is_stale.store(true, Ordering::Relaxed);
         }
+    }
+
+    fn recompute(&self) {
+        let samples = self.samples.lock();
         let prompt_ratio = |sample: &Sample| Length { tokens: sample.prompt, was_limited: false };
         let prompt = percentile(samples.latest.iter().map(prompt_ratio).collect());
         let choice = percentile(samples.latest.iter().map(|sample| sample.choice).collect());
