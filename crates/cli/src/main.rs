@@ -3,6 +3,7 @@
 //! A command's result goes to standard output, and all other messages go to standard error.
 
 mod admin_client;
+mod allocator;
 mod arguments;
 mod commands;
 mod error;
@@ -18,9 +19,6 @@ use clap::{CommandFactory, FromArgMatches};
 use error::CliError;
 use output::Output;
 use std::process::ExitCode;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let matches = grouped_help::with_groups(Arguments::command()).get_matches();
@@ -39,7 +37,11 @@ fn run(arguments: Arguments) -> Result<(), CliError> {
     let Arguments { connection, output, command } = arguments;
     let output = Output::new(output);
     match command {
-        Command::Serve(serve) => serve.run(&output),
+        Command::Serve(serve) => {
+            allocator::purge_in_background()
+                .map_err(|cause| CliError::Io { what: "start a thread".to_owned(), cause })?;
+            serve.run(&output)
+        }
         Command::Init(options) => options.init(),
         Command::DocsCommand(files) => files.run(Arguments::command()),
         Command::Config(config) => config.run(&output),

@@ -99,7 +99,8 @@ pub(crate) async fn serve_inference(
             let record =
                 deduplicate(&services.deduplicator, &mut exchange, &mut request, &mut client).await?;
             let mut learned = LearnedRequest::begin(&services, &exchange, &mut request, &mut client);
-            let response = dispatch(&services, &mut exchange, request, &mut client).await;
+            // Boxed, so that an open stream does not keep the largest future.
+            let response = Box::pin(dispatch(&services, &mut exchange, request, &mut client)).await;
             learned.iter_mut().for_each(|learned| learned.dispatched(&services, &mut exchange));
             if let (true, Some(memory)) = (drops_body, &mut exchange.memory) {
                 memory.release_body();

@@ -3,6 +3,7 @@
 mod cors;
 mod normalise_url;
 mod read_proxy_headers;
+mod short_reads;
 mod tls;
 
 pub use cors::{CorsOrigins, InvalidOrigin};
@@ -20,6 +21,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use quorate_gateway_admin::Peer;
+use short_reads::ShortReads;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
@@ -180,12 +182,13 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
                     None => Plain(stream),
                     Some(tls) => Secure(Box::new(Box::pin(tls.accept(stream)).await?)),
                 };
+                let (socket, upload) = ShortReads::new(stream);
                 let mut connection = pin!(
-                    builder().serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned()
+                    builder().serve_connection_with_upgrades(TokioIo::new(socket), service).into_owned()
                 );
                 tokio::select! {
                     biased;
-                    ended = connection.as_mut() => return ended,
+                    ended = upload.drive(connection.as_mut()) => return ended,
                     () = shutdown.cancelled() => connection.as_mut().graceful_shutdown(),
                 }
                 connection.await

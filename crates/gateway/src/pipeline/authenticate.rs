@@ -11,13 +11,9 @@ use crate::telemetry::Phase;
 use axum::extract::Request;
 use bytes::Bytes;
 use http::request::Parts;
-use http::{HeaderMap, HeaderValue};
 use quorate_catalog::ApiKey;
 use read_body::{discard, read};
 use std::sync::Arc;
-
-/// A body up to this size does not make its connection's buffer grow.
-const SMALL_BODY_BYTES: usize = 8 << 10;
 
 /// A request with a valid key, and its decompressed body.
 pub(crate) struct Authenticated {
@@ -37,7 +33,7 @@ pub(crate) async fn authenticate(
     exchange: &mut ExchangeGuard,
     request: Request,
 ) -> Result<Authenticated, RequestError> {
-    let (mut head, body) = request.into_parts();
+    let (head, body) = request.into_parts();
     let key = keys.authenticate_new(&head.headers).await.and_then(|key| {
         exchange.set_key(&key, &keys.node.catalog());
         check_address(&key, &head.extensions).map(|()| key)
@@ -52,22 +48,9 @@ pub(crate) async fn authenticate(
     exchange.end_phase(Phase::Authenticate);
     let body = read(&head.headers, body, limits.body_bytes_max, exchange.claim_memory(key.id)).await?;
     exchange.end_phase(Phase::ReadBody);
-    if body.len() > SMALL_BODY_BYTES {
-        copy_values(&mut head.headers);
-    }
     exchange.wait_for_turn(key.id).await;
     exchange.read_labels(&head.headers)?;
     // The upload may have been slow, and the key revoked meanwhile.
     let key = keys.recheck(&key, &head.headers, Coverage::Grants)?;
     Ok(Authenticated { key, head, body })
-}
-
-/// Header values point into the connection's buffer, which a stream would otherwise keep to its end.
-fn copy_values(headers: &mut HeaderMap) {
-    for value in headers.values_mut() {
-        if let Ok(mut copy) = HeaderValue::from_bytes(value.as_bytes()) {
-            copy.set_sensitive(value.is_sensitive());
-            *value = copy;
-        }
-    }
 }

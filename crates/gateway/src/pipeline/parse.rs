@@ -12,8 +12,8 @@ use crate::request::{
     Admitted, BodyFormat, Directives, Endpoint, Inference, NativeCall, RequestOptions, stored_id_mapping,
 };
 use bytes::Bytes;
-use http::HeaderMap;
 use http::request::Parts;
+use http::{HeaderMap, HeaderValue};
 use quorate_catalog::ApiKey;
 use quorate_dialect::operations::Compaction;
 use quorate_dialect::wire::JsonBody;
@@ -46,7 +46,7 @@ pub(crate) async fn parse(
     services: &Services,
     endpoint: &Endpoint,
     exchange: &mut ExchangeGuard,
-    Authenticated { key, head, body }: Authenticated,
+    Authenticated { key, mut head, body }: Authenticated,
 ) -> Result<Parsed, RequestError> {
     let Services { node, limits, .. } = services;
     let Endpoint { api, operation, format, .. } = *endpoint;
@@ -82,8 +82,21 @@ pub(crate) async fn parse(
         options.output_tokens_min = Tokens::new(u64::MAX);
     }
     exchange.is_stream = inference.is_stream();
+    if exchange.is_stream {
+        copy_values(&mut head.headers);
+    }
     let body = body.bytes().clone();
     Ok(Parsed { key, head, body, options, directives, inference, native, native_call, stored_at })
+}
+
+/// Header values point into the connection's buffer, which a stream would otherwise keep to its end.
+fn copy_values(headers: &mut HeaderMap) {
+    for value in headers.values_mut() {
+        if let Ok(mut copy) = HeaderValue::from_bytes(value.as_bytes()) {
+            copy.set_sensitive(value.is_sensitive());
+            *value = copy;
+        }
+    }
 }
 
 /// Validates a body, and claims the memory for decoding it.

@@ -19,7 +19,8 @@ impl RequestId {
         let is_valid =
             |id: &&HeaderValue| id.to_str().is_ok() && (1..=CLIENT_ID_LENGTH_MAX).contains(&id.len());
         if let Some(id) = headers.get(X_REQUEST_ID).filter(is_valid) {
-            return Self(id.clone());
+            // A clone would keep the connection's read buffer.
+            return Self(HeaderValue::from_bytes(id.as_bytes()).expect("it is a header's value"));
         }
         let mut text = String::with_capacity(32);
         // Unique in the cluster, because the boot id is random and a process numbers its requests.

@@ -7,8 +7,8 @@ use super::connector::Socket;
 use super::{SendError, server_keep_alive};
 use crate::error_chain::BoxError;
 use crate::pre_send_check::GuardedBody;
+use crate::repoller::Repoller;
 use futures_util::FutureExt;
-use futures_util::task::AtomicWaker;
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
@@ -16,9 +16,7 @@ use hyper_util::rt::TokioIo;
 use quorate_domain::MonoTime;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 /// A connection that wakes itself more often than this in one poll yields to other tasks.
@@ -31,49 +29,18 @@ pub(super) struct Connection {
     sender: http1::SendRequest<GuardedBody>,
     /// `None` once it has ended. Dropping it fails the request or the body that still waits.
     driver: Option<http1::Connection<TokioIo<Socket>, GuardedBody>>,
-    wakeups: Arc<Wakeups>,
-    /// The waker of `wakeups`.
-    waker: Waker,
-}
-
-/// A waker that passes the socket's wake-ups to the task. It absorbs those that hyper's channels cause while
-/// the task polls both ends.
-#[derive(Default)]
-struct Wakeups {
-    state: AtomicU8,
-    task: AtomicWaker,
-}
-
-impl Wakeups {
-    const WOKEN: u8 = 0;
-    const POLLING: u8 = 1;
-    const WAITING: u8 = 2;
-}
-
-impl Wake for Wakeups {
-    fn wake(self: Arc<Self>) {
-        self.wake_by_ref();
-    }
-
-    fn wake_by_ref(self: &Arc<Self>) {
-        if self.state.swap(Self::WOKEN, Ordering::AcqRel) == Self::WAITING {
-            self.task.wake();
-        }
-    }
+    repoller: Repoller,
 }
 
 impl Connection {
     pub(super) async fn open(socket: Socket, now: MonoTime) -> Result<Box<Self>, BoxError> {
         let (sender, driver) = http1::handshake(TokioIo::new(socket)).await?;
-        let wakeups = Arc::<Wakeups>::default();
-        let waker = Waker::from(Arc::clone(&wakeups));
         Ok(Box::new(Self {
             created_at: now,
             idle_time_max: None,
             sender,
             driver: Some(driver),
-            wakeups,
-            waker,
+            repoller: Repoller::new(ROUNDS_MAX),
         }))
     }
 
@@ -105,22 +72,11 @@ impl Connection {
         task: &Context<'_>,
         mut awaited: impl FnMut(&mut Context<'_>) -> Poll<T>,
     ) -> Poll<T> {
-        let (context, state) = (&mut Context::from_waker(&self.waker), &self.wakeups.state);
-        for _ in 0..ROUNDS_MAX {
-            state.swap(Wakeups::POLLING, Ordering::AcqRel);
+        self.repoller.poll(task, |context| {
             if self.driver.as_mut().is_some_and(|driver| driver.poll_unpin(context).is_ready()) {
                 self.driver = None;
             }
-            if let ready @ Poll::Ready(_) = awaited(context) {
-                return ready;
-            }
-            self.wakeups.task.register(task.waker());
-            let (from, to) = (Wakeups::POLLING, Wakeups::WAITING);
-            if state.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire).is_ok() {
-                return Poll::Pending;
-            }
-        }
-        task.waker().wake_by_ref();
-        Poll::Pending
+            awaited(context)
+        })
     }
 }

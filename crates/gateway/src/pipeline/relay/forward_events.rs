@@ -57,7 +57,7 @@ impl Forwarder<'_> {
         if self.stream.attempt.guard.cuts_streams() {
             self.stream.attempt.guard.check()?;
         }
-        let buffered = self.stream.buffered.split().freeze();
+        let buffered = std::mem::take(&mut self.stream.buffered).freeze();
         self.send(buffered).await?;
         while self.stream.final_event.is_empty() && !self.stream.reader.progress().done {
             if self.stream.extent.is_ignored_by(self.stream.reader.progress().min_tokens()) {
