@@ -72,7 +72,9 @@ impl ChatRequest {
             return Ok(PreparedRequest { body, translation });
         }
         native.map(NativeRequest::check_translatable).transpose()?;
-        let mut internal = self.rewritten(changes);
+        // Any edit copies the body. The model is replaced after decoding, and translated streams always report usage.
+        let mut internal =
+            self.rewritten(&Rewrite { output_limit: changes.output_limit, ..Rewrite::default() });
         if self.operation() == Operation::Completions {
             internal = JsonBody::new(completions::request::decode(internal.bytes())?);
         }
@@ -85,7 +87,7 @@ impl ChatRequest {
         let search =
             if maps_search { Search::Mapped { calls: self.search_calls() } } else { Search::Unavailable };
         let (TranslatedRequest { path, body, mut ignored }, translation) =
-            translate(fit, target, &internal, key(), search).map_err(with_own_name)?;
+            translate(fit, target, (&internal, changes.model), key(), search).map_err(with_own_name)?;
         ignored.splice(..0, native.into_iter().flat_map(|native| native.losses.ignored.iter().cloned()));
         if cites_documents {
             ignored
@@ -100,7 +102,7 @@ impl ChatRequest {
 pub(super) fn translate(
     mut fit: Fit<'_>,
     target: &TargetModel<'_>,
-    internal: &JsonBody,
+    (internal, model): (&JsonBody, Option<&str>),
     key: ReasoningKey,
     search: Search,
 ) -> Result<(TranslatedRequest, Translation), Untranslatable> {
@@ -108,6 +110,7 @@ pub(super) fn translate(
     let mut fit_and_encode = || {
         let internal = fit.parameters(internal)?;
         let mut parsed = ParsedRequest::read(internal.root())?;
+        parsed.model = model.map_or(parsed.model, Into::into);
         let renamed = fit.conversation(&mut parsed, &key, search)?;
         Ok((encode(parsed, &fit, target)?, renamed))
     };

@@ -58,13 +58,16 @@ impl ChatRequest {
 
     fn edit_output_limit(&self, limit: Option<(OutputLimitField, Tokens)>, edits: &mut Vec<Edit<'_>>) {
         let Some((field, limit)) = limit else { return };
-        let n_edits = edits.len();
+        let (mut is_stated, digits) = (false, limit.get().to_string());
         for stated in &self.stated_limits {
             if let StatedLimit::Number(span) = stated {
-                edits.push((span.clone(), Insert::Number(limit.get())));
+                is_stated = true;
+                if self.body.bytes()[span.clone()] != *digits.as_bytes() {
+                    edits.push((span.clone(), Insert::Number(limit.get())));
+                }
             }
         }
-        if edits.len() == n_edits {
+        if !is_stated {
             edits.push(self.added_limit(field, limit.get()));
         }
     }

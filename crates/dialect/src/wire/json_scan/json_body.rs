@@ -96,7 +96,13 @@ impl JsonBody {
 }
 
 /// Returns where a value is after some edits, unless one replaced its first or its last byte.
+#[inline]
 fn moved(Span { start, end }: Span, moves: &[Moved]) -> Option<Span> {
+    // Most edits are near the start of the body.
+    if let Some(last) = moves.last().filter(|last| last.old.end <= start as usize) {
+        let start_now = u32::try_from(last.new_end + (start as usize - last.old.end)).ok()?;
+        return Some(Span { start: start_now, end: start_now.checked_add(end - start)? });
+    }
     let new_offset = |old: u32| {
         let old = old as usize;
         let (before, after) = moves.split_at(moves.partition_point(|it| it.old.end <= old));
