@@ -115,6 +115,8 @@ async fn figures(
     let mut node = launch.serve("keys", &config(SNAPSHOT_ENTRIES)).await?;
     let start_up = seconds_since(started);
     let ([first, _], [p50, p99]) = (admit(&node, &keys).await?, admit(&node, &keys).await?);
+    // A slow build takes so long for those that it closes the idle admin connection.
+    node.leader = node.leader.connect_again().await?;
     let started = clock::now();
     ensure!(node.leader.metric("quorate_budgets").await? > f64::from(n_keys), "budgets are missing");
     let scrape = seconds_since(started) * 1e3;
