@@ -91,9 +91,11 @@ def test_background_keys_at_most_double_the_p99_of_an_interactive_key(world, lim
             eventually(lambda: len(beside) >= 200, 120, "enough interactive requests")
         until = time.monotonic()
     rate = served(flood, since, until) / (until - since)
-    print(f"p99 alone {p99(alone):.3f} s, saturated {p99(beside):.3f} s; background {rate:.1f}/s, p99 {p99(flood):.1f} s")
+    waits = [1000 * (p99(calls) - LATENCY) for calls in (alone, beside)]
+    print(f"p99 wait alone {waits[0]:.1f} ms, saturated {waits[1]:.1f} ms; background {rate:.1f}/s, p99 {p99(flood):.1f} s")
     assert {call.status for call in alone + beside + flood} == {200}
     assert p99(flood) > 3 * LATENCY, "the provider was not saturated"
+    # The waits are a few milliseconds, so their ratio is only reported. One behind another request would be far longer.
     assert p99(beside) <= 2 * p99(alone)
 
 

@@ -1,5 +1,6 @@
 """Real coding agents use tools and read an image through three nodes, on a budget of five dollars a day."""
 
+import json
 import struct
 import zlib
 from dataclasses import dataclass
@@ -118,3 +119,30 @@ def test_guardrails_pass_an_agents_own_prompts_and_mask_its_reply(agent, own_clu
 
     assert (balancer.refused, code) == ([], 0), printed
     assert "I saw the picture, and the note says [REDACTED]" in printed
+
+
+@pytest.mark.campaign
+@pytest.mark.timeout(agent_programs.RUN_S + 60)
+@pytest.mark.parametrize("agent", [CLAUDE_CODE, CODEX], ids=["claude-code", "codex"])
+def test_a_learned_route_keeps_a_tool_loop_on_the_cheap_model_until_it_sees_an_image(agent, own_cluster, workspace):
+    admin, (strong,) = own_cluster.admin, agent.models
+    # Other words count as hard, so the route must find the question among the agent's own instructions.
+    prompts = [agent_programs.PROMPT if number % 4 == 0 else f"Prove lemma {number}. " * (number % 9 + 1) for number in range(400)]
+    lines = [json.dumps({"prompt": it, "scores": {"cheap": it == agent_programs.PROMPT, strong: 1}}) for it in prompts]
+
+    with ScriptedProvider(workspace) as provider, Balancer([node.client_url for node in own_cluster.nodes]) as balancer:
+        declare(admin, agent, provider)
+        sizes = {"context_tokens": agent.context_tokens, "output_tokens_max": agent.output_tokens_max}
+        admin.model("cheap", agent.vendor, price={"input": "1", "output": "5"}, **sizes)
+        admin.call("PUT", f"/routes/{strong}", {"strategy": "learned", "targets": [{"model": "cheap"}, {"model": strong}]})
+        admin.made_known(admin.call("POST", f"/learned-routes/{strong}/train", {"examples": "\n".join(lines)}))
+        code, printed = agent_programs.run(agent.command, balancer.url, admin.key(), workspace)
+
+    assert (balancer.refused, code) == ([], 0), printed
+    assert "I saw the picture, and the note says heron" in printed
+
+    def choices():
+        records = [it for it in admin.items("/requests") if it.get("routing_reason")]
+        return len(records) == len(provider.billed) and [(it["model"], it["routing_reason"]) for it in reversed(records)]
+
+    assert eventually(choices, 60, "the records") == [("cheap", "predicted"), ("cheap", "conversation"), (strong, "not_text")]
