@@ -66,6 +66,30 @@ pub struct Foundation {
 }
 
 impl Catalog {
+    /// Returns a function that yields a copy of the catalogue as it is now. The keys are copied only by that
+    /// function, which needs no lock.
+    pub fn deferred_copy(&self) -> impl FnOnce() -> Self + Send + Sync + use<> {
+        let keys = self.keys.shared.clone();
+        let rest = Self {
+            keys: KeyTable::default(),
+            revision: self.revision,
+            foundation: self.foundation.clone(),
+            providers: self.providers.clone(),
+            models: self.models.clone(),
+            routes: self.routes.clone(),
+            organisations: self.organisations.clone(),
+            teams: self.teams.clone(),
+            users: self.users.clone(),
+            content: self.content.clone(),
+            access: self.access.clone(),
+            tenancy: self.tenancy.clone(),
+            receivers: self.receivers.clone(),
+            mcp: self.mcp.clone(),
+            learning: self.learning.clone(),
+        };
+        move || Self { keys: keys.into(), ..rest }
+    }
+
     /// Returns the cluster's identity, or `None` before the cluster is founded.
     #[must_use]
     pub const fn foundation(&self) -> Option<&Foundation> {

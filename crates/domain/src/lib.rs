@@ -9,6 +9,7 @@ mod amount;
 mod bucket_refill_period;
 mod budget_window;
 mod calendar;
+mod chunked_map;
 mod end_user;
 mod id;
 mod model_request_rule_types;
@@ -28,6 +29,7 @@ pub use amount::{Amount, Unit};
 pub use bucket_refill_period::Refill;
 pub use budget_window::{Period, Window, WindowId};
 pub use calendar::{Calendar, Weekday};
+pub use chunked_map::ChunkedMap;
 pub use end_user::{EndUserId, EndUserIdError};
 pub use id::{
     BootId, BudgetId, ClusterId, CredentialId, GroupId, KeyId, NodeId, PlaceId, Revision, Round, SessionId,

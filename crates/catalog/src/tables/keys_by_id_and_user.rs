@@ -1,7 +1,7 @@
 //! The table of API keys, with an index by user so that a change to one user need not scan every key.
 
 use crate::ApiKey;
-use quorate_domain::{KeyId, Name};
+use quorate_domain::{ChunkedMap, KeyId, Name};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
@@ -12,7 +12,11 @@ use std::sync::Arc;
 pub(crate) struct KeyTable {
     pub(crate) by_id: BTreeMap<KeyId, Arc<ApiKey>>,
     by_user: BTreeSet<(Name, KeyId)>,
+    /// The same as `by_id`, in a form that a snapshot can copy at once. The public API has the other form.
+    pub(crate) shared: SharedKeys,
 }
+
+pub(crate) type SharedKeys = ChunkedMap<KeyId, Arc<ApiKey>>;
 
 fn index_entry(id: KeyId, key: &ApiKey) -> Option<(Name, KeyId)> {
     Some((key.spec.owner.user.clone()?, id))
@@ -23,8 +27,11 @@ impl KeyTable {
     pub(crate) fn put(&mut self, id: KeyId, key: Option<Arc<ApiKey>>) -> Option<Arc<ApiKey>> {
         let entry = key.as_ref().and_then(|key| index_entry(id, key));
         let old = match key {
-            Some(key) => self.by_id.insert(id, key),
-            None => self.by_id.remove(&id),
+            Some(key) => {
+                self.shared.insert(id, Arc::clone(&key));
+                self.by_id.insert(id, key)
+            }
+            None => self.shared.remove(&id).and(self.by_id.remove(&id)),
         };
         if let Some(old) = old.as_ref().and_then(|old| index_entry(id, old)) {
             self.by_user.remove(&old);
@@ -56,8 +63,14 @@ impl Serialize for KeyTable {
 
 impl<'de> Deserialize<'de> for KeyTable {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let by_id = BTreeMap::<KeyId, Arc<ApiKey>>::deserialize(deserializer)?;
-        let by_user = by_id.iter().filter_map(|(id, key)| index_entry(*id, key)).collect();
-        Ok(Self { by_id, by_user })
+        SharedKeys::deserialize(deserializer).map(Self::from)
+    }
+}
+
+impl From<SharedKeys> for KeyTable {
+    fn from(shared: SharedKeys) -> Self {
+        let by_id = shared.iter().map(|(id, key)| (*id, Arc::clone(key))).collect();
+        let by_user = shared.iter().filter_map(|(id, key)| index_entry(*id, key)).collect();
+        Self { by_id, by_user, shared }
     }
 }
