@@ -1,29 +1,24 @@
 //! The encoding of everything that this crate stores or sends: an envelope, then fixed-width little-endian
 //! fields.
 //!
-//! Only this module uses bincode (docs/adr/0004-codec.md). Samples of the bytes are frozen under
+//! Of this crate, only this module uses bincode (docs/adr/0004-codec.md). Samples of the bytes are frozen under
 //! `tests/frozen/`.
 
 mod envelope;
 mod error;
 mod stored_records;
+mod streamed_record;
 
 pub(crate) use envelope::{HEADER_LEN, Kind, open, open_header, seal};
 pub use error::CodecError;
 pub(crate) use stored_records::{
     BegunV1, EntryV1, LogIdV1, MarkV1, MarkV2, PayloadV1, SnapshotMetaV1, VoteV1,
 };
+pub(crate) use streamed_record::{Part, write_record};
 
-use bincode::config::{Configuration, Fixint, Limit, LittleEndian};
-use envelope::{RECORD_MAX, STATE_MAX};
+use envelope::{RECORD_MAX, STATE_MAX, layout};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-type Layout<const MAX: usize> = Configuration<LittleEndian, Fixint, Limit<MAX>>;
-
-const fn layout<const MAX: usize>() -> Layout<MAX> {
-    bincode::config::legacy().with_limit::<MAX>()
-}
 
 /// Encodes a record in its envelope.
 pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {

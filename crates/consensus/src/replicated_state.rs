@@ -11,9 +11,11 @@ mod log_digest;
 mod receiver_positions;
 mod retry_dedup;
 mod snapshot_sections;
+mod snapshot_state;
 mod state;
 
 pub(crate) use log_digest::DIGEST_VERSION;
 pub use log_digest::Fingerprint;
-pub(crate) use state::SnapshotState;
+pub(crate) use snapshot_state::SnapshotState;
+pub(crate) use state::DeferredCopy;
 pub use state::State;

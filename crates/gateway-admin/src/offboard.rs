@@ -21,7 +21,7 @@ use plan::{CHANGES_PER_ENTRY, Plan};
 use quorate_catalog::stored::LEVEL_TENANCY;
 use quorate_catalog::{Catalog, Change};
 use quorate_domain::Subject;
-use quorate_gateway_replica::for_each_budget;
+use quorate_gateway_replica::for_each_unpacked_budget;
 use quorate_ledger::Expected;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -55,7 +55,7 @@ pub(crate) async fn offboard(
     }
     let (mut hard, mut soft) = (Vec::new(), admin.read_alerts(soft_budgets::all)?);
     soft.retain(|(_, budget)| plan.deletes_budgets_of(&budget.subject));
-    for_each_budget(admin.replica()?.ledger(), |_, id, budget| {
+    for_each_unpacked_budget(admin.replica()?.ledger(), |_, id, budget| {
         let subject = &budget.spec().subject;
         hard.extend(
             (budget.origin().is_none() && plan.deletes_budgets_of(subject)).then(|| (id, subject.clone())),

@@ -148,6 +148,7 @@ impl Admin {
             | quorate_ledger::Outcome::BudgetStored { .. }
             | quorate_ledger::Outcome::SessionOpened { .. }
             | quorate_ledger::Outcome::Synced { .. }
+            | quorate_ledger::Outcome::SyncedDirectly { .. }
             | quorate_ledger::Outcome::Fenced) => {
                 caller.log_change(&description);
                 self.wait_until_applied().await?;

@@ -2,7 +2,7 @@
 
 use crate::journal_error_type::JournalFailure;
 use crate::shared_state::Shared;
-use crate::{journal_writer, ledger_sync, session_close, session_open};
+use crate::{direct_grants, journal_writer, ledger_sync, session_close, session_open};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -30,6 +30,7 @@ impl FundsWorker {
             tokio::select! {
                 result = writer => result,
                 result = sync => result,
+                never = direct_grants::run(&shared) => match never {},
                 never = shared.job_commands.run(&*shared.replica) => match never {},
             }
         };

@@ -93,8 +93,12 @@ async fn with_queue_checks<T>(shared: &Shared, wallet: &Wallet, call: impl Futur
 
 /// Updates the wallet from the replica. Returns whether a sync message is due at once.
 pub(crate) fn follow(shared: &Shared, wallet: &Wallet) -> bool {
+    shared.follow_level(wallet);
     let is_urgent = wallet.follow(&shared.replica.ledger().read(), shared.clock.mono());
-    if wallet.needs_flush() {
+    if wallet.has_releases() {
+        shared.direct_grants.is_due.notify_one();
+    }
+    if wallet.needs_flush() || wallet.has_settled_windows() {
         shared.wake_journal_writer.notify_one();
     }
     is_urgent
@@ -161,7 +165,12 @@ async fn send(shared: &Shared, wallet: &Wallet, message: &SyncMessage) -> SyncRe
     }
     match response {
         Ok(Outcome::Synced { answers }) => {
-            wallet.apply_sync_response(message, &answers, sent, shared.clock.mono());
+            wallet.apply_response(
+                &shared.replica.ledger().read(),
+                message,
+                &answers,
+                (sent, shared.clock.mono()),
+            );
             SyncResult::Accepted
         }
         Ok(other) => {

@@ -14,3 +14,5 @@ pub(crate) const SYNC_RETRY_DELAY: Duration = Duration::from_millis(50);
 pub(crate) const SESSION_CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay between attempts to open or close a session while there is no quorum.
 pub(crate) const SESSION_RETRY_DELAY: Duration = Duration::from_millis(200);
+/// The timeout of a message that requests direct grants. It is longer than an election.
+pub(crate) const DIRECT_GRANT_TIMEOUT: Duration = Duration::from_secs(2);

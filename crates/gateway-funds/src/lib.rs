@@ -6,8 +6,11 @@
 //! served when there is no leader.
 
 mod background_turns;
+mod cold_budgets;
 mod deprecated_rust_aliases;
 mod detect_new_end_user;
+mod direct_grant_queue;
+mod direct_grants;
 mod job_command_queue;
 mod journal_and_sync_task;
 mod journal_error_type;

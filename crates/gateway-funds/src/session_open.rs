@@ -50,6 +50,7 @@ pub(crate) async fn open(
                 if let Some(store) = shared.tally_store.get() {
                     wallet.start_tally(Arc::clone(store), shared.replica.boot());
                 }
+                shared.follow_level(&wallet);
                 shared.latest_wallet.store(Some(Arc::clone(&wallet)));
                 shared.wallet.store(Some(Arc::clone(&wallet)));
                 tracing::info!(session = session.get(), "session opened");
@@ -101,6 +102,7 @@ async fn try_open(shared: &Shared, journalled: &JournalContents) -> Result<Outco
         // Take the read lock once: a second guard would deadlock behind a writer that waits for the first.
         let ledger = shared.replica.ledger().read();
         let mut marks = relevant_marks(&journalled.marks, node, &ledger);
+        ledger.add_logged_watermarks(node, &mut marks);
         tighten(&mut marks, journalled.tally.as_ref(), &ledger);
         (ledger.latest_session(node), marks, ledger.journal_generation(node))
     };

@@ -1,5 +1,6 @@
 //! The state that request handlers and the funds worker share.
 
+use crate::direct_grant_queue::DirectGrantQueue;
 use crate::job_command_queue::JobCommands;
 use crate::ledger_reachability::{FailureStreak, Reachability, STALL_THRESHOLD};
 use crate::wake_queued_requests::Waiters;
@@ -12,6 +13,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
+
+const LEVEL_DIRECT_GRANTS: u32 = 4;
 
 /// The state behind [`Funds`](crate::Funds) and its worker.
 pub(crate) struct Shared {
@@ -34,6 +37,7 @@ pub(crate) struct Shared {
     /// Whether a request has overspent since the ledger last responded.
     pub(crate) is_overspending: AtomicBool,
     pub(crate) job_commands: JobCommands,
+    pub(crate) direct_grants: DirectGrantQueue,
     /// Held while a wallet's marks are being written. A journal read under this lock therefore cannot miss a
     /// pending write of an earlier session.
     pub(crate) flush_lock: AsyncMutex<()>,
@@ -42,6 +46,13 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    /// Turns on direct grants once the cluster's level allows them.
+    pub(crate) fn follow_level(&self, wallet: &Wallet) {
+        if !wallet.has_direct_grants() && self.replica.membership().read().level() >= LEVEL_DIRECT_GRANTS {
+            wallet.enable_direct_grants();
+        }
+    }
+
     /// Records a response from the ledger, which ends any failure streak.
     pub(crate) fn record_ledger_response(&self) {
         *self.reachability.lock() = Reachability { last_response: self.clock.mono(), failures: None };

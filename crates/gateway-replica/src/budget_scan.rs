@@ -10,11 +10,28 @@ use quorate_ledger::{Budget, Ledger};
 const BUDGETS_PER_LOCK: usize = 1_024;
 
 /// Calls `visit` for each budget in the order of the ids. The ledger may change between two calls.
-pub fn for_each_budget(ledger: &RwLock<Ledger>, mut visit: impl FnMut(&Ledger, BudgetId, &Budget)) {
+///
+/// This unpacks the budgets of idle end users, so a running node uses [`for_each_unpacked_budget`].
+pub fn for_each_budget(ledger: &RwLock<Ledger>, visit: impl FnMut(&Ledger, BudgetId, &Budget)) {
+    scan(ledger, |ledger, first| Box::new(ledger.budgets_from(first)), visit);
+}
+
+/// Like [`for_each_budget`], for [`Ledger::unpacked_budgets`].
+pub fn for_each_unpacked_budget(ledger: &RwLock<Ledger>, visit: impl FnMut(&Ledger, BudgetId, &Budget)) {
+    scan(ledger, |ledger, first| Box::new(ledger.unpacked_budgets_from(first)), visit);
+}
+
+type Budgets<'a> = Box<dyn Iterator<Item = (BudgetId, &'a Budget)> + 'a>;
+
+fn scan(
+    ledger: &RwLock<Ledger>,
+    budgets_from: fn(&Ledger, BudgetId) -> Budgets<'_>,
+    mut visit: impl FnMut(&Ledger, BudgetId, &Budget),
+) {
     let mut next = Some(BudgetId::default());
     while let Some(first) = next {
         let ledger = ledger.read();
-        let mut budgets = ledger.budgets_from(first);
+        let mut budgets = budgets_from(&ledger, first);
         budgets.by_ref().take(BUDGETS_PER_LOCK).for_each(|(id, budget)| visit(&ledger, id, budget));
         next = budgets.next().map(|(id, _)| id);
     }

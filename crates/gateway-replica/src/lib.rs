@@ -12,7 +12,7 @@ mod replica_trait;
 mod watermark_journal_trait;
 
 pub use boxed_future::BoxFuture;
-pub use budget_scan::for_each_budget;
+pub use budget_scan::{for_each_budget, for_each_unpacked_budget};
 pub use cluster_status::{ClusterStatus, HistoryStatus, MemberStatus};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Eventually, NotChanged, NotHandedOver};

@@ -3,6 +3,7 @@
 pub(crate) mod end_user_slots_per_tenant;
 pub(crate) mod end_user_template;
 pub(crate) mod lookup_table;
+pub(crate) mod packed_budgets;
 pub(crate) mod rate_limit_refill;
 pub(crate) mod spec;
 pub(crate) mod temporary_increase_table;
@@ -203,6 +204,19 @@ impl Budget {
             && (is_over(open) || !counts())
     }
 
+    /// Returns whether this is an end user's copy with nothing in it but plain spending, which no scan looks for.
+    pub(crate) fn may_be_packed(&self) -> bool {
+        let is_plain = |it: &Account| {
+            it.queue_len() == 0
+                && !it.is_round_under_way()
+                && [it.outstanding(), it.held(), it.refunded()] == [Amount::ZERO; 3]
+                && it.is_balanced()
+        };
+        self.origin.is_some()
+            && self.accounts().chain(self.next()).all(is_plain)
+            && [self.current().crash_charged(), self.current().beyond_grants()] == [Amount::ZERO; 2]
+    }
+
     pub(crate) fn record_resolution(&mut self, resolution: Resolution) {
         if self.resolutions.len() == RESOLUTIONS_KEPT {
             self.resolutions.pop_front();
@@ -213,17 +227,27 @@ impl Budget {
     /// Updates the mutable settings. If the grants exceed the new limit, they are recalled.
     pub(crate) fn set(&mut self, spec: &BudgetSpec, revision: Revision, is_live: &dyn Fn(SessionId) -> bool) {
         let old = self.limit();
-        self.spec.limit = spec.limit;
-        self.spec.auto_resolve = spec.auto_resolve;
-        self.spec.reserve = spec.reserve;
+        self.set_settings(spec, revision);
         let terms = Terms { limit: self.limit(), is_live };
-        self.revision = revision;
         if let Some(current) = self.accounts.values_mut().next_back() {
             current.limit_changed(old, &terms);
         }
         if let Some(next) = &mut self.next {
             next.limit_changed(old, &terms);
         }
+    }
+
+    /// Like [`Self::set`] at an earlier time, for a budget that had no grant to recall and no queue to serve.
+    pub(crate) fn set_while_idle(&mut self, spec: &BudgetSpec, revision: Revision, at: LogTime) {
+        self.leak = self.leak.map(|state| state.at(at, self.level()));
+        self.set_settings(spec, revision);
+    }
+
+    const fn set_settings(&mut self, spec: &BudgetSpec, revision: Revision) {
+        self.spec.limit = spec.limit;
+        self.spec.auto_resolve = spec.auto_resolve;
+        self.spec.reserve = spec.reserve;
+        self.revision = revision;
     }
 
     pub(crate) fn account_mut(&mut self, window: WindowId) -> Option<&mut Account> {

@@ -2,7 +2,7 @@
 //!
 //! The order of variants and fields is a stored format: add at the end, and never reorder.
 
-use crate::{BudgetSpec, Evidence, Hold, Increase, JobId, Sync, Watermark};
+use crate::{BudgetSpec, DirectSync, Evidence, Hold, Increase, JobId, Sync, Watermark};
 use quorate_domain::{
     Amount, BootId, BudgetId, EndUserId, Name, NodeId, Revision, SessionId, Span, Subject, TimeZone, WindowId,
 };
@@ -24,7 +24,7 @@ pub enum Command {
     },
     /// Opens a new session for a node, and ends the node's earlier sessions.
     OpenSession(OpenSession),
-    /// Reports a session's spending and requests grants. This is the only frequent command.
+    /// Reports a session's spending and requests grants.
     Sync(Sync),
     /// Closes a session that has no outstanding grant.
     CloseSession {
@@ -74,6 +74,8 @@ pub enum Command {
     },
     /// Ends a job, and refunds what it did not use. Only the first settlement of a job is accepted.
     SettleJob(SettleJob),
+    /// Requests direct grants, and creates the budgets of new end users for them. Needs cluster level 4.
+    SyncDirectly(Box<DirectSync>),
 }
 
 impl Command {
@@ -83,7 +85,11 @@ impl Command {
         let is_new = |spec: &BudgetSpec| spec.subject.needs_level_4();
         matches!(
             self,
-            Self::MeetEndUserOf(..) | Self::OpenJob(_) | Self::AttachJob { .. } | Self::SettleJob(_)
+            Self::MeetEndUserOf(..)
+                | Self::OpenJob(_)
+                | Self::AttachJob { .. }
+                | Self::SettleJob(_)
+                | Self::SyncDirectly(_)
         ) || matches!(self, Self::PutBudget(put) | Self::PutTemplate(PutTemplate { put, .. }) if is_new(&put.spec))
             || matches!(self, Self::PutBudgets(budgets) if budgets.iter().any(|(spec, _)| is_new(spec)))
     }
@@ -96,6 +102,7 @@ impl Command {
             Self::Tick
             | Self::OpenSession(_)
             | Self::Sync(_)
+            | Self::SyncDirectly(_)
             | Self::CloseSession { .. }
             | Self::ExpireSession { .. }
             | Self::Resolve(_)

@@ -3,7 +3,7 @@
 //! The order of variants and fields is a stored format, because retries get the stored outcome. Add at the
 //! end, and never reorder.
 
-use crate::{Account, JobId};
+use crate::{Account, DirectResponse, JobId};
 use quorate_domain::{Amount, BudgetId, NodeId, PlaceId, Revision, Round, SessionId, Span, Window, ZoneName};
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,13 @@ pub enum Outcome {
     Fenced,
     /// The command was rejected.
     Rejected(Rejection),
+    /// The requests for direct grants were applied.
+    SyncedDirectly {
+        /// The value of [`crate::DirectGrants::n_applied`] afterwards.
+        number: u64,
+        /// One response per request, in order.
+        responses: Vec<DirectResponse>,
+    },
 }
 
 /// The response to one grant request.

@@ -2,6 +2,7 @@
 
 mod apply_sync_message;
 mod crash_settlement;
+mod grant_directly;
 mod hold_and_refund_jobs;
 mod import_budgets;
 mod provision_end_users;
@@ -13,8 +14,8 @@ use crate::budget::lookup_table::BudgetTable;
 use crate::budget::time_zones::TimeZones;
 use crate::window_account::{Proof, Terms};
 use crate::{
-    Account, Budget, BudgetSpec, Command, EndUserShares, Expected, Increases, Jobs, NodeRecord, OpenSession,
-    Outcome, PutBudget, PutTemplate, Rejection, Session, SessionState, Template,
+    Account, Budget, BudgetSpec, Command, DirectGrants, EndUserShares, Expected, Increases, Jobs, NodeRecord,
+    OpenSession, Outcome, PutBudget, PutTemplate, Rejection, Session, SessionState, Template,
 };
 use quorate_domain::{
     BudgetId, LogTime, NodeId, Revision, SessionId, Subject, TimeZone, Unit, Window, WindowId, ZoneName,
@@ -45,6 +46,9 @@ pub struct Ledger {
     /// Nor is this.
     #[serde(skip)]
     jobs: Jobs,
+    /// Nor is this.
+    #[serde(skip)]
+    direct_grants: DirectGrants,
 }
 
 /// A broken invariant. A replica that has one can no longer be trusted.
@@ -65,6 +69,7 @@ impl Ledger {
     pub fn apply(&mut self, at: LogTime, command: Command) -> Outcome {
         self.time = self.time.max(at);
         self.end_expired_increases();
+        self.sweep_copies();
         let outcome = match command {
             // Windows roll lazily, at their next use, so that midnight does not touch every budget at once.
             Command::Tick => Ok(Outcome::Done),
@@ -91,6 +96,7 @@ impl Ledger {
             Command::OpenJob(open) => self.open_job(*open),
             Command::AttachJob { job, provider_id } => self.attach_job(job, provider_id),
             Command::SettleJob(settle) => self.settle_job(settle),
+            Command::SyncDirectly(sync) => self.sync_directly(*sync),
         };
         outcome.unwrap_or_else(Outcome::Rejected)
     }
@@ -107,14 +113,30 @@ impl Ledger {
         self.budgets.get(&id)
     }
 
-    /// Returns all budgets.
+    /// Returns all budgets. This unpacks those of idle end users, so a running node uses
+    /// [`Ledger::unpacked_budgets`].
     pub fn budgets(&self) -> impl Iterator<Item = (BudgetId, &Budget)> {
-        self.budgets.range(..)
+        self.budgets_from(BudgetId::default())
     }
 
     /// Returns the budgets from an id on, for a reader that releases its lock between batches.
     pub fn budgets_from(&self, first: BudgetId) -> impl Iterator<Item = (BudgetId, &Budget)> {
-        self.budgets.range(first..)
+        self.budgets.all_from(first)
+    }
+
+    /// Returns the budgets that are not packed. These include all that were written explicitly or have a grant.
+    pub fn unpacked_budgets(&self) -> impl Iterator<Item = (BudgetId, &Budget)> {
+        self.unpacked_budgets_from(BudgetId::default())
+    }
+
+    /// Returns [`Ledger::unpacked_budgets`] from an id on.
+    pub fn unpacked_budgets_from(&self, first: BudgetId) -> impl Iterator<Item = (BudgetId, &Budget)> {
+        self.budgets.unpacked_from(first)
+    }
+
+    /// Returns each subject with its budgets.
+    pub fn subjects(&self) -> impl Iterator<Item = (&Subject, &[BudgetId])> {
+        self.budgets.subjects()
     }
 
     /// Returns the budgets that limit a subject, sorted by id.
@@ -162,6 +184,12 @@ impl Ledger {
         is_live(&self.sessions, session)
     }
 
+    /// Returns whether a session was live and no longer is. A replica that lags may not know it at all.
+    #[must_use]
+    pub fn has_ended(&self, session: SessionId) -> bool {
+        session <= self.last_session && !self.is_live(session)
+    }
+
     /// Returns a node's latest session, which may have ended. Returns the lowest id if the node never had
     /// one.
     #[must_use]
@@ -185,7 +213,8 @@ impl Ledger {
     /// # Errors
     /// [`Violation`] names the first account that does not balance.
     pub fn validate(&self) -> Result<(), Violation> {
-        for (id, budget) in self.budgets() {
+        // A budget is packed only if it balances.
+        for (id, budget) in self.unpacked_budgets() {
             for account in budget.accounts().chain(budget.next()) {
                 if !account.is_balanced() {
                     return Err(Violation {
@@ -437,6 +466,7 @@ impl Ledger {
     }
 
     fn release(&mut self, session: SessionId, budget: BudgetId, window: WindowId) {
+        self.direct_grants.watermarks.remove(&(session, budget, window));
         if let Some(info) = self.sessions.get_mut(&session) {
             info.holds.remove(&(budget, window));
         }
@@ -444,7 +474,8 @@ impl Ledger {
 
     /// Removes all references to a window that is no longer kept.
     fn release_all(&mut self, budget: BudgetId, window: WindowId) {
-        for info in self.sessions.values_mut() {
+        for (session, info) in &mut self.sessions {
+            self.direct_grants.watermarks.remove(&(*session, budget, window));
             info.holds.remove(&(budget, window));
         }
         self.forget_unproven(budget, window);

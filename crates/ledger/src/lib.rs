@@ -76,6 +76,7 @@ mod budget_report;
 mod command;
 mod command_outcome;
 mod deprecated_rust_aliases;
+mod direct_grant;
 mod job_table;
 mod ledger;
 mod node_session;
@@ -86,6 +87,7 @@ mod window_account;
 
 pub use budget::end_user_slots_per_tenant::EndUserShares;
 pub use budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin, Template};
+pub use budget::packed_budgets::PackedBudgets;
 pub use budget::spec::{BudgetSpec, Kind, Reserve};
 pub use budget::temporary_increase_table::{Increase, Increases};
 pub use budget::{Budget, NEXT_WINDOW_LEAD};
@@ -100,6 +102,7 @@ pub use deprecated_rust_aliases::{
     ASKED_AHEAD, Answer, Ask, Begun, Central, Heard, Mark, MeetEndUser, PLACES_MAX, Patience, Place,
     Prospect, Shown, Spell, Standing, Tally, TellMarks, Turns,
 };
+pub use direct_grant::{DirectGrants, DirectRequest, DirectResponse, DirectSync, LoggedWatermark, Release};
 pub use job_table::{Hold, Job, JobId, Jobs, StoredJobs};
 pub use ledger::{Ledger, Violation};
 pub use node_session::dead_session_maybe_spent_grants::{AutoResolve, Doubt, Resolution};

@@ -183,6 +183,18 @@ impl Account {
         self.holdings.values().fold(Amount::ZERO, |sum, holding| sum.saturating_add(holding.outstanding()))
     }
 
+    pub(crate) fn outstanding_of(&self, session: SessionId) -> Amount {
+        self.holding(session).map(Holding::outstanding).unwrap_or_default()
+    }
+
+    /// Returns whether a session has no grant, no queued request, and no recall to acknowledge.
+    #[must_use]
+    pub fn is_finished_for(&self, session: SessionId) -> bool {
+        self.outstanding_of(session).is_zero()
+            && !self.awaits_ack(session)
+            && self.queue().all(|(queued, _)| queued != session)
+    }
+
     /// Returns the pool: the amount that can still be granted under `limit`.
     ///
     /// Outstanding grants count in full, whether their holders are live or dead (G1, I3).

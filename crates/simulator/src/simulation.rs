@@ -11,5 +11,6 @@ pub(crate) mod node_funds_worker;
 pub(crate) mod node_ledger_calls;
 pub(crate) mod overspend_without_quorum;
 pub(crate) mod record_coverage;
+mod request_direct_grants;
 pub(crate) mod request_lifecycle;
 pub(crate) mod world_state;

@@ -105,6 +105,10 @@ crate::reachable! {
     MetAtFirstSight,
     /// A command to provision an end user arrived after another had already done so.
     MetTwice,
+    /// A direct grant arrived for an account that had spent before, and was evicted.
+    AccountRestored,
+    /// A machine crashed with a direct grant outstanding.
+    CrashWithDirectGrant,
     /// A job was refunded while its budget was in central mode.
     JobRefundedInRound,
     /// A job was refunded after the window of its hold had ended.

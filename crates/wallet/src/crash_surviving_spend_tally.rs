@@ -148,8 +148,10 @@ impl FinalTally {
             let account = ledger.budget(mark.budget).and_then(|budget| budget.account(mark.window));
             let holding = account.and_then(|account| account.holding(self.session));
             let totals = self.lines.get(&(mark.budget, mark.window)).copied().unwrap_or_default();
-            // The tally drops the accounts that are fully reported.
-            holding.is_some_and(|it| !it.outstanding().is_zero() && totals.taken < it.used.max(mark.settled))
+            // The tally drops the accounts that are fully reported, and a direct grant may have followed.
+            let logged = ledger.direct_grants().watermark(self.session, mark.budget, mark.window);
+            let taken = totals.taken.max(logged.map(|it| it.settled).unwrap_or_default());
+            holding.is_some_and(|it| !it.outstanding().is_zero() && taken < it.used.max(mark.settled))
         })
     }
 

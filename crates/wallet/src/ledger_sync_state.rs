@@ -1,7 +1,7 @@
 //! The state that a wallet keeps from one sync message to the next.
 
 use quorate_domain::{BudgetId, MonoTime, Round, WindowId};
-use quorate_ledger::QueueEntry;
+use quorate_ledger::{QueueEntry, Release};
 use std::collections::BTreeMap;
 
 /// The record of the messages sent so far, and of the recall rounds being awaited.
@@ -9,6 +9,9 @@ use std::collections::BTreeMap;
 pub(crate) struct SyncState {
     pub(crate) sequence: u64,
     pub(crate) last_report: MonoTime,
+    pub(crate) last_eviction: MonoTime,
+    /// The holdings to release with the next direct message. The scan finds them again if that is lost.
+    pub(crate) releases: BTreeMap<(BudgetId, WindowId), Release>,
     pub(crate) scan: LostGrantScan,
     /// The queue entries last sent for each budget. `None` means that the ledger's copy is unknown.
     pub(crate) sent_entries: BTreeMap<BudgetId, Option<Vec<QueueEntry>>>,

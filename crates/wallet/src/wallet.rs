@@ -1,6 +1,8 @@
 //! The wallet's state, its lock order, and the lookup and retirement of its accounts.
 
 mod deny_queued_requests;
+mod direct_grants;
+mod evict_accounts;
 mod journal_batch;
 mod ledger_sync;
 mod next_window_grants;
@@ -8,17 +10,19 @@ mod open_job;
 mod reserve;
 mod serve_queue;
 
+pub use direct_grants::DirectMessage;
 pub use journal_batch::JournalBatch;
 pub use ledger_sync::SyncMessage;
 
 use crate::ledger_sync_state::{ReportCursor, SyncState};
+use crate::recent_budgets::RecentBudgets;
 use crate::request_queue::RequestQueue;
 use crate::session_lifecycle_state::SessionState;
 use crate::{Account, Overdrafts};
 use crossbeam::queue::SegQueue;
 use parking_lot::{Mutex, RwLock};
 use quorate_domain::{Amount, BudgetId, LogTime, SessionId, Window, WindowId};
-use quorate_ledger::Ledger;
+use quorate_ledger::{Holding, Ledger};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -28,8 +32,8 @@ const SHARDS: usize = 16;
 
 /// The accounts of one session, and the queue of requests that wait for grants or for the journal.
 ///
-/// [`Wallet::follow`], [`Wallet::next_sync`] and [`Wallet::apply_sync_response`] must not run concurrently.
-/// Two callers could create two accounts for one window (I2).
+/// [`Wallet::follow`], [`Wallet::settled_windows`] and the methods that build messages or apply responses must
+/// not run concurrently. Two callers could create two accounts for one window (I2).
 ///
 /// # Lock order
 ///
@@ -43,8 +47,8 @@ const SHARDS: usize = 16;
 /// 6. `retired`
 /// 7. `finished`
 ///
-/// The other locks are leaves, and no lock is taken while one is held: `recalled`, `next_windows.upcoming`,
-/// an account's `balances`, and the locks of the tally, [`Overdrafts`] and a [`Receipt`](crate::Receipt). The
+/// The other locks are leaves, and no lock is taken while one is held: `recalled`, `recent`,
+/// `next_windows.upcoming`, an account's `balances`, and the locks of the tally, [`Overdrafts`] and a [`Receipt`](crate::Receipt). The
 /// one exception is `Account::following`, which locks a new account that is not yet shared and then its
 /// predecessor. The tally calls its [`TallyStore`](crate::TallyStore) under its lock, so a store must not
 /// call the wallet.
@@ -62,7 +66,7 @@ pub struct Wallet {
     retired: Mutex<BTreeMap<(BudgetId, WindowId), Arc<Account>>>,
     report_cursor: Mutex<ReportCursor>,
     /// The accounts that the journal may drop, because they are fully reported or their budget is deleted.
-    forgettable: SegQueue<(BudgetId, WindowId)>,
+    forgettable: SegQueue<Forgettable>,
     /// The fully reported accounts, while the replica still lists them. A lost response may have granted
     /// more.
     finished: Mutex<BTreeMap<(BudgetId, WindowId), Arc<Account>>>,
@@ -79,6 +83,16 @@ pub struct Wallet {
     has_advanced: AtomicBool,
     /// The number of the session's next job.
     next_job: AtomicU64,
+    has_direct_grants: AtomicBool,
+    recent: Mutex<RecentBudgets>,
+}
+
+/// An account whose records the tally and the journal may drop.
+#[derive(Debug)]
+struct Forgettable {
+    budget: BudgetId,
+    window: WindowId,
+    is_in_journal: bool,
 }
 
 /// A budget's accounts for the open window and the next one.
@@ -132,6 +146,8 @@ impl Wallet {
             overdrafts,
             has_advanced: AtomicBool::new(false),
             next_job: AtomicU64::new(0),
+            has_direct_grants: AtomicBool::new(false),
+            recent: Mutex::default(),
         }
     }
 
@@ -177,10 +193,15 @@ impl Wallet {
         let over: Vec<_> = self.retired.lock().extract_if(.., |(of, _), _| *of == budget).collect();
         let over = over.into_iter().map(|(_, account)| account);
         for account in slot.open.into_iter().chain(slot.next).chain(over) {
-            self.forgettable.push((budget, account.window().id));
+            self.forget_records_of(&account);
         }
         self.active.lock().remove(&budget);
         self.recalled.lock().remove(&budget);
+    }
+
+    fn forget_records_of(&self, account: &Account) {
+        let (budget, window) = (account.budget(), account.window().id);
+        self.forgettable.push(Forgettable { budget, window, is_in_journal: account.is_in_journal() });
     }
 
     /// Drops the accounts of deleted budgets in one shard. No request may ever name them again, so nothing
@@ -189,6 +210,10 @@ impl Wallet {
         let shard = &self.shards[part % SHARDS];
         let gone: Vec<_> = shard.read().keys().copied().filter(|it| ledger.budget(*it).is_none()).collect();
         gone.into_iter().for_each(|budget| self.forget(budget));
+        let mut shard = shard.write();
+        shard.retain(|_, slot| slot.open.is_some() || slot.next.is_some());
+        let len = shard.len();
+        shard.shrink_to(4 * len);
     }
 
     /// Records that `window` is the budget's open window, and retires an open account for any other.
@@ -261,10 +286,19 @@ impl Wallet {
     }
 
     /// Returns the account of an ended window, restoring or creating it if necessary.
-    pub(crate) fn retired_account(&self, budget: BudgetId, window: Window) -> Arc<Account> {
+    pub(crate) fn retired_account(
+        &self,
+        budget: BudgetId,
+        window: Window,
+        holding: Option<&Holding>,
+    ) -> Arc<Account> {
         self.account_of(budget, window.id).unwrap_or_else(|| {
             let finished = self.finished.lock().remove(&(budget, window.id));
-            let account = finished.unwrap_or_else(|| Arc::new(Account::new(budget, window, &self.shared)));
+            let account = finished.unwrap_or_else(|| {
+                let account = Account::new(budget, window, &self.shared);
+                holding.inspect(|holding| account.restore(holding));
+                Arc::new(account)
+            });
             self.add_retired(&account);
             account
         })

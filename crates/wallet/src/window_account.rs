@@ -11,6 +11,7 @@
 
 mod adaptive_grant_size;
 mod charges_above_reservation;
+mod direct_and_restored;
 pub(crate) mod journaled_spend_watermark;
 pub(crate) mod usual_request_size;
 
@@ -44,6 +45,8 @@ const LOW_WATER_PARTS: u64 = 4;
 
 /// The idle time after which an account returns its unused grant.
 const IDLE: Duration = Duration::from_secs(60);
+/// The same for an account that has had only direct grants.
+const IDLE_DIRECT: Duration = Duration::from_millis(20);
 
 /// The flag in the headroom of a recalled account. It shares the atomic that requests compete for, so no
 /// request can reserve while a recall begins.
@@ -74,6 +77,7 @@ pub struct Account {
     is_flush_claimed: AtomicBool,
     /// Whether the ledger sync is tracking the account.
     is_active: AtomicBool,
+    is_direct: AtomicBool,
     balances: Mutex<Balances>,
 }
 
@@ -92,6 +96,7 @@ struct Balances {
     durable_overrun: Amount,
     /// The overrun in the journal once any pending write completes.
     marked_overrun: Amount,
+    is_in_journal: bool,
     /// The state of the recall, in central mode.
     recall: Option<Recall>,
     reported: Statement,
@@ -157,6 +162,7 @@ impl Account {
             low_mark: AtomicU64::default(),
             is_flush_claimed: AtomicBool::default(),
             is_active: AtomicBool::default(),
+            is_direct: AtomicBool::default(),
             balances: Mutex::new(Balances {
                 watermark_sizer: SliceSizer::new(WATERMARK_SHORT, WATERMARK_LONG),
                 grant_sizer: SliceSizer::new(GRANT_SHORT, GRANT_LONG),
@@ -402,7 +408,7 @@ impl Account {
     /// more.
     pub(crate) fn is_idle_at(&self, now: MonoTime) -> bool {
         let touched = MonoTime::from_micros(self.touched.load(Ordering::Relaxed));
-        self.in_flight().is_zero() && now.since(touched) >= IDLE
+        self.in_flight().is_zero() && now.since(touched) >= if self.is_direct() { IDLE_DIRECT } else { IDLE }
     }
 
     /// Reserves for a queued request, and returns the amount. That is `most` from the headroom, or during a
@@ -499,7 +505,11 @@ impl Account {
 
     pub(crate) fn reported(&self, statement: Statement) {
         let mut balances = self.balances.lock();
-        balances.reported = statement;
+        // Responses may overtake each other.
+        let Statement { used, returned, overrun, .. } = balances.reported;
+        if statement.used >= used && statement.returned >= returned && statement.overrun >= overrun {
+            balances.reported = statement;
+        }
         balances.acknowledged = statement.heard.or(balances.acknowledged);
     }
 

@@ -1,6 +1,7 @@
 //! The header before every record: `magic u8 | version u8 | kind u8 | flags u8 | len u32 | crc32 u32`.
 
 use super::CodecError;
+use bincode::config::{Configuration, Fixint, Limit, LittleEndian};
 
 /// The largest ordinary record. A false length cannot make the decoder allocate more than this.
 pub(super) const RECORD_MAX: usize = 64 << 20;
@@ -12,6 +13,12 @@ pub(super) const STATE_MAX: usize = 3 << 30;
 pub(crate) const HEADER_LEN: usize = 12;
 
 const MAGIC: u8 = 0xD7;
+
+type Layout<const MAX: usize> = Configuration<LittleEndian, Fixint, Limit<MAX>>;
+
+pub(super) const fn layout<const MAX: usize>() -> Layout<MAX> {
+    bincode::config::legacy().with_limit::<MAX>()
+}
 
 /// The kind of a record. The numbers are stored: add new ones, but never change them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,13 +89,25 @@ impl Kind {
 
 /// Fills in the header of `bytes`, whose first [`HEADER_LEN`] bytes were kept free for it.
 pub(crate) fn seal(kind: Kind, mut bytes: Vec<u8>) -> Vec<u8> {
-    let len =
-        u32::try_from(bytes.len() - HEADER_LEN).expect("a record is smaller than its limit, which fits");
-    bytes[..4].copy_from_slice(&[MAGIC, kind.version(), kind.code(), 0]);
-    bytes[4..8].copy_from_slice(&len.to_le_bytes());
-    let sum = checksum(&bytes[..8], &bytes[HEADER_LEN..]);
-    bytes[8..HEADER_LEN].copy_from_slice(&sum.to_le_bytes());
+    let (head, payload) = bytes.split_at_mut(HEADER_LEN);
+    head.copy_from_slice(&header(kind, payload.len(), |sum| sum.update(payload)));
     bytes
+}
+
+/// Returns the header for a payload of `len` bytes, which `add_payload` adds to the checksum.
+pub(super) fn header(
+    kind: Kind,
+    len: usize,
+    add_payload: impl FnOnce(&mut crc32fast::Hasher),
+) -> [u8; HEADER_LEN] {
+    let len = u32::try_from(len).expect("a record is smaller than its limit, which fits");
+    let (mut header, mut sum) = ([0; HEADER_LEN], crc32fast::Hasher::new());
+    header[..4].copy_from_slice(&[MAGIC, kind.version(), kind.code(), 0]);
+    header[4..8].copy_from_slice(&len.to_le_bytes());
+    sum.update(&header[..8]);
+    add_payload(&mut sum);
+    header[8..].copy_from_slice(&sum.finalize().to_le_bytes());
+    header
 }
 
 /// Checks a header, and returns the payload's length.

@@ -7,6 +7,7 @@ mod audit_samples;
 mod bulk_import_samples;
 mod catalogue_samples;
 mod compare_with_frozen_bytes;
+mod direct_grant_samples;
 mod guardrail_and_prompt_samples;
 mod idempotency_samples;
 mod job_samples;
@@ -95,6 +96,7 @@ fn commands(samples: &mut Samples) {
         bulk_import_samples::commands(),
         tenancy_samples::commands(),
         job_samples::commands(),
+        direct_grant_samples::commands(),
     ]
     .concat();
     for (name, command) in all {
@@ -114,6 +116,7 @@ fn outcomes(samples: &mut Samples) {
         membership_samples::outcomes(),
         idempotency_samples::outcomes(),
         job_samples::outcomes(),
+        direct_grant_samples::outcomes(),
     ]
     .concat();
     for (name, outcomes) in all {
@@ -140,6 +143,7 @@ fn frozen_samples_round_trip_and_cover_every_variant() {
     access_samples::check(&mut samples);
     tenancy_samples::check(&mut samples);
     job_samples::check(&mut samples);
+    direct_grant_samples::check(&mut samples);
     samples.check_that_none_is_missing();
 }
 

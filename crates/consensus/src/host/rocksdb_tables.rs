@@ -4,19 +4,24 @@ use super::RecordVisitor;
 use super::{Durability, Table, Tables, Write};
 use crate::store_error::StoreError;
 use rocksdb::{
-    ColumnFamily, DB, DBCompressionType, DBRecoveryMode, Direction, IteratorMode, Options, WriteBatch,
-    WriteOptions,
+    BlockBasedOptions, Cache, ColumnFamily, DB, DBCompressionType, DBRecoveryMode, Direction, IteratorMode,
+    Options, WriteBatch, WriteOptions,
 };
 use std::fs::File;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-/// The size of a memtable. Appends are sequential, so a larger one would only slow down recovery.
-const MEMTABLE_BYTES: usize = 64 << 20;
+/// The size of a memtable. Appends are sequential, so a larger one would only take memory and slow down recovery.
+const MEMTABLE_BYTES: usize = 4 << 20;
 /// Above this size, RocksDB flushes the memtables that keep an old write-ahead log alive.
-const WAL_BYTES_MAX: u64 = 256 << 20;
+const WAL_BYTES_MAX: u64 = 8 << 20;
 /// The number of RocksDB's own text logs to keep.
 const TEXT_LOGS_MAX: usize = 4;
+/// The size at which a text log or the manifest is replaced. Both grow with every flush.
+const METADATA_FILE_BYTES: usize = 1 << 20;
+/// The size of a table's block cache. Only a lagging follower's entries are read from disk, and only once.
+const BLOCK_CACHE_BYTES: usize = 1 << 20;
+const OPEN_FILES_MAX: i32 = 128;
 
 /// An open RocksDB and its directory.
 #[derive(Debug)]
@@ -118,5 +123,11 @@ fn options() -> Options {
     options.set_max_total_wal_size(WAL_BYTES_MAX);
     options.set_max_background_jobs(2);
     options.set_keep_log_file_num(TEXT_LOGS_MAX);
+    options.set_max_log_file_size(METADATA_FILE_BYTES);
+    options.set_max_manifest_file_size(METADATA_FILE_BYTES);
+    options.set_max_open_files(OPEN_FILES_MAX);
+    let mut blocks = BlockBasedOptions::default();
+    blocks.set_block_cache(&Cache::new_lru_cache(BLOCK_CACHE_BYTES));
+    options.set_block_based_table_factory(&blocks);
     options
 }

@@ -86,6 +86,9 @@ fn ledger(command: &LedgerCommand) -> String {
                 resolve.budget, resolve.session
             )
         }
+        LedgerCommand::SyncDirectly(sync) => {
+            format!("session {} requests {} direct grants", sync.report.session, sync.requests.len())
+        }
         LedgerCommand::OpenJob(open) => format!("open job {} with {} holds", open.id(), open.holds.len()),
         LedgerCommand::AttachJob { job, .. } => format!("store the provider's id for job {job}"),
         LedgerCommand::SettleJob(settle) => format!("settle job {}", settle.job),

@@ -23,7 +23,7 @@ pub fn inspect(path: &Path) -> Result<Contents, StoreError> {
         level: head.level,
         release: head.release,
         keys: catalog.keys().len(),
-        budgets: ledger.budgets().count(),
+        budgets: ledger.unpacked_budgets().count() + ledger.packed_budgets().count(),
         nodes: members.iter().count(),
         sessions: ledger.sessions().count(),
         providers: catalog.providers().len(),

@@ -204,7 +204,7 @@ impl DataDir {
     fn charged(&self) -> Vec<Charged> {
         let ledger = self.state.ledger.read();
         let mut charged = Vec::new();
-        for (id, budget) in ledger.budgets() {
+        for (id, budget) in ledger.unpacked_budgets() {
             for (session, holding) in
                 budget.accounts().chain(budget.next()).flat_map(|account| account.holdings())
             {

@@ -60,6 +60,6 @@ pub fn verify(dir: &Path) -> Result<Verified, RecoveryError> {
         last: copy.last.into(),
         members: members.iter().map(|(id, _)| id).collect(),
         fenced: members.fence().nodes().keys().copied().collect(),
-        in_doubt: ledger.budgets().map(|(id, _)| id).filter(in_doubt).collect(),
+        in_doubt: ledger.unpacked_budgets().map(|(id, _)| id).filter(in_doubt).collect(),
     })
 }

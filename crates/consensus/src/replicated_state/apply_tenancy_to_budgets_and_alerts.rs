@@ -66,7 +66,11 @@ fn owner_details(catalog: &Catalog, subject: &Subject) -> Vec<(String, String)> 
 
 /// Deletes or restarts hard budgets, and returns the audit log's note of that.
 pub(super) fn transfer_budgets(at: LogTime, transfers: &BudgetTransfers, ledger: &mut Ledger) -> Note {
-    let affected = ledger.budgets().filter_map(|(id, budget)| {
+    let subjects = ledger.subjects().filter(|(subject, _)| transfers.of(subject).is_some());
+    let mut ids: Vec<_> = subjects.flat_map(|(_, ids)| ids).copied().collect();
+    ids.sort_unstable();
+    let affected = ids.into_iter().filter_map(|id| {
+        let budget = ledger.budget(id)?;
         let transfer = transfers.of(&budget.spec().subject)?;
         let increase = ledger.increases().of(id).map(|it| it.amount).unwrap_or_default();
         let spec =

@@ -1,30 +1,37 @@
 //! The state of a cluster at level 3 or above, stored as named sections (docs/adr/0047-growing-formats.md).
 //!
-//! To store something new, `put` it in `SnapshotState::encode` unless it is empty, and `take` it in
+//! To store something new, `put` it in `SnapshotState::sections` unless it is empty, and `take` it in
 //! `SnapshotState::decode`, where a missing section means empty. Only a command of level 3 or above may fill
 //! it: older snapshots have no place for it.
 
-use crate::codec::{self, CodecError, Kind};
+use crate::codec::{self, CodecError, Kind, Part};
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
+use std::io;
+
+/// The parts of the state that are to be written, by name.
+#[derive(Default)]
+pub(super) struct SectionWriter<'a>(BTreeMap<&'static str, Part<'a>>);
+
+impl<'a> SectionWriter<'a> {
+    pub(super) fn put(&mut self, name: &'static str, value: impl Serialize + 'a) {
+        self.0.insert(name, Part::new(value));
+    }
+
+    /// Writes a record in the layout of [`Sections`].
+    pub(super) fn write(self, kind: Kind, out: &mut dyn io::Write) -> io::Result<()> {
+        let mut parts = vec![Part::new(self.0.len())];
+        parts.extend(self.0.into_iter().flat_map(|(name, value)| [Part::new((name, value.len())), value]));
+        codec::write_record(kind, &parts, out)
+    }
+}
 
 /// Encoded parts of the state, by name.
-#[derive(Default)]
 pub(super) struct Sections(BTreeMap<String, Bytes>);
 
 impl Sections {
-    pub(super) fn put<T: Serialize>(&mut self, name: &str, value: &T) {
-        let mut bytes = Vec::new();
-        codec::append(&mut bytes, value);
-        self.0.insert(name.to_owned(), bytes.into());
-    }
-
-    pub(super) fn encode(&self, kind: Kind) -> Vec<u8> {
-        codec::encode(kind, &self.0)
-    }
-
     pub(super) fn decode(kind: Kind, bytes: &[u8]) -> Result<Self, CodecError> {
         codec::decode(kind, bytes).map(Self)
     }
@@ -56,11 +63,16 @@ fn unreadable(cause: String) -> CodecError {
 mod tests {
     use super::*;
 
+    fn encoded() -> Vec<u8> {
+        let (mut sections, mut bytes) = (SectionWriter::default(), Vec::new());
+        sections.put("known", 7_u64);
+        sections.put("later", "text".repeat(100_000));
+        sections.write(Kind::StateV2, &mut bytes).unwrap();
+        bytes
+    }
+
     fn stored() -> Sections {
-        let mut sections = Sections::default();
-        sections.put("known", &7_u64);
-        sections.put("later", &"text");
-        Sections::decode(Kind::StateV2, &sections.encode(Kind::StateV2)).unwrap()
+        Sections::decode(Kind::StateV2, &encoded()).unwrap()
     }
 
     #[test]
@@ -81,7 +93,7 @@ mod tests {
 
     #[test]
     fn a_reader_without_sections_reports_a_newer_format() {
-        let read = codec::decode::<u64>(Kind::State, &stored().encode(Kind::StateV2));
+        let read = codec::decode::<u64>(Kind::State, &encoded());
         assert_eq!(read, Err(CodecError::Newer { found: 2, supported: 1 }));
     }
 }

@@ -1,26 +1,24 @@
-//! The replicated state and its snapshot form. One writer applies entries, and readers take short locks.
+//! The replicated state. One writer applies entries, and readers take short locks.
 
-use super::json_sections::{StoredLearning, StoredMcp, StoredReceivers, StoredTenancy};
 use super::leader_history::LeaderHistory;
 use super::log_digest::{DigestHasher, LogDigest};
 use super::receiver_positions::PositionChanges;
 use super::retry_dedup::Dedup;
-use super::snapshot_sections::Sections;
+use super::snapshot_state::SnapshotState;
 use super::{Fingerprint, apply_tenancy_to_budgets_and_alerts};
-use crate::codec::{self, CodecError, EntryV1, Kind, LogIdV1, PayloadV1};
+use crate::codec::{EntryV1, LogIdV1, PayloadV1};
 use crate::command::{Batch, Command, Outcome, Proposal};
 use crate::raft_types;
 use openraft::EntryPayload;
 use parking_lot::{Mutex, RwLock};
-use quorate_alerts::{Alerts, Conditions};
+use quorate_alerts::Alerts;
 use quorate_audit::{AuditLog, Note};
-use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
-use quorate_catalog::{AccessTables, Catalog};
+use quorate_catalog::Catalog;
+use quorate_catalog::stored::LEVEL_TENANCY;
 use quorate_domain::LogTime;
 use quorate_idempotency::Records;
 use quorate_ledger::{Ledger, Violation};
 use quorate_membership::Membership;
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -61,26 +59,8 @@ struct Progress {
     dedup: Dedup,
 }
 
-/// A copy of the whole state at one index, as a snapshot stores it. The derived layout is that of levels 1
-/// and 2, and must never change.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct SnapshotState {
-    pub(crate) time: LogTime,
-    applied: Option<LogIdV1>,
-    history: Fingerprint,
-    leads: LeaderHistory,
-    pub(crate) members: Membership,
-    dedup: Dedup,
-    pub(crate) catalog: Catalog,
-    ledger: Ledger,
-    idempotency: Records,
-    /// Empty below level 3.
-    #[serde(skip)]
-    audit: AuditLog,
-    /// Empty below level 3.
-    #[serde(skip)]
-    alerts: Alerts,
-}
+/// Completes a copy of the state, without a lock.
+pub(crate) type DeferredCopy = Box<dyn FnOnce() -> SnapshotState + Send + Sync>;
 
 impl State {
     /// Applies a batch, and returns the outcomes in the order of the proposals. It cannot fail and is
@@ -139,8 +119,15 @@ impl State {
         LogTime::from_millis(self.time.load(Ordering::Acquire))
     }
 
-    /// Copies the whole state at one index. Applying waits for the copy, but readers do not.
+    /// Copies the whole state at one index. This is slow for a large state.
     pub(crate) fn freeze(&self) -> (raft_types::SnapshotMeta, SnapshotState) {
+        let (meta, finish) = self.begin_copy();
+        (meta, finish())
+    }
+
+    /// Returns a function that yields the whole state as it is now. The large tables are copy-on-write, so
+    /// applying waits only briefly, and readers not at all.
+    pub(crate) fn begin_copy(&self) -> (raft_types::SnapshotMeta, DeferredCopy) {
         let progress = self.progress.lock();
         let meta = raft_types::SnapshotMeta {
             last_log_id: progress.applied,
@@ -148,20 +135,21 @@ impl State {
         };
         // Read this first. A guard inside the expression below would be held until the copy is complete.
         let history = self.history.lock().now().unwrap_or_default();
-        let frozen = SnapshotState {
+        let catalog = self.catalog.read().deferred_copy();
+        let rest = SnapshotState {
             time: progress.time,
             applied: progress.applied.as_ref().map(Into::into),
             history,
             leads: progress.leads.clone(),
             members: self.membership.read().clone(),
             dedup: progress.dedup.clone(),
-            catalog: self.catalog.read().clone(),
+            catalog: Catalog::default(),
             ledger: self.ledger.read().clone(),
             idempotency: self.idempotency.read().clone(),
             audit: self.audit.read().clone(),
             alerts: self.alerts.read().clone(),
         };
-        (meta, frozen)
+        (meta, Box::new(move || SnapshotState { catalog: catalog(), ..rest }))
     }
 
     /// Replaces the state with that of a snapshot.
@@ -334,128 +322,6 @@ impl State {
     fn drop_expired(&self, now: LogTime) {
         let ledger = self.ledger.read();
         self.idempotency.write().advance(now, &|session| ledger.is_live(session));
-    }
-}
-
-impl SnapshotState {
-    /// Returns the record kind to store this as. At each level, it is one that the releases of that level can
-    /// read.
-    pub(crate) const fn kind(&self) -> Kind {
-        match self.members.level() {
-            ..LEVEL_JSON => Kind::State,
-            LEVEL_JSON => Kind::StateV2,
-            LEVEL_TENANCY.. => Kind::StateV3,
-        }
-    }
-
-    /// Encodes the state for a snapshot or a backup.
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        if self.kind() == Kind::State {
-            return codec::encode(Kind::State, self);
-        }
-        let Self {
-            time,
-            applied,
-            history,
-            leads,
-            members,
-            dedup,
-            catalog,
-            ledger,
-            idempotency,
-            audit,
-            alerts,
-        } = self;
-        let mut sections = Sections::default();
-        sections.put("progress", &(time, applied, history, leads));
-        sections.put("members", members);
-        sections.put("dedup", dedup);
-        sections.put("catalog", catalog);
-        sections.put("ledger", ledger);
-        sections.put("idempotency", idempotency);
-        if !audit.is_empty() {
-            sections.put("audit", audit);
-        }
-        if !alerts.is_empty() {
-            sections.put("alerts", alerts);
-        }
-        if *alerts.conditions() != Conditions::default() {
-            sections.put("alert_conditions", alerts.conditions());
-        }
-        if !alerts.soft_budget_zones().is_empty() {
-            sections.put("soft_budget_zones", alerts.soft_budget_zones());
-        }
-        if !catalog.receivers().is_empty() {
-            sections.put("receivers", &StoredReceivers(catalog.receivers().clone()));
-        }
-        if !catalog.mcp_servers().is_empty() {
-            sections.put("mcp", &StoredMcp(catalog.mcp().clone()));
-        }
-        if !catalog.learning().is_empty() {
-            sections.put("learning", &StoredLearning::of(catalog.learning()));
-        }
-        if !ledger.increases().is_empty() {
-            sections.put("increases", ledger.increases());
-        }
-        if !catalog.content_tables().is_empty() {
-            sections.put("content", catalog.content_tables());
-        }
-        if *catalog.access() != AccessTables::default() {
-            sections.put("access", catalog.access());
-        }
-        if let Some(tables) = catalog.tenancy() {
-            sections.put("tenancy", &StoredTenancy(tables.clone()));
-        }
-        if !ledger.end_user_shares().is_empty() {
-            sections.put("end_user_shares", ledger.end_user_shares());
-        }
-        if let Some(jobs) = ledger.stored_jobs() {
-            sections.put("jobs", &jobs);
-        }
-        if !idempotency.tenants().is_empty() {
-            sections.put("idempotency_tenants", idempotency.tenants());
-        }
-        sections.encode(self.kind())
-    }
-
-    /// Decodes the stored form of any level.
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        let Some(kind) = [Kind::StateV2, Kind::StateV3].into_iter().find(|kind| kind.is_of(bytes)) else {
-            return codec::decode(Kind::State, bytes);
-        };
-        let mut sections = Sections::decode(kind, bytes)?;
-        let (time, applied, history, leads) = sections.require("progress")?;
-        let frozen = Self {
-            time,
-            applied,
-            history,
-            leads,
-            members: sections.require("members")?,
-            dedup: sections.require("dedup")?,
-            catalog: sections
-                .require::<Catalog>("catalog")?
-                .with_receivers(sections.take("receivers")?.map(|StoredReceivers(it)| it).unwrap_or_default())
-                .with_mcp_tables(sections.take("mcp")?.map(|StoredMcp(it)| it).unwrap_or_default())
-                .with_learning(sections.take("learning")?.map(StoredLearning::into_table).unwrap_or_default())
-                .with_content_tables(sections.take("content")?.unwrap_or_default())
-                .with_access_tables(sections.take("access")?.unwrap_or_default())
-                .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),
-            ledger: sections
-                .require::<Ledger>("ledger")?
-                .with_increases(sections.take("increases")?.unwrap_or_default())
-                .with_end_user_shares(sections.take("end_user_shares")?.unwrap_or_default())
-                .with_jobs(sections.take("jobs")?.unwrap_or_default()),
-            idempotency: sections
-                .require::<Records>("idempotency")?
-                .with_tenants(sections.take("idempotency_tenants")?.unwrap_or_default()),
-            audit: sections.take("audit")?.unwrap_or_default(),
-            alerts: sections.take::<Alerts>("alerts")?.unwrap_or_default().with_level_4(
-                sections.take("alert_conditions")?.unwrap_or_default(),
-                sections.take("soft_budget_zones")?.unwrap_or_default(),
-            ),
-        };
-        sections.finish()?;
-        Ok(frozen)
     }
 }
 

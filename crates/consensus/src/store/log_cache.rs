@@ -4,8 +4,9 @@ use crate::raft_types;
 use std::collections::VecDeque;
 use std::ops::Range;
 
-/// Above this size, the oldest entries are evicted.
-const BYTES_MAX: usize = 64 << 20;
+/// Above this size or number, the oldest entries are evicted. A small entry takes several times its size.
+const BYTES_MAX: usize = 8 << 20;
+const ENTRIES_MAX: usize = 4_096;
 
 /// Consecutive entries that end with the last entry of the log.
 #[derive(Debug, Default)]
@@ -48,7 +49,9 @@ impl LogCache {
         self.last = Some(entry.log_id);
         self.bytes += bytes;
         self.entries.push_back(CachedEntry { entry, bytes });
-        while self.bytes > BYTES_MAX && self.first_index().is_some_and(|first| first <= durable) {
+        while (self.bytes > BYTES_MAX || self.entries.len() > ENTRIES_MAX)
+            && self.first_index().is_some_and(|first| first <= durable)
+        {
             self.pop_front();
         }
     }

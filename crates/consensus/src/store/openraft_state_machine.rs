@@ -4,7 +4,7 @@ use super::{SnapshotFile, Snapshots};
 use crate::host::run_blocking;
 use crate::metrics::SnapshotMetrics;
 use crate::raft_types::{self, Types};
-use crate::replicated_state::{SnapshotState, State};
+use crate::replicated_state::{DeferredCopy, SnapshotState, State};
 use crate::store_error::StoreError;
 use futures_util::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -38,7 +38,7 @@ pub(crate) struct StateStore {
 /// A copy of the state that is about to be written to a snapshot file.
 pub(crate) struct SnapshotBuilder {
     meta: raft_types::SnapshotMeta,
-    state: Option<SnapshotState>,
+    state: Option<DeferredCopy>,
     store: StateStore,
 }
 
@@ -122,6 +122,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
         let (meta, store) = (self.meta.clone(), self.store.clone());
         let disk = store.snapshots.disk.clone();
         let written = run_blocking(&*disk, move || {
+            let state = state();
             store.check_invariants(&state);
             store.snapshots.write(&meta, &state)
         });
@@ -164,7 +165,7 @@ impl RaftStateMachine<Types> for StateStore {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        let (meta, state) = self.state.freeze();
+        let (meta, state) = self.state.begin_copy();
         SnapshotBuilder { meta, state: Some(state), store: self.clone() }
     }
 

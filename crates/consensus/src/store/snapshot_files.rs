@@ -7,13 +7,15 @@ use crate::raft_types;
 use crate::replicated_state::SnapshotState;
 use crate::store_error::StoreError;
 use parking_lot::Mutex;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 const FINISHED: &str = "snapshot";
 const UNFINISHED: &str = "tmp";
+/// A file is synced after this many bytes. One large sync at its end would delay the log's syncs on the same disk.
+const SYNC_BYTES: u64 = 4 << 20;
 
 /// An open snapshot file. It stays readable even after a newer snapshot has replaced it.
 #[derive(Debug)]
@@ -107,7 +109,7 @@ impl Snapshots {
     ) -> Result<SnapshotFile, StoreError> {
         let mut incoming = self.receive()?;
         incoming.write(&codec::encode(Kind::SnapshotMeta, &SnapshotMetaV1::from(meta)))?;
-        incoming.write(&state.encode())?;
+        state.write(&mut incoming).map_err(|error| StoreError::from_io(&incoming.path, &error))?;
         let written = incoming.finish()?;
         self.adopt(meta, &written)
     }
@@ -211,9 +213,7 @@ pub(crate) struct Incoming {
 impl Incoming {
     /// Appends a chunk.
     pub(crate) fn write(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
-        self.sum.update(chunk);
-        self.size += chunk.len() as u64;
-        self.file.append(chunk).map_err(|error| StoreError::from_io(&self.path, &error))
+        io::Write::write_all(self, chunk).map_err(|error| StoreError::from_io(&self.path, &error))
     }
 
     /// Returns the number of bytes written so far.
@@ -230,5 +230,22 @@ impl Incoming {
     pub(crate) fn finish(self) -> Result<SnapshotFile, StoreError> {
         self.file.sync().map_err(|error| StoreError::from_io(&self.path, &error))?;
         Ok(SnapshotFile { file: self.file, path: self.path, size: self.size })
+    }
+}
+
+impl io::Write for Incoming {
+    fn write(&mut self, chunk: &[u8]) -> io::Result<usize> {
+        self.file.append(chunk)?;
+        self.sum.update(chunk);
+        let before = self.size;
+        self.size += chunk.len() as u64;
+        if self.size / SYNC_BYTES > before / SYNC_BYTES {
+            self.file.sync()?;
+        }
+        Ok(chunk.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }

@@ -12,7 +12,7 @@ use crate::learning::upkeep;
 use crate::state::Admin;
 use quorate_alerts::{BudgetUsage, Finding, Incident, Observer, Rules};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Subject, Unit, Window};
-use quorate_gateway_replica::{ClusterStatus, MemberStatus, Replica, for_each_budget};
+use quorate_gateway_replica::{ClusterStatus, MemberStatus, Replica, for_each_unpacked_budget};
 use quorate_ledger::BudgetSpec;
 use quorate_membership::{DiskPressure, Event, EventKind, Membership, NodeState};
 use std::time::Duration;
@@ -183,7 +183,7 @@ type Spending = (BudgetId, BudgetSpec, Amount, Window);
 /// Copies the budgets that may deserve an alert. It formats nothing, because the ledger is locked.
 fn budgets_to_check(rules: &Rules, replica: &dyn Replica) -> Vec<Spending> {
     let mut found = Vec::new();
-    for_each_budget(replica.ledger(), |ledger, id, budget| {
+    for_each_unpacked_budget(replica.ledger(), |ledger, id, budget| {
         let (spec, account) = (budget.spec(), budget.current());
         let (window, spent) = (account.window(), account.used().saturating_add(account.beyond_grants()));
         let is_long = |end: LogTime| end.since(window.id.start()).millis() >= WINDOW_MIN_MS;

@@ -184,7 +184,7 @@ fn plan(
 
 async fn write_budgets(admin: &Admin, caller: &Administrator, plan: &BudgetPlan) -> Result<(), AdminError> {
     let (templates, others): (Vec<_>, Vec<_>) =
-        plan.writes.iter().partition(|(it, ..)| it.end_users_max.is_some());
+        plan.writes.iter().partition(|(it, ..)| matches!(it.spec.subject, Subject::EndUserDefault(_)));
     for kind in others.iter().map(|(it, ..)| &it.spec.kind).collect::<BTreeSet<_>>() {
         time_zones::propose_rules(&**admin.replica()?, kind, admin.clock.wall(), CONSENSUS_TIMEOUT).await?;
     }

@@ -34,8 +34,13 @@ pub(crate) async fn export(
 fn document(replica: &dyn Replica) -> Value {
     let catalog = replica.catalog().read().clone();
     let mut keys: BTreeMap<_, _> = declarable_keys(&catalog).map(|key| (key.id, (key, Vec::new()))).collect();
-    let ids: Vec<_> =
-        replica.ledger().read().budgets().filter(|(_, it)| it.origin().is_none()).map(|(id, _)| id).collect();
+    let ids: Vec<_> = replica
+        .ledger()
+        .read()
+        .unpacked_budgets()
+        .filter(|(_, it)| it.origin().is_none())
+        .map(|(id, _)| id)
+        .collect();
     let mut budgets = Vec::new();
     for (subject, mut fields) in ids.into_iter().filter_map(|id| budget(&replica.ledger().read(), id)) {
         if let Subject::Key(id) = subject {

@@ -68,7 +68,7 @@ impl BudgetPlan {
     pub(super) fn prune(&mut self, ledger: &Ledger, is_pruned: impl Fn(&Subject, bool) -> bool) {
         let subjects: BTreeSet<_> = self.declared.iter().map(|(subject, ..)| subject).collect();
         let written = ledger
-            .budgets()
+            .unpacked_budgets()
             .filter(|(_, budget)| budget.origin().is_none())
             .map(|(id, budget)| (id, budget.spec()));
         let extra = written.filter(|(_, spec)| {

@@ -24,7 +24,7 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use http::request::Parts;
 use quorate_domain::{Amount, BudgetId, LogTime, Subject, Unit};
-use quorate_gateway_replica::{Replica, for_each_budget};
+use quorate_gateway_replica::{Replica, for_each_unpacked_budget};
 use quorate_ledger::{
     AutoResolve, Budget, BudgetReport, BudgetSpec, Command, Expected, Ledger, Outcome, Rejection, Reserve,
 };
@@ -226,6 +226,9 @@ async fn store_with_spend(
         reports.find(|old| (old.spec.unit, &old.spec.kind) == (spec.unit, &spec.kind))
     };
     let before = find();
+    let level = replica.membership().read().level();
+    let definition =
+        if before.is_none() { definition.clone().for_new_budget(level) } else { definition.clone() };
     let end_users_max =
         definition.end_users_max.or(before.as_ref().and_then(|old| Some(old.end_users?.most)));
     let change = audit_entries::difference(
@@ -246,6 +249,7 @@ async fn store_with_spend(
         Outcome::Done
         | Outcome::SessionOpened { .. }
         | Outcome::Synced { .. }
+        | Outcome::SyncedDirectly { .. }
         | Outcome::Fenced
         | Outcome::Rejected(_) => Err(AdminError::Missing(format!("budget of {subject}"))),
     }
@@ -303,7 +307,7 @@ fn reports(
             budgets.for_each(|(id, budget)| add(id, budget));
         }
         // Omit budgets created from a template: there may be thousands, and they identify end users.
-        None => for_each_budget(replica.ledger(), |_, id, budget| {
+        None => for_each_unpacked_budget(replica.ledger(), |_, id, budget| {
             if budget.origin().is_none() {
                 add(id, budget);
             }

@@ -11,8 +11,10 @@ use serde::Deserialize;
 /// The largest limit, in the budget's unit (nanodollars for money): half the range of a node's account.
 pub(crate) const LIMIT_MAX: Amount = Amount::new((1 << 62) - 1);
 
-/// The largest `end_users_max`. Each end user's budget takes a few kilobytes on every node.
-const END_USERS_LIMIT: u32 = 1_000_000;
+/// The largest `end_users_max`. It keeps a snapshot well below its size limit.
+const END_USERS_LIMIT: u32 = 4_000_000;
+/// One team may take three quarters of these, which is more than a million.
+const END_USERS_DEFAULT: u32 = 2_000_000;
 
 /// A budget of one key. It has no subject, because it applies to that key.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -96,7 +98,7 @@ pub struct BudgetInput {
     #[schemars(with = "enum_names::ReserveName", skip_serializing_if = "Option::is_none")]
     reserve: Option<Reserve>,
     /// For the subject `end-user:ORG/*`, the most end users that can have this budget at a time. The default
-    /// is 10000, and the limit is 1000000.
+    /// is 2000000, and the limit is 4000000.
     #[serde(default)]
     end_users_max: Option<u32>,
 }
@@ -122,6 +124,19 @@ impl BudgetDefinition {
                 Err(format!("end_users_max: must be from 1 to {END_USERS_LIMIT}"))
             }
             Some(_) | None => Ok(Self { spec, end_users_max }),
+        }
+    }
+
+    /// Adds the default `end_users_max`, from the level at which idle end users are packed. The ledger's own is
+    /// lower.
+    #[must_use]
+    pub fn for_new_budget(self, level: u32) -> Self {
+        let default = matches!(self.spec.subject, Subject::EndUserDefault(_)).then_some(END_USERS_DEFAULT);
+        Self {
+            end_users_max: self
+                .end_users_max
+                .or(default.filter(|_| level >= quorate_catalog::stored::LEVEL_TENANCY)),
+            ..self
         }
     }
 

@@ -120,7 +120,7 @@ pub(crate) async fn list(
 fn configured_names(admin: &Admin, server: &McpServer) -> Result<BTreeSet<String>, AdminError> {
     let (replica, server) = (admin.replica()?, &server.spec);
     let mut names: BTreeSet<_> = server.prices.keys().map(ToString::to_string).collect();
-    for (_, budget) in replica.ledger().read().budgets() {
+    for (_, budget) in replica.ledger().read().unpacked_budgets() {
         if let Subject::Mcp(name, Some(tool)) = &budget.spec().subject
             && *name == server.name
         {

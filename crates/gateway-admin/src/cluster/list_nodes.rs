@@ -11,7 +11,7 @@ use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_domain::NodeId;
-use quorate_gateway_replica::{ClusterStatus, Replica, for_each_budget};
+use quorate_gateway_replica::{ClusterStatus, Replica, for_each_unpacked_budget};
 use quorate_ledger::SessionState;
 use quorate_membership::{Drain, Eligibility, LeaderView, Membership, NodeRecord, NodeState, Progress};
 use serde_json::{Value, json};
@@ -148,7 +148,7 @@ pub(super) fn in_flight(replica: &dyn Replica, node: NodeId) -> Value {
 /// Counts, for each node, the budgets in which it holds grants.
 fn budgets_held(replica: &dyn Replica) -> BTreeMap<NodeId, u64> {
     let mut held = BTreeMap::new();
-    for_each_budget(replica.ledger(), |ledger, _, budget| {
+    for_each_unpacked_budget(replica.ledger(), |ledger, _, budget| {
         for (session, holding) in budget.current().holdings() {
             let live = ledger.session(session).filter(|session| session.state == SessionState::Live);
             let node = live.filter(|_| holding.outstanding().get() > 0).map(|session| session.node);

@@ -5,9 +5,9 @@ use super::provision_end_user::EndUsers;
 use crate::error::{McpError, RequestError, excerpt};
 use crate::node_context::NodeContext;
 use crate::request::{Payer, ToolCall};
-use quorate_catalog::{ApiKey, Attribution, Catalog, EndUser, EndUserPolicy};
-use quorate_domain::{Name, Subject, Unit};
-use quorate_wallet::Charge;
+use quorate_catalog::{ApiKey, Attribution, Catalog, EndUser, EndUserPolicy, WithoutQuorum};
+use quorate_domain::{MonoTime, Name, Subject, Unit};
+use quorate_wallet::{Charge, Need};
 use std::sync::Arc;
 
 /// How often an end user's budgets are created for one request. They vanish again if an operator changes the
@@ -67,6 +67,54 @@ impl Admission {
         Err(RequestError::QuotaUnavailable)
     }
 
+    /// Like [`Self::budgets`], but leaves the budgets of a new end user to a direct grant if possible.
+    ///
+    /// # Errors
+    /// The same as [`Self::budgets`].
+    pub async fn payer_budgets(
+        &self,
+        key: &ApiKey,
+        attribution: &Attribution,
+    ) -> Result<Vec<Charge>, RequestError> {
+        let has_end_user = matches!(attribution.end_user, EndUser::Is(_));
+        if !has_end_user || !takes_direct_grants(key) || !self.node.funds.has_direct_grants() {
+            return self.budgets(key, attribution).await;
+        }
+        self.check_attribution(key, attribution)?;
+        let subjects = self.node.catalog().subjects_of(key, attribution);
+        let budgets = self.node.funds.budgets_or_templates_of(&subjects);
+        if !EndUsers::has_room(&self.node, &budgets, key) {
+            // This most likely rejects the request, before it has caused any other work.
+            return self.budgets(key, attribution).await;
+        }
+        self.keys.check_lease(self.node.replica.lease().snapshot(), key, Coverage::of(&budgets))?;
+        Ok(budgets)
+    }
+
+    /// Gets direct grants for the payer's cold budgets, and creates those of a new end user in the same commit.
+    /// If the budgets have changed, admission must be repeated.
+    ///
+    /// # Errors
+    /// The end user's budgets cannot be created.
+    pub(crate) async fn grant_directly(
+        &self,
+        payer: &Payer,
+        need: &Need,
+        deadline: MonoTime,
+    ) -> Result<BudgetSet, RequestError> {
+        let has_templates = self.has_templates(payer);
+        if takes_direct_grants(&payer.key) {
+            EndUsers::grant_directly(&self.node, payer, need, deadline).await?;
+        }
+        Ok(if has_templates { BudgetSet::Changed } else { BudgetSet::Unchanged })
+    }
+
+    /// Returns whether a template stands for any budget that the payer must reserve. Nothing is spent from those.
+    pub(crate) fn has_templates(&self, payer: &Payer) -> bool {
+        let ledger = self.node.ledger();
+        payer.budgets_to_reserve().iter().any(|charge| ledger.template(charge.budget).is_some())
+    }
+
     /// Returns the budgets of a tool call: the caller's budgets of dollars, and the limits of the server and the tool.
     pub(crate) async fn tool_budgets(
         &self,
@@ -109,7 +157,7 @@ impl Admission {
             match &payer.learning_route {
                 Some(route) => self.learning_budgets(route).ok_or(RequestError::QuotaUnavailable)?,
                 None if payer.is_shadow => Vec::new(),
-                None => self.budgets(&key, &payer.attribution).await?,
+                None => self.payer_budgets(&key, &payer.attribution).await?,
             }
         };
         let change = if budgets == payer.budgets { BudgetSet::Unchanged } else { BudgetSet::Changed };
@@ -149,4 +197,9 @@ impl Admission {
             || shared
                 .is_some_and(|name| !self.node.ledger().budgets_of(&Subject::EndUserDefault(name)).is_empty())
     }
+}
+
+/// A key that serves without a quorum needs grants that last for more than one request.
+fn takes_direct_grants(key: &ApiKey) -> bool {
+    key.spec.without_quorum == WithoutQuorum::Closed
 }

@@ -5,11 +5,13 @@
 
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
+use crate::request::Payer;
 use parking_lot::Mutex;
-use quorate_catalog::ApiKey;
+use quorate_catalog::{ApiKey, EndUser};
 use quorate_domain::{MonoTime, Name, Subject};
 use quorate_gateway_funds::NewEndUser;
-use quorate_ledger::{Command, Outcome, ProvisionEndUser, Rejection};
+use quorate_ledger::{Command, DirectResponse, Outcome, ProvisionEndUser, Rejection};
+use quorate_wallet::{Charge, Need};
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -29,6 +31,18 @@ pub(super) struct EndUsers {
 }
 
 impl EndUsers {
+    /// Returns whether the local ledger shows a slot for the key's new end user in each template among these.
+    pub(super) fn has_room(node: &NodeContext, budgets: &[Charge], key: &ApiKey) -> bool {
+        let ledger = node.ledger();
+        let templates: Vec<_> =
+            budgets.iter().map(|it| it.budget).filter(|it| ledger.template(*it).is_some()).collect();
+        drop(ledger);
+        templates.is_empty() || {
+            let tenant = tenant_of(node, key);
+            node.ledger().has_room(&templates, tenant.as_ref())
+        }
+    }
+
     /// Returns once the local ledger has the end user's budgets.
     ///
     /// # Errors
@@ -46,6 +60,37 @@ impl EndUsers {
         tokio::time::timeout(TIMEOUT, self.propose(node, user, share))
             .await
             .unwrap_or(Err(RequestError::QuotaUnavailable))
+    }
+
+    /// Returns once the wallet has the direct grants that the payer can get by `deadline`. A new end user waits
+    /// until the local ledger has its budgets.
+    ///
+    /// # Errors
+    /// The same as [`Self::provision`], for a new end user. Any other queues for an ordinary grant.
+    pub(super) async fn grant_directly(
+        node: &NodeContext,
+        payer: &Payer,
+        need: &Need,
+        deadline: MonoTime,
+    ) -> Result<(), RequestError> {
+        let EndUser::Is(end_user) = &payer.attribution.end_user else { return Ok(()) };
+        let tenant = tenant_of(node, &payer.key);
+        let requests =
+            node.funds.direct_requests(&payer.budgets_to_reserve(), need, (end_user, tenant.as_ref()));
+        if requests.iter().all(|request| request.new_end_user.is_none()) {
+            let wait = deadline.since(node.now());
+            if !requests.is_empty() && !wait.is_zero() {
+                drop(tokio::time::timeout(wait, node.funds.grant_directly(requests)).await);
+            }
+            return Ok(());
+        }
+        let responses = tokio::time::timeout(TIMEOUT, node.funds.grant_directly(requests)).await;
+        let responses = responses.ok().flatten().ok_or(RequestError::QuotaUnavailable)?;
+        if responses.contains(&DirectResponse::TooManyEndUsers) {
+            Err(RequestError::TooManyEndUsers)
+        } else {
+            Ok(())
+        }
     }
 
     async fn propose(&self, node: &NodeContext, user: &NewEndUser, share: Share) -> Result<(), RequestError> {

@@ -88,12 +88,28 @@ impl BudgetQueue {
                 return Err(RequestError::QuotaUnavailable.into());
             }
             let budgets = payer.budgets_to_reserve();
+            let reserve = async {
+                Ok::<_, RequestError>(match self.admission.grant_directly(payer, need, deadline).await? {
+                    BudgetSet::Changed => None,
+                    BudgetSet::Unchanged => {
+                        Some(node.funds.reserve(&budgets, need, deadline.since(node.now())).await)
+                    }
+                })
+            };
             let reserved = tokio::select! {
                 biased;
                 () = &mut client_gone => return Err(NotReserved::ClientGone),
                 () = stop_waiting.cancelled() => return Err(RequestError::NotReady.into()),
-                reserved = node.funds.reserve(&budgets, need, deadline.since(node.now())) => reserved,
+                reserved = reserve => reserved?,
                 () = self.quorum_lost(), if allows_overspending(payer) => break,
+            };
+            let Some(reserved) = reserved else {
+                changes += 1;
+                self.admission.readmit(payer, model).await?;
+                match self.try_reserve(payer, need) {
+                    Some(reservation) => return Ok(Queued::Reserved(reservation)),
+                    None => continue,
+                }
             };
             let reservation = match reserved {
                 Ok(reservation) => reservation,
@@ -131,6 +147,9 @@ impl BudgetQueue {
     /// # Errors
     /// The node has no ledger session.
     pub async fn overspend(&self, payer: &Payer, need: &Need) -> Result<Reservation, NotReserved> {
+        if self.admission.has_templates(payer) {
+            return Err(RequestError::QuotaUnavailable.into());
+        }
         let budgets = payer.budgets_to_reserve();
         let reservation = self.node.funds.overspend(&budgets, need).await.map_err(NotReserved::Refused)?;
         if reservation.overspends() {

@@ -45,7 +45,7 @@ pub(crate) async fn authorize(
         IdempotencyKey::read(&head.headers, key.id, (operation, head.uri.path(), body), digest)?
     };
     let budgets = match idempotency_key {
-        None => admission.budgets(&key, &attribution).await?,
+        None => admission.payer_budgets(&key, &attribution).await?,
         // A duplicate spends nothing. `deduplicate` finds the budgets once the request is to be executed.
         Some(_) => admission.check_attribution(&key, &attribution).map(|()| Vec::new())?,
     };

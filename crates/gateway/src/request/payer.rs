@@ -21,6 +21,8 @@ pub struct Payer {
     pub attribution: Attribution,
     /// The budgets to charge. They are empty for a request with an `Idempotency-Key` until it is known to be
     /// no duplicate, because a duplicate spends nothing and must not create an end user's budgets.
+    ///
+    /// Templates stand for a new end user's budgets until the request reserves.
     pub budgets: Vec<Charge>,
     /// The concurrency permits that the request holds of these budgets.
     pub permits: Permits,
@@ -32,8 +34,9 @@ pub struct Payer {
     pub(crate) learning_route: Option<Name>,
     /// Set if it pays for a tool instead of a model.
     pub(crate) tool_call: Option<Box<ToolCall>>,
-    /// The budgets that need nothing more: they have counted an earlier part of the request, or it is a cache hit.
+    /// The budgets that need nothing more: they have counted an earlier part of the request.
     counted: Vec<BudgetId>,
+    pays_only_requests: bool,
     background_wait: Option<Box<BackgroundWait>>,
 }
 
@@ -61,6 +64,7 @@ impl Payer {
             learning_route: None,
             tool_call: None,
             counted: Vec::new(),
+            pays_only_requests: false,
             background_wait: None,
         }
     }
@@ -94,6 +98,9 @@ impl Payer {
         if !self.counted.is_empty() {
             budgets.to_mut().retain(|charge| !self.counted.contains(&charge.budget));
         }
+        if self.pays_only_requests {
+            budgets.to_mut().retain(|charge| charge.unit == Unit::Requests);
+        }
         if self.is_gateways_own {
             budgets.to_mut().retain(|charge| charge.unit != Unit::Requests);
         }
@@ -103,9 +110,10 @@ impl Payer {
     /// Returns a copy that pays only the budgets that count requests, or `None` if none of them is left to pay.
     pub(crate) fn for_request_limits(&self) -> Option<Self> {
         let counts_requests = |charge: &Charge| charge.unit == Unit::Requests;
-        let mut copy = self.budgets_to_reserve().iter().any(counts_requests).then(|| self.clone())?;
-        copy.counted.extend(self.budgets.iter().filter(|it| !counts_requests(it)).map(|it| it.budget));
-        Some(copy)
+        self.budgets_to_reserve()
+            .iter()
+            .any(counts_requests)
+            .then(|| Self { pays_only_requests: true, ..self.clone() })
     }
 
     /// Records that the current budgets of requests have counted the request, so that its further parts are free

@@ -6,7 +6,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_domain::{Amount, MonoTime, Name};
 use quorate_gateway_funds::Funds;
-use quorate_gateway_replica::{Replica, for_each_budget};
+use quorate_gateway_replica::{Replica, for_each_unpacked_budget};
 use quorate_ledger::{Budget, Ledger, Reserve, SessionState};
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
@@ -150,8 +150,16 @@ impl Gauges {
     }
 
     fn read_budgets(&self, replica: &dyn Replica) {
-        let (mut by_unit, mut n_budgets) = (BTreeMap::<_, [Amount; 6]>::new(), 0);
-        for_each_budget(replica.ledger(), |ledger, _, budget| {
+        let mut by_unit = BTreeMap::<_, [Amount; 6]>::new();
+        let mut n_budgets = {
+            let ledger = replica.ledger().read();
+            ledger.packed_budgets().used().for_each(|(unit, used)| {
+                let [sum, ..] = by_unit.entry(unit).or_default();
+                *sum = sum.saturating_add(used);
+            });
+            i64::try_from(ledger.packed_budgets().count()).unwrap_or_default()
+        };
+        for_each_unpacked_budget(replica.ledger(), |ledger, _, budget| {
             let sums = by_unit.entry(budget.spec().unit).or_default();
             sums.iter_mut().zip(amounts(budget, ledger)).for_each(|(sum, it)| *sum = sum.saturating_add(it));
             n_budgets += 1;

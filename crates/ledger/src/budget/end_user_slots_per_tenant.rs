@@ -1,9 +1,10 @@
 //! Counts each team's or user's copies of a template, so that no tenant takes all of its slots.
 
 use crate::Template;
-use quorate_domain::{BudgetId, Subject};
+use quorate_domain::{BudgetId, ChunkedMap, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// A tenant gets a slot while it holds fewer than this many times the free ones. Alone, it reaches three
 /// quarters.
@@ -16,8 +17,8 @@ type Share = (BudgetId, Subject);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndUserShares {
     /// The share that each copy counts towards.
-    copies: BTreeMap<BudgetId, Share>,
-    held: BTreeMap<Share, usize>,
+    copies: ChunkedMap<BudgetId, Arc<Share>>,
+    held: BTreeMap<Arc<Share>, usize>,
 }
 
 impl EndUserShares {
@@ -33,8 +34,21 @@ impl EndUserShares {
     }
 
     pub(crate) fn add(&mut self, copy: BudgetId, share: Share) {
-        *self.held.entry(share.clone()).or_default() += 1;
-        self.copies.insert(copy, share);
+        let held = self.held.entry(Arc::new(share));
+        self.copies.insert(copy, Arc::clone(held.key()));
+        *held.or_default() += 1;
+    }
+
+    /// Returns a table that has each share in memory once. A snapshot repeats it for each copy.
+    pub(crate) fn deduplicated(self) -> Self {
+        let shared =
+            |share| Arc::clone(self.held.get_key_value::<Arc<Share>>(share).map_or(share, |it| it.0));
+        Self { copies: self.copies.iter().map(|(copy, share)| (*copy, shared(share))).collect(), ..self }
+    }
+
+    pub(crate) fn remove_template(&mut self, template: BudgetId) {
+        self.copies.retain(|_, share| share.0 != template);
+        self.held.retain(|share, _| share.0 != template);
     }
 
     pub(crate) fn remove(&mut self, copy: BudgetId) {

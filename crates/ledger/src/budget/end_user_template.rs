@@ -6,11 +6,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-/// The default maximum number of end users per template.
+/// The maximum number of end users of a template that was written without one. The admin API writes a higher one.
 pub const END_USERS_MAX_DEFAULT: u32 = 10_000;
-
-/// The number of copies that are checked for eviction each time an end user is provisioned.
-const EVICTION_BATCH: usize = 64;
 
 /// The state of a template: its copies and their maximum number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,10 +66,9 @@ impl Template {
     }
 
     /// Returns the next copies to check for eviction, in round-robin order.
-    pub(crate) fn next_eviction_batch(&mut self) -> Vec<BudgetId> {
+    pub(crate) fn next_eviction_batch(&mut self, count: usize) -> Vec<BudgetId> {
         let later = self.made.range((Bound::Excluded(self.looked_at), Bound::Unbounded));
-        let next: Vec<_> =
-            later.chain(self.made.range(..=self.looked_at)).take(EVICTION_BATCH).copied().collect();
+        let next: Vec<_> = later.chain(self.made.range(..=self.looked_at)).take(count).copied().collect();
         self.looked_at = next.last().copied().unwrap_or_default();
         next
     }

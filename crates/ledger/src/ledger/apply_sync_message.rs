@@ -48,6 +48,10 @@ impl Ledger {
             self.end_session(session, SessionState::Frozen);
             return Err(Rejection::Inconsistent { session, budget });
         }
+        let account = self.budget(budget).and_then(|budget| budget.account(window));
+        if account.is_some_and(|account| account.outstanding_of(session).is_zero()) {
+            self.direct_grants.watermarks.remove(&(session, budget, window));
+        }
         Ok(())
     }
 
@@ -84,7 +88,7 @@ impl Ledger {
     ///
     /// A rate limit's grant lasts half a refill period. A session that has been dead for a whole period has
     /// therefore stopped spending, even if its clock drifts, and its grant may refill (I12).
-    fn grant_validity(&self, id: BudgetId, window: Window) -> Span {
+    pub(super) fn grant_validity(&self, id: BudgetId, window: Window) -> Span {
         let refill = self.budgets.get(&id).and_then(|budget| budget.spec().kind.refill());
         let until_end = window.end.map(|end| end.since(self.time));
         until_end.or_else(|| refill.map(Refill::half)).unwrap_or(Span::FOREVER)

@@ -29,7 +29,10 @@ impl Ledger {
     #[must_use]
     pub fn with_jobs(mut self, StoredJobs { jobs, refunds }: StoredJobs) -> Self {
         for hold in jobs.open().flat_map(|(_, job)| &job.holds) {
-            self.account_of(hold).into_iter().for_each(|account| account.restore_held(hold.amount));
+            // A packed budget holds nothing, and must stay packed as on the other replicas (I9).
+            if self.budgets.is_unpacked(&hold.budget) {
+                self.account_of(hold).into_iter().for_each(|account| account.restore_held(hold.amount));
+            }
         }
         for refund in &refunds {
             self.account_of(refund).into_iter().for_each(|account| account.restore_refunded(refund.amount));
@@ -96,7 +99,7 @@ impl Ledger {
     }
 
     fn accounts(&self) -> impl Iterator<Item = (BudgetId, &Account)> {
-        self.budgets()
+        self.unpacked_budgets()
             .flat_map(|(id, budget)| budget.accounts().chain(budget.next()).map(move |account| (id, account)))
     }
 

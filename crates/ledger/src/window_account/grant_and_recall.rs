@@ -4,7 +4,7 @@ use super::queue_at_recall_start::QueueSnapshot;
 use super::recall_rounds::{Holder, RecallState, RoundStart};
 use super::request_queue::{QueuedRequest, RequestQueue};
 use super::{Account, Mode, Terms};
-use crate::{GrantRequest, Holding, QueueEntry, Urgency};
+use crate::{GrantRequest, Holding, LoggedWatermark, QueueEntry, Urgency};
 use quorate_domain::{Amount, SessionId};
 
 /// Beyond its need, a grant takes at most half of the pool, divided among the holders. Grants therefore
@@ -35,6 +35,31 @@ impl Account {
         self.advance(terms);
         self.request_round(request.urgency, terms);
         self.advance(terms);
+    }
+
+    /// A direct grant stays within the pool (G1), and overtakes no queue (L3).
+    pub(crate) fn can_grant_directly(&self, session: SessionId, amount: Amount, limit: Amount) -> bool {
+        let fits = !amount.is_zero() && amount <= self.free(limit);
+        fits && !self.is_central() && self.outstanding_of(session).is_zero()
+    }
+
+    /// Grants exactly `amount` if that is possible, and returns the grant's watermark.
+    pub(crate) fn grant_directly(
+        &mut self,
+        session: SessionId,
+        amount: Amount,
+        terms: &Terms<'_>,
+    ) -> Option<LoggedWatermark> {
+        self.can_grant_directly(session, amount, terms.limit).then(|| {
+            let old = self.holdings.get(&session).cloned().unwrap_or_default();
+            self.replace(
+                session,
+                &old,
+                Holding { granted: old.granted.saturating_add(amount), ..old.clone() },
+            );
+            self.advance(terms);
+            LoggedWatermark { settled: old.used, spent_bound: old.used.saturating_add(amount) }
+        })
     }
 
     fn grant(&mut self, session: SessionId, new: &[QueueEntry], want: Amount, terms: &Terms<'_>) {

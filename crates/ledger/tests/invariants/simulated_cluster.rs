@@ -223,6 +223,7 @@ impl Cluster {
             }
             reported @ (Outcome::Done
             | Outcome::BudgetStored { .. }
+            | Outcome::SyncedDirectly { .. }
             | Outcome::SessionOpened { .. }
             | Outcome::Fenced
             | Outcome::Rejected(_)) => {

@@ -8,6 +8,7 @@
 )]
 
 mod central_mode_start_end_and_queue;
+mod direct_grants;
 mod end_user_budgets;
 mod grants_and_reports;
 mod grants_in_doubt;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// The most customers that have a copy of the default budget at a time.
-const DEFAULT_CUSTOMERS_MAX: u32 = 100_000;
+const DEFAULT_CUSTOMERS_MAX: u32 = 2_000_000;
 
 impl Import<'_> {
     /// Adds the budgets that keys and customers may name, and then the customers.

@@ -39,6 +39,7 @@ where
                 | Outcome::BudgetStored { .. }
                 | Outcome::SessionOpened { .. }
                 | Outcome::Synced { .. }
+                | Outcome::SyncedDirectly { .. }
                 | Outcome::Fenced,
             ) => log_resolution(&resolve),
             Err(unavailable) => {

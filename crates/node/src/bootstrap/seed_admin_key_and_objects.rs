@@ -182,7 +182,7 @@ async fn create_missing_objects(
     let budgets = initial_state.budgets_in(&replica.catalog().read());
     for wanted in budgets {
         time_zones::tell(replica, &wanted.spec.kind, now, TIMEOUT).await?;
-        let put = wanted.command(Expected::Absent);
+        let put = wanted.for_new_budget(level).command(Expected::Absent);
         if let quorate_ledger::Outcome::Rejected(rejection) = replica.propose_ledger(put, TIMEOUT).await?
             && !matches!(rejection, Rejection::BudgetExists(_))
         {

@@ -26,6 +26,7 @@ impl AllowedEffects {
         match command {
             Command::Sync(sync) if has_ended(ledger, sync.session) => no_change(),
             Command::OpenJob(open) if has_ended(ledger, open.report.session) => no_change(),
+            Command::SyncDirectly(sync) if has_ended(ledger, sync.report.session) => no_change(),
             Command::OpenSession(open) => Self::Charges(crash_charge_limits(ledger, open.node)),
             Command::Sync(_)
             | Command::Tick
@@ -41,6 +42,7 @@ impl AllowedEffects {
             | Command::OpenJob(_)
             | Command::AttachJob { .. }
             | Command::SettleJob(_)
+            | Command::SyncDirectly(_)
             | Command::TellMarks(_)
             | Command::Increase(_)
             | Command::PutBudgets(_)

@@ -7,8 +7,10 @@ use crate::node_and_request_state::request_state::Request;
 use crate::oracles::true_spending::{HoldingKey, SpendingOracle};
 use crate::plans::plan_format::{Plan, budget_index};
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, SessionId, WindowId};
-use quorate_ledger::{Account, Ledger, Watermark};
-use quorate_wallet::{JournalBatch, Overdrafts, Overrun, OverspendMark, Reservation, SyncMessage, Wallet};
+use quorate_ledger::{Account, Ledger, Outcome, Watermark};
+use quorate_wallet::{
+    DirectMessage, JournalBatch, Overdrafts, Overrun, OverspendMark, Reservation, SyncMessage, Wallet,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -33,6 +35,7 @@ pub(crate) struct Node {
     pub(crate) memory: Arc<MachineMemory>,
     pub(crate) writing: Option<JournalBatch>,
     pub(crate) call: Option<(u64, LedgerCall)>,
+    pub(crate) direct_calls: BTreeMap<u64, DirectCall>,
     pub(crate) calls_sent: u64,
     /// When the pending read barrier was requested. `as_of` is that time for the latest completed one.
     pub(crate) barrier: Option<MonoTime>,
@@ -106,7 +109,13 @@ impl Node {
             // only once it knows all spending in it.
             let Some(shown) = ledger.budget(budget).and_then(|it| it.account(window)) else { continue };
             let known = shown.holding(session).map_or(0, |held| held.used.get());
-            if taken > durable.max(known) {
+            let logged = ledger
+                .direct_grants()
+                .watermark(session, budget, window)
+                .map_or(0, |it| it.spent_bound.get());
+            // An ended session's holding may have been closed. Its whole grant counts then, which I3 checks.
+            let is_closed = !ledger.is_live(session) && shown.holding(session).is_none();
+            if taken > durable.max(known).max(logged) && !is_closed {
                 let what =
                     format!("node {}, budget {budget}: {taken} taken, {durable} in the journal", self.index);
                 return Err(Violation { id: "I2".to_owned(), what });
@@ -138,6 +147,14 @@ pub(crate) enum LedgerCall {
     Open,
     Sync(SyncMessage, MonoTime),
     Close,
+}
+
+/// A message with requests for direct grants, until its response is applied.
+#[derive(Debug)]
+pub(crate) struct DirectCall {
+    pub(crate) message: DirectMessage,
+    pub(crate) timeout_at: u64,
+    pub(crate) outcome: Option<Outcome>,
 }
 
 /// A request's overrun that is not journalled yet, so the client has not seen the end of its response.

@@ -50,6 +50,8 @@ pub(crate) struct Request {
     pub(crate) reserved: BTreeMap<BudgetId, ReservationStamp>,
     /// When it began to wait for its end user's budget to be created.
     pub(crate) provisioning_since: Option<u64>,
+    /// The number of the call that has requested its direct grants.
+    pub(crate) direct_call: Option<u64>,
     /// The lowest unreserved amount of each of its budgets since it arrived.
     least: BTreeMap<usize, i128>,
 }

@@ -16,12 +16,29 @@ impl Plan {
     #[must_use]
     pub fn of(seed: u64) -> Self {
         let scenario = recall_race_scenarios::of(seed).or_else(|| crash_and_partition_scenarios::of(seed));
+        let is_random = scenario.is_none();
         let plan = scenario.unwrap_or_else(|| add_rare_faults::add_to(Self::random(seed)));
         // A separate stream keeps the rest of the plan independent of these choices.
         let mut separate_rng = ChaCha8Rng::seed_from_u64(!seed);
         let is_for_an_end_user = separate_rng.random_bool(0.3);
         let plan = if is_for_an_end_user { plan.with_end_user_budget() } else { plan };
-        if separate_rng.random_bool(0.5) { plan.with_estimates(&mut separate_rng) } else { plan }
+        let mut plan =
+            if separate_rng.random_bool(0.5) { plan.with_estimates(&mut separate_rng) } else { plan };
+        if is_random && plan.has_direct_grants() && separate_rng.random_bool(0.7) {
+            // Only sparse requests leave time for an account to be evicted.
+            let (gap_us, mut next) = (separate_rng.random_range(100_000..700_000), vec![0; plan.nodes]);
+            plan.requests.retain(|it| {
+                let is_kept = it.at_us >= next[it.node];
+                next[it.node] = if is_kept { it.at_us + gap_us } else { next[it.node] };
+                is_kept
+            });
+        }
+        plan
+    }
+
+    /// Returns whether requests ask for direct grants. They do in most plans with an end user.
+    pub(crate) fn has_direct_grants(&self) -> bool {
+        self.seed % 3 != 2 && self.budgets.iter().any(|budget| budget.making == BudgetOrigin::Template)
     }
 
     fn random(seed: u64) -> Self {

@@ -75,7 +75,7 @@ pub(crate) fn subject(making: BudgetOrigin, index: usize) -> String {
     }
 }
 
-fn provision_command() -> ProvisionEndUser {
+pub(crate) fn provision_command() -> ProvisionEndUser {
     ProvisionEndUser {
         organisation: Name::parse("acme").expect("letters name an organisation"),
         end_user: EndUserId::parse("ann").expect("letters name an end user"),

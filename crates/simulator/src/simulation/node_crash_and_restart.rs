@@ -78,6 +78,7 @@ impl World {
         node.wallet = None;
         (node.writing, node.call, node.barrier, node.as_of) = (None, None, None, None);
         node.queued.clear();
+        node.direct_calls.clear();
         node.billed_while_paused.clear();
         node.pending_overruns.clear();
         let overdrawn = std::mem::take(&mut node.overdrawn);
@@ -111,6 +112,9 @@ impl World {
     pub(crate) fn evidence(&self, index: usize) -> Evidence {
         let node = &self.nodes[index];
         let mut evidence = node.disk.evidence();
+        let (Evidence::Intact { marks, .. } | Evidence::Old(marks)) = &mut evidence;
+        // A real node reads these from its replica, after a read barrier.
+        self.log.ledger.add_logged_watermarks(node_id(index), marks);
         let tally = node.memory.load().and_then(|bytes| FinalTally::decode(&bytes));
         if let (Evidence::Intact { marks, .. }, Some(tally)) = (&mut evidence, tally)
             && !tally.is_outdated(marks, &self.log.ledger)
@@ -123,6 +127,9 @@ impl World {
     /// Decides whether the machine dies with its process, and checks what a surviving tally would charge.
     fn crash_memory(&mut self, index: usize) {
         if self.log.entries.len().is_multiple_of(2) {
+            let mut logged = Vec::new();
+            self.log.ledger.add_logged_watermarks(node_id(index), &mut logged);
+            self.coverage.reach_if(!logged.is_empty(), Reached::CrashWithDirectGrant);
             return self.nodes[index].memory.remove();
         }
         let (Some(wallet), Evidence::Intact { marks, .. }) =

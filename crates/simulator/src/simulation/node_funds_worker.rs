@@ -44,6 +44,7 @@ impl World {
             self.open_session(index);
             return self.schedule_worker(index, QUEUE_CHECK_INTERVAL_US);
         };
+        self.finish_direct_calls(index, &wallet);
         if wallet.is_fenced() && self.nodes[index].drain_downtime_us.is_none() {
             self.reject_all(index, &wallet);
             self.record_overruns(index, &wallet);
@@ -66,6 +67,7 @@ impl World {
             self.continue_drain(index, &wallet);
         }
         self.send_sync(index, &wallet, is_urgent);
+        self.send_direct(index, Vec::new());
         let next = if wallet.has_queued() { QUEUE_CHECK_INTERVAL_US } else { IDLE_INTERVAL_US };
         self.schedule_worker(index, next);
     }
@@ -90,7 +92,7 @@ impl World {
         }
         let marks = wallet.marks(self.mono(index));
         if marks.is_empty() {
-            return;
+            return self.nodes[index].disk.forget(wallet.session(), &wallet.settled_windows());
         }
         self.coverage.reach_if(wallet.has_queued(), Reached::WaitedForJournal);
         self.nodes[index].writing = Some(marks);

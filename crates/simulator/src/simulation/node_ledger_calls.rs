@@ -109,6 +109,10 @@ impl World {
     /// `ledger_sync::send` and `session_close::close`.
     pub(crate) fn on_response(&mut self, index: usize, boot: u64, call: u64, outcome: Outcome) {
         let node = &mut self.nodes[index];
+        if let Some(direct) = node.direct_calls.get_mut(&call) {
+            direct.outcome = Some(outcome);
+            return self.run_worker(index);
+        }
         let is_awaited = node.call.as_ref().is_some_and(|(known, _)| *known == call);
         if !node.is_up || node.boot != boot || !is_awaited {
             return;
@@ -133,12 +137,16 @@ impl World {
                 let overdrafts = self.restore_overdrafts(index);
                 let (node, wallet) = (&mut self.nodes[index], Wallet::overdrawing(session, overdrafts));
                 wallet.start_tally(node.memory.clone(), boot_id(index, node.boot));
+                // The other plans run as below cluster level 4.
+                if self.plan.has_direct_grants() || self.plan.seed % 2 == 1 {
+                    wallet.enable_direct_grants();
+                }
                 node.wallet = Some(Arc::new(wallet));
             }
             (Some(LedgerCall::Sync(message, sent)), Outcome::Synced { answers }) => {
                 node.wallet
                     .iter()
-                    .for_each(|wallet| wallet.apply_sync_response(&message, &answers, sent, now));
+                    .for_each(|wallet| wallet.apply_response(&node.replica, &message, &answers, (sent, now)));
                 if has_drift && answers.iter().any(expires) {
                     self.coverage.reach(Reached::LapsesByAWrongClock);
                 }

@@ -168,6 +168,7 @@ impl World {
             | Command::OpenJob(_)
             | Command::AttachJob { .. }
             | Command::SettleJob(_)
+            | Command::SyncDirectly(_)
             | Command::GoOn { .. } => {}
             Command::TellMarks(_) => self.coverage.reach(Reached::ToldInParts),
             Command::MeetEndUser(meet) | Command::MeetEndUserOf(meet, _) => self.cover_provisioning(meet),

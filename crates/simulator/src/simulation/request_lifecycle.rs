@@ -31,7 +31,7 @@ pub(crate) fn charged(unit: Unit, tokens: u64) -> u64 {
 impl World {
     /// Reserves for a new request, or queues it. Imitates `Funds::try_reserve` and `Funds::reserve_queued`.
     pub(crate) fn on_arrival(&mut self, number: usize) {
-        if self.waits_for_provisioning(number) {
+        if self.waits_for_direct_grants(number) || self.waits_for_provisioning(number) {
             return;
         }
         let plan = self.plan.requests[number].clone();

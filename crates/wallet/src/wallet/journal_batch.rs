@@ -1,5 +1,6 @@
 //! The wallet's interface to the journal writer: the watermarks and window starts to write next.
 
+use super::Forgettable;
 use crate::reservation::Excess;
 use crate::{Account, Overrun, TallyStore, Wallet, WatermarkWrite};
 use quorate_domain::{Amount, BootId, BudgetId, MonoTime, WindowId};
@@ -96,13 +97,30 @@ impl Wallet {
         owed
     }
 
-    /// Returns the ended windows that are fully reported, or whose budget is deleted. The journal may drop
-    /// them. Each is returned once.
+    /// Returns the ended or evicted windows that are fully reported, or whose budget is deleted. The journal may
+    /// drop them, before its next write. Each is returned once.
     #[must_use]
     pub fn settled_windows(&self) -> Vec<(BudgetId, WindowId)> {
-        let windows: Vec<_> = std::iter::from_fn(|| self.forgettable.pop()).collect();
+        let (mut windows, mut journalled) = (Vec::new(), Vec::new());
+        while let Some(Forgettable { budget, window, is_in_journal }) = self.forgettable.pop() {
+            match self.account_of(budget, window) {
+                // The account was restored, and its records may already cover new spending (I2).
+                Some(account) if is_in_journal => account.set_in_journal(),
+                Some(_) => {}
+                None => {
+                    windows.push((budget, window));
+                    journalled.extend(is_in_journal.then_some((budget, window)));
+                }
+            }
+        }
         self.shared.tally.forget(&windows);
-        windows
+        journalled
+    }
+
+    /// Returns whether [`Wallet::settled_windows`] has records to drop.
+    #[must_use]
+    pub fn has_settled_windows(&self) -> bool {
+        !self.forgettable.is_empty()
     }
 
     /// Returns whether the journal writer has work: a watermark to check, a window start to record, or a

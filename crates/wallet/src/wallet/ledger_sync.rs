@@ -13,7 +13,9 @@ use crate::{Account, Statement, Wallet};
 use grant_requests::QueueRequester;
 use prefetch_grants::Prefetcher;
 use quorate_domain::{Amount, BudgetId, MonoTime, Round, Span, WindowId};
-use quorate_ledger::{GrantRequest, GrantResponse, Ledger, Session, SpendingReport, Sync, View};
+use quorate_ledger::{
+    GrantRequest, GrantResponse, Holding, Ledger, Release, Session, SpendingReport, Sync, View,
+};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -52,18 +54,21 @@ impl Wallet {
             self.skip_budget(budget, now);
         });
         self.collect_activated();
+        self.evict_idle_accounts(ledger, now);
         let accounts = self.recall_candidates(ledger);
         for account in &accounts {
             let stored =
                 ledger.budget(account.budget()).and_then(|budget| budget.account(account.window().id));
-            if let Some(stored) = stored
-                && self.follow_view(account, &View::of(stored, self.session()), now)
-                    == ViewChange::ModeChanged
-            {
-                self.sync_state.lock().resend_queue(account.budget());
-            }
+            stored
+                .inspect(|stored| self.follow_replica_view(account, &View::of(stored, self.session()), now));
         }
         accounts.iter().any(|account| account.is_recalled() && !account.is_reported())
+    }
+
+    pub(super) fn follow_replica_view(&self, account: &Arc<Account>, view: &View, now: MonoTime) {
+        if self.follow_view(account, view, now) == ViewChange::ModeChanged {
+            self.sync_state.lock().resend_queue(account.budget());
+        }
     }
 
     fn follow_view(&self, account: &Arc<Account>, view: &View, now: MonoTime) -> ViewChange {
@@ -83,7 +88,7 @@ impl Wallet {
     }
 
     /// Periodically looks in the replica for grants whose response was lost, so that they are spent or
-    /// returned (I5).
+    /// returned (I5). Also finds the holdings to release.
     fn scan_for_lost_grants(&self, ledger: &Ledger, now: MonoTime) {
         let Some(session) = ledger.session(self.session()) else { return };
         let Some(part) = self.next_scan_range(session, now) else { return };
@@ -91,21 +96,38 @@ impl Wallet {
             let passes = self.sync_state.lock().scan.passes;
             self.forget_deleted_budgets(passes, ledger);
         }
-        self.finished.lock().extract_if(part, |key, _| !session.holds.contains(key)).for_each(drop);
+        // A replica that has seen a window's end has seen all of its grants.
+        let is_gone = |key: &Key, account: &mut Arc<Account>| {
+            !session.holds.contains(key) && account.window().has_ended_at(ledger.time())
+        };
+        self.finished.lock().extract_if(part, is_gone).for_each(drop);
+        let awaited = self.queue.lock().budgets();
         for (budget, window) in session.holds.range(part) {
             let Some(found) = ledger.budget(*budget) else { continue };
             let Some(stored) = found.account(*window) else { continue };
             let view = View::of(stored, self.session());
             let finished = || self.finished.lock().get(&(*budget, *window)).cloned();
-            let known = self.account_of(*budget, *window).or_else(finished);
-            let known = known.map(|account| account.granted());
+            let (account, holding) = (self.account_of(*budget, *window), stored.holding(self.session()));
+            if account.is_none() && stored.is_finished_for(self.session()) {
+                if self.has_direct_grants() && !awaited.contains(budget) {
+                    let release = Release { budget: *budget, window: *window, version: view.version };
+                    self.sync_state.lock().releases.insert((*budget, *window), release);
+                }
+                continue;
+            }
+            let known = account.or_else(finished).map(|account| account.granted());
             if view.granted > known.unwrap_or_default() {
                 if found.next().is_some_and(|next| next.window().id == *window) {
                     self.apply_advance_grant(*budget, &view, now);
                 } else {
                     let stored = found.current().window();
                     let is_open = stored.id == *window && !self.has_rolled_past(*budget, stored);
-                    self.adopt(*budget, &view, is_open, now);
+                    if is_open && self.restore_account(ledger, *budget, stored) {
+                        self.apply_grant(*budget, &view, None, now);
+                        self.sync_state.lock().resend_queue(*budget);
+                    } else {
+                        self.return_late_grant(*budget, &view, holding, now);
+                    }
                 }
             }
         }
@@ -132,15 +154,11 @@ impl Wallet {
         Some((from, scan.after.map_or(Bound::Unbounded, Bound::Included)))
     }
 
-    fn adopt(&self, budget: BudgetId, view: &View, is_open: bool, now: MonoTime) {
-        if is_open {
-            self.apply_grant(budget, view, None, now);
-            self.sync_state.lock().resend_queue(budget);
-        } else {
-            let account = self.retired_account(budget, view.window);
-            let _over = account.follow(view, &|_| false, now);
-            account.end();
-        }
+    /// Returns a grant for a window that has ended. `holding` has the totals of an account that was evicted.
+    fn return_late_grant(&self, budget: BudgetId, view: &View, holding: Option<&Holding>, now: MonoTime) {
+        let account = self.retired_account(budget, view.window, holding);
+        let _over = account.follow(view, &|_| false, now);
+        account.end();
     }
 
     /// Returns the active accounts that are recalled or should be. This runs for each log entry, so it
@@ -173,6 +191,10 @@ impl Wallet {
             if is_report { self.reports(now) } else { self.reports_of(asks.iter().map(|ask| ask.budget)) };
         let overspent = if is_report { self.overdrafts().unreported() } else { Vec::new() };
         if reports.is_empty() && asks.is_empty() && overspent.is_empty() {
+            if is_report && !self.has_few_accounts() {
+                // Otherwise each log entry would cause another scan.
+                state.last_report = now;
+            }
             return None;
         }
         for ask in &asks {
@@ -199,7 +221,10 @@ impl Wallet {
         now.since(self.sync_state.lock().last_report) >= every
     }
 
-    /// Applies the ledger's responses to a message that was sent at `sent`.
+    /// Like [`Wallet::apply_response`], for a wallet that evicts no accounts and so needs no replica.
+    ///
+    /// # Panics
+    /// Direct grants are enabled.
     pub fn apply_sync_response(
         &self,
         message: &SyncMessage,
@@ -207,10 +232,22 @@ impl Wallet {
         sent: MonoTime,
         now: MonoTime,
     ) {
+        assert!(!self.has_direct_grants(), "I2: an evicted account must be restored from the replica");
+        self.apply_response(&Ledger::default(), message, answers, (sent, now));
+    }
+
+    /// Applies the ledger's responses to a message that was sent at `sent`.
+    pub fn apply_response(
+        &self,
+        ledger: &Ledger,
+        message: &SyncMessage,
+        answers: &[GrantResponse],
+        (sent, now): (MonoTime, MonoTime),
+    ) {
         {
             let mut state = self.sync_state.lock();
             if message.is_report {
-                state.last_report = sent;
+                state.last_report = state.last_report.max(sent);
             }
             state.sent_entries.retain(|_, list| list.as_ref().is_none_or(|list| !list.is_empty()));
         }
@@ -218,16 +255,24 @@ impl Wallet {
         self.overdrafts().known(message.sync.overspent.iter().copied());
         for (index, answer) in answers.iter().enumerate() {
             match answer {
+                // The scan returns this grant.
+                GrantResponse::Holds { budget, view, .. }
+                    if !self.restore_account(ledger, *budget, view.window) =>
+                {
+                    self.sync_state.lock().resend_queue(*budget);
+                }
                 GrantResponse::Holds { budget, view, valid_for, .. } if is_ahead(view, *valid_for) => {
                     let account = self.apply_advance_grant(*budget, view, now);
                     account.set_valid_until(Account::end_of(*valid_for, sent));
                 }
                 GrantResponse::Holds { budget, view, .. } if self.has_rolled_past(*budget, view.window) => {
-                    self.adopt(*budget, view, false, now);
+                    self.return_late_grant(*budget, view, None, now);
                     self.sync_state.lock().resend_queue(*budget);
                 }
                 GrantResponse::Holds { budget, view, valid_for, proves_from } => {
-                    let usual = message.sync.asks.get(index).and_then(grant_requests::assumed_size);
+                    let usual = message.sync.asks.get(index).and_then(|ask| {
+                        grant_requests::assumed_size(ask, self.evicted_total(ledger, *budget))
+                    });
                     let account = self.apply_grant(*budget, view, usual, now);
                     account.set_valid_until(Account::end_of(*valid_for, sent));
                     self.set_proof_round(*budget, (sent, now), (view.window.id, *proves_from));
@@ -259,6 +304,9 @@ impl Wallet {
     ) -> Arc<Account> {
         let account = self.account_of(budget, view.window.id);
         let account = account.unwrap_or_else(|| self.open(budget, view.window, usual));
+        account.make_ordinary();
+        // A restored account knows no size.
+        usual.filter(|_| account.usual.get().is_zero()).inspect(|usual| account.usual.set(*usual));
         let _change = self.follow_view(&account, view, now);
         if account.activate() {
             self.activated.push(Arc::clone(&account));

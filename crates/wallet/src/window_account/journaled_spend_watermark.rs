@@ -90,6 +90,7 @@ impl Account {
         let settled = Amount::new(self.used.load(Ordering::Acquire));
         let overrun = self.overrun();
         balances.marked_overrun = overrun;
+        balances.is_in_journal = true;
         Some(WatermarkWrite { account: Arc::clone(self), spent_bound, settled, overrun })
     }
 

@@ -8,6 +8,7 @@
 )]
 
 mod background_turns;
+mod direct_grants;
 mod estimated_reservations;
 mod excess_charges_after_session_end;
 mod grants_and_watermarks;

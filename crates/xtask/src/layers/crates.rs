@@ -226,7 +226,7 @@ const IMPURE: &[&str] = &[
 /// External crates that only the listed crates may use, so that each is easy to replace.
 const OWNERS: &[(&str, &[&str])] = &[
     ("axum", &["console", "gateway", "gateway-admin", "litellm"]),
-    ("bincode", &["consensus", "simulator"]),
+    ("bincode", &["consensus", "ledger", "simulator"]),
     ("bpe-openai", &["tokenizer"]),
     ("clap", &["cli", "jepsen"]),
     ("h2", &["upstream"]),

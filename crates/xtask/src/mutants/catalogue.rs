@@ -2,6 +2,7 @@
 
 mod buckets;
 mod consensus;
+mod direct_grants;
 mod jobs;
 mod journal;
 mod real_process_faults;
@@ -34,6 +35,7 @@ pub(super) fn of_the_protocol() -> impl Iterator<Item = &'static Mutation> {
         buckets::MUTATIONS,
         windows::MUTATIONS,
         jobs::MUTATIONS,
+        direct_grants::MUTATIONS,
     ]
     .into_iter()
     .flatten()

@@ -1,10 +1,9 @@
 //! Batches groups of proposals into log entries on the leader, with a few entries in flight at a time.
 
+use super::pipeline;
 use crate::command::{Batch, Outcome, Proposal};
 use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::LeaderHint;
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use openraft::errors::{ClientWriteError, ForwardToLeader, RaftError};
 use quorate_domain::NodeId;
 use std::sync::Arc;
@@ -12,9 +11,6 @@ use tokio::sync::{mpsc, oneshot};
 
 /// The capacity of the queue of groups: enough for several from each node.
 pub(crate) const GROUPS_MAX: usize = 256;
-/// The limit on entries in flight. Four keep the log, the network and the followers' disks busy, and still
-/// let entries fill up.
-const ENTRIES_MAX: usize = 4;
 /// The size at which an entry is full, so that it fits into one append.
 pub(crate) const ENTRY_BYTES: usize = 512 << 10;
 /// The number of proposals at which an entry is full, so that applying it does not block readers for long.
@@ -38,17 +34,8 @@ pub(crate) enum NotWritten {
 }
 
 /// Runs until the replica stops.
-pub(crate) async fn run(local: Arc<LocalNode>, mut groups: mpsc::Receiver<Group>) {
-    let mut in_flight = FuturesUnordered::new();
-    loop {
-        tokio::select! {
-            Some(()) = in_flight.next(), if !in_flight.is_empty() => {}
-            group = groups.recv(), if in_flight.len() < ENTRIES_MAX => match group {
-                Some(group) => in_flight.push(write(local.clone(), fill(group, &mut groups))),
-                None => return,
-            },
-        }
-    }
+pub(crate) async fn run(local: Arc<LocalNode>, groups: mpsc::Receiver<Group>) {
+    pipeline::run(groups, |first, groups| write(local.clone(), fill(first, groups))).await;
 }
 
 /// Adds queued groups to `first` until the entry is full. The last group may exceed the limits slightly.

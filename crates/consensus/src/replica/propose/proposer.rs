@@ -4,13 +4,12 @@
 //! applied twice carries an operation id, by which the state machine recognises the retry.
 
 use super::batcher::{ENTRY_BYTES, ENTRY_PROPOSALS, Group, NotWritten};
+use super::pipeline;
 use crate::codec;
 use crate::command::{Command, OpId, Outcome, Proposal};
 use crate::replica::error::ProposeError;
 use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::{Lane, LeaderHint, LinkError, Request, Response};
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use quorate_domain::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -22,8 +21,6 @@ pub(crate) const PENDING_MAX: usize = 16_384;
 /// The limit on operations with an id in flight. The state machine remembers more than this, so it
 /// forgets one only if later operations overtake a stalled retry. That retry is then reported as timed out.
 const OPERATIONS_MAX: usize = 512;
-/// The limit on this node's groups in flight.
-const GROUPS_IN_FLIGHT_MAX: usize = 4;
 /// The largest command. It must fit into one append together with others.
 const COMMAND_BYTES: usize = 1 << 20;
 /// The time limit of one attempt. A leader that is silent this long has lost its majority, and another may
@@ -125,17 +122,8 @@ impl Proposer {
     }
 
     /// Runs until the replica stops.
-    pub(crate) async fn run(self: Arc<Self>, mut queue: mpsc::Receiver<Pending>) {
-        let mut in_flight = FuturesUnordered::new();
-        loop {
-            tokio::select! {
-                Some(()) = in_flight.next(), if !in_flight.is_empty() => {}
-                pending = queue.recv(), if in_flight.len() < GROUPS_IN_FLIGHT_MAX => match pending {
-                    Some(pending) => in_flight.push(self.deliver(fill(pending, &mut queue))),
-                    None => return,
-                },
-            }
-        }
+    pub(crate) async fn run(self: Arc<Self>, queue: mpsc::Receiver<Pending>) {
+        pipeline::run(queue, |first, queue| self.deliver(fill(first, queue))).await;
     }
 
     /// Sends a group to the leader, and retries until it has outcomes or no caller is waiting.

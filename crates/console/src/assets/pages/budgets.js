@@ -15,7 +15,7 @@ import { JOBS_SUMMARY, jobs } from "./jobs.js";
 /** @import { Child } from "../dom.js" */
 /** @import { Column } from "../widgets.js" */
 
-const END_USERS_BY_DEFAULT = 10_000;
+const END_USERS_BY_DEFAULT = 2_000_000;
 const HARD = "A request that would exceed a hard limit is refused, on every node.";
 const SOFT = "A soft budget sends alerts, and never refuses a request.";
 

@@ -77,7 +77,9 @@ impl QueueRequester<'_> {
         let want = match &account {
             Some(account) if account.is_recalled() => Amount::ZERO,
             Some(account) => account.grant_target(waiting, self.now),
-            None => self.first_grant(budget, waiting),
+            None => self
+                .first_grant(budget, waiting)
+                .saturating_add(self.wallet.evicted_total(self.ledger, budget)),
         };
         let window = account.map(|account| account.window().id);
         Some(GrantRequest { budget, window, places: entries, want, urgency })
@@ -203,8 +205,8 @@ impl QueueRequester<'_> {
 }
 
 /// Returns the request size that a first grant request assumed, or `None` for any other grant request.
-pub(super) fn assumed_size(ask: &GrantRequest) -> Option<Amount> {
-    let waiting = ask.places.iter().fold(Amount::ZERO, |sum, entry| sum.saturating_add(entry.most));
+pub(super) fn assumed_size(ask: &GrantRequest, evicted: Amount) -> Option<Amount> {
+    let waiting = ask.places.iter().fold(evicted, |sum, entry| sum.saturating_add(entry.most));
     let count = (GRANT_REQUESTS_MIN - 1) * ask.places.len() as u64;
     (ask.window.is_none() && count > 0).then(|| ask.want.saturating_sub(waiting).split(count))
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 const PREFETCH_INTERVAL: Duration = Duration::from_millis(100);
 /// Up to this many accounts are scanned for every message. More are scanned at most once per
 /// `PREFETCH_INTERVAL`.
-pub(crate) const FEW_ACCOUNTS: usize = 1_000;
+pub(crate) const FEW_ACCOUNTS: usize = 100;
 /// The next window is requested this long before the open one ends, or up to `NEXT_SPREAD` earlier. The
 /// spread keeps all budgets from landing in one message.
 const NEXT_BEFORE: Duration = Duration::from_secs(5);
@@ -54,7 +54,8 @@ impl Prefetcher<'_> {
             self.ledger.budget(budget).is_some_and(|budget| !budget.free_at(self.ledger.time()).is_zero())
         };
         let runs_low = |account: &&Arc<Account>| {
-            !account.has_ended_at(self.now)
+            !account.is_direct()
+                && !account.has_ended_at(self.now)
                 && !account.is_idle_at(self.now)
                 && account.is_low()
                 && !self.awaited.contains(&account.budget())
@@ -82,7 +83,8 @@ impl Prefetcher<'_> {
         }
         prefetch.next = self.now;
         let ends_soon = |account: &&Arc<Account>| {
-            account.ends_within(next_window_lead(account.budget()), self.now)
+            !account.is_direct()
+                && account.ends_within(next_window_lead(account.budget()), self.now)
                 && !account.has_ended_at(self.now)
                 && !account.is_idle_at(self.now)
                 && !self.awaited.contains(&account.budget())

@@ -24,7 +24,10 @@ impl Wallet {
         for account in self.active.lock().values() {
             let is_kept = awaited.contains(&account.budget())
                 || !(account.is_idle_at(now) || account.has_ended_at(now));
-            if (!is_kept && !account.give_back().is_zero()) || account.wants_mark() {
+            if !is_kept {
+                account.give_back();
+            }
+            if account.wants_mark() {
                 self.low.push(Arc::clone(account));
             }
             due.push(Arc::clone(account));
@@ -94,6 +97,10 @@ impl Wallet {
             account.reported(*statement);
         }
         reports.iter().for_each(|(account, _)| self.finish(std::slice::from_ref(account)));
+        if self.has_direct_grants() {
+            // Idle accounts stay active until they are evicted.
+            return;
+        }
         self.active.lock().retain(|_, account| {
             let is_idle = account.is_idle_at(now) && account.is_settled() && account.is_reported();
             if is_idle {
@@ -108,7 +115,7 @@ impl Wallet {
         for account in accounts.iter().filter(|account| account.is_settled() && account.is_reported()) {
             let key = (account.budget(), account.window().id);
             if let Some(account) = self.retired.lock().remove(&key) {
-                self.forgettable.push(key);
+                self.forget_records_of(&account);
                 self.finished.lock().insert(key, account);
             }
         }

@@ -1,0 +1,183 @@
+//! The state in the form that snapshots and backups store.
+
+use super::json_sections::{StoredLearning, StoredMcp, StoredReceivers, StoredTenancy};
+use super::leader_history::LeaderHistory;
+use super::log_digest::Fingerprint;
+use super::retry_dedup::Dedup;
+use super::snapshot_sections::{SectionWriter, Sections};
+use crate::codec::{self, CodecError, Kind, LogIdV1, Part};
+use quorate_alerts::{Alerts, Conditions};
+use quorate_audit::AuditLog;
+use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
+use quorate_catalog::{AccessTables, Catalog};
+use quorate_domain::LogTime;
+use quorate_idempotency::Records;
+use quorate_ledger::Ledger;
+use quorate_membership::Membership;
+use serde::{Deserialize, Serialize};
+use std::io;
+
+/// A copy of the whole state at one index, as a snapshot stores it. The derived layout is that of levels 1
+/// and 2, and must never change.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SnapshotState {
+    pub(crate) time: LogTime,
+    pub(super) applied: Option<LogIdV1>,
+    pub(super) history: Fingerprint,
+    pub(super) leads: LeaderHistory,
+    pub(crate) members: Membership,
+    pub(super) dedup: Dedup,
+    pub(crate) catalog: Catalog,
+    pub(super) ledger: Ledger,
+    pub(super) idempotency: Records,
+    /// Empty below level 3.
+    #[serde(skip)]
+    pub(super) audit: AuditLog,
+    /// Empty below level 3.
+    #[serde(skip)]
+    pub(super) alerts: Alerts,
+}
+
+impl SnapshotState {
+    /// Returns the record kind to store this as. At each level, it is one that the releases of that level can
+    /// read.
+    pub(crate) const fn kind(&self) -> Kind {
+        match self.members.level() {
+            ..LEVEL_JSON => Kind::State,
+            LEVEL_JSON => Kind::StateV2,
+            LEVEL_TENANCY.. => Kind::StateV3,
+        }
+    }
+
+    /// Encodes the state for a backup.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        self.write(&mut bytes)
+            .expect("a vector accepts every write, and the state is smaller than its limit");
+        bytes
+    }
+
+    /// Writes the same bytes as [`Self::encode`], without holding them in memory.
+    pub(crate) fn write(&self, out: &mut dyn io::Write) -> io::Result<()> {
+        if self.kind() == Kind::State {
+            return codec::write_record(Kind::State, &[Part::new(self)], out);
+        }
+        self.sections().write(self.kind(), out)
+    }
+
+    fn sections(&self) -> SectionWriter<'_> {
+        let Self {
+            time,
+            applied,
+            history,
+            leads,
+            members,
+            dedup,
+            catalog,
+            ledger,
+            idempotency,
+            audit,
+            alerts,
+        } = self;
+        let mut sections = SectionWriter::default();
+        sections.put("progress", (time, applied, history, leads));
+        sections.put("members", members);
+        sections.put("dedup", dedup);
+        sections.put("catalog", catalog);
+        put_ledger(&mut sections, ledger);
+        sections.put("idempotency", idempotency);
+        if !audit.is_empty() {
+            sections.put("audit", audit);
+        }
+        if !alerts.is_empty() {
+            sections.put("alerts", alerts);
+        }
+        if *alerts.conditions() != Conditions::default() {
+            sections.put("alert_conditions", alerts.conditions());
+        }
+        if !alerts.soft_budget_zones().is_empty() {
+            sections.put("soft_budget_zones", alerts.soft_budget_zones());
+        }
+        if !catalog.receivers().is_empty() {
+            sections.put("receivers", StoredReceivers(catalog.receivers().clone()));
+        }
+        if !catalog.mcp_servers().is_empty() {
+            sections.put("mcp", StoredMcp(catalog.mcp().clone()));
+        }
+        if !catalog.learning().is_empty() {
+            sections.put("learning", StoredLearning::of(catalog.learning()));
+        }
+        if !catalog.content_tables().is_empty() {
+            sections.put("content", catalog.content_tables());
+        }
+        if *catalog.access() != AccessTables::default() {
+            sections.put("access", catalog.access());
+        }
+        if let Some(tables) = catalog.tenancy() {
+            sections.put("tenancy", StoredTenancy(tables.clone()));
+        }
+        if !idempotency.tenants().is_empty() {
+            sections.put("idempotency_tenants", idempotency.tenants());
+        }
+        sections
+    }
+
+    /// Decodes the stored form of any level.
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
+        let Some(kind) = [Kind::StateV2, Kind::StateV3].into_iter().find(|kind| kind.is_of(bytes)) else {
+            return codec::decode(Kind::State, bytes);
+        };
+        let mut sections = Sections::decode(kind, bytes)?;
+        let (time, applied, history, leads) = sections.require("progress")?;
+        let frozen = Self {
+            time,
+            applied,
+            history,
+            leads,
+            members: sections.require("members")?,
+            dedup: sections.require("dedup")?,
+            catalog: sections
+                .require::<Catalog>("catalog")?
+                .with_receivers(sections.take("receivers")?.map(|StoredReceivers(it)| it).unwrap_or_default())
+                .with_mcp_tables(sections.take("mcp")?.map(|StoredMcp(it)| it).unwrap_or_default())
+                .with_learning(sections.take("learning")?.map(StoredLearning::into_table).unwrap_or_default())
+                .with_content_tables(sections.take("content")?.unwrap_or_default())
+                .with_access_tables(sections.take("access")?.unwrap_or_default())
+                .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),
+            ledger: sections
+                .require::<Ledger>("ledger")?
+                .with_increases(sections.take("increases")?.unwrap_or_default())
+                .with_end_user_shares(sections.take("end_user_shares")?.unwrap_or_default())
+                .with_direct_grants(sections.take("direct_grants")?.unwrap_or_default())
+                .with_packed_budgets(sections.take("packed_budgets")?.unwrap_or_default())
+                .with_jobs(sections.take("jobs")?.unwrap_or_default()),
+            idempotency: sections
+                .require::<Records>("idempotency")?
+                .with_tenants(sections.take("idempotency_tenants")?.unwrap_or_default()),
+            audit: sections.take("audit")?.unwrap_or_default(),
+            alerts: sections.take::<Alerts>("alerts")?.unwrap_or_default().with_level_4(
+                sections.take("alert_conditions")?.unwrap_or_default(),
+                sections.take("soft_budget_zones")?.unwrap_or_default(),
+            ),
+        };
+        sections.finish()?;
+        Ok(frozen)
+    }
+}
+
+fn put_ledger<'a>(sections: &mut SectionWriter<'a>, ledger: &'a Ledger) {
+    sections.put("ledger", ledger);
+    if !ledger.increases().is_empty() {
+        sections.put("increases", ledger.increases());
+    }
+    if !ledger.end_user_shares().is_empty() {
+        sections.put("end_user_shares", ledger.end_user_shares());
+    }
+    if let Some(jobs) = ledger.stored_jobs() {
+        sections.put("jobs", jobs);
+    }
+    if ledger.direct_grants().n_applied() > 0 {
+        sections.put("direct_grants", ledger.direct_grants());
+        sections.put("packed_budgets", ledger.packed_budgets());
+    }
+}
