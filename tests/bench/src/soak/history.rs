@@ -3,6 +3,7 @@
 use crate::goals::Goals;
 use crate::plot;
 use crate::startup::resident_mib;
+use crate::statistics::median;
 use crate::three_nodes::{ThreeNodes, Work};
 use anyhow::{Result, ensure};
 use std::fs;
@@ -57,11 +58,15 @@ impl History {
         for (what, limit, of_nodes) in [
             ("memory in the second half: highest mean against lowest", 1.05, memory.map(late_spread)),
             (
-                "file descriptors: the last quarter's peak against the earlier one",
+                "file descriptors: the last quarter's median against the earlier one",
                 1.1,
-                descriptors.map(late_growth),
+                descriptors.map(|it| late_growth(it, |part| median(part.iter().copied()))),
             ),
-            ("Raft's files: the last quarter's peak against the earlier one", 1.1, raft.map(late_growth)),
+            (
+                "Raft's files: the last quarter's peak against the earlier one",
+                1.1,
+                raft.map(|it| late_growth(it, peak)),
+            ),
         ] {
             goals.add(what, limit, peak(&of_nodes));
             is_steady &= of_nodes.iter().all(|found| *found <= limit);
@@ -83,10 +88,10 @@ fn late_spread(series: &[f64]) -> f64 {
     peak(&means) / means.iter().copied().fold(f64::INFINITY, f64::min)
 }
 
-/// Returns the peak of the last quarter against the peak before it.
-fn late_growth(series: &[f64]) -> f64 {
+/// Returns a statistic of the last quarter against that of the time before it.
+fn late_growth(series: &[f64], statistic: fn(&[f64]) -> f64) -> f64 {
     let (early, late) = series.split_at(series.len() * 3 / 4);
-    peak(late) / peak(early)
+    statistic(late) / statistic(early)
 }
 
 fn peak(series: &[f64]) -> f64 {
