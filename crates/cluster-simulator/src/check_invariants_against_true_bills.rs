@@ -1,8 +1,9 @@
 //! Tracks the providers' bills and all reservations, which no node can see, and checks the invariants against
 //! them.
 
+use crate::end_user_copies::EndUserCopies;
 use crate::states_a_campaign_must_reach::Reached;
-use quorate_domain::{BudgetId, KeyId, NodeId, SessionId, WindowId};
+use quorate_domain::{BudgetId, KeyId, NodeId, SessionId, Subject, WindowId};
 use quorate_ledger::{Budget, Ledger, Session, SessionState};
 use quorate_simulator::{Coverage, OverspendOracle, RateLimitOracle, ReservationStamp, Violation};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +34,20 @@ pub(crate) struct Wait {
     pub(crate) last_call_at: Duration,
     /// The request's budgets, and the amount that it needs of each.
     pub(crate) budgets: Vec<(BudgetId, u64)>,
+    pub(crate) end_user: Option<Subject>,
     pub(crate) least: BTreeMap<BudgetId, i128>,
+}
+
+impl Wait {
+    /// Adds the end user's copies that were created after the request had looked up its budgets.
+    fn add_new_copies(&mut self, ledger: &Ledger, copies: &EndUserCopies) {
+        for copy in self.end_user.iter().flat_map(|end_user| ledger.budgets_of(end_user)) {
+            let alike =
+                self.budgets.iter().rfind(|(id, _)| copies.written_as(*id) == copies.written_as(*copy));
+            let new = alike.filter(|(id, _)| id < copy).map(|(_, need)| (*copy, *need));
+            self.budgets.extend(new);
+        }
+    }
 }
 
 /// The times at which a key's revocation committed and at which its call returned.
@@ -49,6 +63,7 @@ pub(crate) struct Checker {
     by_holding: BTreeMap<HoldingKey, TrueSpending>,
     /// The highest limit that each budget has had, or may have had.
     pub(crate) allowed: BTreeMap<BudgetId, u64>,
+    pub(crate) copies: EndUserCopies,
     pub(crate) rates: RateLimitOracle,
     /// The rate limits that reserve estimates.
     pub(crate) by_estimate: BTreeSet<BudgetId>,
@@ -93,9 +108,12 @@ impl Checker {
     pub(crate) fn reserved(&mut self, holdings: &[(HoldingKey, u64)]) {
         for ((budget, window, session), amount) in holdings {
             self.by_holding.entry((*budget, *window, *session)).or_default().in_flight += amount;
-            let of_window = self.by_holding.iter().filter(|((b, w, _), _)| (b, w) == (budget, window));
+            let of_window = self
+                .by_holding
+                .iter()
+                .filter(|((b, w, _), _)| w == window && self.copies.is_same(*b, *budget));
             let taken: u64 = of_window.map(|(_, spending)| spending.billed + spending.in_flight).sum();
-            let allowed = self.allowed.get(budget).copied().unwrap_or(u64::MAX);
+            let allowed = self.allowed.get(&self.copies.written_as(*budget)).copied().unwrap_or(u64::MAX);
             if taken > allowed && !self.rates.is_rate_limit(*budget) {
                 let what = format!("{taken} billed and reserved of {allowed}, budget {budget}");
                 self.violate("G1", what);
@@ -181,10 +199,12 @@ impl Checker {
         held_by_queued: &BTreeMap<BudgetId, u64>,
         at: Duration,
     ) {
+        self.copies.observe(ledger);
         let mut waits = std::mem::take(&mut self.waits);
         let mut known: BTreeMap<BudgetId, i128> = BTreeMap::new();
         let held = |budget| i128::from(held_by_queued.get(&budget).copied().unwrap_or(0));
         for wait in waits.values_mut() {
+            wait.add_new_copies(ledger, &self.copies);
             for (budget, need) in &wait.budgets {
                 let unreserved = || self.unreserved(ledger, *budget) - held(*budget);
                 let unreserved = *known.entry(*budget).or_insert_with(unreserved);
@@ -299,6 +319,7 @@ impl Checker {
         overspent.unwrap_or_else(|broken| self.violate(&broken.id, broken.what));
         let admitted = self.rates.check(ledger);
         admitted.unwrap_or_else(|broken| self.violate(&broken.id, broken.what));
+        self.check_evictions(ledger);
         // Skip rate limits, whose usage is refilled.
         for (id, budget) in ledger.budgets().filter(|(_, budget)| budget.spec().kind.refill().is_none()) {
             for account in budget.accounts() {
@@ -343,6 +364,22 @@ impl Checker {
                 }
             }
             self.check_excess_charges(id, budget);
+        }
+    }
+
+    /// Checks that no copy was evicted with a bill that still counts (I3).
+    fn check_evictions(&mut self, ledger: &Ledger) {
+        for copy in self.copies.evicted(ledger) {
+            self.reach(Reached::CopyEvicted);
+            let open = ledger.report(self.copies.written_as(copy)).map(|template| template.window.id);
+            let of_window = self.by_holding.iter().filter(|((b, w, _), _)| (*b, Some(*w)) == (copy, open));
+            let billed: u64 = of_window.map(|(_, spending)| spending.billed).sum();
+            if billed > 0 && !self.rates.is_rate_limit(copy) {
+                self.violate(
+                    "I3",
+                    format!("budget {copy} was evicted with {billed} billed in its open window"),
+                );
+            }
         }
     }
 

@@ -3,8 +3,8 @@
 use crate::random_streams::SeededRng;
 use crate::simulated_host::crash_at_chosen_point::CrashPoint;
 use crate::simulated_host::faulty_network::Latency;
-use quorate_domain::Refill;
-use quorate_ledger::Reserve;
+use quorate_domain::{Period, Refill, Unit};
+use quorate_ledger::{Kind, Reserve};
 use quorate_simulator::Shrinkable;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -35,6 +35,9 @@ pub struct Plan {
     pub(crate) bucket: (Refill, u64, Reserve),
     /// The keys that may overspend without a quorum.
     pub(crate) open_keys: Vec<usize>,
+    /// The unit, kind and limit of each end-user template.
+    #[serde(default)]
+    pub(crate) templates: Vec<(Unit, Kind, u64)>,
     pub(crate) requests: Vec<RequestPlan>,
     pub(crate) limit_changes: Vec<(u64, u64)>,
     pub(crate) faults: Vec<Fault>,
@@ -57,6 +60,9 @@ pub(crate) struct RequestPlan {
     /// Whether the ledger holds its bound as a job.
     #[serde(default)]
     pub(crate) is_job: bool,
+    /// The number of its end user.
+    #[serde(default)]
+    pub(crate) end_user: Option<u64>,
 }
 
 /// The behaviour of a request's provider.
@@ -107,6 +113,7 @@ impl RequestPlan {
             patience_ms: 2_000,
             provider: Provider::Tells,
             is_job: false,
+            end_user: None,
         }
     }
 }
@@ -214,6 +221,8 @@ impl Shrinkable for Plan {
 pub(crate) const ROUTE: &str = "gpt";
 /// The number of keys that send requests. The last one is revoked during the run.
 pub(crate) const KEYS: usize = 4;
+/// A pause in the traffic after which every budget is cold on every node, and unused copies may be evicted.
+const LULL_MS: u64 = 62_000;
 
 impl Plan {
     /// Generates the plan of `seed`.
@@ -244,6 +253,7 @@ impl Plan {
             bucket: bucket(&rng),
             open_keys: [1, 2].into_iter().filter(|_| rng.per_mille(400)).collect(),
             requests: Vec::new(),
+            templates: Vec::new(),
             limit_changes: Vec::new(),
             faults: Vec::new(),
         };
@@ -255,6 +265,13 @@ impl Plan {
         // Draw this last, so that it changes nothing else in a seed's plan.
         if rng.per_mille(150) {
             plan.draw_copy(&rng);
+        }
+        // The seed itself decides, so that the first few seeds have end users but no lull, which is slow.
+        if seed % 4 == 3 {
+            plan.draw_end_users(&rng);
+        }
+        if seed % 16 == 15 {
+            plan.insert_lull();
         }
         plan.faults.sort_by_key(|fault| fault.at_ms);
         plan
@@ -286,6 +303,7 @@ impl Plan {
                 provider: Provider::draw(rng),
                 // No draw of its own, so that the other draws of a seed do not depend on it.
                 is_job: most.is_multiple_of(10),
+                end_user: None,
             });
         }
         self.requests.sort_by_key(|request| request.at_ms);
@@ -303,6 +321,43 @@ impl Plan {
             self.limit_changes.push((rng.within(0..self.runs_ms), part(200, 1_300)));
         }
         self.limit_changes.sort_unstable();
+    }
+
+    /// Gives most requests an end user, under one or two templates that cover a few requests.
+    fn draw_end_users(&mut self, rng: &SeededRng) {
+        let mut templates = vec![
+            (Unit::Tokens, Kind::Lifetime, rng.within(150..900)),
+            (Unit::Tokens, Kind::Fixed(Period::Minute), rng.within(150..900)),
+            (Unit::Tokens, Kind::Bucket(self.bucket.0), rng.within(150..600)),
+            (Unit::Permits, Kind::Lifetime, rng.within(1..3)),
+        ];
+        self.templates.push(templates.remove(rng.index(2)));
+        if rng.per_mille(500) {
+            self.templates.push(templates.remove(rng.index(3)));
+        }
+        let (count, mut previous) = (rng.within(8..50), (0, None));
+        for request in &mut self.requests {
+            // Some requests race with the one before, which may be the end user's first.
+            if !rng.per_mille(200) {
+                previous = (request.at_ms, rng.per_mille(900).then(|| rng.within(0..count)));
+            }
+            (request.at_ms, request.end_user) = previous;
+        }
+        if rng.per_mille(700) {
+            // Leave most denials to the end users' budgets.
+            self.limits = self.limits.map(|limit| limit * 20);
+            self.limit_changes.clear();
+        }
+    }
+
+    /// Delays the second half of the run by [`LULL_MS`].
+    fn insert_lull(&mut self) {
+        let half = self.runs_ms / 2;
+        let times = (self.requests.iter_mut().map(|request| &mut request.at_ms))
+            .chain(self.faults.iter_mut().map(|fault| &mut fault.at_ms))
+            .chain(self.limit_changes.iter_mut().map(|(at_ms, _)| at_ms))
+            .chain([&mut self.revoke_ms, &mut self.runs_ms]);
+        times.filter(|at_ms| **at_ms >= half).for_each(|at_ms| *at_ms += LULL_MS);
     }
 
     fn draw_faults(&mut self, rng: &SeededRng) {

@@ -239,13 +239,23 @@ impl World {
         self.put_budget(permits(third.clone(), self.plan.permits)).await?;
         let (refill, capacity, reserve) = self.plan.bucket;
         self.put_budget(BudgetSpec { reserve, ..spec(third, Kind::Bucket(refill), capacity) }).await?;
-        let open = || self.all_alive().iter().all(|alive| alive.funds.is_open());
+        for (unit, kind, limit) in self.plan.templates.clone() {
+            let template = BudgetSpec { unit, ..spec(Subject::EndUserDefault(organisation()), kind, limit) };
+            let template = self.put_budget(template).await?;
+            self.checker.lock().copies.templates.push(template);
+        }
+        let open = || self.all_alive().iter().all(|alive| alive.funds.is_open() && self.has_templates(alive));
         if !self.wait_for(open).await {
             return None;
         }
         let revoked = [texts[KEYS - 1].id(), key_text(PROBE_KEY).id()];
         let texts = texts.iter().map(|text| text.expose().to_owned()).collect();
         Some(Setup { shared, revoked, texts })
+    }
+
+    fn has_templates(&self, alive: &LiveNode) -> bool {
+        let ledger = alive.replica.state().ledger.read();
+        ledger.budgets_of(&Subject::EndUserDefault(organisation())).len() == self.plan.templates.len()
     }
 
     async fn put_budget(&self, spec: BudgetSpec) -> Option<BudgetId> {
@@ -273,6 +283,7 @@ impl World {
         let Some(furthest) = self.furthest() else { return };
         let ledger = furthest.replica.state().ledger.read();
         self.cover_log_time(&ledger);
+        self.reach_if(ledger.packed_budgets().count() > 0, Reached::CopyPacked);
         let mut windows = self.windows.lock();
         for (id, budget) in ledger.budgets() {
             let account = budget.current();

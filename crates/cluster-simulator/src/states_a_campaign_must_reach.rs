@@ -143,4 +143,16 @@ quorate_simulator::reachable! {
     JobUnsent,
     /// A job was settled after the session that opened it had ended.
     JobOutlivedSession,
+    /// A request reserved from a direct grant.
+    GrantedDirectly,
+    /// A request reserved from a direct grant of a budget that its session had spent from before.
+    GrantedDirectlyAgain,
+    /// A node restarted with a watermark that only the log had.
+    RestartedWithDirectGrant,
+    /// An end user's budget denied a request.
+    DeniedEndUser,
+    /// An idle end user's budget was packed.
+    CopyPacked,
+    /// An end user's budget was evicted.
+    CopyEvicted,
 }

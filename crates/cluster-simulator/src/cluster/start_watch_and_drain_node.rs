@@ -222,14 +222,18 @@ impl World {
         self.boot(index);
     }
 
-    /// Records whether a restarting node's journal was rolled back, or has a watermark above its grant.
+    /// Records whether a restarting node's journal was rolled back, lacks a direct grant's watermark, or has a
+    /// watermark above its grant.
     fn cover_journal(&self, journal: &Journal, node: NodeId) {
-        let (Some(other), Ok(marks)) = (self.furthest(), journal.load()) else { return };
+        let (Some(other), Ok(mut marks)) = (self.furthest(), journal.load()) else { return };
         let ledger = other.replica.state().ledger.read();
         if journal.generation() < ledger.journal_generation(node) {
             self.reach(Reached::DiskRolledBack);
             return;
         }
+        let n_journalled = marks.len();
+        ledger.add_logged_watermarks(node, &mut marks);
+        self.reach_if(marks.len() > n_journalled, Reached::RestartedWithDirectGrant);
         let is_above = |mark: &Watermark| {
             let account = ledger.budget(mark.budget).and_then(|budget| budget.account(mark.window));
             let holding = account.and_then(|account| account.holding(mark.session));

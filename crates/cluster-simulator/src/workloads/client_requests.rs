@@ -5,11 +5,12 @@ use crate::check_invariants_against_true_bills::{HoldingKey, Wait};
 use crate::cluster::world_state_shared_by_tasks::{LiveNode, World};
 use crate::random_plan::{Provider, ROUTE, RequestPlan};
 use crate::states_a_campaign_must_reach::Reached;
+use crate::workloads::admin_limit_and_key_changes::organisation;
 use crate::workloads::reserve_budget_with_or_without_quorum::PendingOverspend;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
-use quorate_catalog::{Attribution, EndUser};
-use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Tags, Tokens, Unit};
+use quorate_catalog::{Attribution, EndUser, WithoutQuorum};
+use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Subject, Tags, Tokens, Unit};
 use quorate_gateway::simulator_exports::{NotReserved, Payer, SendGuard, Settlement};
 use quorate_gateway::{Cause, Refusal, RequestError};
 use quorate_simulator::ReservationStamp;
@@ -152,7 +153,7 @@ impl World {
     ) -> RequestResult {
         alive.busy.fetch_add(1, Ordering::Relaxed);
         let _busy = Busy(alive);
-        let mut payer = match admit(alive, text).await {
+        let mut payer = match admit(alive, request, text).await {
             Ok(payer) => payer,
             Err(error) => return self.rejected(&error),
         };
@@ -164,6 +165,7 @@ impl World {
             session,
             last_call_at: self.at() + timeout.mul_f64(0.999),
             budgets,
+            end_user: end_user_of(&payer),
             least: BTreeMap::new(),
         };
         self.checker.lock().waits.insert(number, wait);
@@ -185,6 +187,7 @@ impl World {
             }
             Err(NotReserved::ClientGone) => unreachable!("simulated clients never disconnect"),
         };
+        self.check_end_user(alive, &payer, &reservation);
         let mut held =
             ReservedRequest::new(self, alive, (&payer.budgets, &mut reservation, request.most), overspend);
         payer.permits.take_from(&mut reservation, &alive.funds);
@@ -238,7 +241,11 @@ impl World {
         if checker.rates.is_rate_limit(budget) {
             checker.reach(Reached::DeniedOfBucket);
         }
-        if checker.permits.contains(&budget) {
+        let written = checker.copies.written_as(budget);
+        if written != budget {
+            checker.reach(Reached::DeniedEndUser);
+        }
+        if checker.permits.contains(&written) {
             checker.reach(Reached::DeniedPermit);
         }
         if !doubtful.is_zero() {
@@ -362,6 +369,32 @@ impl World {
 }
 
 impl World {
+    /// Checks that a request has reserved from its end user's copy of each template (I7), and records whether
+    /// it has used a direct grant.
+    fn check_end_user(&self, alive: &LiveNode, payer: &Payer, reservation: &Reservation) {
+        let Some(end_user) = end_user_of(payer) else { return };
+        let session = alive.funds.wallet().map(|wallet| wallet.session()).unwrap_or_default();
+        let (ledger, mut checker) = (alive.replica.state().ledger.read(), self.checker.lock());
+        checker.copies.observe(&ledger);
+        let budgets: Vec<_> = match payer.key.spec.without_quorum {
+            WithoutQuorum::Open => payer.budgets.iter().map(|charge| charge.budget).collect(),
+            WithoutQuorum::Closed | WithoutQuorum::GrantOnly => {
+                reservation.taken().map(|(budget, ..)| budget).collect()
+            }
+        };
+        if !checker.copies.has_each(&end_user, &budgets) {
+            checker.violate("I7", format!("a request of {end_user} pays only {budgets:?}"));
+        }
+        let logged = |(budget, window, _)| ledger.direct_grants().watermark(session, budget, window);
+        for mark in reservation.taken().filter_map(logged) {
+            checker.reach(if mark.settled.is_zero() {
+                Reached::GrantedDirectly
+            } else {
+                Reached::GrantedDirectlyAgain
+            });
+        }
+    }
+
     /// Returns whether the session of any of these reservations has ended.
     fn is_fenced(&self, holdings: &[(HoldingKey, u64)]) -> bool {
         let Some(furthest) = self.furthest() else { return false };
@@ -398,16 +431,22 @@ fn revocation_limit() -> Duration {
 }
 
 /// Authenticates a request with this key, and finds its budgets.
-async fn admit(alive: &LiveNode, key: &str) -> Result<Payer, RequestError> {
+async fn admit(alive: &LiveNode, request: &RequestPlan, key: &str) -> Result<Payer, RequestError> {
     let bearer = format!("Bearer {key}").parse().expect("a key is legal in a header");
-    let (headers, attribution) = (HeaderMap::from_iter([(AUTHORIZATION, bearer)]), no_attribution());
+    let (headers, attribution) = (HeaderMap::from_iter([(AUTHORIZATION, bearer)]), attribution(request));
     let key = alive.admission.keys.authenticate(&headers)?;
-    let budgets = alive.admission.budgets(&key, &attribution).await?;
+    let budgets = alive.admission.payer_budgets(&key, &attribution).await?;
     Ok(Payer::new(headers, key, attribution, budgets))
 }
 
-/// Returns the attribution of every request: the route, with no tags and no end user.
-fn no_attribution() -> Attribution {
+/// Returns the attribution of a request: the route, no tags, and any end user.
+fn attribution(request: &RequestPlan) -> Attribution {
     let route = ROUTE.parse().expect("letters are a name");
-    Attribution { route, tags: Tags::default(), end_user: EndUser::Unsaid }
+    let named = |number: u64| EndUser::Is(number.to_string().try_into().expect("digits are an id"));
+    Attribution { route, tags: Tags::default(), end_user: request.end_user.map_or(EndUser::Unsaid, named) }
+}
+
+fn end_user_of(payer: &Payer) -> Option<Subject> {
+    let EndUser::Is(id) = &payer.attribution.end_user else { return None };
+    Some(Subject::EndUser(organisation(), id.clone()))
 }
