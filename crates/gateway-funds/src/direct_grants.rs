@@ -14,6 +14,10 @@ use tokio::time::timeout;
 /// How long requests wait for the messages in flight. On a LAN they so share an entry, and across regions they
 /// do not wait for another request's commit.
 const BATCH_DELAY: Duration = Duration::from_millis(10);
+/// After a message with this many callers, the next one waits a little longer. A log entry costs as much CPU as
+/// ten requests do, so a busy node trades some latency for fewer entries.
+const BUSY_CALLERS: usize = 4;
+const BUSY_DELAY: Duration = Duration::from_millis(3);
 
 /// Sends requests as they arrive, until the future is dropped. It must share a task with the ledger sync.
 pub(crate) async fn run(shared: &Shared) -> Infallible {
@@ -23,9 +27,17 @@ pub(crate) async fn run(shared: &Shared) -> Infallible {
             Some(_) = in_flight.next() => continue,
             () = shared.direct_grants.is_due.notified() => {}
         }
-        let batches = shared.direct_grants.take().into_iter();
-        in_flight.extend(batches.map(|callers| timeout(DIRECT_GRANT_TIMEOUT, send(shared, callers))));
-        drop(timeout(BATCH_DELAY, in_flight.by_ref().count()).await);
+        let batches = shared.direct_grants.take();
+        let is_busy = batches.iter().any(|callers| callers.len() >= BUSY_CALLERS);
+        in_flight
+            .extend(batches.into_iter().map(|callers| timeout(DIRECT_GRANT_TIMEOUT, send(shared, callers))));
+        let pause = async {
+            in_flight.by_ref().count().await;
+            if is_busy {
+                tokio::time::sleep(BUSY_DELAY).await;
+            }
+        };
+        drop(timeout(BATCH_DELAY, pause).await);
     }
 }
 

@@ -84,6 +84,12 @@ impl DirectGrants {
         self.n_applied
     }
 
+    /// Returns the windows in which a session has an outstanding direct grant.
+    pub fn of(&self, session: SessionId) -> impl Iterator<Item = (BudgetId, WindowId)> {
+        let from = self.watermarks.range((session, BudgetId::default(), WindowId::LIFETIME)..);
+        from.map_while(move |(&(of, budget, window), _)| (of == session).then_some((budget, window)))
+    }
+
     /// Returns the watermark of a session's outstanding direct grant.
     #[must_use]
     pub fn watermark(

@@ -3,13 +3,17 @@
 use quorate_domain::{BudgetId, MonoTime, Round, WindowId};
 use quorate_ledger::{QueueEntry, Release};
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// How often idle accounts are evicted, and unknown direct grants adopted.
+const UPKEEP_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The record of the messages sent so far, and of the recall rounds being awaited.
 #[derive(Debug, Default)]
 pub(crate) struct SyncState {
     pub(crate) sequence: u64,
     pub(crate) last_report: MonoTime,
-    pub(crate) last_eviction: MonoTime,
+    last_upkeep: MonoTime,
     /// The holdings to release with the next direct message. The scan finds them again if that is lost.
     pub(crate) releases: BTreeMap<(BudgetId, WindowId), Release>,
     pub(crate) scan: LostGrantScan,
@@ -23,6 +27,15 @@ pub(crate) struct SyncState {
 }
 
 impl SyncState {
+    /// Returns whether the periodic work on accounts is due, and if so restarts its interval.
+    pub(crate) fn begin_upkeep(&mut self, now: MonoTime) -> bool {
+        let is_due = now.since(self.last_upkeep) >= UPKEEP_INTERVAL;
+        if is_due {
+            self.last_upkeep = now;
+        }
+        is_due
+    }
+
     /// Forces a budget's queue to be sent again, because the ledger's copy is unknown or void.
     pub(crate) fn resend_queue(&mut self, budget: BudgetId) {
         self.sent_entries.insert(budget, None);

@@ -101,6 +101,18 @@ impl Wallet {
         }
     }
 
+    /// Opens an account for a direct grant whose response is late or lost, so that it follows a recall and is
+    /// returned (I5). Only the response makes it spendable. Returns whether there was such a grant.
+    pub(super) fn adopt_direct_grant(
+        &self,
+        ledger: &Ledger,
+        (budget, window): (BudgetId, WindowId),
+        now: MonoTime,
+    ) -> bool {
+        self.account_of(budget, window).is_none()
+            && self.apply_direct_grant(ledger, budget, window, now).is_some()
+    }
+
     fn apply_direct_grant(
         &self,
         ledger: &Ledger,

@@ -7,9 +7,7 @@ use crate::{Account, Wallet};
 use quorate_domain::{Amount, BudgetId, MonoTime, Window};
 use quorate_ledger::{Holding, Ledger};
 use std::sync::Arc;
-use std::time::Duration;
 
-const EVICTION_INTERVAL: Duration = Duration::from_millis(250);
 /// The most accounts that one pass evicts, because the caller has locked the replica.
 const EVICTIONS_MAX: usize = 5_000;
 /// The references to an account that no request, journal write or message is using: its slot and `active`.
@@ -17,12 +15,7 @@ const OWN_REFERENCES: usize = 2;
 
 impl Wallet {
     pub(super) fn evict_idle_accounts(&self, ledger: &Ledger, now: MonoTime) {
-        let mut state = self.sync_state.lock();
-        if !self.has_direct_grants() || now.since(state.last_eviction) < EVICTION_INTERVAL {
-            return;
-        }
-        state.last_eviction = now;
-        self.recent.lock().expire(now);
+        self.collect_activated();
         let awaited = self.queue.lock().budgets();
         let evicts = |budget: &BudgetId, account: &mut Arc<Account>| {
             account.is_idle_at(now) && !awaited.contains(budget) && self.evict(account, ledger)

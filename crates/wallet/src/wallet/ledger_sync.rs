@@ -53,8 +53,15 @@ impl Wallet {
             self.forget(budget);
             self.skip_budget(budget, now);
         });
+        if self.has_direct_grants() && self.sync_state.lock().begin_upkeep(now) {
+            self.recent.lock().expire(now);
+            ledger
+                .direct_grants()
+                .of(self.session())
+                .for_each(|key| _ = self.adopt_direct_grant(ledger, key, now));
+            self.evict_idle_accounts(ledger, now);
+        }
         self.collect_activated();
-        self.evict_idle_accounts(ledger, now);
         let accounts = self.recall_candidates(ledger);
         for account in &accounts {
             let stored =
@@ -113,6 +120,9 @@ impl Wallet {
                     let release = Release { budget: *budget, window: *window, version: view.version };
                     self.sync_state.lock().releases.insert((*budget, *window), release);
                 }
+                continue;
+            }
+            if self.adopt_direct_grant(ledger, (*budget, *window), now) {
                 continue;
             }
             let known = account.or_else(finished).map(|account| account.granted());

@@ -108,3 +108,24 @@ fn an_evicted_account_returns_with_as_large_a_grant_as_its_first() {
         cluster.follow(at(start + 62_000));
     }
 }
+
+#[test]
+fn a_grant_that_the_replica_shows_first_waits_for_its_response_or_for_a_recall() {
+    for (now, is_lost) in [(at(250), false), (at(5_000), false), (at(250), true)] {
+        let mut cluster = cluster();
+        let requests = vec![Wallet::direct_request(TEAM, &cost(100).into())];
+        let message = cluster.wallet.direct_message(requests, now).unwrap();
+        let outcome = cluster.apply(Command::SyncDirectly(Box::new(message.sync.clone())));
+        let Outcome::SyncedDirectly { responses, .. } = outcome else { panic!("{outcome:?}") };
+        cluster.follow(now);
+        assert!(cluster.wallet.next_sync(&cluster.ledger, true, now).is_none());
+        if is_lost {
+            cluster.other_asks(TEAM, 100_000);
+            assert!(cluster.follow(now));
+            assert_eq!(cluster.returned(TEAM), 100);
+        } else {
+            cluster.wallet.apply_direct_response(&cluster.ledger, &message, &responses, now);
+            spend(&cluster, 30, now);
+        }
+    }
+}

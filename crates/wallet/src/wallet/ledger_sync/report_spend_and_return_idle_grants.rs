@@ -22,8 +22,9 @@ impl Wallet {
         due.iter().for_each(|account| account.end());
         self.finish(&due);
         for account in self.active.lock().values() {
-            let is_kept = awaited.contains(&account.budget())
-                || !(account.is_idle_at(now) || account.has_ended_at(now));
+            // A direct grant has no validity until its response arrives.
+            let has_lapsed = account.has_ended_at(now) && !account.is_direct();
+            let is_kept = awaited.contains(&account.budget()) || !(account.is_idle_at(now) || has_lapsed);
             if !is_kept {
                 account.give_back();
             }
