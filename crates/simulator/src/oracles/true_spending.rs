@@ -37,6 +37,8 @@ pub(crate) struct SpendingOracle {
     by_holding: BTreeMap<HoldingKey, TrueSpending>,
     /// The sums of `by_holding` over all sessions.
     by_window: BTreeMap<(BudgetId, WindowId), TrueSpending>,
+    /// The watermarks of dead sessions' direct grants.
+    logged: BTreeMap<HoldingKey, u64>,
     /// The number of changes to true spending.
     changes: u64,
     /// The most that may be charged and reserved in each window. This is the limit, or the amount already
@@ -159,9 +161,17 @@ impl SpendingOracle {
         self.died.get(&mark.session).is_some_and(|died| mark.window.start() > *died)
     }
 
-    /// Checks that a crash charges nothing to a window that had not begun (I6).
+    /// Checks that a crash charges nothing to a window that had not begun, apart from a direct grant whose request
+    /// was on its way (I6).
     pub(crate) fn check_marks(&self, marks: &[Watermark]) -> Result<(), Violation> {
-        let Some(mark) = marks.iter().find(|mark| self.begins_after_crash(mark)) else { return Ok(()) };
+        let is_logged = |mark: &Watermark| {
+            self.logged
+                .get(&(mark.budget, mark.window, mark.session))
+                .is_some_and(|it| mark.spent_bound.get() <= *it)
+        };
+        let Some(mark) = marks.iter().find(|mark| self.begins_after_crash(mark) && !is_logged(mark)) else {
+            return Ok(());
+        };
         let what = format!(
             "budget {}, window {}: {} reported for a session that crashed before the window began",
             mark.budget, mark.window, mark.spent_bound
@@ -191,6 +201,12 @@ impl SpendingOracle {
     /// Checks I1, I17 and G4 after a log entry.
     pub(crate) fn check_ledger(&mut self, ledger: &Ledger) -> Result<(), Violation> {
         ledger.validate().map_err(|broken| Violation { id: broken.id.to_owned(), what: broken.what })?;
+        for &session in self.died.keys() {
+            for (budget, window) in ledger.direct_grants().of(session) {
+                let logged = ledger.direct_grants().watermark(session, budget, window);
+                self.logged.extend(logged.map(|it| ((budget, window, session), it.spent_bound.get())));
+            }
+        }
         self.check_doubt(ledger)?;
         self.check_refunds(ledger)?;
         self.check_pools(ledger)?;
