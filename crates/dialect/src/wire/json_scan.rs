@@ -15,6 +15,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
+use validate::end_of_plain_string;
 
 /// The deepest nesting accepted. A provider's parser may reject deeper JSON, or read it differently.
 const DEPTH_MAX: usize = 128;
@@ -46,14 +47,6 @@ fn depth_of(bytes: &[u8]) -> usize {
 #[inline]
 fn end_of_string(bytes: &[u8], open: usize) -> usize {
     end_of_plain_string(bytes, open).unwrap_or_else(|| end_of_any_string(bytes, open))
-}
-
-/// The same for a string that ends within 16 bytes and has no escape or control character, as names do.
-#[inline]
-fn end_of_plain_string(bytes: &[u8], open: usize) -> Option<usize> {
-    let lane = Block::<1>::of(&bytes[open + 1..]);
-    let (quotes, others) = (lane.equal(b'"'), lane.equal(b'\\') | lane.within(&(0..=0x1F)));
-    (quotes.trailing_zeros() < others.trailing_zeros()).then(|| open + 1 + quotes.trailing_zeros() as usize)
 }
 
 fn end_of_any_string(bytes: &[u8], open: usize) -> usize {

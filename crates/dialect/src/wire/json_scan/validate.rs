@@ -3,7 +3,6 @@
 //! It accepts what `serde_json` accepts when it ignores a value, up to a depth. It gives no reason for a
 //! refusal: callers get that from `serde_json`.
 
-use super::end_of_plain_string;
 use super::field_names::FieldNames;
 use crate::wire::byte_masks::Block;
 
@@ -146,6 +145,14 @@ impl Scanner<'_> {
         }
         at
     }
+}
+
+/// Returns the closing quote of a string that ends within 16 bytes and has no escape or control character.
+#[inline]
+pub(super) fn end_of_plain_string(bytes: &[u8], open: usize) -> Option<usize> {
+    let lane = Block::<1>::of(&bytes[open + 1..]);
+    let (quotes, others) = (lane.equal(b'"'), lane.equal(b'\\') | lane.within(&(0..=0x1F)));
+    (quotes.trailing_zeros() < others.trailing_zeros()).then(|| open + 1 + quotes.trailing_zeros() as usize)
 }
 
 #[inline]
