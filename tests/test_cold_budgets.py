@@ -1,7 +1,10 @@
 """End users who send one request now and then: what it costs, and what survives a restart."""
 
 import httpx
+import pytest
 
+from support.command import done
+from support.doubt import lose_journal
 from support.metrics import metric
 from support.wait import eventually
 
@@ -41,3 +44,24 @@ def test_quiet_end_users_need_no_journal_and_no_account_and_keep_exact_limits(ow
     follower.wait_until_ready()
     admin.made_known(admin.call("PUT", f"/budgets/{template['id']}", {"limit": 3}))
     assert (visit(0), visit(1)) == ({200}, {429})
+
+
+@pytest.mark.campaign
+def test_resolving_a_template_resolves_its_copies_and_logs_no_end_user(own_cluster):
+    admin, node, users = own_cluster.admin, own_cluster.nodes[2], ["private-ann", "private-bob"]
+    own_cluster.serve("chat")
+    admin.call("POST", "/organisations", {"name": "acme"})
+    template = admin.call("POST", "/budgets", {"subject": "end-user:acme/*", "unit": "requests", "limit": 100})
+    key = admin.key(owner={"organisation": "acme"})
+    # A second request leaves an ordinary grant on the node.
+    assert {ask(node, key, user).status_code for user in users * 2} == {200}
+    lose_journal(own_cluster, node)
+
+    def in_doubt():
+        return [admin.explain(*admin.items(f"/budgets?subject=end-user:acme/{user}"))["in_doubt"] for user in users]
+
+    eventually(lambda: all(in_doubt()), 60, "grants in doubt")
+    done(own_cluster, "budget", "resolve", template["id"], "--all-as-reported", "-m", "the disk is lost")
+    assert in_doubt() == [0, 0]
+    logs = "".join(log.read_text() for log in own_cluster.folder.glob("data/node-*/log.jsonl"))
+    assert "resolve budget" in logs and "private-" not in logs

@@ -43,7 +43,7 @@ pub(crate) async fn set(
     let invalid = |problem: &str| Err(AdminError::Body(problem.to_owned()));
     if current.end_users.is_some() || current.made_from.is_some() {
         return invalid(
-            "an end-user template and its copies cannot be increased: give the end user a budget first",
+            "an end-user template and its copies cannot be increased: create a budget for that user first",
         );
     }
     let amount = amount.amount(current.spec.unit, "amount").map_err(AdminError::Body)?;

@@ -33,8 +33,8 @@ enum ResolveAll {
     AsReported,
 }
 
-/// A session, the window in which it holds a grant, and the amount that it spent.
-type SessionSpending = (SessionId, WindowId, Amount);
+/// A budget, a session, the window in which it holds a grant, and the amount that it spent.
+type SessionSpending = (BudgetId, BudgetSpec, SessionId, WindowId, Amount);
 
 /// Resolves the sessions and responds with the budget's explanation. A repeated request changes nothing.
 pub(crate) async fn resolve(
@@ -47,8 +47,7 @@ pub(crate) async fn resolve(
     let reason = caller.required_reason()?.to_owned();
     admin.catch_up().await?;
     let budget = BudgetId::new(id);
-    let (spec, spendings) = requested_spending(&admin, budget, &input)?;
-    for (session, window, spent) in spendings {
+    for (budget, spec, session, window, spent) in requested_spending(&admin, budget, &input)? {
         let description = describe(&spec, budget, session, spent);
         let details =
             serde_json::json!({ "session": session, "spent": enum_names::describe_amount(spec.unit, spent) });
@@ -65,40 +64,46 @@ pub(crate) async fn resolve(
 
 fn describe(spec: &BudgetSpec, budget: BudgetId, session: SessionId, spent: Amount) -> String {
     let (spent, unit) = (enum_names::format_amount(spec.unit, spent), enum_names::unit_name(spec.unit));
-    format!("resolve budget {budget} of {}: session {session} spent {spent} {unit}", spec.subject)
+    format!("resolve budget {budget} of {}: session {session} spent {spent} {unit}", spec.subject.for_logs())
 }
 
-/// Returns the budget's specification and the spending to record for each session.
+/// Returns the spending to record for each session. A rule for a template covers its copies, which no list shows.
 fn requested_spending(
     admin: &Admin,
     id: BudgetId,
     input: &ResolveRequest,
-) -> Result<(BudgetSpec, Vec<SessionSpending>), AdminError> {
+) -> Result<Vec<SessionSpending>, AdminError> {
     let ledger = admin.replica()?.ledger().read();
     let report = ledger.report(id).ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
     let spendings = match input {
         ResolveRequest { session: Some(session), spent: Some(spent), all: None } => {
             let spent = spent.amount(report.spec.unit, "spent").map_err(AdminError::Body)?;
-            vec![(SessionId::new(*session), report.window.id, spent)]
+            vec![(id, report.spec, SessionId::new(*session), report.window.id, spent)]
         }
         ResolveRequest { session: None, spent: None, all: Some(all) } => {
-            ledger.doubts().filter(|doubt| doubt.budget == id).map(|doubt| all.spending(&doubt)).collect()
+            let spending = |doubt: Doubt| {
+                let budget = ledger.budget(doubt.budget)?;
+                let is_meant = doubt.budget == id || budget.origin().is_some_and(|it| it.template == id);
+                is_meant.then(|| {
+                    (doubt.budget, budget.spec().clone(), doubt.session, doubt.window, all.spent(&doubt))
+                })
+            };
+            ledger.doubts().filter_map(spending).collect()
         }
         ResolveRequest { .. } => {
             let message = "give session and spent, or all (\"as_spent\" or \"as_reported\")";
             return Err(AdminError::Body(message.to_owned()));
         }
     };
-    Ok((report.spec, spendings))
+    Ok(spendings)
 }
 
 impl ResolveAll {
-    const fn spending(self, doubt: &Doubt) -> SessionSpending {
-        let spent = match self {
+    const fn spent(self, doubt: &Doubt) -> Amount {
+        match self {
             Self::AsSpent => doubt.most,
             Self::AsReported => doubt.least,
-        };
-        (doubt.session, doubt.window, spent)
+        }
     }
 }
 

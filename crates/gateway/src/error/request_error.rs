@@ -94,7 +94,9 @@ pub enum RequestError {
     )]
     InvalidEndUser,
     /// The organisation has reached its limit of end users.
-    #[error("this organisation has reached its limit of end users; existing end users are still served")]
+    #[error(
+        "this organisation or team has reached its limit of end users; existing end users are still served"
+    )]
     TooManyEndUsers,
     /// The request's cost has no upper bound.
     #[error("a hard budget needs an upper bound of the cost: {0}")]
