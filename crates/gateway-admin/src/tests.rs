@@ -302,7 +302,7 @@ async fn an_end_user_template_limits_the_number_of_end_users() {
     client.populate().await;
     let input = |subject: &str| json!({ "subject": subject, "unit": "tokens", "window": "day", "limit": 5 });
     let created = client.post("/budgets", input("end-user:acme/*")).await;
-    assert_eq!((&created["end_users"], &created["end_users_max"]), (&json!(0), &json!(2_000_000)));
+    assert_eq!((&created["end_users"], &created["end_users_max"]), (&json!(0), &json!(10_000)));
     let path = format!("/budgets/{}", created["id"]);
     let (_, changed) = client.call("PUT", &path, json!({ "end_users_max": 7 })).await;
     assert_eq!((&changed["end_users_max"], &changed["limit"]), (&json!(7), &json!(5)));
