@@ -1,9 +1,9 @@
 //! Compares the ledger before and after each log entry: an ended session changes nothing (I4), and a crash is
-//! charged no more than the node held (I6).
+//! charged no more than the node held (I6). A direct grant overtakes no queue (L3).
 
 use crate::harness::seed_campaign::Violation;
-use quorate_domain::{BudgetId, LogTime, NodeId, WindowId};
-use quorate_ledger::{Account, Command, Ledger, Outcome, Rejection, SessionState};
+use quorate_domain::{BudgetId, LogTime, NodeId, SessionId, WindowId};
+use quorate_ledger::{Account, Command, DirectGrants, Ledger, Outcome, Rejection, SessionState};
 use std::collections::BTreeMap;
 
 /// The effects that a log entry may have, computed before it is applied.
@@ -14,6 +14,8 @@ pub(crate) enum AllowedEffects {
     NoChange(Box<Ledger>),
     /// The entry ends a node's earlier sessions. Each window's total crash charge may rise to this amount.
     Charges(BTreeMap<(BudgetId, WindowId), u64>),
+    /// The session may get direct grants beyond these, where no request is queued.
+    Direct(SessionId, DirectGrants),
 }
 
 impl AllowedEffects {
@@ -27,6 +29,7 @@ impl AllowedEffects {
             Command::Sync(sync) if has_ended(ledger, sync.session) => no_change(),
             Command::OpenJob(open) if has_ended(ledger, open.report.session) => no_change(),
             Command::SyncDirectly(sync) if has_ended(ledger, sync.report.session) => no_change(),
+            Command::SyncDirectly(sync) => Self::Direct(sync.report.session, ledger.direct_grants().clone()),
             Command::OpenSession(open) => Self::Charges(crash_charge_limits(ledger, open.node)),
             Command::Sync(_)
             | Command::Tick
@@ -42,7 +45,6 @@ impl AllowedEffects {
             | Command::OpenJob(_)
             | Command::AttachJob { .. }
             | Command::SettleJob(_)
-            | Command::SyncDirectly(_)
             | Command::TellMarks(_)
             | Command::Increase(_)
             | Command::PutBudgets(_)
@@ -57,6 +59,15 @@ impl AllowedEffects {
             Self::NoChange(untouched) => {
                 if **untouched != *ledger {
                     return broken("I4", "an ended session changed the ledger".to_owned());
+                }
+            }
+            Self::Direct(session, before) => {
+                for ((budget, window), _) in accounts(ledger).filter(|(_, account)| account.queue_len() > 0) {
+                    let [old, new] =
+                        [before, ledger.direct_grants()].map(|it| it.watermark(*session, budget, window));
+                    if new.is_some() && new != old {
+                        return broken("L3", format!("a direct grant overtook the queue of budget {budget}"));
+                    }
                 }
             }
             Self::Charges(limits) => {
@@ -77,7 +88,7 @@ impl AllowedEffects {
 }
 
 /// Returns whether a session has ended, so that its messages must have no effect.
-fn has_ended(ledger: &Ledger, session: quorate_domain::SessionId) -> bool {
+fn has_ended(ledger: &Ledger, session: SessionId) -> bool {
     ledger.session(session).is_none_or(|record| {
         record.state != SessionState::Live || ledger.latest_session(record.node) != session
     })
