@@ -15,7 +15,7 @@ use tokio::time::timeout;
 /// do not wait for another request's commit.
 const BATCH_DELAY: Duration = Duration::from_millis(10);
 /// After a message with this many callers, the next one waits a little longer. A log entry costs as much CPU as
-/// ten requests do, so a busy node trades some latency for fewer entries.
+/// many requests do, so a busy node trades some latency for fewer entries.
 const BUSY_CALLERS: usize = 4;
 const BUSY_DELAY: Duration = Duration::from_millis(3);
 
