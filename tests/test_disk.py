@@ -91,6 +91,7 @@ def test_a_node_whose_disk_fills_up_stops_and_the_others_go_on(start, small):
     victim = cluster.nodes[small - 1]
     others = [node for node in cluster.nodes if node is not victim]
     victim.remember()
+    disk.free_preallocated()
     disk.fill(leave=ROOM)
 
     ends, made = asyncio.run(load_until_the_end_of(victim, cluster, key))

@@ -23,6 +23,13 @@ class SmallDisk:
         with self._ballast.open("wb") as ballast:
             os.posix_fallocate(ballast.fileno(), 0, self.room() - leave)
 
+    def free_preallocated(self):
+        """Frees the megabytes that RocksDB allocates beyond the end of its logs, which a test would need minutes to fill."""
+        for log in self.folder.rglob("*.log"):
+            # The margin protects what an idle node appends meanwhile.
+            offset = log.stat().st_size + (32 << 10)
+            subprocess.run(["fallocate", "--punch-hole", f"--offset={offset}", f"--length={self.size()}", str(log)], check=True)
+
     def make_room(self):
         self._ballast.unlink()
 
