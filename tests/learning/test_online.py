@@ -1,6 +1,7 @@
 """Three nodes learn from a judge that errs, lose their leader, and notice that the cheap model has got worse.
 
-The prompts are generated, unless ROUTING_EXAMPLES names a gzipped file of examples. Run it with `-rP` to see the figures.
+The prompts are generated, unless ROUTING_EXAMPLES names a gzipped file of examples. ROUTING_SHUFFLE seeds their order and the
+judge's errors. Run it with `-rP` to see the figures.
 """
 
 import gzip
@@ -23,6 +24,7 @@ from support.wait import eventually
 
 pytestmark = pytest.mark.campaign
 
+SHUFFLE = int(os.environ.get("ROUTING_SHUFFLE", "0"))
 FLOOR = 0.95
 JUDGE_ERROR_RATE = 0.1
 # The manual's bound.
@@ -39,7 +41,7 @@ def generated(rng):
 
 
 def distinct_examples():
-    rng = random.Random(0)
+    rng = random.Random(SHUFFLE)
     if path := os.environ.get("ROUTING_EXAMPLES"):
         with gzip.open(path) as lines:
             examples = [json.loads(line) for line in lines]
@@ -75,12 +77,16 @@ class Models(LoopbackServer):
             self.served.add(body.get("seed"))
             self.n_judged += model == "judge"
         if model == "judge":
-            text = str([10 * (score != (random.Random(f"{case}").random() < JUDGE_ERROR_RATE)) for *case, score in replies(prompt)])
+            text = str([10 * (score != is_misjudged(case)) for *case, score in replies(prompt)])
         else:
             text = json.dumps([model, prompt, self.scores[body["seed"]][model]])
         choice = {"index": 0, "finish_reason": "stop", "message": {"role": "assistant", "content": text}}
         reply = {"id": "1", "created": 1, "model": model, "choices": [choice], "usage": usage}
         return 200, {"content-type": "application/json"}, json.dumps(reply).encode()
+
+
+def is_misjudged(case):
+    return random.Random(f"{SHUFFLE}{case}").random() < JUDGE_ERROR_RATE
 
 
 def replies(case):
