@@ -12,6 +12,7 @@
 //! | Receive, or fail | `response_reader`, `attempt_deadlines`, `error`, `error_chain` |
 //! | Fetch a request's media | `media_download` |
 
+mod address_cache;
 mod address_filter;
 mod attempt_deadlines;
 mod cloud_auth;

@@ -1,10 +1,10 @@
 //! A prepared provider, with its parsed URLs, credentials and connection pool.
 
+use crate::address_cache::AddressCache;
 use crate::connection_pool::Pool;
 use crate::http_client_cache::HttpClientCache;
 use crate::prepare_credential_headers::{self, PreparedCredential};
 use crate::{ProviderSettings, Timeouts};
-use http::uri::{InvalidUri, Uri};
 use quorate_dialect::{Dialect, Vendor};
 use quorate_domain::{Clock, CredentialId, MonoTime, Name, Subject};
 use reqwest::Url;
@@ -41,25 +41,8 @@ pub struct Provider {
     credentials: Vec<CredentialId>,
     /// The number of credentials in the catalogue, including those that do not resolve on this node.
     n_configured: usize,
-    /// Ends with a slash.
-    base_url: Url,
-    /// The addresses of [`COMMON_PATHS`], so that most requests parse none.
-    common_urls: [Option<Arc<Address>>; COMMON_PATHS.len()],
+    pub(crate) addresses: AddressCache,
 }
-
-/// A request's address, for signatures and for the connection.
-pub(crate) struct Address {
-    pub(crate) url: Url,
-    pub(crate) uri: Uri,
-}
-
-impl Address {
-    fn of(url: Url) -> Result<Arc<Self>, InvalidUri> {
-        Ok(Arc::new(Self { uri: url.as_str().parse()?, url }))
-    }
-}
-
-const COMMON_PATHS: [&str; 3] = ["chat/completions", "messages", "responses"];
 
 impl Provider {
     pub(crate) fn new(
@@ -69,7 +52,6 @@ impl Provider {
         prepared_credentials: Vec<PreparedCredential>,
         (pool, connections, clock): (Arc<Pool>, Arc<HttpClientCache>, Arc<dyn Clock>),
     ) -> Self {
-        let base_url = with_trailing_slash(base_url);
         Self {
             name,
             dialect: settings.dialect,
@@ -83,8 +65,7 @@ impl Provider {
             credentials: prepared_credentials.iter().map(|prepared| prepared.id).collect(),
             prepared_credentials,
             n_configured: settings.credentials.len(),
-            common_urls: COMMON_PATHS.map(|path| Address::of(joined(&base_url, path)).ok()),
-            base_url,
+            addresses: AddressCache::new(base_url),
         }
     }
 
@@ -98,6 +79,12 @@ impl Provider {
     #[must_use]
     pub const fn dialect(&self) -> Dialect {
         self.dialect
+    }
+
+    /// Returns the entry of the provider's vendor.
+    #[must_use]
+    pub const fn vendor(&self) -> Option<&'static Vendor> {
+        self.vendor
     }
 
     /// Returns whether the provider supports OpenAI's Responses API natively, and stores responses.
@@ -175,32 +162,10 @@ impl Provider {
     fn age(&self) -> Duration {
         self.clock.mono().since(self.prepared_at)
     }
-
-    /// Returns the URL of a path, which may have a query.
-    pub(crate) fn url(&self, path: &str) -> Url {
-        joined(&self.base_url, path)
-    }
-
-    /// Returns the URL of a path in both forms that a request needs. Fails if it is too long.
-    pub(crate) fn address(&self, path: &str) -> Result<Arc<Address>, InvalidUri> {
-        let common = COMMON_PATHS.iter().zip(&self.common_urls).find(|(common, _)| **common == path);
-        common.and_then(|(_, address)| address.clone()).map_or_else(|| Address::of(self.url(path)), Ok)
-    }
-}
-
-fn joined(base_url: &Url, path: &str) -> Url {
-    base_url.join(path).expect("the paths of dialects are relative and well-formed")
 }
 
 impl fmt::Debug for Provider {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Provider").field("name", &self.name).finish_non_exhaustive()
     }
-}
-
-/// Returns the URL with a trailing slash, so that relative paths are appended to its path.
-fn with_trailing_slash(url: &Url) -> Url {
-    let mut folder = url.clone();
-    folder.set_path(&format!("{}/", url.path().trim_end_matches('/')));
-    folder
 }
