@@ -21,6 +21,7 @@ pub(crate) use recent_map::RecentMap;
 
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Label, caller_credential};
+use complete_model_from_catalogue::Completed;
 use http::HeaderMap;
 use load_tracker::Loads;
 use quorate_catalog::RouteSpec;
@@ -60,7 +61,8 @@ impl Targets {
         if !request.needs().are_met_by(&model.spec) {
             return None;
         }
-        let model = self.models.complete_at(&model, &config, request.wildcard_name())?;
+        let Completed { model, billing_rules, .. } =
+            self.models.complete_at(&model, &config, request.wildcard_name())?;
         let in_flight = self.loads.enter(name, |name| self.models.stored(name).is_some());
         let provider = self.providers.prepare(&config).inspect_err(|unusable| {
             self.health.record_unusable(&in_flight.load(), &model);
@@ -80,6 +82,7 @@ impl Targets {
         };
         Some(Target {
             model,
+            billing_rules,
             provider,
             caller_credential,
             config,

@@ -14,7 +14,6 @@ use crate::request::{Admitted, Inference};
 use crate::targets::Target;
 use http::HeaderMap;
 use quorate_catalog::{Allowance, ModelSpec, UnknownFields};
-use quorate_dialect::BillingRules;
 use quorate_dialect::chat::{BoundOptions, ChatRequest, Unbounded};
 use quorate_domain::{ServiceTier, Tokens, Unit};
 use quorate_ledger::Reserve;
@@ -51,7 +50,7 @@ impl Sizer {
         let (policy, is_limited) = (request.payer.bound_policy(), needs_a_bound(&request.payer.budgets));
         let limits_calls = chat.has_hosted_tools()
             && (is_limited || needs_a_bound(&provider_budget_lookup::of_target(&self.node, target)));
-        let rules = BillingRules::of(target.vendor_name(), target.model.spec.upstream_model.as_str());
+        let rules = target.billing_rules;
         chat.set_bound_options(BoundOptions {
             rules,
             adds_output_limit: rules.lacks_output_max

@@ -9,7 +9,7 @@ use http::{HeaderMap, StatusCode};
 use quorate_catalog::{Model, Provider as ProviderConfig};
 use quorate_dialect::chat::ProviderError;
 use quorate_dialect::operations::TranscriptModel;
-use quorate_dialect::{PreparedRequest, ReasoningKey, TargetModel, Untranslatable, Vendor};
+use quorate_dialect::{BillingRules, PreparedRequest, ReasoningKey, TargetModel, Untranslatable, Vendor};
 use quorate_domain::{CredentialId, MonoTime, Name, Tokens};
 use quorate_routing::AttemptFailure;
 use quorate_upstream::Provider;
@@ -18,6 +18,7 @@ use std::sync::Arc;
 /// A target, in the versions of model and provider that the attempt started with.
 pub(crate) struct Target {
     pub(crate) model: Arc<Model>,
+    pub(crate) billing_rules: BillingRules,
     pub(crate) provider: Arc<Provider>,
     /// The provider as the operator configured it.
     pub(crate) config: Arc<ProviderConfig>,
@@ -70,7 +71,7 @@ impl Target {
     }
 
     pub(crate) fn vendor(&self) -> Option<&'static Vendor> {
-        Vendor::named(self.vendor_name()?)
+        self.provider.vendor()
     }
 
     /// Describes the model for the translation of `request`.

@@ -5,6 +5,7 @@ use crate::node_context::NodeContext;
 use arc_swap::ArcSwap;
 use parking_lot::RwLock;
 use quorate_catalog::{Model, Provider};
+use quorate_dialect::BillingRules;
 use quorate_domain::{Clock, LogTime, Name};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -43,7 +44,7 @@ impl Models {
     /// lock.
     pub(crate) fn complete(&self, stored: &Arc<Model>, requested: &str) -> Option<Arc<Model>> {
         let provider = self.node.catalog().provider(stored.spec.provider.as_str())?;
-        self.complete_at(stored, &provider, requested)
+        Some(self.complete_at(stored, &provider, requested)?.model)
     }
 
     /// Returns the model that a provider knows by this name: the operator's, or else the catalogue's.
@@ -55,7 +56,8 @@ impl Models {
             named.or_else(|| own().find(|model| model.spec.wildcard_part(name).is_some())).cloned()
         };
         if let Some(stored) = stored {
-            return self.complete_at(&stored, provider, stored.spec.wildcard_part(name).unwrap_or(name));
+            let requested = stored.spec.wildcard_part(name).unwrap_or(name);
+            return Some(self.complete_at(&stored, provider, requested)?.model);
         }
         // Records are totalled by model, so a client must not be able to make up its name.
         let own = &provider.spec.name;
@@ -79,14 +81,13 @@ impl Models {
         stored: &Arc<Model>,
         provider: &Arc<Provider>,
         requested: &str,
-    ) -> Option<Arc<Model>> {
+    ) -> Option<Completed> {
         let clock = &*self.node.clock;
         self.completed.cached((stored, provider), requested, clock).or_else(|| {
             let completed = Completed::new(stored, provider, requested, clock)?;
-            let model = Arc::clone(&completed.model);
-            self.completed
-                .insert((stored, provider), requested, completed, |name| self.stored(name).is_some());
-            Some(model)
+            let exists = |name: &Name| self.stored(name).is_some();
+            self.completed.insert((stored, provider), requested, completed.clone(), exists);
+            Some(completed)
         })
     }
 }
@@ -107,8 +108,11 @@ enum Completions {
     ByName(RwLock<HashMap<Box<str>, Completed>>),
 }
 
-struct Completed {
-    model: Arc<Model>,
+/// A completed model, and what follows from its name and vendor.
+#[derive(Clone)]
+pub(super) struct Completed {
+    pub(super) model: Arc<Model>,
+    pub(super) billing_rules: BillingRules,
     valid_until: Option<LogTime>,
 }
 
@@ -119,11 +123,13 @@ impl Completed {
         done.spec.price.factor = provider.spec.price_factor;
         let Model { revision, created_at, updated_at, .. } = *stored;
         let model = Arc::new(Model { spec: done.spec, revision, created_at, updated_at });
-        Some(Self { model, valid_until: done.valid_until })
+        let vendor = provider.spec.vendor.as_ref().map(Name::as_str);
+        let billing_rules = BillingRules::of(vendor, model.spec.upstream_model.as_str());
+        Some(Self { model, billing_rules, valid_until: done.valid_until })
     }
 
-    fn if_valid(&self, clock: &dyn Clock) -> Option<Arc<Model>> {
-        self.valid_until.is_none_or(|until| clock.wall() < until).then(|| Arc::clone(&self.model))
+    fn if_valid(&self, clock: &dyn Clock) -> Option<Self> {
+        self.valid_until.is_none_or(|until| clock.wall() < until).then(|| self.clone())
     }
 }
 
@@ -134,7 +140,7 @@ impl CompletedModels {
         (stored, provider): Versions<'_>,
         requested: &str,
         clock: &dyn Clock,
-    ) -> Option<Arc<Model>> {
+    ) -> Option<Completed> {
         let entries = self.0.load();
         match &entries.get(&stored.spec.name).filter(|entry| entry.is_for((stored, provider)))?.completions {
             Completions::Single(completed) => completed.if_valid(clock),
@@ -233,7 +239,7 @@ mod tests {
                 |_| true,
             );
             assert_eq!(
-                cache.cached((&model, &provider), name, &START).unwrap().spec.upstream_model.as_str(),
+                cache.cached((&model, &provider), name, &START).unwrap().model.spec.upstream_model.as_str(),
                 name
             );
         }
@@ -247,7 +253,10 @@ mod tests {
     fn a_completion_ends_with_a_price_change_or_a_new_version() {
         let (cache, (model, provider)) = (CompletedModels::default(), wildcard());
         let change = LogTime::from_millis(5);
-        let completed = Completed { model: Arc::clone(&model), valid_until: Some(change) };
+        let completed = Completed {
+            valid_until: Some(change),
+            ..Completed::new(&model, &provider, "a", &START).unwrap()
+        };
         cache.insert((&model, &provider), "a", completed, |_| true);
         assert!(cache.cached((&model, &provider), "a", &START).is_some());
         assert!(cache.cached((&model, &provider), "a", &FixedClock(change)).is_none());
