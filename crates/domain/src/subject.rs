@@ -83,6 +83,12 @@ impl Subject {
             || matches!(self, Self::KeyModel(_, route) if route.is_for_routes_only())
     }
 
+    /// Returns whether the subject is one end user, on all routes or on one.
+    #[must_use]
+    pub const fn is_single_end_user(&self) -> bool {
+        matches!(self, Self::EndUser(..) | Self::EndUserModel(..))
+    }
+
     /// How it is shown where nobody's end users are to be seen: in logs.
     #[must_use]
     pub fn for_logs(&self) -> String {

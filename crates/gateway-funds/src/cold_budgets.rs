@@ -32,7 +32,7 @@ impl Funds {
                 });
             }
             let wallet = wallet.as_ref().filter(|it| it.has_direct_grants())?;
-            let is_worthwhile = matches!(subject, Subject::EndUser(..) | Subject::EndUserModel(..))
+            let is_worthwhile = subject.is_single_end_user()
                 && wallet.is_cold(charge.budget)
                 && ledger.can_grant_directly(wallet.session(), charge.budget, request.amount);
             is_worthwhile.then_some(request)

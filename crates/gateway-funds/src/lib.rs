@@ -6,6 +6,7 @@
 //! served when there is no leader.
 
 mod background_turns;
+mod budget_lists;
 mod cold_budgets;
 mod deprecated_rust_aliases;
 mod detect_new_end_user;

@@ -1,5 +1,6 @@
 //! The handle through which requests reserve and settle budget.
 
+use crate::budget_lists::BudgetLists;
 use crate::detect_new_end_user::NewEndUser;
 use crate::direct_grant_queue::DirectGrantQueue;
 use crate::job_command_queue::JobCommands;
@@ -11,7 +12,7 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, Clock, Span, Subject, Tokens, Unit};
 use quorate_gateway_replica::{Journal, Replica};
-use quorate_ledger::{Ledger, Reserve};
+use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost, Need, Overrun, Refusal, Reservation, ReserveError, TallyStore, Wallet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -46,6 +47,7 @@ impl Funds {
             wallet: ArcSwapOption::empty(),
             latest_wallet: ArcSwapOption::empty(),
             tally_store: OnceLock::new(),
+            budget_lists: BudgetLists::default(),
             waiters: Waiters::new(MAX_QUEUED_REQUESTS),
             wake_journal_writer: Notify::new(),
             request_queued: Notify::new(),
@@ -85,21 +87,14 @@ impl Funds {
         if let Some(new_user) = subjects.iter().find_map(|subject| NewEndUser::find(&ledger, subject)) {
             return Err(new_user);
         }
-        Ok(charges(&ledger, subjects.iter().flat_map(|subject| ledger.budgets_of(subject).iter().copied())))
+        Ok(self.shared.budget_lists.of(&ledger, subjects))
     }
 
     /// Like [`Funds::budgets_of`], with templates in place of the budgets that a new end user lacks. The caller
     /// must never queue for a template or overspend it: see [`Funds::direct_requests`].
     #[must_use]
     pub fn budgets_or_templates_of(&self, subjects: &[Subject]) -> Vec<Charge> {
-        let (ledger, mut ids) = (self.shared.replica.ledger().read(), Vec::new());
-        for subject in subjects {
-            ids.extend_from_slice(ledger.budgets_of(subject));
-            if let Subject::EndUser(organisation, end_user) = subject {
-                ids.extend(ledger.missing_templates(organisation, end_user));
-            }
-        }
-        charges(&ledger, ids.into_iter())
+        self.shared.budget_lists.of(&self.shared.replica.ledger().read(), subjects)
     }
 
     /// Returns whether any of the end user's default budgets is still missing.
@@ -297,14 +292,4 @@ impl Funds {
     pub fn wallet(&self) -> Option<Arc<Wallet>> {
         self.shared.wallet.load_full()
     }
-}
-
-fn charges(ledger: &Ledger, ids: impl Iterator<Item = BudgetId>) -> Vec<Charge> {
-    let charge = |budget| {
-        let spec = ledger.budget(budget)?.spec();
-        Some(Charge { budget, unit: spec.unit, reserve: spec.reserve })
-    };
-    let mut budgets: Vec<_> = ids.filter_map(charge).collect();
-    budgets.sort_by_key(|charge| charge.unit != Unit::Permits);
-    budgets
 }

@@ -1,5 +1,6 @@
 //! The state that request handlers and the funds worker share.
 
+use crate::budget_lists::BudgetLists;
 use crate::direct_grant_queue::DirectGrantQueue;
 use crate::job_command_queue::JobCommands;
 use crate::ledger_reachability::{FailureStreak, Reachability, STALL_THRESHOLD};
@@ -26,6 +27,7 @@ pub(crate) struct Shared {
     /// The wallet of this process's latest session, even if that has ended. It owns the tally.
     pub(crate) latest_wallet: ArcSwapOption<Wallet>,
     pub(crate) tally_store: OnceLock<Arc<dyn TallyStore>>,
+    pub(crate) budget_lists: BudgetLists,
     pub(crate) waiters: Waiters,
     pub(crate) wake_journal_writer: Notify,
     /// Ends the journal writer's delay between two writes.

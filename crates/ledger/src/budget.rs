@@ -1,5 +1,6 @@
 //! A budget: a limit for one subject, with an account for each window.
 
+pub(crate) mod definitions_version;
 pub(crate) mod end_user_slots_per_tenant;
 pub(crate) mod end_user_template;
 pub(crate) mod lookup_table;

@@ -10,6 +10,7 @@ mod raise_limit_temporarily;
 mod record_spending_without_quorum;
 mod resolve_grants_in_doubt;
 
+use crate::budget::definitions_version::{DefinitionsVersion, LocalVersion};
 use crate::budget::lookup_table::BudgetTable;
 use crate::budget::time_zones::TimeZones;
 use crate::window_account::{Proof, Terms};
@@ -49,6 +50,9 @@ pub struct Ledger {
     /// Nor is this.
     #[serde(skip)]
     direct_grants: DirectGrants,
+    /// Never stored.
+    #[serde(skip)]
+    version: LocalVersion,
 }
 
 /// A broken invariant. A replica that has one can no longer be trusted.
@@ -105,6 +109,12 @@ impl Ledger {
     #[must_use]
     pub const fn time(&self) -> LogTime {
         self.time
+    }
+
+    /// Returns a value that changes whenever a budget's definition does, unless it is a single end user's.
+    #[must_use]
+    pub const fn definitions_version(&self) -> &DefinitionsVersion {
+        &self.version.0
     }
 
     /// Returns one budget.
@@ -256,6 +266,7 @@ impl Ledger {
         let id = BudgetId::new(self.last_budget.get() + 1);
         self.last_budget = id;
         self.revision = self.revision.next();
+        self.version.record_change(&spec.subject);
         self.budgets.push(id, Budget::new(spec, self.revision, self.time, &self.zones));
         id
     }
@@ -283,6 +294,7 @@ impl Ledger {
                 self.increases.remove(id);
             }
             budget.set(spec, revision, &is_live);
+            self.version.record_change(&budget.spec().subject);
         }
         self.update_central_index(id);
     }
@@ -298,6 +310,7 @@ impl Ledger {
     fn drop_budget(&mut self, id: BudgetId) {
         self.detach_from_template(id);
         let Some(budget) = self.budgets.remove(&id) else { return };
+        self.version.record_change(&budget.spec().subject);
         let accounts = budget.accounts().chain(budget.next());
         let windows: Vec<_> = accounts.map(|account| account.window().id).collect();
         windows.into_iter().for_each(|window| self.release_all(id, window));

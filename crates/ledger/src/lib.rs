@@ -85,6 +85,7 @@ mod sync_message;
 mod vec_map;
 mod window_account;
 
+pub use budget::definitions_version::DefinitionsVersion;
 pub use budget::end_user_slots_per_tenant::EndUserShares;
 pub use budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin, Template};
 pub use budget::packed_budgets::PackedBudgets;

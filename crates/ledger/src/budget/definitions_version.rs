@@ -1,0 +1,37 @@
+//! Tells a reader whether what it derived from the budgets' definitions is still current.
+
+use quorate_domain::Subject;
+use std::sync::Arc;
+
+/// Identifies the definitions of all budgets, except those of single end users, which change with the traffic.
+///
+/// It is an address and not a counter, so that a ledger from a snapshot cannot repeat an earlier version.
+#[derive(Clone, Debug, Default)]
+pub struct DefinitionsVersion(Arc<()>);
+
+impl PartialEq for DefinitionsVersion {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+/// A ledger's current version. It is local to the process, so comparisons of ledgers ignore it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LocalVersion(pub(crate) DefinitionsVersion);
+
+impl LocalVersion {
+    /// Records that a budget of this subject was created, changed or removed.
+    pub(crate) fn record_change(&mut self, subject: &Subject) {
+        if !subject.is_single_end_user() {
+            *self = Self::default();
+        }
+    }
+}
+
+impl PartialEq for LocalVersion {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for LocalVersion {}
