@@ -1,6 +1,6 @@
-//! The budgets of a key or a target, compiled once for each version of the budgets' definitions.
+//! Caches the budgets of keys and targets until a budget's definition changes. End users' budgets are not cached.
 //!
-//! A list is stored under all of its subjects, so a key that moves to another team simply gets another list.
+//! The cache key is the whole sequence of subjects, so an API key that moves to another team gets another list.
 
 use foldhash::fast::FixedState;
 use parking_lot::RwLock;
@@ -10,7 +10,6 @@ use quorate_wallet::Charge;
 use std::hash::BuildHasher as _;
 
 const SLOTS: usize = 1_024;
-const TYPICAL_BUDGETS: usize = 8;
 
 /// A cache of fixed size. A new list replaces the one in its slot.
 pub(crate) struct BudgetLists(Box<[RwLock<List>]>);
@@ -32,20 +31,20 @@ impl BudgetLists {
     /// Returns the subjects' budgets, with concurrency limits first. A template stands for each budget that a new end
     /// user lacks.
     pub(crate) fn of(&self, ledger: &Ledger, subjects: &[Subject]) -> Vec<Charge> {
-        let mut budgets = Vec::with_capacity(TYPICAL_BUDGETS);
+        let mut budgets = Vec::new();
         for run in subjects.chunk_by(|a, b| a.is_single_end_user() == b.is_single_end_user()) {
             if run[0].is_single_end_user() {
                 look_up(ledger, run, &mut budgets);
             } else {
-                self.append_compiled(ledger, run, &mut budgets);
+                self.append_cached(ledger, run, &mut budgets);
             }
         }
         budgets.sort_by_key(|charge| charge.unit != Unit::Permits);
-        debug_assert_eq!(budgets, without_cache(ledger, subjects), "a compiled budget list is stale");
+        debug_assert_eq!(budgets, without_cache(ledger, subjects), "a cached budget list is stale");
         budgets
     }
 
-    fn append_compiled(&self, ledger: &Ledger, subjects: &[Subject], budgets: &mut Vec<Charge>) {
+    fn append_cached(&self, ledger: &Ledger, subjects: &[Subject], budgets: &mut Vec<Charge>) {
         let slot = &self.0[FixedState::default().hash_one(subjects) as usize % self.0.len()];
         let version = ledger.definitions_version();
         // No request waits for a slot.
@@ -144,12 +143,19 @@ mod tests {
     }
 
     #[test]
-    fn a_new_end_user_keeps_the_compiled_lists() {
+    fn a_new_end_user_keeps_the_cached_lists() {
         let mut ledger = Ledger::default();
         let stored = ledger.apply(LogTime::default(), put((SUBJECTS[4], Unit::Tokens, Reserve::Bound)));
         assert!(matches!(stored, Outcome::BudgetStored { .. }));
-        let before = ledger.definitions_version().clone();
+        ledger.apply(LogTime::default(), put((SUBJECTS[0], Unit::Tokens, Reserve::Bound)));
+        let (lists, team) = (BudgetLists::default(), [SUBJECTS[0].parse().unwrap()]);
+        assert_eq!(lists.of(&ledger, &team).len(), 1);
         ledger.apply(LogTime::default(), provision_ann());
-        assert_eq!((ledger.budgets().count(), ledger.definitions_version()), (2, &before));
+
+        // An emptied list shows whether the cache or the ledger was read.
+        lists.0.iter().for_each(|slot| slot.write().budgets.clear());
+        let mut budgets = Vec::new();
+        lists.append_cached(&ledger, &team, &mut budgets);
+        assert_eq!((ledger.budgets().count(), budgets.len()), (3, 0));
     }
 }

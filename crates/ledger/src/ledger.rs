@@ -52,7 +52,7 @@ pub struct Ledger {
     direct_grants: DirectGrants,
     /// Never stored.
     #[serde(skip)]
-    version: LocalVersion,
+    definitions_version: LocalVersion,
 }
 
 /// A broken invariant. A replica that has one can no longer be trusted.
@@ -114,7 +114,7 @@ impl Ledger {
     /// Returns a value that changes whenever a budget's definition does, unless it is a single end user's.
     #[must_use]
     pub const fn definitions_version(&self) -> &DefinitionsVersion {
-        &self.version.0
+        &self.definitions_version.0
     }
 
     /// Returns one budget.
@@ -266,7 +266,7 @@ impl Ledger {
         let id = BudgetId::new(self.last_budget.get() + 1);
         self.last_budget = id;
         self.revision = self.revision.next();
-        self.version.record_change(&spec.subject);
+        self.definitions_version.record_change(&spec.subject);
         self.budgets.push(id, Budget::new(spec, self.revision, self.time, &self.zones));
         id
     }
@@ -294,7 +294,7 @@ impl Ledger {
                 self.increases.remove(id);
             }
             budget.set(spec, revision, &is_live);
-            self.version.record_change(&budget.spec().subject);
+            self.definitions_version.record_change(&budget.spec().subject);
         }
         self.update_central_index(id);
     }
@@ -310,7 +310,7 @@ impl Ledger {
     fn drop_budget(&mut self, id: BudgetId) {
         self.detach_from_template(id);
         let Some(budget) = self.budgets.remove(&id) else { return };
-        self.version.record_change(&budget.spec().subject);
+        self.definitions_version.record_change(&budget.spec().subject);
         let accounts = budget.accounts().chain(budget.next());
         let windows: Vec<_> = accounts.map(|account| account.window().id).collect();
         windows.into_iter().for_each(|window| self.release_all(id, window));

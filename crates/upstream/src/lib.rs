@@ -5,14 +5,13 @@
 //!
 //! | Step | Modules |
 //! |---|---|
-//! | Prepare a provider | `provider_cache`, `prepared_provider`, `provider_settings` |
+//! | Prepare a provider | `provider_cache`, `prepared_provider`, `url_cache`, `provider_settings` |
 //! | Authenticate | `prepare_credential_headers`, `resolve_credential_references`, `credential_id`, `cloud_auth` (clouds) |
 //! | Connect | `http_client_cache`, `connection_pool`, `address_filter`, `egress_proxy`, `tls_config` |
 //! | Send | `send_attempt`, `pre_send_check`, `header_forwarding`, `share_request_body`, `websocket`, `plain_endpoint` |
 //! | Receive, or fail | `response_reader`, `attempt_deadlines`, `error`, `error_chain` |
 //! | Fetch a request's media | `media_download` |
 
-mod address_cache;
 mod address_filter;
 mod attempt_deadlines;
 mod cloud_auth;
@@ -37,6 +36,7 @@ mod response_reader;
 mod send_attempt;
 mod share_request_body;
 mod tls_config;
+mod url_cache;
 mod websocket;
 
 pub use address_filter::{AddressRefused, PrivateAddresses};

@@ -1,9 +1,9 @@
 //! A prepared provider, with its parsed URLs, credentials and connection pool.
 
-use crate::address_cache::AddressCache;
 use crate::connection_pool::Pool;
 use crate::http_client_cache::HttpClientCache;
 use crate::prepare_credential_headers::{self, PreparedCredential};
+use crate::url_cache::UrlCache;
 use crate::{ProviderSettings, Timeouts};
 use quorate_dialect::{Dialect, Vendor};
 use quorate_domain::{Clock, CredentialId, MonoTime, Name, Subject};
@@ -41,7 +41,7 @@ pub struct Provider {
     credentials: Vec<CredentialId>,
     /// The number of credentials in the catalogue, including those that do not resolve on this node.
     n_configured: usize,
-    pub(crate) addresses: AddressCache,
+    pub(crate) urls: UrlCache,
 }
 
 impl Provider {
@@ -65,7 +65,7 @@ impl Provider {
             credentials: prepared_credentials.iter().map(|prepared| prepared.id).collect(),
             prepared_credentials,
             n_configured: settings.credentials.len(),
-            addresses: AddressCache::new(base_url),
+            urls: UrlCache::new(base_url),
         }
     }
 

@@ -1,6 +1,5 @@
 //! Sends one attempt: translates the request, authenticates it, and waits for the head of the response.
 
-use crate::address_cache::Address;
 use crate::attempt_deadlines::{Awaited, Deadlines};
 use crate::cloud_auth::TemporaryCredential;
 use crate::connection_pool::{GATEWAY_AGENT, SendError};
@@ -8,6 +7,7 @@ use crate::error::TransportError;
 use crate::pre_send_check::{self, GuardedBody};
 use crate::response_reader::{RequestInfo, UpstreamResponse, needs_no_decoding};
 use crate::share_request_body::share;
+use crate::url_cache::Address;
 use crate::{AddressRefused, AttemptError, PreSendCheck, Provider};
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
@@ -114,7 +114,7 @@ impl Provider {
         let deadlines = deadlines.sent(now);
         let (wait, deadline) = deadlines.left(Awaited::FirstByte, now);
         let address =
-            self.addresses.get(&path).map_err(|error| self.attempt_error(SendError::Unsent(error.into())))?;
+            self.urls.get(&path).map_err(|error| self.attempt_error(SendError::Unsent(error.into())))?;
         let sending = self.pool.send(|| self.request(&address, &attempt, temporary.as_ref()), now);
         match tokio::time::timeout(wait, sending).await {
             Ok(Ok(response)) => Ok(UpstreamResponse::new(self, response, deadlines, &info)),

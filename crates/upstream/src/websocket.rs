@@ -67,13 +67,13 @@ impl Provider {
     ) -> Result<Connected, AttemptError> {
         let client = match &self.socket_tls {
             Some(tls) => self.connections.socket_client(tls.clone(), self.timeouts.connect),
-            None => self.connections.client(Purpose::Socket, &self.addresses.url(""), self.timeouts.connect),
+            None => self.connections.client(Purpose::Socket, &self.urls.url(""), self.timeouts.connect),
         };
         let client = client.map_err(|error| self.connect_error(error))?;
         let temporary =
             self.temporary_credential(credential, &self.deadlines_in(self.timeouts.first_byte)).await?;
         let key = generate_key();
-        let mut url = self.addresses.url(path);
+        let mut url = self.urls.url(path);
         url.query_pairs_mut().extend_pairs(query);
         let connecting = client.execute(self.upgrade(url, headers, credential, (&key, temporary)));
         let response = match tokio::time::timeout(self.timeouts.first_byte, connecting).await {

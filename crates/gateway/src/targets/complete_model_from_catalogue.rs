@@ -108,7 +108,7 @@ enum Completions {
     ByName(RwLock<HashMap<Box<str>, Completed>>),
 }
 
-/// A completed model, and what follows from its name and vendor.
+/// A completed model and its billing rules.
 #[derive(Clone)]
 pub(super) struct Completed {
     pub(super) model: Arc<Model>,

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 /// Identifies the definitions of all budgets, except those of single end users, which change with the traffic.
 ///
-/// It is an address and not a counter, so that a ledger from a snapshot cannot repeat an earlier version.
+/// Versions are compared by pointer, and each default is a new one. A ledger from a snapshot therefore cannot repeat
+/// an earlier version.
 #[derive(Clone, Debug, Default)]
 pub struct DefinitionsVersion(Arc<()>);
 

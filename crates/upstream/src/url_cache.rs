@@ -17,13 +17,13 @@ pub(crate) struct Address {
 }
 
 /// The addresses below one base URL.
-pub(crate) struct AddressCache {
+pub(crate) struct UrlCache {
     /// Ends with a slash, so that relative paths are appended to its path.
     base_url: Url,
     by_path: RwLock<BTreeMap<Box<str>, Arc<Address>>>,
 }
 
-impl AddressCache {
+impl UrlCache {
     pub(crate) fn new(url: &Url) -> Self {
         let mut base_url = url.clone();
         base_url.set_path(&format!("{}/", url.path().trim_end_matches('/')));
@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn a_path_is_parsed_once_and_the_cache_is_bounded() {
-        let cache = AddressCache::new(&"http://localhost/v1".parse().unwrap());
+        let cache = UrlCache::new(&"http://localhost/v1".parse().unwrap());
         let is_cached = |path: &str| Arc::ptr_eq(&cache.get(path).unwrap(), &cache.get(path).unwrap());
         for path in (0..=PATHS_MAX).map(|number| format!("models/m{number}:streamGenerateContent?alt=sse")) {
             assert!(is_cached(&path));
