@@ -130,7 +130,7 @@ mod tests {
         fn a_list_is_never_stale(
             steps in prop::collection::vec((0..2_usize, commands(), subsequence(&SUBJECTS[..4], 0..=4)), 80),
         ) {
-            let lists = BudgetLists(Box::new(<[RwLock<List>; 2]>::default()));
+            let lists = BudgetLists(Box::<[_; 2]>::default());
             let mut ledgers = <[Ledger; 2]>::default();
             for (index, command, subjects) in steps {
                 let ledger = &mut ledgers[index];
