@@ -455,7 +455,10 @@ jepsen-planted: jepsen-ready ## plant one mistake after the other into the progr
 	cargo xtask planted
 
 BASELINE ?= .released/quorate
-BENCH_ARGS ?= --rounds 5 --seconds 1
+BENCH_FULL_SIZE := --keys-max 1000000
+BENCH_ARGS ?= --rounds 5 --seconds 1 $(BENCH_FULL_SIZE)
+# A partial run only prints its tables.
+BENCH_IS_PARTIAL = $(filter --only --body --keys-max,$(subst $(BENCH_FULL_SIZE),,$(BENCH_ARGS)))
 # LiteLLM is measured if `make .venv-litellm/ready` has installed it. It gets a network of its own, which needs root.
 LITELLM ?= $(if $(filter 0,$(shell id -u)),$(wildcard $(CURDIR)/.venv-litellm/bin/litellm))
 LOOPBACK_ONLY := unshare --net sh -c 'ip link set lo up && exec "$$@"' sh
@@ -470,8 +473,8 @@ bench: bench-binaries ## measure against nginx, a bare proxy, LiteLLM and the la
 	@$(if $(filter .released/%,$(BASELINE)),$(MAKE) --no-print-directory .released/ready)
 	ulimit -n hard; $(if $(LITELLM),$(LOOPBACK_ONLY)) $(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate \
 	  $(if $(BASELINE),--baseline $(abspath $(BASELINE))) $(if $(LITELLM),--litellm $(LITELLM)) \
-	  $(if $(filter --only --body --keys-max,$(BENCH_ARGS)),,--report $(TARGET)/bench.md --plots docs) $(BENCH_ARGS)
-	@$(if $(filter --only --body --keys-max,$(BENCH_ARGS)),,\
+	  $(if $(BENCH_IS_PARTIAL),,--report $(TARGET)/bench.md --plots docs) $(BENCH_ARGS)
+	@$(if $(BENCH_IS_PARTIAL),,\
 	  sed -i -e '5r $(TARGET)/bench.md' -e '6,$$d' docs/performance-results.md)
 
 .PHONY: soak
