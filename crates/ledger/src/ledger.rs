@@ -1,25 +1,27 @@
-//! The ledger's state, the dispatch of commands, and the lifecycle of budgets and sessions.
+//! The ledger's state, and the dispatch of commands to the modules that change it.
 
 mod apply_sync_message;
 mod crash_settlement;
 mod grant_directly;
 mod hold_and_refund_jobs;
 mod import_budgets;
+mod open_and_end_sessions;
 mod provision_end_users;
 mod raise_limit_temporarily;
 mod record_spending_without_quorum;
 mod resolve_grants_in_doubt;
+mod write_budgets;
 
 use crate::budget::definitions_version::{DefinitionsVersion, LocalVersion};
 use crate::budget::lookup_table::BudgetTable;
 use crate::budget::time_zones::TimeZones;
-use crate::window_account::{Proof, Terms};
+use crate::window_account::Terms;
 use crate::{
-    Account, Budget, BudgetSpec, Command, DirectGrants, EndUserShares, Expected, Increases, Jobs, NodeRecord,
-    OpenSession, Outcome, PutBudget, PutTemplate, Rejection, Session, SessionState, Template,
+    Account, Budget, Command, DirectGrants, EndUserShares, Increases, Jobs, NodeRecord, Outcome, PutTemplate,
+    Session, SessionState, Template,
 };
 use quorate_domain::{
-    BudgetId, LogTime, NodeId, Revision, SessionId, Subject, TimeZone, Unit, Window, WindowId, ZoneName,
+    BudgetId, LogTime, NodeId, Revision, SessionId, Subject, TimeZone, Window, WindowId, ZoneName,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -245,163 +247,6 @@ impl Ledger {
         Outcome::Done
     }
 
-    fn put_budget(&mut self, put: PutBudget, end_users_max: Option<u32>) -> Result<Outcome, Rejection> {
-        self.zones.check(&put.spec.kind)?;
-        let is_copy = |id: &BudgetId| self.budgets.get(id).is_some_and(|found| found.origin().is_some());
-        let budget = match (self.budgets.find(put.spec.key()), put.expected) {
-            // An explicit write takes over a template's copy, and keeps its spending.
-            (Some(copy), Expected::Absent) if is_copy(&copy) => {
-                self.set_budget(copy, &put.spec, Expected::Any)?
-            }
-            (Some(existing), Expected::Absent) => return Err(Rejection::BudgetExists(existing)),
-            (None, Expected::Revision(_)) => return Err(Rejection::BudgetAbsent),
-            (None, Expected::Absent | Expected::Any) => self.create_budget(put.spec),
-            (Some(existing), expected) => self.set_budget(existing, &put.spec, expected)?,
-        };
-        self.register_template(budget, end_users_max);
-        Ok(Outcome::BudgetStored { budget, revision: self.revision })
-    }
-
-    fn create_budget(&mut self, spec: BudgetSpec) -> BudgetId {
-        let id = BudgetId::new(self.last_budget.get() + 1);
-        self.last_budget = id;
-        self.revision = self.revision.next();
-        self.definitions_version.record_change(&spec.subject);
-        self.budgets.push(id, Budget::new(spec, self.revision, self.time, &self.zones));
-        id
-    }
-
-    fn set_budget(
-        &mut self,
-        id: BudgetId,
-        spec: &BudgetSpec,
-        expected: Expected,
-    ) -> Result<BudgetId, Rejection> {
-        self.expect_budget(id, expected)?;
-        self.revision = self.revision.next();
-        self.apply_spec(id, spec, self.revision);
-        self.propagate_write(id, spec, self.revision);
-        Ok(id)
-    }
-
-    fn apply_spec(&mut self, id: BudgetId, spec: &BudgetSpec, revision: Revision) {
-        self.apply_refill(id);
-        let sessions = &self.sessions;
-        let is_live = |session| is_live(sessions, session);
-        if let Some(budget) = self.budgets.get_mut(&id) {
-            if budget.spec().limit != spec.limit {
-                // The new limit is permanent.
-                self.increases.remove(id);
-            }
-            budget.set(spec, revision, &is_live);
-            self.definitions_version.record_change(&budget.spec().subject);
-        }
-        self.update_central_index(id);
-    }
-
-    fn remove_budget(&mut self, id: BudgetId, expected: Expected) -> Result<Outcome, Rejection> {
-        self.expect_budget(id, expected)?;
-        self.remove_copies(id);
-        self.drop_budget(id);
-        self.remove_empty_sessions();
-        Ok(Outcome::Done)
-    }
-
-    fn drop_budget(&mut self, id: BudgetId) {
-        self.detach_from_template(id);
-        let Some(budget) = self.budgets.remove(&id) else { return };
-        self.definitions_version.record_change(&budget.spec().subject);
-        let accounts = budget.accounts().chain(budget.next());
-        let windows: Vec<_> = accounts.map(|account| account.window().id).collect();
-        windows.into_iter().for_each(|window| self.release_all(id, window));
-        self.nodes.values_mut().for_each(|record| {
-            record.overspent.remove(&id);
-        });
-        self.central.remove(&id);
-        self.increases.remove(id);
-    }
-
-    fn expect_budget(&mut self, id: BudgetId, expected: Expected) -> Result<&mut Budget, Rejection> {
-        let budget = self.budgets.get_mut(&id).ok_or(Rejection::UnknownBudget(id))?;
-        let stored = budget.revision();
-        match expected {
-            Expected::Absent => Err(Rejection::BudgetExists(id)),
-            Expected::Revision(seen) if seen != stored => {
-                Err(Rejection::RevisionMismatch { budget: id, stored })
-            }
-            Expected::Any | Expected::Revision(_) => Ok(budget),
-        }
-    }
-
-    fn open_session(&mut self, open: &OpenSession) -> Result<Outcome, Rejection> {
-        if let Some(session) = self.session_of_boot(open) {
-            return Ok(Outcome::SessionOpened { session });
-        }
-        let latest = self.latest_session(open.node);
-        if open.previous != latest {
-            return Err(Rejection::LaterSession { node: open.node, latest });
-        }
-        let mut record = self.nodes.get(&open.node).cloned().unwrap_or_default();
-        let uploaded = std::mem::take(&mut record.told).remove(&open.boot).unwrap_or_default();
-        let generation = self.settle_earlier_sessions(open, &uploaded, &record);
-        // The journal has now said all that it can about the unproven holdings. The new session id is higher
-        // than every earlier one (I4).
-        record.unproven.clear();
-        let session = SessionId::new(self.last_session.get() + 1);
-        self.last_session = session;
-        self.nodes.insert(open.node, NodeRecord { latest: session, generation, ..record });
-        let info = Session {
-            node: open.node,
-            boot: open.boot,
-            state: SessionState::Live,
-            sequence: 0,
-            holds: BTreeSet::new(),
-            since: self.time,
-        };
-        self.sessions.insert(session, info);
-        Ok(Outcome::SessionOpened { session })
-    }
-
-    /// Returns the session that an earlier copy of this command opened.
-    ///
-    /// A process that names its own session as `previous` is not retrying. It has finished with that session
-    /// and forgotten its spending, so it needs a new one.
-    fn session_of_boot(&self, open: &OpenSession) -> Option<SessionId> {
-        let latest = self.nodes.get(&open.node)?.latest;
-        let session = self.sessions.get(&latest)?;
-        let is_again = session.boot == open.boot && open.previous != latest;
-        (is_again && session.state == SessionState::Live).then_some(latest)
-    }
-
-    fn put_in_doubt(&mut self, session: SessionId) {
-        self.end_session(session, SessionState::InDoubt);
-        self.release_settled_holdings(session);
-        self.forget_if_empty(session);
-    }
-
-    /// Ends a live session, which fences it (I4). Its grants still count as spent (G1).
-    fn end_session(&mut self, session: SessionId, state: SessionState) {
-        let Some(info) = self.sessions.get_mut(&session) else { return };
-        if info.state != SessionState::Live {
-            return;
-        }
-        (info.state, info.since) = (state, self.time);
-        for (budget, window) in info.holds.clone() {
-            self.with_account(budget, window, |account, terms| account.drop_session(session, terms));
-        }
-    }
-
-    fn close_holding(&mut self, session: SessionId, budget: BudgetId, window: WindowId, proof: &Proof) {
-        let unit = self.budgets.get(&budget).map(|budget| budget.spec().unit);
-        // Dequeue first, so that the refill grants nothing to this session. Its journal may hold a watermark
-        // from before a return, which would then charge the new grant.
-        self.with_account(budget, window, |account, _| account.dequeue_session(session));
-        self.apply_refill(budget);
-        // A dead process runs no request, so all of its permits return (I11).
-        let proof = if unit == Some(Unit::Permits) { &Proof::default() } else { proof };
-        self.with_account(budget, window, |account, terms| account.close(session, proof, terms));
-    }
-
     /// Applies a rate limit's refill up to now. Call it before recording more spending, which must refill
     /// only from now on (I12).
     fn apply_refill(&mut self, id: BudgetId) {
@@ -448,58 +293,6 @@ impl Ledger {
             self.remove_empty_sessions();
         }
         self.update_central_index(id);
-    }
-
-    fn close_session(&mut self, session: SessionId) -> Result<Outcome, Rejection> {
-        let info = self.sessions.get(&session).ok_or(Rejection::UnknownSession(session))?;
-        let holds = info.holds.clone();
-        let outstanding = |(budget, window): &(BudgetId, WindowId)| {
-            let account = self.budgets.get(budget).and_then(|budget| budget.account(*window));
-            account
-                .and_then(|account| account.holding(session))
-                .is_some_and(|held| !held.outstanding().is_zero())
-        };
-        if holds.iter().any(outstanding) {
-            return Err(Rejection::StillHolding(session));
-        }
-        for (budget, window) in holds {
-            self.with_account(budget, window, |account, terms| {
-                account.fold(session);
-                account.drop_session(session, terms);
-            });
-        }
-        self.sessions.remove(&session);
-        Ok(Outcome::Done)
-    }
-
-    fn expire_session(&mut self, session: SessionId) -> Result<Outcome, Rejection> {
-        self.sessions.get(&session).ok_or(Rejection::UnknownSession(session))?;
-        self.put_in_doubt(session);
-        Ok(Outcome::Done)
-    }
-
-    fn release(&mut self, session: SessionId, budget: BudgetId, window: WindowId) {
-        self.direct_grants.watermarks.remove(&(session, budget, window));
-        if let Some(info) = self.sessions.get_mut(&session) {
-            info.holds.remove(&(budget, window));
-        }
-    }
-
-    /// Removes all references to a window that is no longer kept.
-    fn release_all(&mut self, budget: BudgetId, window: WindowId) {
-        for (session, info) in &mut self.sessions {
-            self.direct_grants.watermarks.remove(&(*session, budget, window));
-            info.holds.remove(&(budget, window));
-        }
-        self.forget_unproven(budget, window);
-    }
-
-    fn forget_if_empty(&mut self, session: SessionId) {
-        let is_over =
-            self.sessions.get(&session).is_some_and(|s| s.state != SessionState::Live && s.holds.is_empty());
-        if is_over {
-            self.sessions.remove(&session);
-        }
     }
 }
 

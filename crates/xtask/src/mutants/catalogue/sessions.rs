@@ -3,7 +3,7 @@
 use crate::mutants::mutation::{Edit, Mutation};
 
 const LEDGER_ACCOUNT: &str = "crates/ledger/src/window_account.rs";
-const LEDGER: &str = "crates/ledger/src/ledger.rs";
+const SESSIONS: &str = "crates/ledger/src/ledger/open_and_end_sessions.rs";
 const CRASH_SETTLEMENT: &str = "crates/ledger/src/ledger/crash_settlement.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
@@ -37,7 +37,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "expiry-credits",
         why: "a session that is declared dead may still be running and spending its grant",
         edits: &[Edit {
-            file: LEDGER,
+            file: SESSIONS,
             right: "        self.put_in_doubt(session);\n        Ok(Outcome::Done)",
             wrong: "        for (budget, window) in self.sessions[&session].holds.clone() {\n            self.close_holding(session, budget, window, &Proof::default());\n        }\n        self.put_in_doubt(session);\n        Ok(Outcome::Done)",
         }],
@@ -46,7 +46,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "stale-opening-accepted",
         why: "an earlier process's journal says nothing about a session that was opened later",
-        edits: &[Edit { file: LEDGER, right: "if open.previous != latest {", wrong: "if false {" }],
+        edits: &[Edit { file: SESSIONS, right: "if open.previous != latest {", wrong: "if false {" }],
         breaks: &["G1", "G4", "I3"],
     },
     Mutation {
@@ -79,7 +79,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "closed-while-holding",
         why: "the session's outstanding grant is forgotten with it",
         edits: &[Edit {
-            file: LEDGER,
+            file: SESSIONS,
             right: "if holds.iter().any(outstanding) {",
             wrong: "if holds.iter().any(outstanding) && false {",
         }],
