@@ -7,6 +7,10 @@
 //! for server-sent events requires. If one native event becomes several translated events, the last one
 //! carries it and the others have an empty `original` line. A buffered response carries it in a JSON field of
 //! the same name.
+//!
+//! Most native events only add output, and have two lines. Such an event is preceded by the length of its first
+//! line, as in `original:26`, so that it is not split into lines again. Readers that do not use the length,
+//! such as nodes of earlier releases, skip it because no space follows the colon.
 
 use super::sse;
 use bytes::Bytes;
@@ -20,6 +24,8 @@ pub(crate) const PROGRESS_CHUNK: &[u8] =
     b"data: {\"choices\":[{\"index\":0,\"delta\":{\"content\":\".\"}}]}\n\n";
 const PROGRESS_LINE: &[u8] = PROGRESS_CHUNK.split_at(PROGRESS_CHUNK.len() - 1).0;
 const NAME: &[u8] = b"original:";
+const NEXT_LINE: &[u8] = b"\noriginal: ";
+const END: &[u8] = b"\n\n";
 
 const FIELD: &[u8] = br#","original":"#;
 
@@ -41,7 +47,32 @@ pub(crate) fn attach_event(event: &[u8], translated: &mut Vec<u8>, start: usize)
 /// Appends [`PROGRESS_LINE`], with a native event that only adds output.
 pub(crate) fn attach_to_progress(event: &[u8], into: &mut Vec<u8>) {
     into.extend_from_slice(PROGRESS_LINE);
-    write_lines(sse::lines(event), into);
+    let mut lines = sse::lines(event);
+    let head = [lines.next(), lines.next(), lines.next()];
+    if let [Some(first), Some(second), None] = head
+        && let Ok(length @ ..100) = u8::try_from(first.len())
+    {
+        into.extend_from_slice(NAME);
+        into.extend_from_slice(&[b'0' + length / 10, b'0' + length % 10]);
+        for line in [first, second] {
+            into.extend_from_slice(NEXT_LINE);
+            into.extend_from_slice(line);
+        }
+        into.extend_from_slice(END);
+    } else {
+        write_lines(head.into_iter().flatten().chain(lines), into);
+    }
+}
+
+/// Returns the two lines of a native event, if the length of the first precedes them. The second includes the
+/// end of the event.
+fn lines_by_length(attached: &[u8]) -> Option<(&[u8], &[u8])> {
+    let [tens @ b'0'..=b'9', ones @ b'0'..=b'9', rest @ ..] = attached.strip_prefix(NAME)? else {
+        return None;
+    };
+    let length = (tens - b'0') * 10 + (ones - b'0');
+    let (first, rest) = rest.strip_prefix(NEXT_LINE)?.split_at_checked(length.into())?;
+    Some((first, rest.strip_prefix(NEXT_LINE)?))
 }
 
 /// Checks whether [`attach_to_progress`] wrote an event, so that its lines need not be read.
@@ -61,7 +92,6 @@ fn write_lines<'a>(lines: impl Iterator<Item = &'a [u8]>, into: &mut Vec<u8>) {
 
 /// Adds an empty `original` line to each event after `start` except the last, which carries their content.
 fn mark_all_but_last(translated: &mut Vec<u8>, start: usize) {
-    const END: &[u8] = b"\n\n";
     if memchr::memchr(b'\n', &translated[start..])
         .is_none_or(|end| start + end + END.len() >= translated.len())
     {
@@ -82,6 +112,15 @@ fn mark_all_but_last(translated: &mut Vec<u8>, start: usize) {
 /// carries it.
 pub(crate) fn extract_event<'a>(event: &[u8], into: &'a mut Vec<u8>) -> Option<&'a [u8]> {
     let event = event.strip_prefix(PROGRESS_LINE).unwrap_or(event);
+    let Some((first, second)) = lines_by_length(event) else { return extract_lines(event, into) };
+    let start = into.len();
+    into.extend_from_slice(first);
+    into.push(b'\n');
+    into.extend_from_slice(second);
+    Some(&into[start..])
+}
+
+fn extract_lines<'a>(event: &[u8], into: &'a mut Vec<u8>) -> Option<&'a [u8]> {
     let (start, mut lines) =
         (into.len(), sse::lines(event).filter_map(|it| it.strip_prefix(NAME)).peekable());
     lines.peek()?;
@@ -141,6 +180,32 @@ mod tests {
         assert_eq!(Event::read(&translated).data.unwrap(), &b"{}"[..]);
         assert_eq!(extract_event(&translated, &mut Vec::new()).unwrap(), b"event: ping\ndata: {\"a\":1}\n\n");
         assert_eq!(extract_event(b"data: {}\n\n", &mut Vec::new()), None);
+    }
+
+    #[test]
+    fn a_progress_event_reads_the_same_with_and_without_its_length() {
+        for (length, end) in (1..300).flat_map(|length| ["\n", "\r\n", "\r"].map(|end| (length, end))) {
+            let lines = ["e".repeat(length), "data: {}".into(), "original: 1".into(), "id: 1".into()];
+            for count in 1..=lines.len() {
+                let event = |end: &str| (lines[..count].join(end) + end + end).into_bytes();
+                let mut attached = Vec::new();
+                attach_to_progress(&event(end), &mut attached);
+                assert!(is_progress(&attached));
+                assert_eq!(Event::read(&attached).data, Event::read(PROGRESS_CHUNK).data);
+                let has_length = lines_by_length(&attached[PROGRESS_LINE.len()..]).is_some();
+                assert_eq!(has_length, count == 2 && length < 100);
+                assert_eq!(extract_event(&attached, &mut b"before".to_vec()).unwrap(), event("\n"));
+                assert_eq!(extract_lines(&attached, &mut Vec::new()).unwrap(), event("\n"));
+            }
+        }
+    }
+
+    #[test]
+    fn a_wrong_length_is_ignored() {
+        for length in 0..200 {
+            let event = format!("original:{length:02}\noriginal: event: a\noriginal: data: b\n\n");
+            assert_eq!(extract_event(event.as_bytes(), &mut Vec::new()).unwrap(), b"event: a\ndata: b\n\n");
+        }
     }
 
     #[test]
