@@ -213,7 +213,7 @@ gate-binaries: setup
 
 .PHONY: test-rust
 test-rust: gate-binaries
-	$(GATE_CARGO) test $(GATE_FLAGS) --quiet --no-fail-fast
+	$(GATE_CARGO) test $(GATE_FLAGS) --tests --quiet --no-fail-fast
 
 # Every promise is checked in every seed. Only the campaign runs enough seeds to require that each rare state is reached.
 .PHONY: test-simulation
@@ -263,7 +263,7 @@ campaign-binaries: setup
 .PHONY: campaign-rust
 campaign-rust: gate-binaries
 	PROPTEST_RNG_SEED=$(CAMPAIGN_SEED) $(GATE_CARGO) test $(GATE_FLAGS) --tests --quiet --no-fail-fast -- --include-ignored
-	cargo test --quiet --release --package quorate-ledger --test invariants all_lives
+	cargo test --quiet --release --package quorate-ledger --test main all_lives
 
 .PHONY: campaign-simulation
 campaign-simulation:
@@ -334,7 +334,7 @@ references: gate-binaries .venv/ready ## generate the configuration's schema, an
 
 .PHONY: fuzz
 fuzz: ## put mistakes into the golden cases, ever new ones (SECONDS=600); prints what breaks as a case
-	QUORATE_FUZZ_SECONDS=$(or $(SECONDS),60) cargo test --profile simulation --package quorate-dialect --test golden mutated
+	QUORATE_FUZZ_SECONDS=$(or $(SECONDS),60) cargo test --profile simulation --package quorate-dialect --test main golden::mutated
 
 $(CARGO_FUZZ):
 	cargo install --locked --debug cargo-fuzz --version $(CARGO_FUZZ_VERSION) \

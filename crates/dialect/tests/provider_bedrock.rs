@@ -1,7 +1,6 @@
 //! Tests of Bedrock as a provider: encoded requests, decoded responses, and streams split at any byte.
 
-mod aws_event_stream;
-
+use crate::aws_event_stream;
 use bytes::Bytes;
 use expect_test::{Expect, expect};
 use quorate_dialect::chat::{StreamEnd, StreamReader, UsageChunk, read_response};

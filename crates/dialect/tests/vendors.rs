@@ -1,6 +1,6 @@
 //! Tests of the vendor table: the request that each vendor receives, and that `docs/providers.md` is current.
 //!
-//! `UPDATE_EXPECT=1 cargo test -p quorate-dialect --test vendors` regenerates both.
+//! `UPDATE_EXPECT=1 cargo test -p quorate-dialect --test main vendors::` regenerates both.
 
 use bytes::Bytes;
 use expect_test::expect_file;

@@ -6,13 +6,8 @@
     reason = "a test that finds something else has failed, and reads better without references"
 )]
 
-#[path = "support/default_settings.rs"]
-mod default_settings;
-
-mod auth {
-    mod aws_key_sources_and_roles;
-    mod entra;
-    mod fixture;
-    mod google;
-    mod token_renewal;
-}
+mod aws_key_sources_and_roles;
+mod entra;
+mod fixture;
+mod google;
+mod token_renewal;

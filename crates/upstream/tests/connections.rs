@@ -2,15 +2,11 @@
 //!
 //! The provider finishes no response until the test lets it, so nothing here depends on the machine's speed.
 
-#[path = "support/default_settings.rs"]
-mod default_settings;
-#[path = "connections/http1_reuse.rs"]
 mod http1_reuse;
-#[path = "connections/http2_flow_control.rs"]
 mod http2_flow_control;
-#[path = "connections/http2_resends.rs"]
 mod http2_resends;
 
+use crate::default_settings;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
@@ -63,7 +59,7 @@ fn with_trusted_certificate(test: &str) -> Option<ServerConfig> {
     std::fs::write(folder.path().join("key.pem"), pem("PRIVATE KEY", &made.signing_key.serialize_der()))
         .expect("writable");
     let child = Command::new(std::env::current_exe().expect("the test binary has a path"))
-        .args(["--exact", test])
+        .args(["--exact", &format!("connections::{test}")])
         .env(FOLDER, folder.path())
         .env("SSL_CERT_FILE", folder.path().join("cert.pem"))
         .env_remove("SSL_CERT_DIR")

@@ -1,8 +1,6 @@
 //! Attempts against a local provider that responds, rejects, stalls, disconnects or stays silent.
 
-#[path = "support/default_settings.rs"]
-mod default_settings;
-
+use crate::default_settings;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::http::{HeaderMap, StatusCode, header};

@@ -8,6 +8,7 @@ mod manifest;
 mod rules;
 mod source;
 mod style_metrics_report;
+mod test_programs;
 
 use crate::workspace::Metadata;
 use anyhow::{Context, Result, bail};
@@ -23,6 +24,7 @@ pub(crate) fn check() -> Result<()> {
     print!("{}", style_metrics_report::report(&sources));
 
     let mut findings: Vec<String> = sources.iter().flat_map(rules::findings).collect();
+    findings.extend(test_programs::findings(&sources));
     findings.extend(manifest::findings(root, &metadata)?);
     findings.extend(check_invariants_are_asserted::findings(
         &read_or_empty(&root.join("docs/INVARIANTS.md")),

@@ -1,10 +1,10 @@
 //! Reads and writes the case files. Each has a theme and several scenes: a client request that is sent to
 //! every dialect, or a provider response that is returned in every client API.
 
-use crate::round_trip::{
+use super::round_trip::{
     CLIENT_APIS, DIALECTS, DecodedRequest, MODEL, RelayedStream, relay_error, relay_response, relay_stream,
 };
-use crate::text_format::{Frame, events, wrap_json};
+use super::text_format::{Frame, events, wrap_json};
 use bytes::Bytes;
 use quorate_dialect::chat::{BoundOptions, ModelBounds, StreamEnd, Usage, read_response};
 use quorate_dialect::{ClientApi, Dialect, ErrorHints, Vendor};

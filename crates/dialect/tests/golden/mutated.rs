@@ -5,11 +5,11 @@
 //! tests run a few seconds of fixed mutations; `make fuzz SECONDS=600` tries new ones. A failure is printed
 //! as a scene for a case file.
 
+use super::cases::{self, Case, CaseFile, Form, RequestCase, ResponseCase, frame_of};
+use super::embeddings::{EMBEDDERS, REQUEST_FIELDS};
+use super::round_trip::{CLIENT_APIS, DIALECTS, DecodedRequest, relay_error, relay_response, relay_stream};
+use super::text_format::minified;
 use crate::aws_event_stream;
-use crate::cases::{self, Case, CaseFile, Form, RequestCase, ResponseCase, frame_of};
-use crate::embeddings::{EMBEDDERS, REQUEST_FIELDS};
-use crate::round_trip::{CLIENT_APIS, DIALECTS, DecodedRequest, relay_error, relay_response, relay_stream};
-use crate::text_format::minified;
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;

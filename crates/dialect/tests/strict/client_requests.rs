@@ -1,6 +1,6 @@
 //! Writes a conversation as a request of each client API. What an API cannot express is left out.
 
-use crate::conversation::{Call, Choice, Conversation, Part, Tool, Turn};
+use super::conversation::{Call, Choice, Conversation, Part, Tool, Turn};
 use quorate_dialect::ClientApi;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Generates the manual's table of client API, provider and feature, by translating a request with each.
 
-use crate::conversation::{Choice, Conversation, Part, Tool, Turn, schemas};
-use crate::targets::{CLIENTS, Target};
+use super::conversation::{Choice, Conversation, Part, Tool, Turn, schemas};
+use super::targets::{CLIENTS, Target};
 use quorate_dialect::ClientApi;
 use std::fmt::Write;
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! Explores every run of a small cluster within fixed bounds. The ledger, nodes and checks are those of the
 //! random runs.
 
-use crate::simulated_cluster::{Cluster, Delivery, Step, Verdict};
-use crate::simulated_node::Bug;
+use super::simulated_cluster::{Cluster, Delivery, Step, Verdict};
+use super::simulated_node::Bug;
 use quorate_ledger::{Availability, Kind};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::collections::BTreeSet;

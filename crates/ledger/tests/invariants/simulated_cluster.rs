@@ -1,7 +1,7 @@
 //! A model cluster: a ledger, its nodes, the messages in transit, and the true bills that the invariants are
 //! checked against.
 
-use crate::simulated_node::{BUDGET, LocalAccount, Node, Request};
+use super::simulated_node::{BUDGET, LocalAccount, Node, Request};
 use quorate_domain::{Amount, BootId, LogTime, NodeId, PlaceId, SessionId, Subject, Unit, WindowId};
 use quorate_ledger::*;
 use std::collections::BTreeMap;

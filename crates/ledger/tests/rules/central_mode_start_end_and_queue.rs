@@ -1,6 +1,6 @@
 //! Central mode: its start, its end, and the order in which queued requests are served.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, Period, PlaceId};
 use quorate_ledger::*;
 

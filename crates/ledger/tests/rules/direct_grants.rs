@@ -1,6 +1,6 @@
 //! Direct grants, and the packing and sweeping of idle end users.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use proptest::prelude::*;
 use quorate_domain::{Amount, BudgetId, EndUserId, NodeId, Period, Refill, SessionId, Span, Unit};
 use quorate_ledger::*;

@@ -1,6 +1,6 @@
 //! End-user budgets: copied from a template on first use, changed with it, and evicted when unused.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{
     BudgetId, EndUserId, LogTime, Name, Period, Refill, SessionId, Subject, Unit, WindowId,
 };

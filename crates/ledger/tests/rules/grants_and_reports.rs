@@ -1,6 +1,6 @@
 //! Grants, reports, restarts and windows.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, Period, WindowId};
 use quorate_ledger::*;
 

@@ -1,6 +1,6 @@
 //! Grants in doubt, and their resolution.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, LogTime, NodeId, Period, Refill, SessionId, Span, Unit, WindowId};
 use quorate_ledger::*;
 

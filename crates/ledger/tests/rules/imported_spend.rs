@@ -1,6 +1,6 @@
 //! Imported spend raises a budget's used amount, and never lowers it.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, Unit};
 use quorate_ledger::*;
 

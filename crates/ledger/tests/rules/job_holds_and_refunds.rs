@@ -1,6 +1,6 @@
 //! Jobs: a hold is a charge, and its unused part is refunded exactly once.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, Period, Refill, SessionId, Span};
 use quorate_ledger::*;
 

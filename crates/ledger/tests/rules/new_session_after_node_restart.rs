@@ -1,6 +1,6 @@
 //! Opening a session, and its effect on the node's earlier sessions.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{
     Amount, BootId, BudgetId, Calendar, NodeId, Period, Revision, SessionId, Unit, Weekday, WindowId,
     ZoneName,

@@ -1,6 +1,6 @@
 //! Advance grants: made shortly before the next window begins, and counted against that window.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, LogTime, Period, SessionId, Span, WindowId};
 use quorate_ledger::*;
 

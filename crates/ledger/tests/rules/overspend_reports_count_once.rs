@@ -1,6 +1,6 @@
 //! Overspend counts once, from the time of its first report.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, Period, Refill, SessionId};
 use quorate_ledger::*;
 

@@ -1,6 +1,6 @@
 //! The availability of a budget to a queued request.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, PlaceId, SessionId};
 use quorate_ledger::*;
 

@@ -1,6 +1,6 @@
 //! Rate limits: only spending refills, and only after a log entry has reported it.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, Refill, SessionId, Span, WindowId};
 use quorate_ledger::*;
 

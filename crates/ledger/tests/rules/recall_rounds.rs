@@ -1,7 +1,7 @@
 //! Recall rounds: the evidence that they give, and the sessions that it covers.
 
-use crate::job_holds_and_refunds::{opening, settle};
-use crate::ledger_fixture::*;
+use super::job_holds_and_refunds::{opening, settle};
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, Round, SessionId};
 use quorate_ledger::*;
 

@@ -1,6 +1,6 @@
 //! Temporary increases: part of the limit until their time, and never granted beyond it.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{Amount, LogTime, Period, WindowId};
 use quorate_ledger::*;
 

@@ -1,6 +1,6 @@
 //! Budgets whose windows follow a time zone, across clock changes and changes of the zone's rules.
 
-use crate::ledger_fixture::*;
+use super::ledger_fixture::*;
 use quorate_domain::{
     BudgetId, Calendar, LogTime, Offsets, Period, Subject, TimeZone, Unit, UtcOffset, Weekday, Window,
     WindowId, ZoneName,

@@ -1,6 +1,6 @@
 //! The order and the share of background requests.
 
-use crate::wallet_fixture::{Cluster, TEAM, at, cost};
+use super::wallet_fixture::{Cluster, TEAM, at, cost};
 use quorate_domain::{Amount, BudgetId, Refill, SessionId, Unit};
 use quorate_ledger::Kind;
 use quorate_wallet::{BackgroundQueue, Demand, LimitLoad, Turn};

@@ -1,6 +1,6 @@
 //! Direct grants, and accounts that are evicted and restored.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::MonoTime;
 use quorate_ledger::{Command, DirectRequest, DirectResponse, Kind, Outcome};
 use quorate_wallet::{DirectMessage, Wallet};

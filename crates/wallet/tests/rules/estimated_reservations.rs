@@ -1,6 +1,6 @@
 //! Budgets that reserve estimates. They charge the actual usage, and never lower a request's output limit.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, Refill, Tokens, Unit};
 use quorate_ledger::*;
 use quorate_wallet::{Cause, Charge, Need, Refusal};

@@ -1,7 +1,7 @@
 //! Overrun of requests that outlive their session. It is counted once: through the journal, through the last
 //! report, or as overspend.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, SessionId};
 use quorate_ledger::*;
 use quorate_wallet::{Overdrafts, Overrun, Wallet};

@@ -1,6 +1,6 @@
 //! Grants, watermarks, overrun and windows.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, BudgetId, LogTime, MonoTime, Period, Round, SessionId, Span, Unit, Window};
 use quorate_ledger::{GrantResponse, Ledger, QueueEntry, View};
 use quorate_wallet::*;

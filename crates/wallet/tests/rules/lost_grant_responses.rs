@@ -1,7 +1,7 @@
 //! Grants whose response was lost. The wallet finds them in its replica, so none stays outstanding for ever
 //! (I5).
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, Period, WindowId};
 use quorate_ledger::{Command, Expected, Kind, View};
 

@@ -1,6 +1,6 @@
 //! The number of sync messages and journal writes needed when many budgets' windows end at once.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, KeyId, LogTime, Period, Subject, Unit, WindowId};
 use quorate_ledger::*;
 use quorate_wallet::Charge;

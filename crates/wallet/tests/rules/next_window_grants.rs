@@ -1,7 +1,7 @@
 //! Advance grants: requested while the open window is in use, and spendable once the journal records the next
 //! window's start.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, BootId, MonoTime, NodeId, Period, WindowId};
 use quorate_ledger::*;
 use quorate_wallet::{JournalBatch, ReserveError};

@@ -1,6 +1,6 @@
 //! The rejection of queued requests, and the proof that a denial needs.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{MonoTime, PlaceId, Refill};
 use quorate_ledger::{Command, Kind};
 use quorate_wallet::*;

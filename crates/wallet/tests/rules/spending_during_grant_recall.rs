@@ -1,6 +1,6 @@
 //! Recalled accounts: they spend only designated grants, and return everything else.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
 use quorate_ledger::{Kind, View};
 use quorate_wallet::*;

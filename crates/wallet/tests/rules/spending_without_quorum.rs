@@ -1,6 +1,6 @@
 //! Spending without grants, for keys that allow it, on a node without a quorum.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, BudgetId};
 use quorate_ledger::*;
 use quorate_wallet::{Charge, Cost, Overdrafts, Wallet};

@@ -1,6 +1,6 @@
 //! The content of sync messages, and the conditions for sending it again.
 
-use crate::wallet_fixture::*;
+use super::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
 use quorate_ledger::{Command, Expected, Kind, QUEUE_ENTRIES_MAX, Urgency};
 

@@ -4,8 +4,6 @@
 //! golden` writes the outputs under `--`, which must be read before they are committed. Streams are replayed
 //! split at every byte.
 
-#[path = "../aws_event_stream/mod.rs"]
-mod aws_event_stream;
 mod cases;
 mod embeddings;
 mod mutated;
