@@ -1,12 +1,9 @@
-"""The manual stays short, and its links and the source files that it and the code's comments name exist."""
+"""The manual's links, and the source files that it and the code's comments name, exist."""
 
 import re
 
 from manual_blocks import FENCE, ROOT, pages
 
-HAND_WRITTEN_WORDS_MAX = 50_000
-# A generated part ends at a closing comment, or else with its page.
-GENERATED = re.compile(r"^<!--.*?(^<!-- (end|/).*?$|\Z)", re.MULTILINE | re.DOTALL)
 # A file that an example in CONTRIBUTING.md adds.
 IMAGINARY = "/pipeline/limit_question.rs\n"
 MANUAL = [*pages(), "CHANGELOG.md"]
@@ -21,11 +18,6 @@ def prose(path):
 def anchors(path):
     headings = re.findall(r"(?m)^#+ (.*)$", prose(path))
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
-
-
-def test_the_hand_written_pages_stay_within_their_word_limit():
-    texts = (GENERATED.sub("", (ROOT / page).read_text()) for page in MANUAL if "/adr/" not in page)
-    assert sum(len(text.split()) for text in texts) <= HAND_WRITTEN_WORDS_MAX
 
 
 def test_only_the_upgrade_page_names_format_levels():

@@ -44,6 +44,13 @@
 //!    watermark, and returns the rest to the pool (G4). Without a trustworthy journal the grant is in
 //!    [`Doubt`] until its window ends or [`Command::Resolve`] settles it.
 //!
+//! # Direct grants
+//!
+//! A quiet end user's request would wait for a commit and then for the journal. A *direct grant* joins steps
+//! 1 and 2: [`Command::SyncDirectly`] grants exactly the request's bound, and stores its watermark in the
+//! ledger as a [`LoggedWatermark`]. The node writes nothing to its journal. Steps 3 to 5 are those of any
+//! grant. `ledger/grant_directly.rs` has the rules.
+//!
 //! # The life of a job
 //!
 //! A provider bills a batch up to a day after it was created, and no grant lasts that long. So the node
@@ -57,16 +64,21 @@
 //! A grant counts against the limit from the moment when it is made, not from the moment when it is reported
 //! (I1). A node that crashes with unreported spending has therefore spent only an amount that no other node
 //! can be granted. Silence never returns that amount to the pool, because a silent node may still be
-//! spending. Only the node's own report or journal does, or a resolution of the doubt.
+//! spending. Only the node's own report or evidence does, or a resolution of the doubt.
 //!
-//! The journal is safe evidence, because a node spends only below a watermark that is already on its disk
-//! (I2). Anything above the watermark was never spent. A journal that is lost, copied or older than the
-//! generation that the ledger last saw releases no such grant. The old session is also fenced, so its late
-//! messages have no effect (I4). A crash can therefore waste budget, but cannot make providers bill more than
-//! the limit (G1, I3).
+//! A node spends only below a watermark that is already durable (I2): in its journal, or in the log for a
+//! direct grant. The journal alone is therefore not safe evidence. A restarted node first waits for a read
+//! barrier, after which its replica holds every direct grant that it can have spent. It then completes the
+//! journal's watermarks with [`Ledger::add_logged_watermarks`]. Anything above both was never spent. The
+//! ledger relies on the node for this step, which is `try_open` in `gateway-funds/src/session_open.rs`.
+//!
+//! A journal that is lost, copied or older than the generation that the ledger last saw releases no such
+//! grant. The old session is also fenced, so its late messages have no effect (I4). A crash can therefore
+//! waste budget, but cannot make providers bill more than the limit (G1, I3).
 //!
 //! This assumes that a disk keeps what it has synced. The ledger cannot detect a volume that was reverted to
-//! a state at or after the node's last report (`docs/operations/old-backup.md`).
+//! a state at or after the node's last report (`docs/operations/old-backup.md`). It also assumes that the
+//! node lowers its watermarks only by a current tally, as the wallet's documentation explains.
 //!
 //! There are also two deliberate exceptions. An operator can resolve a doubt with too low an amount, and a
 //! budget can opt into [`AutoResolve::AsReportedMayOverspend`].

@@ -25,7 +25,7 @@
 //! ```
 //!
 //! 1. **Made.** A request that finds too little headroom waits in [`Wallet::queue`]. [`Wallet::next_sync`]
-//!    asks the ledger for a grant, and [`Wallet::apply_sync_response`] adds it to the budget's [`Account`].
+//!    asks the ledger for a grant, and [`Wallet::apply_response`] adds it to the budget's [`Account`].
 //!    The wallet also asks ahead of need, when a grant runs low or a window is about to end.
 //! 2. **Spent.** [`Wallet::marks`] proposes a *watermark*: the most that the node may spend of the grant.
 //!    Once it is on disk, [`Wallet::journalled`] makes the amount below it available. [`Wallet::reserve`], or
@@ -43,16 +43,32 @@
 //!    *tally* survived, [`FinalTally::tighten`] first lowers them to the exact amounts reserved and settled
 //!    (G4).
 //!
+//! # Direct grants
+//!
+//! For an end user whom the node has not served lately, [`Wallet::direct_message`] asks for exactly one
+//! request's bound. The ledger stores that grant's watermark in the log, so step 2 needs no journal write.
+//! [`Wallet::apply_direct_response`] makes the grant spendable only if the local replica has the watermark.
+//!
+//! The wallet evicts an idle account once the replica shows its final totals. The totals are cumulative, so
+//! it restores them from the replica before it applies another grant. Otherwise it would spend the earlier
+//! grants again.
+//!
 //! # Why a crash cannot overspend
 //!
 //! The wallet keeps two rules (I2). It spends only amounts that the ledger granted to its session, and only
-//! below a watermark that is already on disk. So the journal always covers the true spending, including
-//! requests in flight, however long ago the last report was.
+//! below a watermark that is already in the journal or the log. So the two together always cover the true
+//! spending, including requests in flight, however long ago the last report was. The next session waits for
+//! a read barrier, and then joins them with [`quorate_ledger::Ledger::add_logged_watermarks`].
 //!
 //! The ledger counts the whole grant against the limit from the start, and after a crash it frees only the
 //! part above the watermark. If the journal is lost, or older than the node's last report, the whole grant
 //! stays in doubt and counts as spent. So while disks keep what they have synced, a crash can waste budget,
 //! but the same amount is never granted twice (G1).
+//!
+//! The tally may lower a watermark, because each reservation is in the tally before its request is sent. That
+//! does not hold for an old copy, such as one from a snapshot of the machine's memory.
+//! [`FinalTally::is_outdated`] recognises a copy only by spending that the journal or the ledger knows of. An
+//! unreported direct grant leaves no such trace, so an old tally frees it.
 //!
 //! Two kinds of spending lie outside watermarks, and both are journalled too. An [`Overrun`] is on disk
 //! before the client sees the end of its response. Overspend ([`Wallet::overdraw`]) is on disk before the
