@@ -451,6 +451,8 @@ impl Account {
     }
 
     fn replace(&mut self, session: SessionId, old: &Holding, new: Holding) {
+        debug_assert!(old.kept() <= self.committed, "I1: a holding exceeds the account's total");
+        debug_assert!(old.returned <= new.returned && old.overrun <= new.overrun, "I4: a total decreases");
         self.committed = self.committed.saturating_sub(old.kept()).saturating_add(new.kept());
         self.overrun = self.overrun.saturating_add(new.overrun.saturating_sub(old.overrun));
         if let Mode::Central(central) = &mut self.mode {

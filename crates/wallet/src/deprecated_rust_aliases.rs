@@ -30,8 +30,25 @@ impl Wallet {
         self.next_sync(ledger, is_due, now)
     }
 
+    /// Like [`Wallet::apply_response`], for a wallet that evicts no accounts and so needs no replica.
+    ///
+    /// # Panics
+    /// Direct grants are enabled.
+    #[deprecated(note = "use `apply_response`, which also works with direct grants")]
+    pub fn apply_sync_response(
+        &self,
+        message: &SyncMessage,
+        answers: &[Answer],
+        sent: MonoTime,
+        now: MonoTime,
+    ) {
+        assert!(!self.has_direct_grants(), "I2: an evicted account must be restored from the replica");
+        self.apply_response(&Ledger::default(), message, answers, (sent, now));
+    }
+
     /// Forwards to [`Wallet::apply_sync_response`].
-    #[deprecated(note = "renamed to `apply_sync_response`")]
+    #[deprecated(note = "use `apply_response`, which also works with direct grants")]
+    #[expect(deprecated, reason = "an older name of a deprecated method")]
     pub fn heard(&self, message: &SyncMessage, answers: &[Answer], sent: MonoTime, now: MonoTime) {
         self.apply_sync_response(message, answers, sent, now);
     }

@@ -8,6 +8,7 @@
     reason = "a test that finds something else has failed"
 )]
 
+use crate::rules::wallet_fixture::new_wallet;
 use quorate_domain::{
     Amount, BootId, BudgetId, LogTime, MonoTime, NanoUsd, NodeId, PlaceId, Round, SessionId, Subject, Tokens,
     Unit,
@@ -97,7 +98,9 @@ impl Fixture {
     fn sync(&mut self, wallet: &Wallet) {
         let Some(message) = wallet.next_sync(&self.ledger, true, NOW) else { return };
         match self.apply(Command::Sync(message.sync.clone())) {
-            Outcome::Synced { answers } => wallet.apply_sync_response(&message, &answers, NOW, NOW),
+            Outcome::Synced { answers } => {
+                wallet.apply_response(&self.ledger, &message, &answers, (NOW, NOW));
+            }
             other => panic!("honest nodes are never fenced: {other:?}"),
         }
     }
@@ -170,7 +173,7 @@ fn slow_path(fixture: &mut Fixture, wallet: &Wallet, counters: &Counters) -> u64
 #[test]
 fn threads_stay_below_the_watermark_and_lose_nothing_while_recalls_begin_and_end() {
     let (mut fixture, wallet, counters) =
-        (Fixture::new(), Wallet::new(SessionId::new(1)), Counters::default());
+        (Fixture::new(), new_wallet(SessionId::new(1)), Counters::default());
     ask(&mut fixture, &wallet);
     let closings = thread::scope(|scope| {
         for spender in 0..SPENDERS {
@@ -235,7 +238,7 @@ fn openings_and_closings(fixture: &mut Fixture) -> Vec<Ledger> {
 #[test]
 fn a_refund_that_races_with_a_recall_is_not_lost() {
     let (mut fixture, wallet, counters) =
-        (Fixture::new(), Wallet::new(SessionId::new(1)), Counters::default());
+        (Fixture::new(), new_wallet(SessionId::new(1)), Counters::default());
     ask(&mut fixture, &wallet);
     let snapshots = openings_and_closings(&mut fixture);
     let is_over = AtomicBool::new(false);
@@ -299,7 +302,7 @@ fn keep_journal(wallet: &Wallet, mut sent: Amount) -> Amount {
 #[test]
 fn overrun_that_races_with_the_session_end_is_counted_exactly_once() {
     for round in 0..200_u32 {
-        let (mut fixture, wallet) = (Fixture::new(), Wallet::new(SessionId::new(1)));
+        let (mut fixture, wallet) = (Fixture::new(), new_wallet(SessionId::new(1)));
         ask(&mut fixture, &wallet);
         let reserve = || {
             flush(&wallet);

@@ -19,4 +19,6 @@ mod request_denials;
 mod spending_during_grant_recall;
 mod spending_without_quorum;
 mod sync_messages;
-mod wallet_fixture;
+pub(crate) mod wallet_fixture;
+
+use super::HAS_DIRECT_GRANTS;

@@ -231,21 +231,6 @@ impl Wallet {
         now.since(self.sync_state.lock().last_report) >= every
     }
 
-    /// Like [`Wallet::apply_response`], for a wallet that evicts no accounts and so needs no replica.
-    ///
-    /// # Panics
-    /// Direct grants are enabled.
-    pub fn apply_sync_response(
-        &self,
-        message: &SyncMessage,
-        answers: &[GrantResponse],
-        sent: MonoTime,
-        now: MonoTime,
-    ) {
-        assert!(!self.has_direct_grants(), "I2: an evicted account must be restored from the replica");
-        self.apply_response(&Ledger::default(), message, answers, (sent, now));
-    }
-
     /// Applies the ledger's responses to a message that was sent at `sent`.
     pub fn apply_response(
         &self,

@@ -31,12 +31,6 @@ fn spend(cluster: &Cluster, tokens: u64, now: MonoTime) {
     drop(cluster.wallet.reserve(&[TEAM], cost(100), now).unwrap().settle(&cost(tokens)));
 }
 
-fn sync(cluster: &mut Cluster, now: MonoTime) {
-    let message = cluster.wallet.next_sync(&cluster.ledger, true, now).unwrap();
-    let answers = cluster.deliver(&message);
-    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (now, now));
-}
-
 #[test]
 fn a_direct_grant_needs_no_journal_write_and_leaves_nothing_behind() {
     let mut cluster = cluster();
@@ -44,7 +38,7 @@ fn a_direct_grant_needs_no_journal_write_and_leaves_nothing_behind() {
         assert!(cluster.wallet.is_cold(TEAM.budget));
         grant(&mut cluster, at(start));
         spend(&cluster, 30, at(start));
-        sync(&mut cluster, at(start + 250));
+        cluster.sync(at(start + 250)).unwrap();
         assert_eq!(cluster.pool(TEAM), 100_000 - 30 * visit);
         cluster.follow(at(start + 500));
         assert!(cluster.wallet.accounts().is_empty() && !cluster.wallet.is_cold(TEAM.budget));
@@ -64,7 +58,7 @@ fn neither_a_lagging_replica_nor_a_late_response_revives_a_spent_grant() {
     let (message, responses) = grant(&mut cluster, at(0));
     let lagging = cluster.ledger.clone();
     spend(&cluster, 100, at(0));
-    sync(&mut cluster, at(250));
+    cluster.sync(at(250)).unwrap();
     for (replica, now, n_accounts) in [(&lagging, at(500), 1), (&cluster.ledger, at(1_000), 0)] {
         cluster.wallet.follow(replica, now);
         cluster.wallet.apply_direct_response(replica, &message, &responses, now);
@@ -77,10 +71,10 @@ fn neither_a_lagging_replica_nor_a_late_response_revives_a_spent_grant() {
 fn the_journal_keeps_the_record_of_an_account_that_was_restored_before_it_was_dropped() {
     let mut cluster = cluster();
     cluster.queue(&[TEAM], 100, at(0));
-    sync(&mut cluster, at(0));
+    cluster.sync(at(0)).unwrap();
     drop(serve(&cluster.wallet, at(0)).remove(0).1.settle(&cost(30)));
-    sync(&mut cluster, at(0));
-    sync(&mut cluster, at(61_000));
+    cluster.sync(at(0)).unwrap();
+    cluster.sync(at(61_000)).unwrap();
     flush(&cluster.wallet, at(61_000));
     cluster.follow(at(62_000));
     assert!(cluster.wallet.accounts().is_empty());
@@ -88,7 +82,7 @@ fn the_journal_keeps_the_record_of_an_account_that_was_restored_before_it_was_dr
     grant(&mut cluster, at(62_000));
     assert_eq!(cluster.wallet.settled_windows(), []);
     spend(&cluster, 5, at(62_000));
-    sync(&mut cluster, at(63_000));
+    cluster.sync(at(63_000)).unwrap();
     cluster.follow(at(63_000));
     assert_eq!((cluster.wallet.settled_windows().len(), cluster.pool(TEAM)), (1, 100_000 - 35));
 }
@@ -99,11 +93,11 @@ fn an_evicted_account_returns_with_as_large_a_grant_as_its_first() {
     for start in [0, 100_000] {
         assert!(cluster.wallet.accounts().is_empty());
         cluster.queue(&[TEAM], 100, at(start));
-        sync(&mut cluster, at(start));
+        cluster.sync(at(start)).unwrap();
         assert_eq!(cluster.free(TEAM), 6_400);
         drop(serve(&cluster.wallet, at(start)).remove(0).1.settle(&cost(30)));
-        sync(&mut cluster, at(start));
-        sync(&mut cluster, at(start + 61_000));
+        cluster.sync(at(start)).unwrap();
+        cluster.sync(at(start + 61_000)).unwrap();
         flush(&cluster.wallet, at(start + 61_000));
         cluster.follow(at(start + 62_000));
     }

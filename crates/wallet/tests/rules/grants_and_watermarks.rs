@@ -6,7 +6,7 @@ use quorate_ledger::{GrantResponse, Ledger, QueueEntry, View};
 use quorate_wallet::*;
 
 fn wallet() -> Wallet {
-    Wallet::new(SessionId::new(7))
+    new_wallet(SessionId::new(7))
 }
 
 fn view(window: Window, granted: u64) -> View {
@@ -24,15 +24,15 @@ fn apply_view(
     let asks_for_it = wallet.queue([charge].into(), cost(10), sent, LATER);
     let message = wallet.next_sync(&Ledger::default(), false, sent).unwrap();
     let (budget, view, proves_from) = (charge.budget, view.clone(), Round::new(1));
-    wallet.apply_sync_response(
+    wallet.apply_response(
+        &Ledger::default(),
         &message,
         &[GrantResponse::Holds { budget, view, valid_for, proves_from }],
-        sent,
-        now,
+        (sent, now),
     );
     wallet.leave(asks_for_it);
     if let Some(message) = wallet.next_sync(&Ledger::default(), false, now) {
-        wallet.apply_sync_response(&message, &[], now, now);
+        wallet.apply_response(&Ledger::default(), &message, &[], (now, now));
     }
 }
 

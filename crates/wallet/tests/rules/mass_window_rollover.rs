@@ -74,6 +74,6 @@ fn grant_requests_do_not_postpone_reports_when_many_budgets_are_active() {
     cluster.queue(&[budgets[0]], 900, at(200));
     let message = cluster.wallet.next_sync(&cluster.ledger, false, at(200)).expect("a request is queued");
     let answers = cluster.deliver(&message);
-    cluster.wallet.apply_sync_response(&message, &answers, at(200), at(200));
+    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (at(200), at(200)));
     assert!(cluster.wallet.is_report_due(at(260), Duration::from_millis(250)), "the others had no turn");
 }

@@ -199,7 +199,7 @@ fn a_late_response_does_not_reopen_an_ended_window() {
     cluster.apply(Command::Tick);
     cluster.follow(now);
     assert_eq!(serve(&cluster.wallet, now).len(), 1);
-    cluster.wallet.apply_sync_response(&message, &answers, at(MINUTE), now);
+    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (at(MINUTE), now));
     assert_eq!(cluster.account(TEAM).window().id, NEXT);
     while cluster.sync(now).is_some() {}
     let budget = cluster.ledger.budget(TEAM.budget).unwrap();
@@ -229,7 +229,7 @@ fn a_response_opens_a_window_for_the_journal_even_if_the_replica_is_behind() {
         let message = cluster.wallet.next_sync(&behind, false, now).expect("a request is queued");
         let answers = cluster.deliver(&message);
         assert!(!answers.iter().any(|answer| matches!(answer, Answer::WindowOver { .. })));
-        cluster.wallet.apply_sync_response(&message, &answers, now, now);
+        cluster.wallet.apply_response(&behind, &message, &answers, (now, now));
     }
     assert_eq!(cluster.wallet.marks(now).begun.upto, NEXT.start());
 }

@@ -167,7 +167,7 @@ fn a_response_older_than_the_current_view_does_not_end_the_recall() {
     cluster.limit(TEAM, 100);
     cluster.follow(at(2));
     assert!(cluster.account(TEAM).is_recalled());
-    cluster.wallet.apply_sync_response(&message, &answers, at(1), at(3));
+    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (at(1), at(3)));
     assert!(cluster.account(TEAM).is_recalled());
     assert_eq!(cluster.free(TEAM), 0);
     cluster.wallet.leave(id);
@@ -225,7 +225,7 @@ fn a_request_is_resent_if_a_recall_begins_before_its_response_arrives() {
     assert!(!cluster.ledger_account(TEAM).is_central() && message.sync.asks[0].places[0].id == id);
     cluster.other_asks(TEAM, cluster.pool(TEAM));
     cluster.follow(at(2));
-    cluster.wallet.apply_sync_response(&message, &answers, at(1), at(3));
+    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (at(1), at(3)));
     assert!(cluster.account(TEAM).is_recalled());
     assert_eq!(listed(&cluster.sync(at(4)).unwrap()), [id.get()]);
     drop(reservation);

@@ -147,7 +147,7 @@ fn a_deleted_budget_does_not_limit_queued_requests() {
     let (budget, expected) = (TEAM.budget, Expected::Any);
     cluster.apply(Command::RemoveBudget { budget, expected });
     let answers = cluster.deliver(&message);
-    cluster.wallet.apply_sync_response(&message, &answers, at(1), at(2));
+    cluster.wallet.apply_response(&cluster.ledger, &message, &answers, (at(1), at(2)));
     cluster.follow(at(2));
     let served = cluster.wallet.serve(at(2));
     assert_eq!(ids(&served), [id]);
@@ -186,7 +186,7 @@ fn a_deleted_budget_is_not_skipped_until_the_local_replica_has_deleted_it() {
     let (budget, expected) = (TEAM.budget, Expected::Any);
     cluster.apply(Command::RemoveBudget { budget, expected });
     let answers = cluster.deliver(&message);
-    cluster.wallet.apply_sync_response(&message, &answers, at(1), at(2));
+    cluster.wallet.apply_response(&behind, &message, &answers, (at(1), at(2)));
     cluster.wallet.follow(&behind, at(2));
     assert_eq!(
         ids(&serve(&cluster.wallet, at(2))),

@@ -14,6 +14,14 @@ pub(crate) const KEY: Charge =
 /// A deadline that never comes.
 pub(crate) const LATER: MonoTime = MonoTime::NEVER;
 
+pub(crate) fn new_wallet(session: SessionId) -> Wallet {
+    let wallet = Wallet::new(session);
+    if super::HAS_DIRECT_GRANTS {
+        wallet.enable_direct_grants();
+    }
+    wallet
+}
+
 pub(crate) fn cost(tokens: u64) -> Cost {
     Cost { tokens: Tokens::new(tokens), money: NanoUsd::new(tokens * 10) }
 }
@@ -60,7 +68,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Creates a team budget in tokens and a key budget in money, with these limits.
     pub(crate) fn new(team: u64, key: u64, kind: Kind) -> Self {
-        let (ledger, wallet) = (Ledger::default(), Wallet::new(SessionId::new(2)));
+        let (ledger, wallet) = (Ledger::default(), new_wallet(SessionId::new(2)));
         let mut cluster =
             Self { ledger, wallet, other: SessionId::new(1), other_sequence: 0, log_time: 1, kind };
         cluster.limit(TEAM, team);
@@ -108,7 +116,7 @@ impl Cluster {
     pub(crate) fn sync(&mut self, now: MonoTime) -> Option<Sync> {
         let message = self.wallet.next_sync(&self.ledger, true, now)?;
         let answers = self.deliver(&message);
-        self.wallet.apply_sync_response(&message, &answers, now, now);
+        self.wallet.apply_response(&self.ledger, &message, &answers, (now, now));
         Some(message.sync)
     }
 

@@ -76,7 +76,7 @@ impl BudgetCluster {
                 let outcome =
                     self.ledger.apply(LogTime::from_millis(now_ms), Command::Sync(message.sync.clone()));
                 let Outcome::Synced { answers } = outcome else { bail!("a sync failed: {outcome:?}") };
-                wallet.apply_sync_response(&message, &answers, now, now);
+                wallet.apply_response(&self.ledger, &message, &answers, (now, now));
             }
             wallet.journalled(&wallet.marks(now), now);
         }
