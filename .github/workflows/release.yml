@@ -1,4 +1,4 @@
-# A tag such as v0.2.0 drafts a release with the packages, and pushes an image that holds the same tarball.
+# A tag such as v0.4.0 drafts a release with the packages, and pushes an image that holds the same tarball.
 # The repository needs the variables IMAGE (REGISTRY/NAME) and REGISTRY_USER, and the secret REGISTRY_PASSWORD.
 name: release
 

@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -52,9 +52,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -73,9 +73,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 ---
 # Source: quorate/templates/serviceaccount.yaml
 apiVersion: v1
@@ -86,9 +86,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
   annotations:
     eks.amazonaws.com/role-arn: arn:aws:iam::1:role/gateway
 ---
@@ -101,9 +101,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 data:
   node.toml: |
     exporters = [{ kind = "otlp", name = "traces", url = "http://collector:4318" }]
@@ -146,9 +146,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 data:
   objects.yaml: |
     budgets:
@@ -167,9 +167,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
 ---
@@ -183,9 +183,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 rules:
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [prod-quorate], verbs: [get]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
@@ -199,9 +199,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: prod-quorate-found}
 subjects:
   - {kind: ServiceAccount, name: prod-quorate-found, namespace: "gateway"}
@@ -216,9 +216,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: prod-quorate}
 subjects:
   - {kind: ServiceAccount, name: "gateway", namespace: "gateway"}
@@ -234,9 +234,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -258,9 +258,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
   annotations:
     example.org/internal: "true"
 spec:
@@ -282,9 +282,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
     quorate/service: admin
 spec:
   publishNotReadyAddresses: true
@@ -305,9 +305,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   serviceName: prod-quorate-peers
   replicas: 5
@@ -329,9 +329,9 @@ spec:
         app.kubernetes.io/instance: prod
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: quorate
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.4.0
         azure.workload.identity/use: "true"
-        helm.sh/chart: quorate-0.2.0
+        helm.sh/chart: quorate-0.4.0
       annotations:
         checksum/config: c1e237754d6d62864cb4740e9193c9b29f0fff083f281dc7cb72dbafb6b59d9b
         kubectl.kubernetes.io/default-container: quorate
@@ -533,9 +533,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   backoffLimit: 1000
   template:
@@ -595,9 +595,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   schedule: "17 3 * * *"
   concurrencyPolicy: Forbid
@@ -683,9 +683,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
   annotations:
     nginx.ingress.kubernetes.io/backend-protocol: HTTPS
 spec:
@@ -712,9 +712,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   secretName: prod-quorate-tls
   issuerRef:
@@ -738,9 +738,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   parentRefs:
     - name: edge
@@ -762,9 +762,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
     release: prometheus
 spec:
   groups:
@@ -943,9 +943,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
     release: prometheus
 spec:
   # Makes the job `quorate`, which the shipped alerts and dashboards select.
@@ -974,9 +974,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -1044,9 +1044,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test

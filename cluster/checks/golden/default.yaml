@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -42,9 +42,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -63,9 +63,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 ---
 # Source: quorate/templates/serviceaccount.yaml
 apiVersion: v1
@@ -76,9 +76,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 ---
 # Source: quorate/templates/configmap.yaml
 apiVersion: v1
@@ -89,9 +89,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 data:
   node.toml: |
     [cluster]
@@ -121,9 +121,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
 ---
@@ -137,9 +137,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 rules:
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [prod-quorate], verbs: [get]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
@@ -153,9 +153,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: prod-quorate-found}
 subjects:
   - {kind: ServiceAccount, name: prod-quorate-found, namespace: "gateway"}
@@ -170,9 +170,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: prod-quorate}
 subjects:
   - {kind: ServiceAccount, name: "prod-quorate", namespace: "gateway"}
@@ -188,9 +188,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -212,9 +212,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   type: ClusterIP
   selector:
@@ -234,9 +234,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
     quorate/service: admin
 spec:
   publishNotReadyAddresses: true
@@ -257,9 +257,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   serviceName: prod-quorate-peers
   replicas: 3
@@ -281,8 +281,8 @@ spec:
         app.kubernetes.io/instance: prod
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: quorate
-        app.kubernetes.io/version: 0.1.0
-        helm.sh/chart: quorate-0.2.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: quorate-0.4.0
       annotations:
         checksum/config: e029bed99c80253b027b72cbb34b53265213a1ec80c4181b91076a89bdb655c9
         kubectl.kubernetes.io/default-container: quorate
@@ -320,7 +320,7 @@ spec:
       initContainers:
         # An invalid setting stops the rollout here, and `kubectl describe pod` shows its key.
         - name: configure
-          image: quorate:0.1.0
+          image: quorate:0.4.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
@@ -352,7 +352,7 @@ spec:
             - {name: config, mountPath: /etc/quorate}
       containers:
         - name: quorate
-          image: quorate:0.1.0
+          image: quorate:0.4.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
@@ -431,9 +431,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   backoffLimit: 1000
   template:
@@ -456,7 +456,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: create-secrets
-          image: quorate:0.1.0
+          image: quorate:0.4.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
@@ -488,9 +488,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -509,7 +509,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: quorate:0.1.0
+      image: quorate:0.4.0
       imagePullPolicy: IfNotPresent
       terminationMessagePolicy: FallbackToLogsOnError
       resources:
