@@ -236,22 +236,15 @@ test-end-to-end: gate-binaries test-tools ## only the quick tests against real p
 	QUORATE_BIN=$(GATE_BIN)/quorate QUORATE_FAKE_PROVIDER_BIN=$(GATE_BIN)/quorate-fake-provider \
 	  $(PYTEST) -m "not campaign" $(PYTEST_ARGS)
 
+# tests/campaign/parts.py lists the parts, which are targets of this file.
+.PHONY: campaign
+campaign: setup ## the long, random and timing-sensitive tests that have not passed yet; needs root and a quiet machine (hours)
+	@cd tests; CAMPAIGN_PARTS="$(CAMPAIGN_PARTS)" exec python3 -m campaign "$(CURDIR)" "$(abspath $(CACHE))/campaign"
+
+# For a part that is run by itself.
 ifndef CAMPAIGN_SEED
 CAMPAIGN_SEED := $(shell date +%s)
 endif
-CAMPAIGN_PARTS ?= campaign-rust campaign-simulation fuzz fuzz-scanner instructions campaign-end-to-end campaign-demo campaign-jepsen \
-  deploy-test failover cooling mutants mutants-cluster
-
-# One part at a time, because many of them measure time.
-.PHONY: campaign
-campaign: ## the long, random and timing-sensitive tests; needs root and a quiet machine (hours; CAMPAIGN_PARTS=...)
-	@echo "campaign: CAMPAIGN_SEED=$(CAMPAIGN_SEED)"; failed=; \
-	for part in $(CAMPAIGN_PARTS); do \
-	  began=$$(date +%s); \
-	  $(MAKE) --no-print-directory $$part CAMPAIGN_SEED=$(CAMPAIGN_SEED) || failed="$$failed $$part"; \
-	  echo "campaign: $$part took $$(($$(date +%s) - began)) s"; \
-	done; \
-	if [ -n "$$failed" ]; then echo "campaign: FAILED with CAMPAIGN_SEED=$(CAMPAIGN_SEED):$$failed" >&2; exit 1; fi
 
 # crates/xtask/src/mutants/mutant_build_workspaces.rs names the same packages, profile and flags, to reuse this build.
 .PHONY: campaign-binaries
@@ -265,10 +258,9 @@ campaign-rust: gate-binaries
 	PROPTEST_RNG_SEED=$(CAMPAIGN_SEED) $(GATE_CARGO) test $(GATE_FLAGS) --tests --quiet --no-fail-fast -- --include-ignored
 	cargo test --quiet --release --package quorate-ledger --test main all_lives
 
-.PHONY: campaign-simulation
-campaign-simulation:
-	@$(MAKE) --no-print-directory sim START=$(CAMPAIGN_SEED)
-	@$(MAKE) --no-print-directory sim-cluster START=$(CAMPAIGN_SEED)
+.PHONY: campaign-simulation campaign-end-to-end campaign-jepsen
+campaign-simulation campaign-end-to-end campaign-jepsen:
+	@$(MAKE) --no-print-directory campaign CAMPAIGN_PARTS=$@
 
 .PHONY: campaign-tools
 campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready .venv-exporters/ready .conda-exporters/ready \
@@ -276,9 +268,13 @@ campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready
   .venv-frameworks/ready
 	@$(call install_missing,haproxy prometheus strace systemd)
 
-.PHONY: campaign-end-to-end
-campaign-end-to-end: campaign-binaries campaign-tools ## only the campaign's tests against real processes (PYTEST_ARGS="-k drain")
-	$(CAMPAIGN_ENV) $(PYTEST) -m campaign --ignore tests/deploy $(PYTEST_ARGS)
+.PHONY: campaign-parallel
+campaign-parallel: campaign-tools campaign-binaries
+	$(CAMPAIGN_ENV) $(PYTEST) -m "campaign and not timing" --ignore tests/deploy $(PYTEST_ARGS)
+
+.PHONY: campaign-timing
+campaign-timing: campaign-tools campaign-binaries
+	$(CAMPAIGN_ENV) $(PYTEST) -n $(if $(filter 0,$(WORKERS)),0,1) -m timing $(PYTEST_ARGS)
 
 # Without root or micromamba nothing is installed, and the tests are skipped with that reason.
 .PHONY: deploy-test
@@ -291,12 +287,6 @@ deploy-test: campaign-binaries .venv/ready ## the .deb, the Compose file and the
 .PHONY: campaign-demo
 campaign-demo: campaign-binaries
 	@trap 'python3 tests/demo.py stop' EXIT; $(CAMPAIGN_ENV) python3 tests/demo.py
-
-# Each run has machines of its own: network cards by /dev/net/tun, disks on loop devices.
-.PHONY: campaign-jepsen
-campaign-jepsen:
-	@if [ -e /dev/net/tun ] && [ -e /dev/loop-control ]; then $(MAKE) --no-print-directory jepsen jepsen-planted SIDE_BY_SIDE=1; \
-	else echo "##### campaign: this kernel lacks /dev/net/tun or loop devices: JEPSEN IS NOT RUN #####"; fi
 
 TABLE ?= --nodes 3,10,30,100
 
@@ -369,7 +359,7 @@ checks: fmt python-lint console-lint layers tidy clippy docs deny cluster-checks
 python-lint: .venv-lint/ready ## Ruff and mypy
 	.venv-lint/bin/ruff check --no-cache
 	@files=$$(.venv-lint/bin/ruff check --no-cache --show-files | sed 's|^$(CURDIR)/||' \
-	  | awk '/\.py$$/ && !/(^|\/)tests\/|^cluster\/checks\//'); \
+	  | awk '/\.py$$/ && !/(^|\/)tests\/|^cluster\/checks\// || /^tests\/campaign\// && !/\/test_|plugin/'); \
 	if [ -n "$$files" ]; then .venv-lint/bin/mypy --cache-dir $(CACHE)/mypy $$files; fi
 
 .PHONY: console-lint

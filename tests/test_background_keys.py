@@ -176,7 +176,7 @@ def test_only_a_background_request_waits_out_a_429_and_it_waits_for_no_other_err
 
 
 @pytest.mark.parametrize("limit", ["5 tpm", "1 requests"])
-@pytest.mark.campaign
+@pytest.mark.timing
 def test_a_request_does_not_wait_for_a_limit_that_will_never_cover_it(site, limit):
     site.limit(limit)
     site.ask(site.interactive)
@@ -184,7 +184,7 @@ def test_a_request_does_not_wait_for_a_limit_that_will_never_cover_it(site, limi
     assert code(site.ask(site.background)) == (503, "providers_cooling_down")
 
 
-@pytest.mark.campaign
+@pytest.mark.timing
 def test_each_part_of_an_embeddings_request_waits_for_its_turn(site):
     name = f"{site.name}-vectors"
     site.admin.model(name, site.name, output_tokens_max=0, request_rules={"embedding_inputs_max": 1})
@@ -265,7 +265,7 @@ def test_a_file_sets_the_class_and_only_a_quarter_of_the_connections_may_wait(tm
         assert code(gateway.chat(secret)) == (503, "providers_cooling_down")
 
 
-@pytest.mark.campaign
+@pytest.mark.timing
 def test_background_requests_on_all_nodes_wait_for_a_long_retry_after(cluster, site):
     site.failures.append((429, {"error": {"message": "no"}}))
     site.provider.response_headers["retry-after"] = "5"
@@ -276,7 +276,7 @@ def test_background_requests_on_all_nodes_wait_for_a_long_retry_after(cluster, s
     assert len(site.prompts()) == 3
 
 
-@pytest.mark.campaign
+@pytest.mark.timing
 def test_a_drain_sends_waiting_requests_away(cluster, site):
     site.fill()
     call = site.queue(site.background)

@@ -17,10 +17,12 @@ from support.metrics import metric
 from support.provider import OwnProvider
 from support.wait import eventually
 
-pytestmark = pytest.mark.campaign
+pytestmark = pytest.mark.timing
 
 NUMBERS = itertools.count()
 LATENCY = 0.25
+# What the scheduler can add to a wait of a few milliseconds. A wait behind another request is far longer.
+JITTER_MS = 10
 Call = namedtuple("Call", "status took ended")
 
 
@@ -95,7 +97,7 @@ def test_background_keys_at_most_double_the_p99_of_an_interactive_key(world, lim
     print(f"p99 wait alone {waits[0]:.1f} ms, saturated {waits[1]:.1f} ms; background {rate:.1f}/s, p99 {p99(flood):.1f} s")
     assert {call.status for call in alone + beside + flood} == {200}
     assert p99(flood) > 3 * LATENCY, "the provider was not saturated"
-    # The waits are a few milliseconds, so their ratio is only reported. One behind another request would be far longer.
+    assert waits[1] <= 2 * waits[0] + JITTER_MS
     assert p99(beside) <= 2 * p99(alone)
 
 

@@ -222,7 +222,7 @@ def loaded_node(request, own_cluster, tmp_path):
         yield node
 
 
-@pytest.mark.campaign
+@pytest.mark.timing
 @pytest.mark.timeout(600)
 def test_a_node_under_unfinished_uploads_and_a_flood_keeps_its_lease_and_its_ledger(own_cluster, loaded_node):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)

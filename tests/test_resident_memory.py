@@ -18,7 +18,7 @@ EVENT = b'data: {"id":"c","choices":[{"index":0,"delta":{"content":"a"}}]}\n\n'
 STREAM = b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n" + EVENT
 STREAMS = 200
 
-pytestmark = pytest.mark.campaign
+pytestmark = pytest.mark.timing
 
 
 @pytest.fixture

@@ -53,7 +53,7 @@ def owner_of_entry(cluster, key, route):
     return owner
 
 
-@pytest.mark.campaign
+@pytest.mark.timing
 def test_a_thousand_identical_requests_make_one_call(own_cluster):
     cluster, key = own_cluster, own_cluster.admin.key(budgets=BUDGET)
     route = route_to(cluster.admin, cluster.provider.url, cache={"ttl_ms": 600_000})
@@ -62,7 +62,7 @@ def test_a_thousand_identical_requests_make_one_call(own_cluster):
     assert len(cluster.provider.entries(route)) == 1
 
 
-@pytest.mark.campaign
+@pytest.mark.timing
 def test_every_client_is_answered_and_the_ledger_equals_the_bill_when_the_owner_is_killed(own_cluster):
     cluster, key = own_cluster, own_cluster.admin.key(budgets=BUDGET)
     route = route_to(cluster.admin, cluster.provider.url, cache={"ttl_ms": 600_000})
@@ -91,7 +91,7 @@ def test_every_client_is_answered_and_the_ledger_equals_the_bill_when_the_owner_
     )
 
 
-@pytest.mark.campaign
+@pytest.mark.timing
 def test_a_stalled_owner_is_a_miss(own_cluster):
     cluster, key = own_cluster, own_cluster.admin.key(without_quorum="grant_only")
     route = route_to(cluster.admin, cluster.provider.url, cache={"ttl_ms": 600_000})
