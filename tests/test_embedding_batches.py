@@ -9,6 +9,8 @@ from support.node_file import NodeFile
 from support.scripted import ScriptedProvider
 from support.wait import eventually
 
+pytestmark = pytest.mark.one_node
+
 TEXTS = [f"text {number}" for number in range(5)]
 TWO_AT_ONCE = {"embedding_inputs_max": 2}
 

@@ -9,6 +9,8 @@ from support.canned import Canned, head, whole
 from support.metrics import metric
 from support.wait import eventually
 
+pytestmark = pytest.mark.one_node
+
 CHAT = {"messages": [{"role": "user", "content": "hello"}], "max_tokens": 10}
 AUDIO = {"file": ("a.mp3", bytes(20_000))}
 IMAGES = whole(200, {"created": 1, "data": [{"b64_json": "aGk="}] * 2})

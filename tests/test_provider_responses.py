@@ -13,6 +13,8 @@ from support.conversations import CLIENTS, anthropic_client, google_client, open
 from support.scripted import ScriptedProvider
 from support.strict_vendors import TARGETS, TOKEN_PREFIX, Target
 
+pytestmark = pytest.mark.one_node
+
 QUESTION = {"role": "user", "content": "When is the tide high?"}
 URL, START, SPAN = "https://tides.example/", "🌊 Tromsø: ", "at six."
 VENDORS = TARGETS | {

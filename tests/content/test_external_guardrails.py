@@ -16,6 +16,8 @@ from support.litellm import PROGRAMS
 from support.scripted import ScriptedProvider
 from support.wait import eventually
 
+pytestmark = pytest.mark.one_node
+
 BEDROCK = {"kind": "bedrock", "bedrock_id": "gr1", "bedrock_version": "DRAFT"}
 
 

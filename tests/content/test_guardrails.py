@@ -23,6 +23,8 @@ from content_clients import (
 
 from support.command import done, quorate, shown
 
+pytestmark = pytest.mark.one_node
+
 PERSONAL = f"Zoë (zoe@example.com) pays with {CARD} or DE89 3704 0044 0532 0130 00"
 MASKED = "Zoë ([EMAIL]) pays with [CARD] or [IBAN]"
 

@@ -8,6 +8,8 @@ from listed_models import listed_model
 
 from support.wait import eventually
 
+pytestmark = pytest.mark.one_node
+
 HELLO = [{"role": "user", "content": "Hello"}]
 AUDIO = [{"role": "user", "content": [{"type": "input_audio", "input_audio": {"data": "UklGRg==", "format": "wav"}}]}]
 

@@ -7,6 +7,8 @@ import openai
 import pytest
 from listed_models import listed_model
 
+pytestmark = pytest.mark.one_node
+
 AUDIO = ("tide.mp3", bytes(400_000))
 TEXT = "High at six. Low at noon."
 SEGMENTS = [{"start": 0, "end": 2.5, "text": " High at six."}, {"start": 2.5, "end": 89.2, "text": " Low at noon."}]
