@@ -82,7 +82,7 @@ class IdentityProvider:
         keys = [{name: value for name, value in key.items() if value} for key in keys]
         settings = {"port": self.port, "keys": keys, "redirect_uri": self.redirect_uri, "client_secret": CLIENT_SECRET}
         (self.folder / "idp.json").write_text(json.dumps(settings | self.settings))
-        command = [ROOT / ".conda-access/bin/node", ROOT / "tests/access/identity_provider.js", "idp.json"]
+        command = [ROOT / ".node/bin/node", ROOT / "tests/access/identity_provider.js", "idp.json"]
         self.process = Process(command, self.folder / "idp.log", cwd=self.folder, env={})
 
         def responds():

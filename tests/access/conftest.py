@@ -11,7 +11,7 @@ from support.provider import OwnProvider
 
 
 def running_site(config, folder):
-    require(config, ".npm-access", ".conda-access")
+    require(config, ".npm-access", ".node")
     with contextlib.ExitStack() as stack:
         yield Site(folder).begin(stack)
 

@@ -22,7 +22,7 @@ LOGIN, FAILED = "mcp_login_required", "mcp_server_failed"
 
 @pytest.fixture(scope="module")
 def site(pytestconfig, tmp_path_factory):
-    require(pytestconfig, ".npm-access", ".conda-access")
+    require(pytestconfig, ".npm-access", ".node")
     with contextlib.ExitStack() as stack:
         yield McpSite(tmp_path_factory.mktemp("site")).begin(stack)
 

@@ -283,7 +283,7 @@ def upgrade(company):
 
 @pytest.fixture(scope="module")
 def company(pytestconfig, tmp_path_factory):
-    require(pytestconfig, ".npm-access", ".conda-access")
+    require(pytestconfig, ".npm-access", ".node")
     with contextlib.ExitStack() as stack:
         company = Company(stack, tmp_path_factory.mktemp("tenants"))
         write_history(company)

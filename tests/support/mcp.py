@@ -277,7 +277,7 @@ def manual_line(start):
 
 def npm_environment(config, home):
     """The whole environment of the pinned npm programs. Skips unless they can reach nothing but the test."""
-    folders = [ROOT / ".npm-mcp/node_modules/.bin", ROOT / ".conda-access/bin"]
+    folders = [ROOT / ".npm-mcp/node_modules/.bin", ROOT / ".node/bin"]
     if not hasattr(config, "workerinput") or not all(folder.exists() for folder in folders):
         reason = "this test needs `make test-tools`, and a network namespace: run pytest as root with -n 1"
         (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(reason)
