@@ -3,8 +3,10 @@
 //! The alias `time_zones::tell` is in its own module, because an import from here would form a cycle.
 
 use crate::budgets::parse_definition::{BudgetDefinition, BudgetInput};
+use crate::error::AdminError;
 use crate::node_traits::proxy_state::RequestPath;
 use crate::state::Admin;
+use quorate_gateway_replica::TransferError;
 use std::sync::Arc;
 
 #[doc(hidden)]
@@ -17,6 +19,16 @@ impl Admin {
     #[deprecated(note = "renamed to `attach_request_path`")]
     pub fn attach_work(&self, request_path: Arc<impl RequestPath>) {
         self.attach_request_path(request_path);
+    }
+}
+
+impl AdminError {
+    /// Creates [`AdminError::TransferError`]. A pattern must use the new name.
+    #[deprecated(note = "renamed to `TransferError`")]
+    #[expect(non_snake_case, reason = "it stands in for a variant")]
+    #[must_use]
+    pub const fn NotHandedOver(error: TransferError) -> Self {
+        Self::TransferError(error)
     }
 }
 
