@@ -361,7 +361,7 @@ verify: checks test campaign ## the gate (`checks` and `test`), then the campaig
 
 # The quickest first.
 .PHONY: checks
-checks: fmt python-lint console-lint layers tidy clippy docs deny cluster-checks ## lint: formatting, Ruff, mypy, Biome, clippy, docs, licences, deployment files
+checks: fmt python-lint console-lint layers shapes tidy clippy docs deny cluster-checks ## lint: formatting, Ruff, mypy, Biome, clippy, docs, licences, deployment files
 
 # ruff.toml lists the files that are exempt. Of the others, mypy reads those that are not tests.
 .PHONY: python-lint
@@ -393,6 +393,10 @@ clippy: setup
 .PHONY: layers
 layers:
 	@cargo xtask layers
+
+.PHONY: shapes
+shapes:
+	@cargo xtask shapes
 
 .PHONY: tidy
 tidy:

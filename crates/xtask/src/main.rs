@@ -1,4 +1,4 @@
-//! Chores of this repository: `cargo xtask layers`, `tidy`, `mutants`, `planted`.
+//! Chores of this repository: `cargo xtask layers`, `shapes`, `tidy`, `mutants`, `planted`.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -7,6 +7,8 @@
 
 mod layers;
 mod mutants;
+mod shapes;
+mod sources;
 mod tidy;
 mod workspace;
 
@@ -16,6 +18,9 @@ const HELP: &str = "\
 usage: cargo xtask <task>
 
   layers    check the dependencies between crates and between modules against crates/xtask/src/layers/
+  shapes    check that the public Rust items of each release in tests/released/ keep their names and shapes
+            (--record FOLDER: print the shapes of the sources in FOLDER instead;
+            --since FOLDER: print what breaks programs that were written for the sources in FOLDER)
   tidy      check the sources against docs/STYLE.md: size, docs, manifests, invariants, error pages
   mutants   check that the simulator detects each deliberate bug in the quota protocol
             (--cluster: the cluster simulator, with bugs in the nodes; --seeds N: seeds to try for each;
@@ -31,6 +36,7 @@ fn main() -> ExitCode {
         Some("rocksdb") => Ok(()),
         Some("tidy") => tidy::check(),
         Some("layers") => layers::check(),
+        Some("shapes") => shapes::run(&words.collect::<Vec<_>>()),
         Some("mutants") => mutants::check(words),
         Some("planted") => mutants::run_jepsen_on_mutants::check(words),
         _ => {

@@ -13,8 +13,8 @@ mod resolve;
 #[cfg(test)]
 mod tests;
 
+use crate::sources::Files;
 use anyhow::Result;
-pub(super) use parse::Files;
 use resolve::Edge;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,14 +1,12 @@
 //! Parses a crate into its modules: the names that each one defines, imports and refers to.
 
-use anyhow::{Context, Result};
+use crate::sources::{Files, is_cfg_test, parse_module};
+use anyhow::Result;
 use proc_macro2::{Delimiter, Spacing, TokenStream, TokenTree};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use syn::visit::{self, Visit};
 use syn::{Ident, UseTree, Visibility};
-
-/// The text of each source file, by path.
-pub(crate) type Files = BTreeMap<String, String>;
 
 /// The modules of a crate, by path from the crate root.
 pub(super) type Modules = BTreeMap<Vec<String>, Module>;
@@ -54,11 +52,7 @@ pub(super) fn modules(folder: &str, files: &Files) -> Result<Modules> {
     let mut pending = vec![Vec::new()];
     while let Some(path) = pending.pop() {
         let stem = if path.is_empty() { root.to_owned() } else { path.join("/") };
-        let (file, text) = files
-            .get_key_value(&format!("{folder}/{stem}.rs"))
-            .or_else(|| files.get_key_value(&format!("{folder}/{stem}/mod.rs")))
-            .with_context(|| format!("{folder}/{stem}.rs is missing"))?;
-        let syntax = syn::parse_file(text).with_context(|| format!("cannot parse {file}"))?;
+        let (file, syntax) = parse_module(folder, &stem, files)?;
         let module = Module { file: file.clone(), file_module: path.clone(), ..Module::default() };
         let mut collector = Collector { path, module, ..Collector::default() };
         collector.visit_file(&syntax);
@@ -193,10 +187,6 @@ fn next_segment(tokens: &[TokenTree]) -> Option<(&Ident, &[TokenTree])> {
 
 fn starts_with_arguments(tokens: &[TokenTree]) -> bool {
     matches!(tokens.first(), Some(TokenTree::Group(group)) if group.delimiter() == Delimiter::Parenthesis)
-}
-
-fn is_cfg_test(attribute: &syn::Attribute) -> bool {
-    attribute.path().is_ident("cfg") && attribute.parse_args::<Ident>().is_ok_and(|name| name == "test")
 }
 
 /// Implements visitor methods for nodes that may carry `#[cfg(test)]`, which applies until the node ends.
