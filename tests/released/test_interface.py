@@ -1,4 +1,7 @@
-"""What each release offered is still there. The lists are frozen: the current build may only add to them."""
+"""What each release offered is still there. The lists are frozen: the current build may only add to them.
+
+`cargo xtask shapes` checks the public Rust items.
+"""
 
 import functools
 import shutil
@@ -35,11 +38,6 @@ def flags():
     return interface.flags(binary("quorate", "QUORATE_BIN"))
 
 
-@pytest.fixture(scope="module")
-def exports():
-    return interface.exports(Path(__file__).parents[2])
-
-
 @each_release
 def test_every_route_is_still_served(release, is_routed):
     for unknown in ("client GET /v1/unknown", "admin GET /admin/v1/unknown", "admin DELETE /admin/v1/keys"):
@@ -55,68 +53,6 @@ def test_every_metric_is_still_reported(release, cluster):
 @each_release
 def test_every_command_and_flag_is_still_offered(release, flags):
     assert released(release, "flags") - flags == set()
-
-
-@each_release
-def test_every_public_rust_name_is_still_exported(release, exports):
-    assert released(release, "exports") - exports == set()
-
-
-# A gateway that was split and renamed. `private.rs` has unrelated types with the same names and methods.
-RESTRUCTURED = {
-    "gateway/src/lib.rs": """
-mod deprecated_rust_aliases;
-mod private;
-mod stream;
-pub use deprecated_rust_aliases::*;
-pub use quorate_gateway_admin as admin;
-pub use quorate_gateway_admin::time_zones;
-pub use stream::Encoder;
-""",
-    "gateway/src/deprecated_rust_aliases.rs": """
-#[doc(hidden)]
-pub use crate::stream::{Encoder as Teller, Event as Said};
-pub mod openai {
-    pub use crate::stream::Event as Chunk;
-}
-impl crate::Encoder {
-    pub fn tell() {}
-}
-""",
-    "gateway/src/stream.rs": "pub struct Encoder;\npub struct Event;\nimpl Encoder {\n    pub fn feed(self) {}\n}\n",
-    "gateway/src/private.rs": "".join(
-        f"struct {name};\nimpl {name} {{\n    pub fn feed() {{}}\n    pub fn router() {{}}\n}}\n"
-        for name in ("Admin", "Encoder", "Teller")
-    ),
-    "gateway-admin/src/lib.rs": "pub mod time_zones;\npub struct Admin;\nimpl Admin {\n    pub fn router(self) {}\n}\n",
-    "gateway-admin/src/time_zones.rs": "pub fn named() {}\n",
-}
-OLD_PATHS = {"::Teller", "::Said", "::openai::Chunk", "::admin::Admin", "::time_zones::named"}
-OLD_METHODS = {" Teller::feed", " Teller::tell", " Admin::router"}
-
-
-@pytest.mark.parametrize(
-    ("old", "new", "lost"),
-    [
-        ("", "", set()),
-        ("pub use quorate_gateway_admin::time_zones;", "", {"::time_zones::named"}),
-        ("pub fn named", "pub(crate) fn named", {"::time_zones::named"}),
-        ("pub mod openai", "mod openai", {"::openai::Chunk"}),
-        ("pub mod openai", "#[cfg(test)]\npub mod openai", {"::openai::Chunk"}),
-        (", Event as Said", "", {"::Said"}),
-        ("Encoder as Teller", "Event as Teller", {" Teller::feed", " Teller::tell"}),
-        ("pub fn feed(self) {}", "", {" Teller::feed"}),
-        ("pub fn tell() {}", "", {" Teller::tell"}),
-        ("pub fn router(self) {}", "", {" Admin::router"}),
-    ],
-)
-def test_a_removed_export_alias_or_method_is_detected(tmp_path, old, new, lost):
-    for path, text in RESTRUCTURED.items():
-        file = tmp_path / "crates" / path
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(text.replace(old, new))
-    found = interface.exports(tmp_path)
-    assert {name for name in OLD_PATHS | OLD_METHODS if f"quorate_gateway{name}" not in found} == lost
 
 
 @each_release
