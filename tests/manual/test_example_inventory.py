@@ -16,6 +16,7 @@ RUN_ELSEWHERE = {
     "cargo fmt": "fmt",
     "cargo test": "test-rust",
     "cargo xtask layers": "layers",
+    "cargo xtask shapes": "shapes",
     "cargo xtask tidy": "tidy",
     "make binaries": "gate-binaries",
     "make campaign": "campaign",
@@ -31,7 +32,7 @@ RUN_ELSEWHERE = {
 # Neither the gate nor the campaign runs these: a release build, and hours of faults.
 RUN_BY_HAND = {"cargo install", "make jepsen-soak"}
 # Fragments of imaginary changes to the source, by page. Nothing compiles them.
-RUST_FRAGMENTS = {"docs/CONTRIBUTING.md": 5}
+RUST_FRAGMENTS = {"docs/CONTRIBUTING.md": 5, "docs/STYLE.md": 1}
 
 
 def build_lines():

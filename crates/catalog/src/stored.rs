@@ -1,4 +1,4 @@
-//! The stored format of specs, which lets them gain fields (docs/adr/0047-growing-formats.md).
+//! The stored format of specs (docs/adr/0047-growing-formats.md).
 //!
 //! Log entries, peer frames, snapshots and backups are positional: a new field would shift every byte after
 //! it. So in a format that is not human-readable, a [`ModelSpec`](crate::ModelSpec),
@@ -12,30 +12,26 @@
 //!
 //! # Adding a field
 //!
-//! 1. Declare it with `#[serde(default, skip_serializing_if = "…")]`. The default must keep the meaning that
-//!    the spec had without the field. Skipping it leaves the JSON of older entries unchanged, and with it the
-//!    applied-log digest.
-//! 2. The compiler now points at `from_v1` in `stored/<spec>_v1.rs`. Give the field its default there.
-//! 3. Make `level()` return the unreleased level for a spec that uses the field, as `needs_tenancy` does for
-//!    level 4.
+//! The released specs and the types inside them gain no more fields or variants, because that would break
+//! Rust programs. A new field goes into a table beside its spec (docs/CONTRIBUTING.md#add-a-catalogue-field).
+//! Never change a `…V1` type.
 //!
-//! The same steps cover fields of `Prices`, `PromptOverhead` and `MediaTokensMax`. A new variant of an enum
-//! listed in a `frozen_enum!` needs no further work. Never change a `…V1` type. Other nested types, such as
-//! `Timeouts` and `Shadow`, are still shared with V1. Copy such a type into the spec's V1 file before you
-//! change it.
+//! Declare the field with `#[serde(default, skip_serializing_if = "…")]`. The default must keep the meaning
+//! that the object had without the field. Skipping it leaves the JSON of older entries unchanged, and with it
+//! the applied-log digest.
 //!
 //! Two rules apply to the code around a new field:
 //!
 //! - `check()` may reject only values that use the field. Otherwise replaying an old log gives other
 //!   outcomes.
-//! - Code that fills the field in automatically must not do so below cluster level [`LEVEL_JSON`]. Otherwise
+//! - Code that fills the field in automatically must not do so below the field's cluster level. Otherwise
 //!   a configuration that worked before an upgrade is rejected until `upgrade finalize`.
-//!   `without_later_fields()` strips all such fields.
+//!   `without_later_fields()` strips the fields that V1 lacks.
 //!
 //! # Adding a command or a table
 //!
-//! Append the variant to [`Change`](crate::Change) or [`Command`](crate::Command), give it its level in
-//! `level()`, and add a frozen sample to the codec tests of `quorate_consensus`. Mark a payload that may grow
+//! [`Change`](crate::Change) and [`Command`](crate::Command) are released too, so a new command is a variant
+//! of a successor (docs/CONTRIBUTING.md#add-a-command). Mark a payload that may grow
 //! with `#[serde(with = "crate::stored::json")]`. A new field of [`Catalog`](crate::Catalog) is
 //! `#[serde(skip)]`, and the state machine of `quorate_consensus` stores it as a snapshot section of its own.
 
