@@ -24,6 +24,7 @@ use crate::shared_state::Shared;
 use crate::strict_response_encoding::Accepted;
 use crate::{control_endpoints, multipart_form, plan_to_http_response, prompt_inspection, seeded_text};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
@@ -70,12 +71,16 @@ impl FakeProvider {
         socket.bind(address)?;
         let listener = socket.listen(BACKLOG)?;
         let address = listener.local_addr()?;
-        let shared = Arc::new(Shared::new(behaviour));
-        let jobs = shared.jobs.clone();
-        Ok((address, async move {
-            tokio::join!(accept(listener, shared), jobs.finish_when_due());
-        }))
+        Ok((address, boxed_run(listener, Arc::new(Shared::new(behaviour)))))
     }
+}
+
+#[inline(never)]
+fn boxed_run(listener: TcpListener, shared: Arc<Shared>) -> BoxFuture<'static, ()> {
+    let jobs = shared.jobs.clone();
+    Box::pin(async move {
+        tokio::join!(accept(listener, shared), jobs.finish_when_due());
+    })
 }
 
 async fn accept(listener: TcpListener, shared: Arc<Shared>) {

@@ -6,6 +6,7 @@ use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use futures_util::future::BoxFuture;
 use quorate_catalog::{ApiKeyText, Change, KeySpec, NewKey, Role, Text};
 use quorate_domain::{LogTime, Secret};
 use serde_json::{Map, Value, json};
@@ -22,6 +23,24 @@ impl Admin {
     /// # Errors
     /// The objects are invalid, or the cluster cannot store them now.
     pub async fn apply_objects_file(
+        &self,
+        objects: Map<String, Value>,
+        digest: &str,
+        prune: bool,
+    ) -> Result<Value, AdminError> {
+        #[inline(never)]
+        fn boxed<'a>(
+            admin: &'a Admin,
+            objects: Map<String, Value>,
+            digest: &'a str,
+            prune: bool,
+        ) -> BoxFuture<'a, Result<Value, AdminError>> {
+            Box::pin(admin.apply_and_note(objects, digest, prune))
+        }
+        boxed(self, objects, digest, prune).await
+    }
+
+    async fn apply_and_note(
         &self,
         objects: Map<String, Value>,
         digest: &str,

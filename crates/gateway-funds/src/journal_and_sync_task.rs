@@ -3,6 +3,7 @@
 use crate::journal_error_type::JournalFailure;
 use crate::shared_state::Shared;
 use crate::{direct_grants, journal_writer, ledger_sync, session_close, session_open};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -21,6 +22,18 @@ impl FundsWorker {
     /// [`JournalFailure`] if the journal cannot be read or written. Nothing more may be spent then, and the
     /// node must stop.
     pub async fn run(self, stop: CancellationToken, grace: Duration) -> Result<(), JournalFailure> {
+        #[inline(never)]
+        fn boxed(
+            worker: FundsWorker,
+            stop: CancellationToken,
+            grace: Duration,
+        ) -> BoxFuture<'static, Result<(), JournalFailure>> {
+            Box::pin(worker.run_loops(stop, grace))
+        }
+        boxed(self, stop, grace).await
+    }
+
+    async fn run_loops(self, stop: CancellationToken, grace: Duration) -> Result<(), JournalFailure> {
         let shared = self.shared;
         if session_open::open(&shared, &stop).await?.is_none() {
             return Ok(());

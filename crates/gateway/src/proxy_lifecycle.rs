@@ -11,6 +11,7 @@ use crate::targets::health_checks::HealthChecker;
 use crate::telemetry::{Gauges, Metrics};
 use crate::{endpoints, receive_provider_hints};
 use axum::Router;
+use futures_util::future::BoxFuture;
 use quorate_catalog::ProviderSpec;
 use quorate_domain::Clock;
 use quorate_domain::Name;
@@ -89,8 +90,11 @@ impl Proxy {
 
     /// Polls providers for the results of jobs and settles them, until the future is dropped.
     pub async fn settle_jobs(self: Arc<Self>) {
-        let Services { node, targets, jobs, .. } = &*self.services;
-        JobPoller { node, providers: &targets.providers, jobs }.run().await;
+        #[inline(never)]
+        fn boxed(Services { node, targets, jobs, .. }: &Services) -> BoxFuture<'_, ()> {
+            Box::pin(async move { JobPoller { node, providers: &targets.providers, jobs }.run().await })
+        }
+        boxed(&self.services).await;
     }
 
     /// Accepts JWTs in place of keys from now on. Only the first call has an effect.
@@ -132,7 +136,11 @@ impl Proxy {
 
     /// Runs the health checks of providers until the future is dropped.
     pub async fn check_providers(self: Arc<Self>) {
-        self.health_checker().run().await;
+        #[inline(never)]
+        fn boxed(proxy: &Proxy) -> BoxFuture<'_, ()> {
+            Box::pin(async move { proxy.health_checker().run().await })
+        }
+        boxed(&self).await;
     }
 
     /// Applies what other nodes gossip about providers and divides background shares with them, until the

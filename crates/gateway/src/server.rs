@@ -13,7 +13,7 @@ pub use tls::{Tls, TlsFiles};
 use axum::Router;
 use axum::response::Response;
 use cors::Cors;
-use futures_util::future::{Either, TryFutureExt, ready};
+use futures_util::future::{BoxFuture, Either, TryFutureExt, ready};
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::service::{Service as _, service_fn};
@@ -105,12 +105,7 @@ pub async fn serve(
     stop: CancellationToken,
     grace: Duration,
 ) -> usize {
-    let router = TowerToHyperService::new(router);
-    let handle = move |mut request: Request<Incoming>, peer| {
-        request.extensions_mut().insert(peer);
-        router.call(request)
-    };
-    serve_with(listener.into(), handle, stop, grace).await
+    serve_port(listener.into(), router, Port::Admin, stop, grace).await
 }
 
 /// Serves the client port like [`serve`]. Also handles CORS, paths without `/v1`, and keys in the query.
@@ -121,14 +116,38 @@ pub async fn serve_clients(
     stop: CancellationToken,
     grace: Duration,
 ) -> usize {
+    serve_port(listener.into(), router, Port::Client(origins), stop, grace).await
+}
+
+/// What a server does with a request before routing it. Both ports share one instance of hyper's generic code.
+#[derive(Clone)]
+enum Port {
+    Admin,
+    Client(CorsOrigins),
+}
+
+#[inline(never)]
+fn serve_port(
+    listener: Listener,
+    router: Router,
+    port: Port,
+    stop: CancellationToken,
+    grace: Duration,
+) -> BoxFuture<'static, usize> {
     let router = TowerToHyperService::new(router);
-    let handle = move |mut request: Request<Incoming>, _| {
-        let allowed = match origins.check(&request) {
-            Some(Cors::Preflight(response)) => return Either::Left(ready(Ok(response))),
-            Some(Cors::Actual(allowed)) => Some(allowed),
-            None => None,
-        };
-        normalise_url::normalise(&mut request);
+    let handle = move |mut request: Request<Incoming>, peer| {
+        let mut allowed = None;
+        match &port {
+            Port::Admin => _ = request.extensions_mut().insert(peer),
+            Port::Client(origins) => {
+                match origins.check(&request) {
+                    Some(Cors::Preflight(response)) => return Either::Left(ready(Ok(response))),
+                    Some(Cors::Actual(origin)) => allowed = Some(origin),
+                    None => {}
+                }
+                normalise_url::normalise(&mut request);
+            }
+        }
         Either::Right(router.call(request).map_ok(|mut response| {
             if let Some(allowed) = allowed {
                 cors::add_headers(response.headers_mut(), allowed);
@@ -136,7 +155,7 @@ pub async fn serve_clients(
             response
         }))
     };
-    serve_with(listener.into(), handle, stop, grace).await
+    Box::pin(serve_with(listener, handle, stop, grace))
 }
 
 async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 'static>(

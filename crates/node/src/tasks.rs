@@ -1,6 +1,7 @@
 //! Task groups that own a node's background tasks, so that shutdown can wait for them. No other file may
 //! spawn tasks.
 
+use futures_util::future::BoxFuture;
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::{JoinError, JoinSet};
@@ -76,6 +77,16 @@ impl Tasks {
     where
         F: Future<Output = anyhow::Result<()>> + Send + 'static,
     {
+        self.spawn_boxed(name, on_end, Box::pin(task));
+    }
+
+    /// Takes one type of future, so that Tokio's task code is compiled once and not for each task.
+    fn spawn_boxed(
+        &mut self,
+        name: &'static str,
+        on_end: OnEnd,
+        task: BoxFuture<'static, anyhow::Result<()>>,
+    ) {
         let runtime = self.runtime.clone().unwrap_or_else(Handle::current);
         self.running.spawn_on(async move { TaskExit { name, on_end, error: task.await.err() } }, &runtime);
     }

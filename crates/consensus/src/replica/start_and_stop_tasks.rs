@@ -16,6 +16,7 @@ use super::storage_handles::Storage;
 use super::{best_effort_messages, raft_watcher};
 use crate::host::{Socket, run_blocking};
 use crate::transport::{LinkTask, Listener};
+use futures_util::future::BoxFuture;
 use quorate_membership::Objection;
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -47,6 +48,14 @@ impl Runner {
     /// Returns early if the storage or Raft fails, the cluster rejects this node or its state diverges. See
     /// [`RunError`].
     pub async fn run(self, stop: CancellationToken) -> Result<(), RunError> {
+        #[inline(never)]
+        fn boxed(runner: Runner, stop: CancellationToken) -> BoxFuture<'static, Result<(), RunError>> {
+            Box::pin(runner.run_tasks(stop))
+        }
+        boxed(self, stop).await
+    }
+
+    async fn run_tasks(self, stop: CancellationToken) -> Result<(), RunError> {
         let Components { local, storage, quarantine, proposer, leases, health, leadership, .. } =
             &*self.components;
         let Components { certificates, registration, gossip, .. } = &*self.components;

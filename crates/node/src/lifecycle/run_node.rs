@@ -23,6 +23,7 @@ use crate::{
     response_cache_wiring,
 };
 use anyhow::{Context, Result};
+use futures_util::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use quorate_consensus::{Journal, JournalMetrics};
 use quorate_domain::Clock;
@@ -40,6 +41,14 @@ use tokio_util::sync::CancellationToken;
 /// # Errors
 /// The node cannot start, or an essential part of it has failed, such as its disk.
 pub async fn serve(settings: Settings) -> Result<()> {
+    #[inline(never)]
+    fn boxed(settings: Settings) -> BoxFuture<'static, Result<()>> {
+        Box::pin(start_and_run(settings))
+    }
+    boxed(settings).await
+}
+
+async fn start_and_run(settings: Settings) -> Result<()> {
     let filter = logging::start(&settings.log_level)?;
     let mut stop = StopSignal::listen()?;
     settings.egress.clone().install();

@@ -26,6 +26,7 @@ use crate::store::{ClusterIdentity, LogStore, Snapshots, StateStore};
 use crate::store_error::StoreError;
 use crate::transport::{Credentials, Dialer, Links, Listener, Network, Rejections};
 use crate::trust::{LocalIdentity, PeerRegistry};
+use futures_util::future::BoxFuture;
 use openraft::{Config, Raft};
 use quorate_domain::{BootId, Clock, ClusterId};
 use quorate_membership::Profile;
@@ -62,15 +63,29 @@ impl Replica {
         (clock, metrics): (Arc<dyn Clock>, Metrics),
         start: Start,
     ) -> Result<(Self, Runner), StartError> {
-        let (socket, address) = listen(&host, &settings).await?;
-        // The log's lock also protects the identity file, because a second process fails here.
-        host.disk.create_dir(&settings.dir).map_err(|error| StoreError::from_io(&settings.dir, &error))?;
-        let log = LogStore::open(&*host.disk, &settings.dir.join("raft"), metrics.log.clone())?;
-        let profile = load_or_create_identity::profile(&settings, address);
-        let bootstrapper =
-            Bootstrap { host: &host, settings: &settings, clock: &clock, profile: &profile, log: &log };
-        let bootstrapped = bootstrapper.run(start).await?;
-        OpenedNode { host, settings, clock, metrics, socket, profile, log, bootstrapped }.run().await
+        Self::boxed_start(host, settings, (clock, metrics), start).await
+    }
+
+    #[inline(never)]
+    fn boxed_start(
+        host: Host,
+        settings: Settings,
+        (clock, metrics): (Arc<dyn Clock>, Metrics),
+        start: Start,
+    ) -> BoxFuture<'static, Result<(Self, Runner), StartError>> {
+        Box::pin(async move {
+            let (socket, address) = listen(&host, &settings).await?;
+            // The log's lock also protects the identity file, because a second process fails here.
+            host.disk
+                .create_dir(&settings.dir)
+                .map_err(|error| StoreError::from_io(&settings.dir, &error))?;
+            let log = LogStore::open(&*host.disk, &settings.dir.join("raft"), metrics.log.clone())?;
+            let profile = load_or_create_identity::profile(&settings, address);
+            let bootstrapper =
+                Bootstrap { host: &host, settings: &settings, clock: &clock, profile: &profile, log: &log };
+            let bootstrapped = bootstrapper.run(start).await?;
+            OpenedNode { host, settings, clock, metrics, socket, profile, log, bootstrapped }.run().await
+        })
     }
 }
 
