@@ -1,8 +1,8 @@
 //! The state of a cluster at level 3 or above, stored as named sections (docs/adr/0047-growing-formats.md).
 //!
 //! To store something new, `put` it in `SnapshotState::sections` unless it is empty, and `take` it in
-//! `SnapshotState::decode`, where a missing section means empty. Only a command of level 3 or above may fill
-//! it: older snapshots have no place for it.
+//! `SnapshotState::decode`, where a missing section means empty. Only a command of level 5 may fill it.
+//! Levels 1 to 4 are released, and a release rejects a section that it does not know.
 
 use crate::codec::{self, CodecError, Kind, Part};
 use bytes::Bytes;
