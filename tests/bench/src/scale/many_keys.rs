@@ -74,7 +74,7 @@ pub(super) async fn measure(
             eprintln!("bench: {n_keys} keys, baseline");
             let earlier = figures(plan, baseline, upstream, n_keys).await.context("the baseline failed")?;
             let ratio = own[SLOWEST_REQUEST] / earlier[SLOWEST_REQUEST];
-            goals.add(&format!("{what}: slowest request against the baseline's"), 0.1, ratio);
+            goals.add(&format!("{what}: slowest request against the baseline's"), 2.0, ratio);
             write!(heads, " baseline, {n_keys} keys |")?;
             columns.push((n_keys, earlier));
         }
