@@ -198,12 +198,21 @@ tests/js/node_modules/ready: tests/js/package-lock.json | .node/ready
 
 # The program of the last release, built from git history: for the rolling upgrade of tests/released, and the benchmark.
 # It starts from a copy of this tree's release build to reuse dependencies. `tar -m` makes Cargo see our crates as changed.
-.released/ready: tests/released/1dc1ea0a/commit | setup
+.released/ready: tests/released/cff7d396/commit | setup
 	@$(call cached_tools,mkdir -p "$$tools/source/target"; \
 	  if [ -d $(TARGET)/release ]; then cp -a $(TARGET)/release "$$tools/source/target"; fi; \
 	  git archive "$$(cat $<)" | tar -x -m -C "$$tools/source"; \
 	  (cd "$$tools/source"; cargo build --locked --release --package quorate-cli --target-dir target); \
 	  mv "$$tools/source/target/release/quorate" "$$tools"; rm -rf "$$tools/source")
+
+# The program of 0.2.0, for the tests that upgrade from format level 3. Nothing measures it, so it is not optimised.
+.released-level-3/ready: tests/released/1dc1ea0a/commit | setup
+	@$(call cached_tools,mkdir -p "$$tools/source"; \
+	  git archive "$$(cat $<)" | tar -x -m -C "$$tools/source"; \
+	  (cd "$$tools/source"; CARGO_INCREMENTAL=0 cargo build --locked --profile gate --package quorate-cli --target-dir target); \
+	  mv "$$tools/source/target/gate/quorate" "$$tools"; rm -rf "$$tools/source")
+
+campaign-tools: .released-level-3/ready
 
 .PHONY: test
 test: test-tools test-rust test-simulation test-end-to-end ## the quick, deterministic tests: Rust, simulations, real processes (docs/testing.md)
@@ -289,7 +298,7 @@ campaign-timing: campaign-tools campaign-binaries
 .PHONY: deploy-test
 deploy-test: campaign-binaries .venv/ready ## the .deb, the Compose file and the chart under real systemd, Docker and Kubernetes; needs root
 	@if [ "$$(id -u)" = 0 ] && command -v micromamba >/dev/null; then \
-	  $(MAKE) --no-print-directory .conda-deploy/ready .roots-deploy/ready .released/ready; fi
+	  $(MAKE) --no-print-directory .conda-deploy/ready .roots-deploy/ready .released/ready .released-level-3/ready; fi
 	$(CAMPAIGN_ENV) .venv/bin/python -m pytest tests/deploy --durations 20 $(PYTEST_ARGS)
 
 # The demo checks what it shows, and leaves its cluster running.

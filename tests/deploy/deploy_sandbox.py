@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from support.processes import binary
+from support.releases import level_3_binary, released_binary
 from support.wait import eventually
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
 ROOTS, KUBERNETES = ROOT / ".roots-deploy", ROOT / ".conda-deploy"
-RELEASE = (ROOT / "tests/released/1dc1ea0a/commit").read_text().strip()
 PROVIDER = "http://10.77.0.1:9000"
 PRICE = {"input": "1", "output": "2"}
 MODEL = {"provider": "p", "upstream_model": "m", "context_tokens": 128_000, "output_tokens_max": 4_096, "price": PRICE}
@@ -38,7 +38,7 @@ def require_tools():
 
 
 def prepare_share(folder):
-    """Fills the folder that sandboxes see as /share: the deployment files, the packages and the last release."""
+    """Fills the folder that sandboxes see as /share: the deployment files, the packages and two releases."""
     shutil.copytree(ROOT / "cluster", folder / "src/cluster")
     shutil.copytree(HERE / "inside", folder / "inside")
     shutil.copy(ROOTS / "base.tar", folder)
@@ -47,12 +47,18 @@ def prepare_share(folder):
     (folder / "objects.json").write_text(json.dumps(OBJECTS))
     build = [sys.executable, "-B", ROOT / "cluster/package/build.py", folder / "quorate", folder / "src/dist"]
     subprocess.run(build, check=True)
-    (folder / "released").mkdir()
-    archive = subprocess.run(["git", "archive", RELEASE, "cluster"], cwd=ROOT, check=True, capture_output=True)
-    subprocess.run(["tar", "-x", "-C", folder / "released"], input=archive.stdout, check=True)
-    released = os.environ.get("QUORATE_RELEASED_BIN", ROOT / ".released/quorate")
-    subprocess.run(["install", "--strip", released, folder / "released/quorate"], check=True)
+    copy_release("cff7d396", released_binary(), folder / "released")
+    copy_release("1dc1ea0a", level_3_binary(), folder / "level-3")
     return folder
+
+
+def copy_release(name, program, folder):
+    """Creates a folder with a release's deployment files and its binary."""
+    folder.mkdir()
+    commit = (ROOT / "tests/released" / name / "commit").read_text().strip()
+    archive = subprocess.run(["git", "archive", commit, "cluster"], cwd=ROOT, check=True, capture_output=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    subprocess.run(["install", "--strip", program, folder / "quorate"], check=True)
 
 
 class Sandbox:

@@ -116,9 +116,22 @@ def no_failed_request(release, key):
     assert set(results) == {"ok"}, results
 
 
+def test_the_last_release_is_upgraded_and_no_request_fails(release):
+    image = {"repository": "localhost/quorate", "tag": "released"}
+    release.helm("install", "--wait", "--timeout", "10m", chart="/share/released/cluster/helm/quorate", image=image)
+    first = release.healthy(3)
+    release.quorate("apply", "/share/objects.json")
+    key = release.quorate("key", "create", "--budget", "$100/month")["secret"]
+
+    with no_failed_request(release, key):
+        release.helm("upgrade", "--wait", "--timeout", "10m")
+        assert release.healthy(3) == first
+        assert {pod["spec"]["containers"][0]["image"] for pod in release.pods()} == {"localhost/quorate:current"}
+
+
 def test_an_upgrade_scaling_and_a_deleted_leader_fail_no_request(release):
-    old = {"image": {"repository": "localhost/quorate", "tag": "released"}, "kubectlImage": "localhost/kubectl:1"}
-    release.helm("install", chart="/share/released/cluster/helm/quorate", **old)
+    old = {"image": {"repository": "localhost/quorate", "tag": "level-3"}, "kubectlImage": "localhost/kubectl:1"}
+    release.helm("install", chart="/share/level-3/cluster/helm/quorate", **old)
     first = release.healthy(3)
     release.quorate("apply", "/share/objects.json")
     key = release.quorate("key", "create", "--budget", "$100/month")["secret"]

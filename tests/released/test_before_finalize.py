@@ -4,7 +4,7 @@ import contextlib
 import os
 
 import pytest
-from record import SNAPSHOT_ENTRIES, force_snapshot, listed
+from stored_state import SNAPSHOT_ENTRIES, force_snapshot, listed
 
 from support.admin import Admin, Refused
 from support.command import run

@@ -1,13 +1,14 @@
-"""The semantic cache learns and serves while the released binary and the current one own each other's indexes."""
+"""The semantic cache learns and serves while a released binary and the current one own each other's indexes."""
 
 import itertools
 import string
 
 import httpx
 import pytest
-from upgrading import WAIT_S, Nodes, found, released_binary
+from upgrading import WAIT_S, Nodes, found
 
 from support.processes import binary
+from support.releases import level_3_binary, released_binary
 from support.scripted import ScriptedProvider
 
 pytestmark = pytest.mark.campaign
@@ -32,9 +33,10 @@ def provider():
     provider.stop()
 
 
-def test_each_release_learns_at_owners_of_the_other(tmp_path, provider):
+@pytest.mark.parametrize("find_binary", [released_binary, level_3_binary])
+def test_each_release_learns_at_owners_of_the_other(find_binary, tmp_path, provider):
     with Nodes(tmp_path) as nodes, httpx.Client(timeout=WAIT_S) as http:
-        (admin, *_), _ = found(nodes, released_binary())
+        (admin, *_), _ = found(nodes, find_binary())
         admin.provider("model", provider.url)
         admin.model("model", "model")
         admin.route("model", "model")

@@ -6,7 +6,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from record import RELEASES, REQUEST_LIMIT, SPENT, ask
+from fixed_server import FixedServer
+from record import RELEASES
+from stored_state import REQUEST_LIMIT, SPENT, ask, running
 from test_stored_data import Release, unpack_data_directory
 
 from support.admin import Admin
@@ -50,15 +52,11 @@ def test_a_package_serves_the_rest_of_a_released_budget(dist, install, tmp_path,
     for path in ("man/man1/quorate-key-create.1.gz", "bash-completion/completions/quorate"):
         assert (tmp_path / "usr/share" / path).stat().st_size > 500
     node.command[0] = tmp_path / "usr/bin/quorate"
-    process = node.start()
-    try:
-        node.wait_for(process, "/readyz")
+    with FixedServer(), running(node):
         provider = {"name": "fake", "base_url": f"{providers().url}/v1", "credential": "***"}
         Admin(f"http://{node.admin}", release.recorded["admin_token"]).call("PUT", "/providers/fake", provider)
         served = sum(ask(node, release.recorded["key"]).is_success for _ in range(REQUEST_LIMIT))
         assert 0 < served <= REQUEST_LIMIT - SPENT
-    finally:
-        process.kill()
 
 
 def test_the_checksums_and_the_sbom_describe_the_packages(dist):

@@ -1,15 +1,16 @@
-"""Three nodes go from the released binary to the current one and back under traffic, and then forward for good."""
+"""Three nodes go from a released binary to the current one and back under traffic, and then forward for good."""
 
 import itertools
 import subprocess
 
 import pytest
-from record import force_snapshot, is_within, listed
-from upgrading import WAIT_S, Nodes, finalize, found, newest_level, released_binary, wait_for_support
+from stored_state import force_snapshot, is_within, listed
+from upgrading import WAIT_S, Nodes, finalize, found, newest_level, wait_for_support
 
 from support.admin import Admin
 from support.command import run
 from support.processes import binary
+from support.releases import level_3_binary, released_binary
 from support.steady import Steady
 from support.wait import eventually
 
@@ -22,9 +23,10 @@ def nodes(tmp_path):
         yield nodes
 
 
-@pytest.fixture
-def old():
-    return released_binary()
+@pytest.fixture(params=[released_binary, level_3_binary])
+def old(request):
+    """A released binary. The last release may have the newest level, but level 3 always leaves one to finalize."""
+    return request.param()
 
 
 def roll(nodes, program, admins, key, provider):

@@ -2,21 +2,25 @@
 
 import json
 import tarfile
+import time
 from decimal import Decimal
 from pathlib import Path
 
+import level_4_data
 import pytest
-from record import (
+from fixed_server import FixedServer
+from level_4_checks import OrganisationChecks, check_files_from_level_3
+from record import RELEASES
+from stored_state import (
     ALL_TIME,
     CREDENTIAL,
-    RELEASES,
     REQUEST_LIMIT,
     SNAPSHOT_ENTRIES,
     SPEND,
     SPENT,
     ask,
+    assert_within,
     force_snapshot,
-    is_within,
     listed,
     responses,
     use_secrets_key,
@@ -24,6 +28,7 @@ from record import (
 from upgrading import finalize
 
 from support.admin import Admin
+from support.bad_machine import BadMachine
 from support.command import run
 from support.node_file import NodeFile
 
@@ -60,13 +65,25 @@ def unpack_data_directory(release, node):
 
 def restore_backup(release, node):
     backup = release.folder / "backup.snapshot"
-    restored = run("snapshot", "restore", backup, "--data-dir", node.data, "--name", "new", "--peer-address", node.peer)
+    options = ("--data-dir", node.data, "--name", "new", "--peer-address", node.peer)
+    restored = run("snapshot", "restore", backup, *options, **(node.env or {}))
     assert restored.returncode == 0, restored.stderr
 
 
 @pytest.fixture
-def start():
-    """Starts a node on the given file, after killing the one that it started before."""
+def server():
+    with FixedServer() as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def machine(tmp_path_factory):
+    return BadMachine(tmp_path_factory.mktemp("clock"))
+
+
+@pytest.fixture
+def start(server):
+    """Starts a node on the given file, after killing the one that it started before. Its data may call `server`."""
     running = []
 
     def start(node):
@@ -80,8 +97,18 @@ def start():
         process.kill()
 
 
-def assert_within(old, new, what):
-    assert is_within(old, new), f"{what} was {old}, and is {new}"
+def check_stored(release, prepare, node, admin):
+    recorded = release.recorded
+    for path, now in listed(admin).items():
+        assert_within(recorded["listed"][path], now, path)
+    if release.level >= 3:
+        check_level_3_state(recorded, node, admin)
+        # A backup has no records.
+        if prepare is unpack_data_directory:
+            check_records(recorded, node, admin)
+    if release.level >= 4:
+        for path, now in level_4_data.shown(admin).items():
+            assert_within(recorded["level_4"]["shown"][path], now, path)
 
 
 def check_level_3_state(recorded, node, admin):
@@ -159,29 +186,47 @@ def test_released_data_opens_whole_and_survives_finalizing(name, prepare, start,
     recorded, node = release.recorded, release.node(tmp_path / "node")
     admin = Admin(f"http://{node.admin}", recorded["admin_token"])
 
-    def check_stored():
-        for path, now in listed(admin).items():
-            assert_within(recorded["listed"][path], now, path)
-        if release.level >= 3:
-            check_level_3_state(recorded, node, admin)
-            # A backup has no records.
-            if prepare is unpack_data_directory:
-                check_records(recorded, node, admin)
-
     prepare(release, node)
     start(node)
     assert admin.get("/upgrade")["level"] == release.level
-    check_stored()
+    check_stored(release, prepare, node, admin)
 
     finalize(admin)
     force_snapshot(admin, node)
     before = listed(admin)
     start(node)
     assert listed(admin) == before
-    check_stored()
+    check_stored(release, prepare, node, admin)
 
     # `***` keeps the stored credential.
     admin.call("PUT", "/providers/fake", {"name": "fake", "base_url": f"{provider.url}/v1", "credential": "***"})
     check_serving(release, node, provider)
     served = sum(ask(node, recorded["key"]).status_code == 200 for _ in range(REQUEST_LIMIT))
     assert 0 < served <= REQUEST_LIMIT - SPENT - 1, "what the release spent still counts"
+
+
+@pytest.mark.parametrize("has_expired", [False, True], ids=["a_minute_later", "twenty_years_later"])
+@pytest.mark.parametrize("prepare", [unpack_data_directory, restore_backup])
+@pytest.mark.parametrize("name", [name for name in RELEASES if Release(name).level >= 4])
+def test_released_level_4_state_is_usable(name, prepare, has_expired, start, server, machine, tmp_path):
+    """The node's clock is set relative to the recording, so the outcome does not depend on today's date."""
+    release = Release(name)
+    recorded, node = release.recorded, release.node(tmp_path / "node")
+    admin, notes = Admin(f"http://{node.admin}", recorded["admin_token"]), recorded["level_4"]
+    age_s = 20 * 365 * 86_400 if has_expired else 60
+    machine.suffers(clock_ms=round((recorded["recorded_at"] + age_s - time.time()) * 1_000))
+    node.env, node.before = machine.env, "alerts.interval_ms = 100\nlimits.job_poll_ms = 100"
+
+    prepare(release, node)
+    start(node)
+    finalize(admin)
+    check_stored(release, prepare, node, admin)
+    check_files_from_level_3(node, notes["early"])
+    checks = [OrganisationChecks(it, notes[it], node, admin, server, has_expired) for it in level_4_data.ORGANISATIONS]
+    for organisation in checks:
+        organisation.use_everything()
+
+    start(node)
+    for organisation in checks:
+        organisation.check_jobs_are_charged_once()
+        organisation.check_grant()

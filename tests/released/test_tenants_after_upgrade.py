@@ -1,6 +1,6 @@
 """After a rolling upgrade to level 4, each tenant sees exactly its own data, even if a team's name was reused.
 
-The released binary writes this history:
+The binary of 0.2.0 writes this history at level 3:
 
 - acme has the teams `support` and `labs`, and globex has `sales`.
 - acme's team `search` makes requests, uploads a file and raises an alert. Then it is deleted.
@@ -14,12 +14,13 @@ from typing import NamedTuple
 
 import httpx
 import pytest
-from record import ALL_TIME
-from upgrading import WAIT_S, Nodes, finalize, found, released_binary
+from stored_state import ALL_TIME
+from upgrading import WAIT_S, Nodes, finalize, found
 
 from access.access_site import AUDIENCE, CLIENT_SECRET, IdentityProvider, bearer, refusal, require, unique
 from support.processes import binary
 from support.provider import OwnProvider
+from support.releases import level_3_binary
 from support.steady import Steady
 from support.wait import eventually
 
@@ -122,8 +123,9 @@ class Company:
                 admin_url = "{self.admin_url}"
                 audience = "{AUDIENCE}"
                 {ROLES}"""
-        self.admins, _ = found(self.nodes, released_binary())
+        self.admins, _ = found(self.nodes, level_3_binary())
         self.admin = self.admins[0]
+        assert self.admin.get("/upgrade")["level"] == 3
         self.admin.provider("fake", provider.url)
         self.admin.model("chat", "fake")
         self.admin.route("chat", "chat", record_bodies=True)

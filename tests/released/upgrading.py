@@ -1,23 +1,16 @@
-"""Starts clusters of the released binary, and raises their format level to the newest of the current one."""
+"""Starts clusters of a released binary, and raises their format level to the newest of the current one."""
 
 import functools
-import os
 import tempfile
 from pathlib import Path
 
-from record import SNAPSHOT_ENTRIES
+from stored_state import SNAPSHOT_ENTRIES
 
 from support.admin import Admin
 from support.node_file import NodeFile
 from support.wait import eventually
 
 WAIT_S = 60
-
-
-def released_binary():
-    path = os.environ.get("QUORATE_RELEASED_BIN", str(Path(__file__).parents[2] / ".released/quorate"))
-    assert Path(path).exists(), "run `make .released/ready`, or set QUORATE_RELEASED_BIN"
-    return path
 
 
 class Nodes:

@@ -8,11 +8,15 @@ docker tag debian:bookworm-slim rust:1.95-bookworm
 cd /share/src
 docker build --quiet --file cluster/docker/Dockerfile --build-context dist=dist --tag quorate --tag localhost/quorate:current .
 
-# The last release's image differs by its binary and its script. Its chart also needs kubectl.
+# The last release's image differs by its binary.
 cd /share/released
+printf 'FROM quorate\nCOPY quorate /usr/bin/\n' | docker build --quiet --file - --tag localhost/quorate:released .
+
+# The image of 0.2.0 also has a script, and its chart needs kubectl.
+cd /share/level-3
 cp /opt/k8s/bin/kubectl .
 printf 'FROM quorate\nCOPY quorate /usr/bin/\nCOPY cluster/found.sh /usr/share/quorate/\n' |
-  docker build --quiet --file - --tag localhost/quorate:released .
+  docker build --quiet --file - --tag localhost/quorate:level-3 .
 printf 'FROM debian:bookworm-slim\nCOPY kubectl /usr/local/bin/\n' | docker build --quiet --file - --tag localhost/kubectl:1 .
 tar -C /usr/bin -c catatonit | docker import --change 'ENTRYPOINT ["/catatonit","-P"]' - localhost/pause:1
-docker save --output /share/images.tar localhost/{quorate:current,quorate:released,kubectl:1,pause:1}
+docker save --output /share/images.tar localhost/{quorate:current,quorate:released,quorate:level-3,kubectl:1,pause:1}
