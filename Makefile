@@ -259,9 +259,11 @@ test-end-to-end: test-tools gate-binaries ## only the quick tests against real p
 campaign: setup ## the long, random and timing-sensitive tests that have not passed yet; needs root and a quiet machine (hours)
 	@cd tests; CAMPAIGN_PARTS="$(CAMPAIGN_PARTS)" exec python3 -m campaign "$(CURDIR)" "$(abspath $(CACHE))/campaign"
 
-# For a part that is run by itself.
+# The first is for a part that is run by itself. It is not exported, so the campaign keeps its last seed.
 ifndef CAMPAIGN_SEED
 CAMPAIGN_SEED := $(shell date +%s)
+else ifeq ($(CAMPAIGN_SEED),new)
+override export CAMPAIGN_SEED := $(shell date +%s)
 endif
 
 # crates/xtask/src/mutants/mutant_build_workspaces.rs names the same packages, profile and flags, to reuse this build.

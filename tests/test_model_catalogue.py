@@ -12,8 +12,6 @@ from support.canned import Canned, whole
 from support.command import done, quorate, shown
 from support.node_file import NodeFile
 
-pytestmark = pytest.mark.one_node
-
 PAGE = Path(__file__).resolve().parents[1] / "docs" / "models.md"
 
 

@@ -7,9 +7,9 @@ cd "$(dirname "$0")/../.."
 fail() { echo "setup: $*" >&2; exit 1; }
 has() { command -v "$1" >/dev/null; }
 
-# Debian 12 has a current Rust under this name, and later releases have rustup, which reads rust-toolchain.toml.
+# The security updates of Debian 12 have a current Rust. Later releases have rustup, which reads rust-toolchain.toml.
 rust_packages() {
-  if grep -qs '^12\.' /etc/debian_version; then echo cargo-web rustc-web; else echo rustup; fi
+  if grep -qs '^12\.' /etc/debian_version; then echo cargo-web rustc-web rustfmt-web rust-web-clippy; else echo rustup; fi
 }
 
 install() {

@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+import signal
 import sys
 import time
 from pathlib import Path
@@ -22,12 +23,12 @@ def select(text: str) -> list[Part]:
 
 
 def choose_seed(text: str, store: Store) -> int:
-    """Keeps the last seed unless `text` names another, because results are stored under it."""
+    """Keeps the last seed unless `text` names another, because results are stored under it. Make resolves `new`."""
     if text.isdecimal() and int(text) < 2**63:
         seed = int(text)
-    elif text not in ("", "new"):
+    elif text:
         sys.exit(f"campaign: CAMPAIGN_SEED must be `new` or a number below 2^63, and is {text}")
-    elif text == "new" or (seed := store.get("seed")) is None:
+    elif (seed := store.get("seed")) is None:
         seed = int(time.time())
     store.put("seed", seed)
     return seed
@@ -46,9 +47,10 @@ def run(runner: Runner, selected: list[Part]) -> int:
     results = {part: runner.stored(part) for part in PARTS}
     print(f"\ncampaign: CAMPAIGN_SEED={runner.seed}\n{table(results, ran)}")
     if is_interrupted:
-        print("campaign: interrupted; run it again to go on")
+        print(f"campaign: interrupted; go on with: make campaign CAMPAIGN_SEED={runner.seed}")
         return INTERRUPTED
-    return int(any(results[part].verdict not in ("passed", "skipped") for part in selected))
+    # A run that has only skipped, as after a mistyped filter, shows nothing.
+    return int({results[part].verdict for part in selected} - {"skipped"} != {"passed"})
 
 
 def main(root: Path, store: Store) -> int:
@@ -65,4 +67,5 @@ def main(root: Path, store: Store) -> int:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     sys.exit(main(Path(sys.argv[1]), Store(Path(sys.argv[2]))))

@@ -8,9 +8,12 @@ from pathlib import Path
 
 # Every part depends on these.
 BUILD = ("Cargo.toml", "Cargo.lock", "Makefile", "rust-toolchain.toml", ".cargo", "crates/rocksdb-sys")
+BUILD_VARIABLES = ("RUSTFLAGS", "CARGO_PROFILE_*")
 NODES = ("crates/cli", "crates/fake-provider")
 PYTHON = ("tests/support", "tests/requirements.txt")
 PYTEST = (*PYTHON, "tests/conftest.py", "tests/pytest.ini", "tests/campaign/plugin.py")
+PYTEST_VARIABLES = ("PYTEST_A*", "WORKERS", "CI", "QUORATE_*_BIN", "ROUTING_*")
+PACKAGES = ("cluster", "LICENSE", "CHANGELOG.md")
 FAULTS = ("tests/support/bad_machine.cpp",)
 DEVICES = ("/dev/net/tun", "/dev/loop-control")
 # Tests read the manual, the deployment files and the crates' test data.
@@ -26,7 +29,7 @@ class Part:
     crates: tuple[str, ...] = ()
     # The other files and folders that it reads.
     paths: tuple[str, ...] = ()
-    # The variables that change what it runs, so that a narrowed run never stands for a full one.
+    # Patterns of the variables that change what it runs, so that a narrowed run never stands for a full one.
     variables: tuple[str, ...] = ()
     # The kernel's devices that it uses as root. Without them it is skipped.
     devices: tuple[str, ...] = ()
@@ -39,14 +42,12 @@ PARTS = (
     Part("fuzz", ("crates/dialect",), ("crates/dialect/tests",), ("SECONDS",)),
     Part("fuzz-scanner", ("crates/dialect",), variables=("SECONDS",)),
     Part("instructions", (*NODES, "tests/bench")),
-    Part("campaign-parallel", paths=EVERYTHING, variables=("PYTEST_ARGS", "PYTEST_ADDOPTS", "WORKERS")),
-    Part("campaign-timing", paths=EVERYTHING, variables=("PYTEST_ARGS", "PYTEST_ADDOPTS", "WORKERS")),
+    Part("campaign-parallel", paths=EVERYTHING, variables=PYTEST_VARIABLES),
+    Part("campaign-timing", paths=EVERYTHING, variables=PYTEST_VARIABLES),
     Part("campaign-demo", NODES, (*PYTHON, "tests/demo.py", "tests/demo_traffic.py")),
     Part("jepsen", (*NODES, "jepsen"), FAULTS, ("SEED",), DEVICES),
     Part("jepsen-planted", (*NODES, "jepsen", "crates/xtask"), FAULTS, devices=DEVICES),
-    Part(
-        "deploy-test", NODES, (*PYTEST, "cluster", "tests/deploy", "tests/released"), ("PYTEST_ARGS", "PYTEST_ADDOPTS")
-    ),
+    Part("deploy-test", NODES, (*PYTEST, *PACKAGES, "tests/deploy", "tests/released"), PYTEST_VARIABLES),
     Part("failover", NODES, (*PYTHON, "tests/failover.py"), ("KILLS",)),
     Part("cooling", NODES, (*PYTHON, "tests/failover.py", "tests/cooling.py")),
     Part("mutants", ("crates/simulator", "crates/xtask")),

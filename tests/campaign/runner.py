@@ -4,6 +4,7 @@ A part that leaves something out says so in the file that `CAMPAIGN_REPORT` name
 omission, and a line `ran` if it ran anything at all.
 """
 
+import fnmatch
 import json
 import os
 import subprocess
@@ -14,7 +15,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from campaign.parts import Part, code_hash
+from campaign.parts import BUILD_VARIABLES, Part, code_hash, inputs
 from campaign.store import Store, sha256
 
 
@@ -26,7 +27,8 @@ class Result:
 
 
 def settings(part: Part) -> list[str]:
-    return [f"{name}={os.environ[name]}" for name in part.variables if os.environ.get(name)]
+    names = {name for pattern in (*BUILD_VARIABLES, *part.variables) for name in fnmatch.filter(os.environ, pattern)}
+    return [f"{name}={os.environ[name]}" for name in sorted(names) if os.environ[name]]
 
 
 class Runner:
@@ -36,13 +38,7 @@ class Runner:
 
     def key(self, part: Part) -> str:
         """Returns the name of a part's result. Root runs tests that other users skip."""
-        conditions = [
-            code_hash(part, self.root),
-            settings(part),
-            self.compiler,
-            os.environ.get("RUSTFLAGS"),
-            os.geteuid(),
-        ]
+        conditions = [code_hash(part, self.root), settings(part), self.compiler, os.geteuid()]
         return f"{part.name}-{self.seed}-{sha256(json.dumps(conditions))[:32]}"
 
     def stored(self, part: Part) -> Result:
@@ -50,9 +46,13 @@ class Runner:
         fields = self.store.get(self.key(part))
         return Result(**fields) if fields else Result("not run")
 
+    def edit_times(self, part: Part) -> dict[str, int]:
+        """Returns when each input was last written, which also shows an edit that was undone."""
+        return {name: (self.root / name).stat().st_mtime_ns for name in inputs(part, self.root)}
+
     def run(self, part: Part) -> None:
         """Runs a part, and stores its result unless its code has changed meanwhile."""
-        key, began = self.key(part), time.monotonic()
+        before, key, began = self.edit_times(part), self.key(part), time.monotonic()
         if not all(os.geteuid() == 0 and Path(device).exists() for device in part.devices):
             self.store.put(key, asdict(Result("skipped", notes=[f"it needs root, {' and '.join(part.devices)}"])))
             return
@@ -61,12 +61,18 @@ class Runner:
             # An inherited `make -i` would turn every failure into a pass. The variables are in the environment too.
             environment = os.environ | {"CAMPAIGN_REPORT": report.name, "MAKEFLAGS": ""}
             command = ["make", "--no-print-directory", part.name, *variables]
-            code = subprocess.run(command, cwd=self.root, env=environment).returncode
+            with subprocess.Popen(command, cwd=self.root, env=environment) as make:
+                try:
+                    code = make.wait()
+                except KeyboardInterrupt:
+                    make.terminate()
+                    make.wait()
+                    raise
             result = judge(code, report.read().splitlines(), round(time.monotonic() - began))
-        if self.key(part) == key:
-            self.store.put(key, asdict(result))
+        if changed := before.items() ^ self.edit_times(part).items():
+            print(f"campaign: discarding the result of {part.name}: {min(changed)[0]} has changed", flush=True)
         else:
-            print(f"campaign: discarding the result of {part.name}, because its files changed while it ran", flush=True)
+            self.store.put(key, asdict(result))
 
 
 def judge(exit_code: int, report: list[str], seconds: int) -> Result:

@@ -53,7 +53,8 @@ class Clone:
         return names
 
     def campaign(self, **variables):
-        environment = os.environ | {"CAMPAIGN_PARTS": ", ".join(NAMES), "CAMPAIGN_SEED": "", **variables}
+        environment = {name: os.environ[name] for name in ("PATH", "HOME", "RUSTUP_HOME") if name in os.environ}
+        environment |= {"CAMPAIGN_PARTS": ", ".join(NAMES), "CAMPAIGN_SEED": "", **variables}
         # A shell ignores SIGINT in its background jobs, and their children inherit that.
         command = ["env", "--default-signal=INT", sys.executable, "-m", "campaign", self.root, self.results]
         return subprocess.run(
@@ -70,15 +71,16 @@ def row(done, name):
     return re.sub(r" +\d+(  |$)", " | ", re.search(rf"(?m)^{name} +(.*)", done.stdout)[1], count=1).strip(" |")
 
 
-def test_an_interrupted_campaign_goes_on_where_it_stopped(clone):
-    clone.write("../sim-cluster", "kill -INT 0")
+@pytest.mark.parametrize("stop", ["kill -INT 0", "kill $(cut -d' ' -f4 /proc/$PPID/stat); exec sleep 600"])
+def test_an_interrupted_campaign_goes_on_where_it_stopped(clone, stop):
+    clone.write("../sim-cluster", stop)
     done = clone.campaign(CAMPAIGN_SEED="0")
     assert (done.returncode, [row(done, name) for name in NAMES]) == (130, ["passed", "not run", "not run"])
     assert clone.take_ran() == NAMES[:2]
     clone.write("../sim-cluster", "test $START = 0")
     done = clone.campaign()
     assert (done.returncode, row(done, "sim"), clone.take_ran()) == (0, "passed | in an earlier run", NAMES[1:])
-    clone.campaign(CAMPAIGN_SEED="new")
+    clone.campaign(CAMPAIGN_SEED="1")
     assert clone.take_ran() == NAMES
 
 
@@ -98,14 +100,14 @@ def test_any_sequence_of_edits_failures_and_damage_runs_what_has_not_passed(clon
         for name, script in scripts.items():
             clone.write(f"../{name}", script)
         due = [name for name in NAMES if name not in passed]
-        assert run(runner, select(" ".join(NAMES))) == any(scripts[name] == "false" for name in due)
-        assert clone.take_ran() == due
         passed |= {name for name in due if scripts[name] == "true"}
+        assert run(runner, select(" ".join(NAMES))) == (not passed or any(scripts[name] == "false" for name in due))
+        assert clone.take_ran() == due
 
 
 def test_no_narrowed_ignored_or_edited_run_counts_as_a_pass(clone):
     clone.write("../sim-cluster", "false")
-    clone.write("../fuzz", "echo >> crates/dialect/lib.rs")
+    clone.write("../fuzz", "echo >> crates/dialect/Cargo.toml; true > crates/dialect/Cargo.toml")
     done = clone.campaign(SEEDS="2", MAKEFLAGS="i")
     assert [row(done, name) for name in NAMES] == ["passed | SEEDS=2", "FAILED | SEEDS=2", "not run"]
     (failure,) = clone.results.glob("sim-cluster-*")
