@@ -196,23 +196,20 @@ tests/js/node_modules/ready: tests/js/package-lock.json | .node/ready
 	@$(INSTALL) debootstrap debian-archive-keyring dpkg-dev iproute2
 	@$(call cached_tools,mkdir "$$tools"; $< "$$tools")
 
-# The program of the last release, built from git history: for the rolling upgrade of tests/released, and the benchmark.
-# It starts from a copy of this tree's release build to reuse dependencies. `tar -m` makes Cargo see our crates as changed.
+# The program of the commit in $<, built from git history with that commit's profile $(1).
+define make_released
+$(call cached_tools,mkdir -p "$$tools/source"; git archive "$$(cat $<)" | tar -x -C "$$tools/source"; \
+  (cd "$$tools/source"; CARGO_INCREMENTAL=0 cargo build --locked --profile $(1) --package quorate-cli --target-dir target); \
+  mv "$$tools/source/target/$(1)/quorate" "$$tools"; rm -rf "$$tools/source")
+endef
+
+# The last release: for the rolling upgrade of tests/released, and the benchmark.
 .released/ready: tests/released/cff7d396/commit | setup
-	@$(call cached_tools,mkdir -p "$$tools/source/target"; \
-	  if [ -d $(TARGET)/release ]; then cp -a $(TARGET)/release "$$tools/source/target"; fi; \
-	  git archive "$$(cat $<)" | tar -x -m -C "$$tools/source"; \
-	  (cd "$$tools/source"; cargo build --locked --release --package quorate-cli --target-dir target); \
-	  mv "$$tools/source/target/release/quorate" "$$tools"; rm -rf "$$tools/source")
+	@$(call make_released,release)
 
-# The program of 0.2.0, for the tests that upgrade from format level 3. Nothing measures it, so it is not optimised.
+# Release 0.2.0, for the tests that upgrade from format level 3. Nothing measures it, so it is not optimised.
 .released-level-3/ready: tests/released/1dc1ea0a/commit | setup
-	@$(call cached_tools,mkdir -p "$$tools/source"; \
-	  git archive "$$(cat $<)" | tar -x -m -C "$$tools/source"; \
-	  (cd "$$tools/source"; CARGO_INCREMENTAL=0 cargo build --locked --profile gate --package quorate-cli --target-dir target); \
-	  mv "$$tools/source/target/gate/quorate" "$$tools"; rm -rf "$$tools/source")
-
-campaign-tools: .released-level-3/ready
+	@$(call make_released,gate)
 
 .PHONY: test
 test: test-tools test-rust test-simulation test-end-to-end ## the quick, deterministic tests: Rust, simulations, real processes (docs/testing.md)
@@ -285,7 +282,7 @@ campaign-simulation campaign-end-to-end campaign-jepsen:
 .PHONY: campaign-tools
 campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready .venv-exporters/ready .conda-exporters/ready \
   .model-embedder/ready .venv-presidio/ready .conda-presidio/ready .venv-litellm/ready .conda-litellm/ready .venv-phoenix/ready \
-  .venv-frameworks/ready
+  .venv-frameworks/ready .released-level-3/ready
 	@$(INSTALL) haproxy prometheus strace systemd
 
 .PHONY: campaign-parallel
@@ -468,43 +465,46 @@ jepsen-soak: jepsen-ready ## the same for HOURS=2, each workload with each nemes
 jepsen-planted: jepsen-ready ## plant one mistake after the other into the program; a run must find each (long; docs/jepsen.md names them)
 	cargo xtask planted
 
+# `dist` is the build of the packages, and the only one whose figures are published.
+PROFILE := release
+BENCH_BIN = $(TARGET)/$(PROFILE)
 BASELINE ?= .released/quorate
 BENCH_FULL_SIZE := --keys-max 1000000
 BENCH_ARGS ?= --rounds 5 --seconds 1 $(BENCH_FULL_SIZE)
-# A partial run only prints its tables.
-BENCH_IS_PARTIAL = $(filter --only --body --keys-max,$(subst $(BENCH_FULL_SIZE),,$(BENCH_ARGS)))
+# Another build or a partial run only prints its tables.
+BENCH_ONLY_PRINTS = $(filter-out dist,$(PROFILE))$(filter --only --body --keys-max,$(subst $(BENCH_FULL_SIZE),,$(BENCH_ARGS)))
 # LiteLLM is measured if `make .venv-litellm/ready` has installed it. It gets a network of its own, which needs root.
 LITELLM ?= $(if $(filter 0,$(shell id -u)),$(wildcard $(CURDIR)/.venv-litellm/bin/litellm))
 LOOPBACK_ONLY := unshare --net sh -c 'ip link set lo up && exec "$$@"' sh
 
 .PHONY: bench-binaries
 bench-binaries: setup
-	cargo build --release --package quorate-cli --package quorate-bench
+	cargo build --profile $(PROFILE) --package quorate-cli --package quorate-bench
 
 .PHONY: bench
-bench: bench-binaries ## measure against nginx, a bare proxy, LiteLLM and the last release (BASELINE=other/quorate); writes docs/performance-results.md
+bench: bench-binaries ## measure against nginx, a bare proxy, LiteLLM and the last release (BASELINE=other/quorate); PROFILE=dist writes docs/performance-results.md
 	@$(INSTALL) nginx-light iproute2
 	@$(if $(filter .released/%,$(BASELINE)),$(MAKE) --no-print-directory .released/ready)
-	ulimit -n hard; $(if $(LITELLM),$(LOOPBACK_ONLY)) $(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate \
+	ulimit -n hard; $(if $(LITELLM),$(LOOPBACK_ONLY)) $(BENCH_BIN)/quorate-bench --quorate $(BENCH_BIN)/quorate \
 	  $(if $(BASELINE),--baseline $(abspath $(BASELINE))) $(if $(LITELLM),--litellm $(LITELLM)) \
-	  $(if $(BENCH_IS_PARTIAL),,--report $(TARGET)/bench.md --plots docs) $(BENCH_ARGS)
-	@$(if $(BENCH_IS_PARTIAL),,\
+	  $(if $(BENCH_ONLY_PRINTS),,--report $(TARGET)/bench.md --plots docs) $(BENCH_ARGS)
+	@$(if $(BENCH_ONLY_PRINTS),,\
 	  sed -i -e '5r $(TARGET)/bench.md' -e '6,$$d' docs/performance-results.md)
 
 .PHONY: soak
-soak: bench-binaries ## three nodes serve new end users and must level off (MINUTES=120 BINARY=other/quorate); by default, plots into docs/
-	$(TARGET)/release/quorate-bench --quorate $(or $(BINARY),$(TARGET)/release/quorate) --soak $(or $(MINUTES),120) \
-	  --plots $(or $(PLOTS),$(if $(MINUTES)$(BINARY),$(TARGET),docs))
+soak: bench-binaries ## three nodes serve new end users and must level off (MINUTES=120 BINARY=other/quorate); PROFILE=dist plots into docs/
+	$(BENCH_BIN)/quorate-bench --quorate $(or $(BINARY),$(BENCH_BIN)/quorate) --soak $(or $(MINUTES),120) \
+	  --plots $(or $(PLOTS),$(if $(MINUTES)$(BINARY)$(filter-out dist,$(PROFILE)),$(TARGET),docs))
 
 .PHONY: instructions
 instructions: bench-binaries ## count a node's instructions per request with callgrind; fails at 5 % over tests/bench/instructions.json
 	@$(INSTALL) valgrind
-	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --instructions tests/bench/instructions.json
+	$(BENCH_BIN)/quorate-bench --quorate $(BENCH_BIN)/quorate --instructions tests/bench/instructions.json
 
 .PHONY: quality-routing
 quality-routing: bench-binaries .venv/ready ## only the accuracy of learned routing (DATA=folder)
-	$(TARGET)/release/quorate-bench quality routing $(DATA)
-	QUORATE_BIN=$(TARGET)/release/quorate ROUTING_EXAMPLES=$(DATA)/routing/mmlu.jsonl.gz \
+	$(BENCH_BIN)/quorate-bench quality routing $(DATA)
+	QUORATE_BIN=$(BENCH_BIN)/quorate ROUTING_EXAMPLES=$(DATA)/routing/mmlu.jsonl.gz \
 	  .venv/bin/python -m pytest -rP tests/learning/test_online.py
 
 .PHONY: quality
@@ -514,4 +514,4 @@ quality: $(patsubst %,.venv-%/ready,access cluster exporters frameworks lint lit
 quality: setup .venv/ready .conda-llama/ready .model-embedder/ready quality-routing ## accuracy of the semantic cache, guardrails and learned routing (DATA=folder; tests/bench/README.md); needs root
 	cargo fetch --locked
 	PYTHONPATH=tests .venv/bin/python tests/content/embed_questions.py $(DATA)/banking77/train.csv $(TARGET)/banking77.jsonl
-	$(TARGET)/release/quorate-bench quality $(DATA) $(TARGET)/banking77.jsonl
+	$(BENCH_BIN)/quorate-bench quality $(DATA) $(TARGET)/banking77.jsonl
