@@ -24,13 +24,13 @@ RUN_ELSEWHERE = {
     "make demo-stop": "campaign-demo",
     "make jepsen": "jepsen",
     "make jepsen-planted": "jepsen-planted",
-    "make setup": "gate-binaries",
+    "make test": "test",
     "make test-end-to-end": "test",
     "make test-rust": "test",
     "make test-simulation": "test",
 }
 # Neither the gate nor the campaign runs these: a release build, and hours of faults.
-RUN_BY_HAND = {"cargo install", "make jepsen-soak"}
+RUN_BY_HAND = {"make run", "make jepsen-soak"}
 # Fragments of imaginary changes to the source, by page. Nothing compiles them.
 RUST_FRAGMENTS = {"docs/CONTRIBUTING.md": 5, "docs/STYLE.md": 1}
 
@@ -56,7 +56,7 @@ def test_every_example_is_run_or_listed():
 def test_the_build_commands_name_only_what_exists():
     text, makefile = "\n".join(build_lines()), (ROOT / "Makefile").read_text()
     targets = {*re.findall(r'(?:\bmake |CAMPAIGN_PARTS=")([\w-]+)', text), *RUN_ELSEWHERE.values()}
-    assert targets <= set(re.findall(r"(?m)^([\w-]+):", makefile))
+    assert targets <= set(" ".join(re.findall(r"(?m)^([\w -]+):(?!=)", makefile)).split())
     for line in re.findall(r"(?m)^make .*", text):
         for variable in re.findall(r" ([A-Z_]+)=", line):
             assert f"$({variable})" in makefile, f"the Makefile does not read {variable}"
