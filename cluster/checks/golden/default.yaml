@@ -426,7 +426,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: prod-quorate-found-139f98bf
+  name: prod-quorate-found-a3c0c25b
   namespace: "gateway"
   labels:
     app.kubernetes.io/name: quorate
