@@ -1,7 +1,7 @@
 //! Builds RocksDB from the sources in the published `librocksdb-sys`, without running that crate's build script.
 //!
 //! That script compiles 340 files one by one for each profile, which costs 50 CPU-minutes because each reads the same
-//! headers again. This one compiles twelve files to a unit, once per machine. docs/install.md lists its variables.
+//! headers again. This one compiles many files to a unit, once per machine. docs/install.md lists its variables.
 
 mod archive;
 mod recipe;

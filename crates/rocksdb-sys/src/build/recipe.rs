@@ -6,10 +6,21 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Larger units cost fewer CPU-seconds but more memory, and leave cores idle at the end.
-const FILES_PER_UNIT: usize = 12;
+const FILES_PER_UNIT: usize = 36;
 
-/// As the crate's own build script, for Linux with the `lz4` feature, optimised and without warnings.
-const FLAGS: &str = "-std=c++20 -O3 -fPIC -ffunction-sections -fdata-sections -w -include cstdint \
+/// The starts of the paths of features that a node never reaches. Using one fails at link time.
+const UNUSED: &str = "db/db_impl/db_impl_follower db/experimental db/repair env/fs_on_demand \
+    table/external_table table/sst_file_dumper table/sst_file_reader test_util/transaction_ tools/ \
+    utilities/agg_merge/ utilities/backup/ utilities/blob_db/ utilities/cache_dump_ utilities/cassandra/ \
+    utilities/checkpoint/ utilities/copy_engine/ utilities/env_mirror utilities/fault_injection_ \
+    utilities/option_change_migration/ utilities/persistent_cache/ utilities/secondary_index/ \
+    utilities/simulator_cache/ utilities/sorted_run_builder/ utilities/transactions/lock/ \
+    utilities/transactions/optimistic_ utilities/transactions/pessimistic_ \
+    utilities/transactions/transaction_ utilities/transactions/write_";
+
+/// As the crate's own build script, for Linux with the `lz4` feature, and without warnings.
+/// `-Os` compiles in two thirds of the time of `-O3`, and RocksDB runs about 2 % of a busy node's instructions.
+const FLAGS: &str = "-std=c++20 -Os -fPIC -ffunction-sections -fdata-sections -w -include cstdint \
     -DLZ4=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX \
     -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT \
     -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT";
@@ -46,7 +57,7 @@ impl Recipe {
 
     /// `rocksdb-<crate version>-<hash of the compiler>-<hash of the flags>`.
     pub(super) fn folder_name(&self) -> String {
-        let flags = format!("{FLAGS} {CPU_FLAGS} {FILES_PER_UNIT}");
+        let flags = format!("{FLAGS} {CPU_FLAGS} {FILES_PER_UNIT} {UNUSED}");
         format!(
             "rocksdb-{}-{:08x}-{:08x}",
             env!("CARGO_PKG_VERSION"),
@@ -100,12 +111,13 @@ impl Recipe {
     }
 }
 
-/// The text of each unit: up to twelve `#include` lines. RocksDB's own version file needs its own build system.
+/// The text of each unit: its `#include` lines. RocksDB's own version file needs its own build system.
 fn unit_texts(listed: &str) -> Vec<String> {
     let files: Vec<&str> = listed
         .lines()
         .map(str::trim)
         .filter(|file| !file.is_empty() && *file != "util/build_version.cc")
+        .filter(|file| !UNUSED.split_whitespace().any(|start| file.starts_with(start)))
         .collect();
     files
         .chunks(FILES_PER_UNIT)
