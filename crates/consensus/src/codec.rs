@@ -16,18 +16,17 @@ pub(crate) use stored_records::{
 };
 pub(crate) use streamed_record::{Part, write_record};
 
-use envelope::{RECORD_MAX, STATE_MAX, layout};
+use bincode::de::{BorrowDecode, BorrowDecoder};
+use bincode::error::DecodeError;
+use bincode::serde::BorrowCompat;
+use envelope::{LAYOUT, STATE_MAX};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// Encodes a record in its envelope.
 pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
     let mut bytes = vec![0; HEADER_LEN];
-    let written = match kind.bytes_max() {
-        RECORD_MAX => bincode::serde::encode_into_std_write(value, &mut bytes, layout::<RECORD_MAX>()),
-        _ => bincode::serde::encode_into_std_write(value, &mut bytes, layout::<STATE_MAX>()),
-    };
-    written.expect("our structures have no field that cannot be written to memory");
+    append(&mut bytes, value);
     seal(kind, bytes)
 }
 
@@ -38,27 +37,35 @@ pub(crate) fn decode<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T,
 
 /// Decodes the output of [`append`], with the size limit of `kind`.
 pub(crate) fn decode_payload<T: DeserializeOwned>(kind: Kind, payload: &[u8]) -> Result<T, CodecError> {
-    let read = match kind.bytes_max() {
-        RECORD_MAX => bincode::serde::decode_from_slice(payload, layout::<RECORD_MAX>()),
-        _ => bincode::serde::decode_from_slice(payload, layout::<STATE_MAX>()),
-    };
-    match read {
-        Ok((value, used)) if used == payload.len() => Ok(value),
+    match bincode::borrow_decode_from_slice_with_context(payload, LAYOUT, kind) {
+        Ok((Limited(value), used)) if used == payload.len() => Ok(value),
         Ok((_, used)) => Err(CodecError::Length { claimed: used as u64, present: payload.len() as u64 }),
         Err(cause) => Err(CodecError::Unreadable { kind: kind.code(), cause: cause.to_string() }),
     }
 }
 
+/// A value that is decoded within the size limit of its record's kind.
+struct Limited<T>(T);
+
+impl<'de, T: DeserializeOwned> BorrowDecode<'de, Kind> for Limited<T> {
+    fn borrow_decode<D: BorrowDecoder<'de, Context = Kind>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        // bincode's limit is a constant, so a smaller kind starts with the difference counted as read.
+        let excess = STATE_MAX - decoder.context().bytes_max();
+        decoder.claim_bytes_read(excess)?;
+        BorrowCompat::borrow_decode(decoder).map(|value| Self(value.0))
+    }
+}
+
 /// Appends the record without its envelope.
 pub(crate) fn append<T: Serialize>(bytes: &mut Vec<u8>, value: &T) {
-    bincode::serde::encode_into_std_write(value, bytes, layout::<STATE_MAX>())
+    bincode::serde::encode_into_std_write(value, bytes, LAYOUT)
         .expect("our structures have no field that cannot be written to memory");
 }
 
 /// Returns the encoded size of a record without its envelope.
 pub(crate) fn size_of<T: Serialize>(value: &T) -> usize {
     let mut counter = bincode::enc::write::SizeWriter::default();
-    let counted = bincode::serde::encode_into_writer(value, &mut counter, layout::<RECORD_MAX>());
+    let counted = bincode::serde::encode_into_writer(value, &mut counter, LAYOUT);
     counted.map_or(usize::MAX, |()| counter.bytes_written)
 }
 

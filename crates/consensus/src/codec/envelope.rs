@@ -4,7 +4,7 @@ use super::CodecError;
 use bincode::config::{Configuration, Fixint, Limit, LittleEndian};
 
 /// The largest ordinary record. A false length cannot make the decoder allocate more than this.
-pub(super) const RECORD_MAX: usize = 64 << 20;
+const RECORD_MAX: usize = 64 << 20;
 
 /// The largest state record. A snapshot holds the whole cluster's state in one record.
 pub(super) const STATE_MAX: usize = 3 << 30;
@@ -14,11 +14,9 @@ pub(crate) const HEADER_LEN: usize = 12;
 
 const MAGIC: u8 = 0xD7;
 
-type Layout<const MAX: usize> = Configuration<LittleEndian, Fixint, Limit<MAX>>;
-
-pub(super) const fn layout<const MAX: usize>() -> Layout<MAX> {
-    bincode::config::legacy().with_limit::<MAX>()
-}
+/// The only layout, because each would compile every encoder and decoder again. Encoders ignore its limit.
+pub(super) const LAYOUT: Configuration<LittleEndian, Fixint, Limit<STATE_MAX>> =
+    bincode::config::legacy().with_limit();
 
 /// The kind of a record. The numbers are stored: add new ones, but never change them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 //! The header has the payload's length and checksum, and files can only be appended to. Each part is therefore
 //! encoded twice: once to measure it, and once to write it.
 
-use super::envelope::{Kind, STATE_MAX, header, layout};
+use super::envelope::{Kind, LAYOUT, header};
 use bincode::error::EncodeError;
 use serde::Serialize;
 use std::io::{self, BufWriter, Write};
@@ -29,7 +29,7 @@ struct Measurement {
 impl<'a> Part<'a> {
     pub(crate) fn new(value: impl Serialize + 'a) -> Self {
         let encode: Encoder<'a> =
-            Box::new(move |out| bincode::serde::encode_into_std_write(&value, out, layout::<STATE_MAX>()));
+            Box::new(move |out| bincode::serde::encode_into_std_write(&value, out, LAYOUT));
         let mut measured = Measurement::default();
         // Dropping the writer flushes it.
         encode(&mut BufWriter::new(&mut measured))

@@ -186,6 +186,19 @@ fn a_false_length_does_not_allocate() {
 }
 
 #[test]
+fn each_kind_decodes_up_to_its_own_limit() {
+    let decodes = |kind: Kind, n_bytes: usize| {
+        let mut payload = Vec::new();
+        append(&mut payload, &"x".repeat(n_bytes - size_of(&"")));
+        decode_payload::<String>(kind, &payload).is_ok()
+    };
+    let limit = Kind::Entry.bytes_max();
+    assert!(decodes(Kind::Entry, limit));
+    assert!(!decodes(Kind::Entry, limit + 1));
+    assert!(decodes(Kind::StateV3, limit + 1));
+}
+
+#[test]
 fn size_of_equals_the_encoded_size() {
     assert_eq!(size_of(&batch()) + HEADER_LEN, encode(Kind::Entry, &batch()).len());
 }
