@@ -4,6 +4,7 @@ use crate::codec::{self, Kind};
 use crate::host::{self, Disk, Durability, Table, Tables, Write};
 use crate::store_error::StoreError;
 use quorate_domain::GroupId;
+use quorate_membership::Levels;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,8 +17,8 @@ pub(crate) const META: Table = Table("meta");
 
 /// The format of a new database. Every release reads it.
 const FIRST_FORMAT: u64 = 1;
-/// The newest format: a log of a cluster at level 4. Format 2 may hold entries of level 3.
-const FORMAT: u64 = 3;
+/// The newest format. A log of format `n` may hold entries of levels up to `n + 1`.
+const FORMAT: u64 = Levels::OURS.max as u64 - 1;
 const FORMAT_TAG: u8 = 0;
 
 /// A builder of keys. Each key starts with the group id, so that several Raft groups could share a disk.
