@@ -81,8 +81,9 @@ touch "$$tools/ready"; rm -rf $(@D); ln -s "$$tools" $(@D)
 endef
 
 # A virtual environment with what a list names. $(1) are further options for pip.
+# The system's Python comes first, because one that pyenv has built takes half as long again.
 define make_venv
-python=python3; python3 -c 'import ensurepip, venv' 2>/dev/null || python=/usr/bin/python3; \
+python=/usr/bin/python3; $$python -c 'import ensurepip, tomllib' 2>/dev/null || python=python3; \
 $(call cached_tools,$$python -m venv "$$tools"; \
   "$$tools/bin/pip" install --quiet --disable-pip-version-check $(1) -r $<,$$($$python -c 'import sys; print(sys.executable + sys.version)'))
 endef
