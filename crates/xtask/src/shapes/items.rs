@@ -146,8 +146,7 @@ impl Description<'_> {
         // `impl From<Ours> for String` belongs to `Ours`.
         self.item = our_names(&ty).chain(our_names(&implemented)).next().unwrap_or_default().to_owned();
         self.set_self(&ty);
-        // A program cannot call `Drop::drop`.
-        if !implemented.is_empty() && implemented != "Drop" {
+        if !implemented.is_empty() {
             self.add(&format!("impl {implemented}{}", self.suffix), &self.scope.where_clause());
         }
         for member in &block.items {

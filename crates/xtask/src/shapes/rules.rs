@@ -1,10 +1,13 @@
 //! Decides which differences from a release break a program, and which new types could never grow.
 
-use super::record::{EXHAUSTIVE, Key, PROVIDED, REQUIRED, Record, TYPE, is_internal};
+use super::record::{EXHAUSTIVE, EXTENSIBLE, Key, PROVIDED, REQUIRED, Record, TYPE, is_internal, our_names};
 use std::collections::BTreeSet;
 
 const RELEASED_ITEMS: &str = "docs/STYLE.md#released-items";
 const NEW_ITEMS: &str = "docs/STYLE.md#new-items";
+
+/// The one trait that a program cannot call, and that can break it by being added.
+const DROP: &str = "impl Drop";
 
 /// Lines of the `exports.txt` of `1dc1ea0a` that never compiled: only the function `merge` was public.
 const NEVER_EXPORTED: &[&str] = &["quorate_prices::merge::Merged", "quorate_prices::merge::merge"];
@@ -15,7 +18,7 @@ pub(super) fn findings(releases: &[Record], current: &Record) -> BTreeSet<String
     let mut found: BTreeSet<_> = releases.iter().flat_map(|release| breaks(release, current)).collect();
     for (key @ Key { item, member }, shape) in &current.shapes {
         let is_new = || releases.iter().all(|release| !release.shapes.contains_key(key));
-        if member == TYPE && shape.starts_with(EXHAUSTIVE) && !is_internal(item) && is_new() {
+        if member == TYPE && shape.starts_with(EXHAUSTIVE) && is_new() {
             found.insert(format!("{item}: a new public type must be #[non_exhaustive] ({NEW_ITEMS})"));
         }
     }
@@ -25,7 +28,11 @@ pub(super) fn findings(releases: &[Record], current: &Record) -> BTreeSet<String
 /// Returns the changes that can stop a program from compiling. Both records must use the same names.
 pub(super) fn breaks(released: &Record, current: &Record) -> BTreeSet<String> {
     let changed = released.shapes.iter().filter_map(|(key, old)| match current.shapes.get(key) {
+        _ if key.member.starts_with(DROP) || our_names(old).any(is_internal) => None,
         Some(new) if is_compatible(old, new) => None,
+        Some(new) if old.starts_with(EXHAUSTIVE) && new.starts_with(EXTENSIBLE) => {
+            Some((key, "changed: it has a private field or #[non_exhaustive]".to_owned()))
+        }
         Some(new) => Some((key, format!("changed from `{old}` to `{new}`"))),
         // The removal of a type or variant is reported once, without its members.
         None if parent(key).is_some_and(|parent| !current.shapes.contains_key(&parent)) => None,
@@ -36,6 +43,9 @@ pub(super) fn breaks(released: &Record, current: &Record) -> BTreeSet<String> {
         let is_exhaustive = released.shapes.get(&parent(key)?)?.starts_with(EXHAUSTIVE);
         if key.member.starts_with("field ") || key.member.starts_with("variant ") {
             is_exhaustive.then(|| (key, "was added".to_owned()))
+        } else if key.member.starts_with(DROP) {
+            let is_field = |it: &Key| it.item == key.item && it.member.starts_with("field ");
+            released.shapes.keys().any(is_field).then(|| (key, "stops moves out of its fields".to_owned()))
         } else {
             shape.starts_with(REQUIRED).then(|| (key, "was added without a default".to_owned()))
         }

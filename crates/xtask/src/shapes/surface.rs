@@ -74,7 +74,7 @@ fn recorded_names(index: &Index, paths: &[(String, Target)]) -> Vec<String> {
     names.collect()
 }
 
-/// Keeps the shapes of the `reached` items, and of every type that a kept shape mentions.
+/// Keeps the shapes of the `reached` items, and of every stable type that a kept shape mentions.
 fn reachable(mut shapes: BTreeMap<Key, String>, mut reached: BTreeSet<String>) -> Record {
     let mut record = Record::default();
     loop {
@@ -86,7 +86,8 @@ fn reachable(mut shapes: BTreeMap<Key, String>, mut reached: BTreeSet<String>) -
         if found.is_empty() {
             return record;
         }
-        reached.extend(found.iter().flat_map(|(_, shape)| our_names(shape)).map(str::to_owned));
+        let mentioned = found.iter().flat_map(|(_, shape)| our_names(shape));
+        reached.extend(mentioned.filter(|name| !is_internal(name)).map(str::to_owned));
         record.shapes.extend(found);
     }
 }

@@ -37,6 +37,8 @@ const RELEASED: &[(&str, &str)] = &[
         pub const KINDS: [&str; COUNT] = [];
         pub fn run() -> anyhow::Result<()> {}
         quorate_base::record! { #[derive(Default)] Size { width: u8, height: u8 } }
+        #[doc(hidden)] /** Unstable. */ pub mod internal { pub enum Step { Open } }
+        pub fn take(step: internal::Step) {}
         // more",
     ),
     (
@@ -83,6 +85,7 @@ const BREAKS: &[(&str, &str, &str)] = &[
     ("flush(&self) {}", "flush(&self);", "Store: fn flush changed"),
     ("Key: Ord", "Key: Copy", "Store: type Key changed"),
     ("Store: Sync", "Store: Sync + Send", "Store: type changed"),
+    ("// more", "impl Drop for Order {}", "Order: impl Drop stops moves"),
     ("Clone, ", "", "Order: impl Clone was removed"),
     ("#[from]", "", "Failure: impl From<std::io::Error> was removed"),
     ("impl From<Till> for String {}", "", "Till: impl From<quorate_shop::Till> for String was removed"),
@@ -120,6 +123,8 @@ const COMPATIBLE: &[&[(&str, &str)]] = &[
     &[("impl Till {", "impl Till { pub fn close(self) {}")],
     &[("fn get(&self);", "fn get(&self) {} fn put(&self) {}")],
     &[("pub fn run", "pub const fn run")],
+    &[("// base", "impl Drop for Id {}")],
+    &[("Step { Open }", "Step { Open(u8), Close }"), ("internal::Step)", "internal::Step, now: bool)")],
     &[("impl Private for Till {}", "")],
     &[("Close,", "Close, #[cfg(test)] Crash,")],
 ];
@@ -162,16 +167,14 @@ fn a_new_public_type_must_be_able_to_grow() {
         ["pub enum New { A }", "pub struct New { pub a: u8 }", "pub struct New(pub u8);", "pub struct New;"]
     {
         assert_eq!(findings(&[("// more", new)]), [message]);
-        let internal = "#[doc(hidden)] /** Unstable. */ pub mod internal { pub use crate::new::New; }";
-        for allowed in [
-            format!("#[non_exhaustive] {new}"),
-            new.replacen("pub", "pub(crate)", 1),
-            format!("mod new {{ {new} }} {internal} pub fn make() -> new::New {{}}"),
-        ] {
+        let internal = ("mod internal {", "mod internal { pub use crate::new::New;");
+        for allowed in [format!("#[non_exhaustive] {new}"), new.replacen("pub", "pub(crate)", 1)] {
             assert_eq!(findings(&[("// more", &allowed)]), [""; 0], "{allowed}");
         }
-        let also_public = format!("mod new {{ {new} }} {internal} pub use internal::New;");
-        assert_eq!(findings(&[("// more", &also_public)]), [message]);
+        let only_internal = format!("mod new {{ {new} }} pub fn make() -> new::New {{}}");
+        assert_eq!(findings(&[internal, ("// more", &only_internal)]), [""; 0]);
+        let also_public = format!("mod new {{ {new} }} pub use internal::New;");
+        assert_eq!(findings(&[internal, ("// more", &also_public)]), [message]);
     }
     assert_eq!(findings(&[("// more", "pub struct New { pub a: u8, b: u8 }")]), [""; 0]);
 }
