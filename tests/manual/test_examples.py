@@ -54,6 +54,9 @@ def test_the_readme_starts_a_local_cluster_and_a_gateway(reader):
         return sum(is_ready(url) and httpx.get(f"{url}/startupz").is_success for url in urls) >= 3
 
     eventually(printed_three_ready_nodes, WAIT_S, "the addresses of three ready nodes")
+    advice = eventually(lambda: re.search(r"another shell:(.*)Ctrl-C", (reader.home / "dev.log").read_text(), re.S))
+    reader.sh(f"({advice[1]}) >response.json")
+    assert json.loads((reader.home / "response.json").read_text())["choices"]
     reader.sh("kill -INT $DEV")
     start_readme_node(reader)
     reader.sh("wait $DEV")

@@ -105,6 +105,14 @@ impl Output {
     }
 }
 
+/// Returns a `curl` command that sends a first chat request. `url` ends with `/v1`.
+pub(crate) fn example_request(url: &str, key: &str, model: &str) -> String {
+    format!(
+        "curl {url}/chat/completions -H \"authorization: Bearer {key}\" -H 'content-type: application/json' \
+         -d '{{\"model\": \"{model}\", \"messages\": [{{\"role\": \"user\", \"content\": \"Hello\"}}]}}'"
+    )
+}
+
 /// Prints a message to standard error.
 pub(crate) fn tell(text: &str) {
     // A failed write is ignored, because there is no other place to report it.

@@ -6,7 +6,7 @@ mod node_process;
 
 use crate::admin_client::Client;
 use crate::error::CliError;
-use crate::output::tell;
+use crate::output::{example_request, tell};
 use clap::Args;
 use cluster_directory::ClusterDirectory;
 use node_process::{NodeProcess, POLL_INTERVAL, START_TIMEOUT};
@@ -114,7 +114,7 @@ impl Dev {
         first.put("/autopilot", &json!({ "stable_ms": STABLE_MS })).await?;
         members[0].wait_until(async || has_all_voters(&first).await == Some(true)).await?;
         first.post("/apply", &source.objects()).await?;
-        self.announce(dir, members, &token, source.fake_url())?;
+        self.announce(dir, members, &token, source.fake_url().as_deref())?;
         node_process::report_exits(members).await;
         Ok(())
     }
@@ -124,7 +124,7 @@ impl Dev {
         dir: &ClusterDirectory,
         members: &[NodeProcess],
         token: &str,
-        fake: Option<String>,
+        fake: Option<&str>,
     ) -> Result<(), CliError> {
         let nodes: Vec<Value> = members.iter().map(NodeProcess::ready).collect();
         let ready = json!({ "admin_token": token, "fake_provider_url": fake, "nodes": nodes });
@@ -153,7 +153,9 @@ impl Dev {
                 first.admin_url,
                 token_file.display()
             ));
-            tell("  quorate key create --budget 100k");
+            tell("  KEY=$(quorate key create --budget 100k | tail -n 1)");
+            let model = if fake.is_some() { "gpt-4o-mini" } else { "ROUTE" };
+            tell(&format!("  {}", example_request(&format!("{}/v1", first.client_url), "$KEY", model)));
         }
         tell("Ctrl-C stops the cluster");
         Ok(())

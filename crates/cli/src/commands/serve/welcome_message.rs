@@ -3,7 +3,7 @@
 use crate::admin_client::Client;
 use crate::commands::generate_starter_config::KEY_FILE;
 use crate::error::CliError;
-use crate::output::{Output, cell};
+use crate::output::{Output, cell, example_request};
 use crate::read_input_file;
 use quorate_node::Settings;
 use serde_json::{Value, json};
@@ -50,10 +50,9 @@ pub(crate) async fn welcome(settings: &Settings, output: &Output) -> Result<(), 
         };
         let model = example_model(&client.get("/routes").await?["items"]);
         text += &format!(
-            "\n\nKey:      {key}\nConsole:  {console}\nCLI:      export QUORATE_SERVER={admin} QUORATE_TOKEN_FILE={token_path}\n\n\
-             curl {url}/chat/completions -H \"authorization: Bearer {key}\" -H 'content-type: application/json' \
-             -d '{{\"model\": \"{model}\", \"messages\": [{{\"role\": \"user\", \"content\": \"Hello\"}}]}}'"
+            "\n\nKey:      {key}\nConsole:  {console}\nCLI:      export QUORATE_SERVER={admin} QUORATE_TOKEN_FILE={token_path}\n\n"
         );
+        text += &example_request(&url, &key, &model);
     }
     output.sentence(&text, &json!({ "client_url": url, "admin_url": admin }));
     Ok(())
