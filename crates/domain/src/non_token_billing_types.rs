@@ -26,12 +26,13 @@ impl ServiceTier {
     /// Finds the tier that a vendor's name stands for, in upper or lower case.
     #[must_use]
     pub fn named(name: &str) -> Self {
-        const NAMES: [(&str, ServiceTier); 21] = [
+        const NAMES: [(&str, ServiceTier); 22] = [
             ("default", ServiceTier::Ordinary),
             ("standard", ServiceTier::Ordinary),
             ("auto", ServiceTier::Ordinary),
             ("", ServiceTier::Ordinary),
             ("on_demand", ServiceTier::Ordinary),
+            ("on_demand_offpeak", ServiceTier::Ordinary),
             ("standard_only", ServiceTier::Ordinary),
             ("unspecified", ServiceTier::Ordinary),
             ("service_tier_unspecified", ServiceTier::Ordinary),

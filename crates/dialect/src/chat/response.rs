@@ -20,6 +20,7 @@ pub(crate) mod error_classification;
 pub(crate) mod error_event_to_and_from_body;
 pub(crate) mod finish_reason;
 pub(crate) mod full_decode;
+mod image_usage;
 pub(crate) mod model_and_finish_reasons;
 pub(crate) mod parse_usage;
 pub(crate) mod provider_error;

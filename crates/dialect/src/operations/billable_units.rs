@@ -1,6 +1,7 @@
 //! Measures a non-chat request in the units that providers bill for it.
 
 use crate::api_and_operation_enums::operation::Operation;
+use crate::wire::json_scan::string_value;
 use crate::wire::multipart::Form;
 use crate::wire::request_error::InvalidRequest;
 use serde::Deserialize;
@@ -10,6 +11,8 @@ use std::borrow::Cow;
 /// The fields in which compatible providers take the number of images.
 const IMAGE_COUNTS: [&str; 3] = ["n", "num_images", "batch_size"];
 
+/// The frames of a GIF whose request has no `frame_count`.
+const GIF_FRAMES: u32 = 9;
 /// Cohere splits a document into chunks of this many tokens, query included.
 const CHUNK_TOKENS: u64 = 500;
 
@@ -74,6 +77,10 @@ struct Fields<'a> {
     #[serde(borrow)]
     batch_size: Option<&'a RawValue>,
     #[serde(borrow)]
+    frame_count: Option<&'a RawValue>,
+    #[serde(borrow)]
+    output_format: Option<&'a RawValue>,
+    #[serde(borrow)]
     input: Option<&'a RawValue>,
     #[serde(borrow)]
     speed: Option<&'a RawValue>,
@@ -94,7 +101,13 @@ impl Workload {
         let text_bytes = body.len() as u64;
         if operation == Operation::Images {
             let counts = [fields.n, fields.num_images, fields.batch_size].map(|count| count.map(number_text));
-            return Ok(Self::Images { count: image_count(counts)?, uploads: 0, text_bytes });
+            let format = fields.output_format.and_then(string_value);
+            let frames = frames(format.as_deref(), fields.frame_count.map(number_text))?;
+            return Ok(Self::Images {
+                count: image_count(counts)?.saturating_mul(frames),
+                uploads: 0,
+                text_bytes,
+            });
         }
         Ok(if operation == Operation::Speech { fields.speech(text_bytes) } else { fields.rerank(text_bytes) })
     }
@@ -116,7 +129,9 @@ impl Workload {
             return Ok(Self::Transcription { uploads, audio_bytes, text_bytes });
         }
         let [n, num_images, batch_size] = IMAGE_COUNTS.map(|field| form.text(field));
-        Ok(Self::Images { count: image_count([n?, num_images?, batch_size?])?, uploads, text_bytes })
+        let frames = frames(form.text("output_format")?, form.text("frame_count")?)?;
+        let count = image_count([n?, num_images?, batch_size?])?.saturating_mul(frames);
+        Ok(Self::Images { count, uploads, text_bytes })
     }
 }
 
@@ -153,12 +168,27 @@ fn number_text(value: &RawValue) -> &str {
 
 /// Returns the largest of the [`IMAGE_COUNTS`], and at least 1.
 fn image_count(counts: [Option<&str>; 3]) -> Result<u32, InvalidRequest> {
-    IMAGE_COUNTS.into_iter().zip(counts).try_fold(1, |largest: u32, (field, count)| {
-        let Some(count) = count.map(str::trim).filter(|count| !count.is_empty()) else { return Ok(largest) };
-        let count = count.strip_suffix(".0").unwrap_or(count).parse();
-        let count = count.map_err(|_| InvalidRequest::WrongType { field, expected: "a whole number" })?;
-        Ok(largest.max(count))
-    })
+    IMAGE_COUNTS
+        .into_iter()
+        .zip(counts)
+        .try_fold(1, |largest: u32, (field, count)| Ok(largest.max(whole_number(field, count)?.unwrap_or(1))))
+}
+
+/// Returns the frames of each image, all of which the model generates.
+fn frames(format: Option<&str>, frame_count: Option<&str>) -> Result<u32, InvalidRequest> {
+    let is_animated = format.is_some_and(|format| format.trim().eq_ignore_ascii_case("gif"));
+    Ok(if is_animated { whole_number("frame_count", frame_count)?.unwrap_or(GIF_FRAMES).max(1) } else { 1 })
+}
+
+fn whole_number(field: &'static str, text: Option<&str>) -> Result<Option<u32>, InvalidRequest> {
+    let text = text.map(str::trim).filter(|text| !text.is_empty());
+    let number = text.map(|text| text.strip_suffix(".0").unwrap_or(text).parse()).transpose();
+    number.map_err(|_| InvalidRequest::WrongType { field, expected: "a whole number" })
+}
+
+/// Checks whether an `output_format` asks for a vector image.
+pub(super) fn is_svg(format: &str) -> bool {
+    format.trim().eq_ignore_ascii_case("svg")
 }
 
 #[cfg(test)]

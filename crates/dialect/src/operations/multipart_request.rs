@@ -2,7 +2,7 @@
 //!
 //! The body may be large, so only the model name and a transcript's format are replaced, and nothing is copied.
 
-use super::billable_units::Workload;
+use super::billable_units::{Workload, is_svg};
 use super::non_chat_request::MULTIPLE_IMAGES_IN_STREAM;
 use super::transcript_format::{RenderedTranscript, TranscriptFormat, TranscriptModel};
 use crate::api_and_operation_enums::operation::Operation;
@@ -26,6 +26,7 @@ pub struct FormRequest {
     n_files: u64,
     files_bytes: u64,
     workload: Workload,
+    wants_svg: bool,
     /// `None` if the response is not a buffered transcript in a known format, or must keep that format.
     transcript: Option<Transcript>,
 }
@@ -81,9 +82,16 @@ impl FormRequest {
             stream,
             n_files: form.files().count() as u64,
             files_bytes: form.files().map(|file| file.content.len() as u64).sum(),
+            wants_svg: form.text("output_format").is_ok_and(|format| format.is_some_and(is_svg)),
             workload: Workload::of_form(operation, &form, body.len() as u64)?,
             body: body.clone(),
         })
+    }
+
+    /// Checks whether it asks for an SVG image, which OpenAI has a second model write.
+    #[must_use]
+    pub const fn wants_svg(&self) -> bool {
+        self.wants_svg
     }
 
     /// Returns its size, in the units that providers bill.

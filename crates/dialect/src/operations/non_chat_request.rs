@@ -1,6 +1,6 @@
 //! Parses and bounds JSON requests for embeddings, moderation, rerank, images and speech.
 
-use super::billable_units::Workload;
+use super::billable_units::{Workload, is_svg};
 use crate::api_and_operation_enums::operation::Operation;
 use crate::chat::request::prompt_token_bound::{ModelBounds, normalisation_growth};
 use crate::chat::request::routing_preferences::{self, RoutingPreferences};
@@ -106,6 +106,13 @@ impl NonChatRequest {
     #[must_use]
     pub const fn stream(&self) -> bool {
         self.stream
+    }
+
+    /// Checks whether it asks for an SVG image, which OpenAI has a second model write.
+    #[must_use]
+    pub fn wants_svg(&self) -> bool {
+        self.operation == Operation::Images
+            && Node::of(&self.body).text_at("output_format").is_some_and(|format| is_svg(&format))
     }
 
     /// Returns its size, in the units that providers bill.

@@ -209,7 +209,11 @@ pub(crate) fn bounded_size(request: &Admitted, model: &ModelSpec) -> Result<Size
 /// Names the field in which the client asked for something without a bound.
 fn field_of(request: &Admitted, reason: Unbounded) -> String {
     let named = request.inference.as_chat().and_then(|chat| chat.field_of(reason));
-    let elsewhere = [(Unbounded::UnknownPart, "input"), (Unbounded::UnpricedTier, VERTEX_TIER)];
+    let elsewhere = [
+        (Unbounded::UnknownPart, "input"),
+        (Unbounded::UnlimitedCalls, "output_format"),
+        (Unbounded::UnpricedTier, VERTEX_TIER),
+    ];
     named.unwrap_or_else(|| {
         elsewhere.iter().find(|(own, _)| *own == reason).map_or("model", |(_, field)| field).to_owned()
     })

@@ -30,7 +30,12 @@ const AUDIO_TOKENS_PER_SECOND_MIN: u64 = 10;
 impl Inference {
     /// Returns the most that the request can use, or `None` if it is billed by text tokens only.
     pub(crate) fn unit_limits(&self, model: &ModelSpec) -> Option<Result<UsageLimits, Unbounded>> {
-        limits(self.workload()?, model)
+        let workload = self.workload()?;
+        // Nothing limits the tokens of the model that writes an SVG image.
+        if model.price.per_image.is_none() && self.wants_svg() {
+            return Some(Err(Unbounded::UnlimitedCalls));
+        }
+        limits(workload, model)
     }
 }
 

@@ -2,11 +2,11 @@
 
 use super::preview_search_fee::prices_with_search;
 use super::unit_cost_bounds;
-use quorate_catalog::{BillableUsage, MissingRate, ModelSpec, Priced, Prices, TokenClass};
+use quorate_catalog::{BillableUsage, MissingRate, ModelSpec, Priced, Prices, TokenClass, ToolFees};
 use quorate_dialect::BillingRules;
 use quorate_dialect::chat::{CostField, OtherModelUsage, Usage};
 use quorate_dialect::operations::Workload;
-use quorate_domain::{HostedTool, PicoUsdPerToken, Tokens, ToolCalls};
+use quorate_domain::{HostedTool, PicoUsdPerToken, Tokens, ToolCalls, UnitPrice};
 use quorate_wallet::Cost;
 
 /// Groq bills a shorter recording as this many seconds (console.groq.com/docs/speech-to-text).
@@ -148,14 +148,33 @@ impl<'a> Pricing<'a> {
             own.tokens[class as usize] = own.tokens[class as usize].saturating_sub(tokens);
             other_part = other_part.with(class, tokens);
         }
+        if own.tool_calls.of(HostedTool::ImageGeneration) > 0 {
+            return self.price_image_tool(own, other_part);
+        }
         own.prompt = own.prompt.saturating_sub(other_part.prompt);
         let own = self.model.price.cost(&own);
         let other_part = self
             .other_prices
             .map_or_else(|| self.price_unknown_model(&other_part), |known| known.cost(&other_part));
-        Priced {
-            money: own.money.saturating_add(other_part.money),
-            missing: own.missing.union(other_part.missing),
+        sum(own, other_part)
+    }
+
+    /// Prices the image tool by its tokens. Its fee applies instead if one is set, or its model is unknown.
+    fn price_image_tool(&self, mut own: BillableUsage, mut tool: BillableUsage) -> Priced {
+        for class in [TokenClass::ImageInput, TokenClass::ImageOutput] {
+            tool = tool.with(class, std::mem::take(&mut own.tokens[class as usize]));
+        }
+        own.prompt = own.prompt.saturating_sub(tool.prompt);
+        let price = &self.model.price;
+        match self
+            .other_prices
+            .filter(|it| it.image_output.is_some() && price.per_call.image_generation.is_none())
+        {
+            None => price.cost(&own),
+            Some(tool_price) => {
+                let per_call = ToolFees { image_generation: Some(UnitPrice::new(0)), ..price.per_call };
+                sum(Prices { per_call, ..*price }.cost(&own), tool_price.cost(&tool))
+            }
         }
     }
 
@@ -171,6 +190,10 @@ impl<'a> Pricing<'a> {
         priced.missing.insert(MissingRate::OtherModel);
         priced
     }
+}
+
+fn sum(one: Priced, other: Priced) -> Priced {
+    Priced { money: one.money.saturating_add(other.money), missing: one.missing.union(other.missing) }
 }
 
 /// Splits a usage into the classes that have rates.

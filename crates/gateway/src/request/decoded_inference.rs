@@ -197,6 +197,15 @@ impl Inference {
         }
     }
 
+    /// Returns whether the request asks for an SVG image.
+    pub(crate) fn wants_svg(&self) -> bool {
+        match self {
+            Self::NonChat(request) => request.wants_svg(),
+            Self::Form(request) => request.wants_svg(),
+            Self::Chat(_) | Self::Turn(_) => false,
+        }
+    }
+
     /// Returns the size of a non-chat request.
     pub(crate) const fn workload(&self) -> Option<Workload> {
         match self {

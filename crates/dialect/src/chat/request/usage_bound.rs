@@ -157,6 +157,12 @@ impl ChatRequest {
         !self.features().is_uncountable
     }
 
+    /// Checks whether the request starts or continues a conversation that Anthropic stores.
+    #[must_use]
+    pub fn has_thread(&self) -> bool {
+        self.features().has_thread
+    }
+
     /// Returns the kind of the prompt.
     #[must_use]
     pub fn prompt_kind(&self) -> PromptKind {
@@ -179,7 +185,7 @@ impl ChatRequest {
         }
     }
 
-    /// Checks whether the request may ask for a cache entry that lasts an hour. It errs towards yes.
+    /// Checks whether the request may ask for a cache entry that lasts an hour or longer. It errs towards yes.
     #[must_use]
     pub fn may_cache_for_an_hour(&self) -> bool {
         static FINDERS: LazyLock<[Finder<'static>; 2]> =
@@ -189,7 +195,10 @@ impl ChatRequest {
             let code = &body[at + escape.needle().len()..];
             code.starts_with(b"31") || (code.starts_with(b"68") && body[..at].ends_with(b"1"))
         };
-        self.may_have_field("ttl") && (hour.find(body).is_some() || escape.find_iter(body).any(hides_hour))
+        self.may_have_field("ttl")
+            && (self.features().has_long_cache
+                || hour.find(body).is_some()
+                || escape.find_iter(body).any(hides_hour))
     }
 
     /// Returns the value of a field that some servers obey before the output limit, such as `n_predict`.

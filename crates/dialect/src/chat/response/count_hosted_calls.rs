@@ -1,5 +1,6 @@
 //! Counts the billed calls of hosted tools in the `output` of a Responses API response.
 
+use crate::wire::json_scan::borrowed_value::Node;
 use memchr::memmem::Finder;
 use quorate_domain::{HostedTool, ToolCalls};
 use serde::Deserialize;
@@ -21,8 +22,16 @@ struct Item {
     container_id: Option<String>,
 }
 
+/// Counts the calls in `output`. `tool_usage` may report more searches, since one call can make several.
+pub(crate) fn count(output: Option<&RawValue>, tool_usage: Option<&RawValue>) -> ToolCalls {
+    let searches = tool_usage.and_then(|usage| {
+        Node::of_text(usage.get()).get("web_search")?.get("num_requests")?.count()?.try_into().ok()
+    });
+    count_items(output).max(ToolCalls::NONE.plus(HostedTool::WebSearch, searches.unwrap_or(0)))
+}
+
 /// Counts searches, generated images and code containers. A container is billed once, however often it runs.
-pub(crate) fn count(output: Option<&RawValue>) -> ToolCalls {
+fn count_items(output: Option<&RawValue>) -> ToolCalls {
     let may_be_billed = |text: &&str| BILLED_TYPES.iter().any(|kind| kind.find(text.as_bytes()).is_some());
     let Some(output) = output.map(RawValue::get).filter(may_be_billed) else { return ToolCalls::NONE };
     let items: Vec<&RawValue> = serde_json::from_str(output).unwrap_or_default();

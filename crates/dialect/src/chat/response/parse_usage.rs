@@ -37,7 +37,7 @@ pub struct Usage {
     pub audio_completion: Tokens,
     /// The service tier that served the response.
     pub tier: ServiceTier,
-    /// The part of `written` that is kept for an hour.
+    /// The part of `written` that is kept for an hour or longer.
     pub written_1h: Tokens,
     /// Prompt tokens that were images, cached ones included.
     pub image_prompt: Tokens,
@@ -208,6 +208,8 @@ struct Details {
     cache_creation_tokens: Option<u64>,
     /// LiteLLM's name for `cache_creation`.
     cache_creation_token_details: Option<CacheCreation>,
+    /// OpenAI's name for it.
+    cache_write_tokens_details: Option<CacheCreation>,
     cached_tokens_details: Option<CachedDetails>,
 }
 
@@ -316,8 +318,8 @@ impl WireUsage<'_> {
         let part = |part: Option<u64>, whole: u64| Tokens::new(part.unwrap_or(0).min(whole));
         // These fields are aliases of one number, so take the maximum, not the sum.
         let written = prompt_details.cache_write_tokens.max(prompt_details.cache_creation_tokens);
-        let written_1h =
-            CacheCreation::one_hour(self.cache_creation.or(prompt_details.cache_creation_token_details));
+        let by_lifetime = self.cache_creation.or(prompt_details.cache_creation_token_details);
+        let written_1h = CacheCreation::one_hour(prompt_details.cache_write_tokens_details.or(by_lifetime));
         let written = written.max(self.cache_creation_input_tokens).max(Some(written_1h));
         let cached = prompt_details.cached_tokens.max(self.prompt_cache_hit_tokens).max(self.cached_tokens);
         let cached = cached.max(self.num_cached_tokens).max(self.cache_read_input_tokens);

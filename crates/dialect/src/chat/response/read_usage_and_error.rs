@@ -1,12 +1,13 @@
 //! Reads the usage and the error of a buffered response or a chunk, and skips its content.
 
 use super::count_hosted_calls;
+use super::image_usage::{with_image_tool, with_svg_author};
 use super::parse_usage::{ReportedUsage, Usage, of_seconds, read_tier, started_seconds};
 use super::provider_error::ProviderError;
 use super::usage_extensions::ServerToolUse;
 use crate::wire::json_scan::{from_slice, string_value, token_count};
 use memchr::memmem::Finder;
-use quorate_domain::{BilledUnits, ServiceTier};
+use quorate_domain::{BilledUnits, HostedTool, ServiceTier};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -47,6 +48,13 @@ pub(super) struct Envelope<'a> {
     /// Those calls, already counted, in the last chunk of a translated Responses stream.
     #[serde(borrow, default)]
     server_tool_use: Option<&'a RawValue>,
+    /// What the hosted tools of a Responses API response have used, and their definitions.
+    #[serde(borrow, default)]
+    tool_usage: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    tools: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    svg_usage: Option<&'a RawValue>,
     /// Holds the usage of some of Groq's streams.
     #[serde(borrow, default)]
     x_groq: Option<&'a RawValue>,
@@ -87,8 +95,14 @@ impl<'a> Envelope<'a> {
         };
         if let ReportedUsage::Found(usage) = &mut usage {
             let counted = self.server_tool_use.and_then(|value| serde_json::from_str(value.get()).ok());
-            let calls = count_hosted_calls::count(self.output).max(ServerToolUse::calls(counted));
+            let calls =
+                count_hosted_calls::count(self.output, self.tool_usage).max(ServerToolUse::calls(counted));
             usage.tool_calls = usage.tool_calls.max(calls);
+            if let Some(tool_usage) = self.tool_usage.filter(|_| calls.of(HostedTool::ImageGeneration) > 0) {
+                *usage = with_image_tool(usage, tool_usage, self.tools).unwrap_or(*usage);
+            } else if let Some(svg_usage) = self.svg_usage {
+                *usage = with_svg_author(usage, svg_usage).unwrap_or(*usage);
+            }
             if let Some(seconds) = self.audio_length().and_then(started_seconds)
                 && usage.units.seconds == 0
             {

@@ -16,6 +16,8 @@ const TICKS_PER_NANO_USD: u64 = 10;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct CacheCreation {
+    /// OpenAI's long lifetime is twelve hours. Prices have one rate for a vendor's long lifetime.
+    #[serde(alias = "ttl_12h_tokens")]
     pub(crate) ephemeral_1h_input_tokens: Option<u64>,
 }
 

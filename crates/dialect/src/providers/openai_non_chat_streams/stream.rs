@@ -7,6 +7,7 @@ use crate::chat::response::model_and_finish_reasons::responses_finish_reason;
 use crate::chat::response::usage_extensions::ServerToolUse;
 use crate::wire::attach_native_response::PROGRESS_CHUNK;
 use crate::wire::sse::{DONE, Event, leading_type, write_event};
+use quorate_domain::HostedTool;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -31,6 +32,12 @@ struct FinalChunk<'a> {
     incomplete_details: Option<&'a RawValue>,
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     usage: Option<&'a RawValue>,
+    #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
+    tool_usage: Option<&'a RawValue>,
+    #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
+    tools: Option<&'a RawValue>,
+    #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
+    svg_usage: Option<&'a RawValue>,
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     service_tier: Option<&'a RawValue>,
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
@@ -90,7 +97,10 @@ impl Decoder {
         let end = || {
             let json = header.response.map_or(&data[..], |response| response.get().as_bytes());
             let end = serde_json::from_slice::<FinalChunk<'_>>(json).unwrap_or_default();
-            FinalChunk { server_tool_use: ServerToolUse::of(count_hosted_calls::count(end.output)), ..end }
+            let calls = count_hosted_calls::count(end.output, end.tool_usage);
+            // The definitions can be long, and only the image tool's model is read from them.
+            let tools = end.tools.filter(|_| calls.of(HostedTool::ImageGeneration) > 0);
+            FinalChunk { server_tool_use: ServerToolUse::of(calls), tools, ..end }
         };
         let finished = || {
             let end = end();
@@ -107,7 +117,7 @@ impl Decoder {
             }
             EventKind::Failed => {
                 // This chunk can become the client's error, which must not show an unsealed id.
-                let mut end = FinalChunk { id: None, model: None, ..end() };
+                let mut end = FinalChunk { id: None, model: None, tools: None, ..end() };
                 let event_as_error = serde_json::from_slice(data).ok();
                 end.error = end.error.or(event_as_error);
                 write_event(&end, out);

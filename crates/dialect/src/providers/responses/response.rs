@@ -35,6 +35,8 @@ pub(super) struct Response<'a> {
     #[serde(borrow)]
     usage: Option<&'a RawValue>,
     #[serde(borrow)]
+    tool_usage: Option<&'a RawValue>,
+    #[serde(borrow)]
     service_tier: Option<&'a RawValue>,
 }
 
@@ -91,7 +93,7 @@ impl Response<'_> {
             }
             completion.set("usage", usage);
         }
-        if let Some(calls) = ServerToolUse::of(count_hosted_calls::count(self.output)) {
+        if let Some(calls) = ServerToolUse::of(count_hosted_calls::count(self.output, self.tool_usage)) {
             completion.set("server_tool_use", Json::literal(json!(calls).to_string()));
         }
         for (name, value) in [("service_tier", self.service_tier), ("error", self.error)] {

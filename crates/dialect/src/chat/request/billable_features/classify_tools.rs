@@ -138,6 +138,7 @@ fn responses_kind(kind: &str, tool: Node<'_>) -> Kind {
         "namespace" => Kind::Namespace,
         "apply_patch" | "computer" | "computer_use_preview" | "local_shell" => Kind::Builtin,
         "shell" if tool.all("environment").all(is_local) => Kind::Builtin,
+        "video_read" if tool.text_at("execution").as_deref() == Some("client") => Kind::Builtin,
         "tool_search" if tool.text_at("execution").as_deref() == Some("client") => Kind::Function,
         "tool_search" => Kind::Hosted(HostedTool::ToolSearch),
         "web_search" | "web_search_preview" => Kind::Hosted(HostedTool::WebSearch),

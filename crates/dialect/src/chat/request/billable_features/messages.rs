@@ -3,6 +3,7 @@
 use super::scan_state::Scan;
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::chat::request::image_url_media_type::is_image_url;
+use crate::chat::request::unbounded_cost_reason::Unbounded;
 use crate::wire::google_field_names::{google_values, is_google_name};
 use crate::wire::json_scan::borrowed_value::Node;
 
@@ -117,8 +118,25 @@ impl Scan<'_> {
                 let definitions = part.all("tool").flat_map(|tool| tool.all("definition"));
                 definitions.for_each(|definition| self.tools(definition, "messages.content.tool"));
             }
+            "configuration_update" => self.configuration_update(part),
             "compaction_trigger" => self.found.has_hidden_pass = true,
             _ => self.found.has_opaque_content = true,
+        }
+    }
+
+    /// Scans an item that changes the tools and the reasoning of a conversation.
+    fn configuration_update(&mut self, update: Node<'_>) {
+        const FIELD: &str = "input.tools";
+        self.found.has_opaque_content = true;
+        update.all("reasoning").for_each(|settings| self.reasoning(settings, "input.reasoning"));
+        let n_hosted = self.found.hosted.len();
+        for (_, tools) in update.all("tools").flat_map(Node::fields).filter(|(change, _)| change != "remove")
+        {
+            self.tools(tools, FIELD);
+        }
+        // The provider keeps such a tool for later turns, whose requests do not show it.
+        if self.found.hosted.len() > n_hosted {
+            self.no_bound(Unbounded::UnlimitedCalls, FIELD);
         }
     }
 

@@ -69,6 +69,9 @@ impl Scan<'_> {
             (_, "tools" | "functions") => self.tools(value, "tools"),
             (_, "service_tier") => self.record_tier(name, value),
             (_, "thinking") => self.found.has_thinking_budget |= value.all("budget_tokens").next().is_some(),
+            (_, "prompt_cache_options") => {
+                self.found.has_long_cache |= value.all("ttl").any(|ttl| ttl.text().as_deref() != Some("30m"));
+            }
             (_, "context_management") => self.found.has_hidden_pass |= !only_clears(value),
             (_, name) if PAID_OPTIONS.contains(&name) => {
                 if value.is_set() && value.text_at("mode").as_deref() != Some("off") {
@@ -103,18 +106,33 @@ impl Scan<'_> {
             "conversation" => self.found.has_opaque_content = true,
             // A stored prompt can bring hosted tools along.
             "prompt" => self.no_bound(Unbounded::StoredPrompt, name),
-            "reasoning" => {
-                let is_standard = |mode: Node<'_>| mode.text().as_deref() == Some("standard");
-                self.found.has_hidden_pass |= !value.all("mode").all(is_standard);
+            "reasoning" => self.reasoning(value, name),
+            // OpenAI limits neither the number of subagents nor their depth.
+            "multi_agent" if value.all("enabled").any(Node::is_set) => {
+                self.no_bound(Unbounded::UnlimitedCalls, name);
             }
             _ => {}
+        }
+    }
+
+    /// Scans the reasoning settings of the Responses API.
+    pub(super) fn reasoning(&mut self, settings: Node<'_>, field: &str) {
+        let is_standard = |mode: Node<'_>| mode.text().as_deref() == Some("standard");
+        self.found.has_hidden_pass |= !settings.all("mode").all(is_standard);
+        // Persistent reasoning runs the model again and again, for up to a day.
+        if settings.all("experimental").flat_map(Node::fields).any(|(_, option)| option.is_set()) {
+            self.no_bound(Unbounded::UnlimitedCalls, &format!("{field}.experimental"));
         }
     }
 
     fn messages_field(&mut self, name: &str, value: Node<'_>) {
         match name {
             "system" => self.parts(value),
-            "thread" => self.stored_content(),
+            "thread" => {
+                self.found.has_thread = true;
+                self.stored_content();
+            }
+            "resumption" if value.all("token").next().is_some() => self.stored_content(),
             "compaction" => self.found.has_hidden_pass = true,
             "speed" => self.record_tier(name, value),
             "inference_geo" => self.found.region = value.text().map(|name| InferenceRegion::named(&name)),
