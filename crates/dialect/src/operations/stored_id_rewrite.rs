@@ -62,7 +62,7 @@ const OPENAI_FIELDS: IdFields = IdFields {
 };
 
 const ANTHROPIC_FIELDS: IdFields = IdFields {
-    references: &["file_id", "container"],
+    references: &["file_id", "container", "previous_message_id"],
     free_form: &["metadata", "input", "input_schema", "schema"],
 };
 
@@ -134,14 +134,15 @@ struct StringValue<'a> {
 /// Checks cheaply whether a request might reference a stored object or a URL. Most chat requests do not.
 #[must_use]
 pub fn may_reference_stored_objects(api: ClientApi, body: &[u8]) -> bool {
-    static FINDERS: LazyLock<[Finder<'static>; 5]> =
-        LazyLock::new(|| ["file_id", "container", ":/", r":\/", r"\u00"].map(Finder::new));
-    let [file_id, container, scheme, escaped_scheme, escape] = &*FINDERS;
+    static FINDERS: LazyLock<[Finder<'static>; 6]> = LazyLock::new(|| {
+        ["file_id", "container", "previous_message_id", ":/", r":\/", r"\u00"].map(Finder::new)
+    });
+    let [file_id, container, message_id, scheme, escaped_scheme, escape] = &*FINDERS;
     // Printable ASCII needs no escapes, so an escape may be hiding a field name.
     let is_printable = |at: usize| matches!(body.get(at + 4), Some(b'2'..=b'7'));
     let names = match api {
         ClientApi::OpenAi | ClientApi::Completions => &[scheme, escaped_scheme, file_id][..],
-        ClientApi::Anthropic => &[scheme, escaped_scheme, file_id, container],
+        ClientApi::Anthropic => &[scheme, escaped_scheme, file_id, container, message_id],
         ClientApi::Responses | ClientApi::Gemini => return true,
         // These requests contain text and files, but no ids.
         ClientApi::OpenAiEvents => return false,
@@ -277,6 +278,10 @@ pub fn seal_ids(body: &Bytes, seal: &dyn IdSealer) -> Bytes {
     if !json.is_valid() {
         return body.clone();
     }
+    if let Some(found) = message_id(json.root()) {
+        let sealed = found.value.text().and_then(|id| seal.seal(found.field, &id)).map(Insert::Owned);
+        return apply_edits(body, found.plain_span(body).zip(sealed).into_iter().collect());
+    }
     let Ok(()) = for_each_string::<Infallible>(json.root(), &OPENAI_FIELDS, ("", ""), &mut |found| {
         let is_reasoning_id = found.field == "id" && found.value.raw()[1..].starts_with(REASONING_ID_PREFIX);
         if found.field == ENCRYPTED_CONTENT || is_reasoning_id {
@@ -294,6 +299,17 @@ pub fn seal_ids(body: &Bytes, seal: &dyn IdSealer) -> Bytes {
         Ok(())
     });
     apply_edits(body, edits)
+}
+
+/// Returns the id of an Anthropic message, with which a thread is continued. Its place must be exact, because the
+/// model can write any id into a tool call.
+fn message_id(response: Node<'_>) -> Option<StringValue<'_>> {
+    let message = match &*response.text_at("type")? {
+        "message" => response,
+        "message_start" => response.get("message")?,
+        _ => return None,
+    };
+    Some(StringValue { field: "id", parent: "", value: message.get("id").filter(|id| id.text().is_some())? })
 }
 
 /// Seals the ids in one stream event.

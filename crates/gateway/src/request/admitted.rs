@@ -139,6 +139,11 @@ impl Admitted {
         self.provider_preferences().is_some_and(ProviderPreferences::is_pinned)
             || self.native.as_deref().is_some_and(NativeRequest::is_stored_by_provider)
             || self.inference.as_chat().is_some_and(ChatRequest::uses_responses_api)
+            || self.has_thread()
+    }
+
+    pub(crate) fn has_thread(&self) -> bool {
+        self.inference.as_chat().is_some_and(ChatRequest::has_thread)
     }
 
     pub(crate) fn is_background(&self) -> bool {

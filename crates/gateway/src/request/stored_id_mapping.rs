@@ -17,6 +17,10 @@ use quorate_ledger::JobId;
 use std::fmt;
 use std::sync::Arc;
 
+/// A message of an Anthropic thread is sealed as a response, and shown with the prefix that its clients know.
+const MESSAGE_PREFIX: &str = "msg_";
+const RESPONSE_PREFIX: &str = "resp_";
+
 /// Replaces the sealed ids in a request body with the provider's. Also returns that provider, if there were
 /// any.
 ///
@@ -36,8 +40,11 @@ pub(crate) fn open_in_body(
         ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions | ClientApi::Responses => {
             open(node, id, key, &mut provider)
         }
-        // The gateway issues no ids in these APIs.
-        ClientApi::Anthropic | ClientApi::Gemini => None,
+        ClientApi::Anthropic => {
+            open(node, &[RESPONSE_PREFIX, id.strip_prefix(MESSAGE_PREFIX)?].concat(), key, &mut provider)
+        }
+        // The gateway issues no ids in this API.
+        ClientApi::Gemini => None,
     };
     let body = unseal_ids_in(api, &body, open_id).map_err(open_error)?;
     Ok((body, provider))
@@ -70,6 +77,8 @@ pub(crate) struct OwnerIdSealer {
     pub(crate) file_kind: StoredObjectKind,
     /// Whether the response itself is stored. A compaction is not, so its id stays the provider's.
     pub(crate) is_response_stored: bool,
+    /// Whether the response is a message of an Anthropic thread, in which no other id is sealed.
+    pub(crate) is_thread: bool,
     /// The job that waits for the id of this response.
     pub(crate) job: Mutex<Option<JobId>>,
     /// Called with each encrypted reasoning item in the response.
@@ -86,6 +95,7 @@ impl OwnerIdSealer {
             provider: provider.clone(),
             file_kind: StoredObjectKind::File,
             is_response_stored: true,
+            is_thread: false,
             job: Mutex::new(None),
             on_encrypted: None,
         }
@@ -95,6 +105,7 @@ impl OwnerIdSealer {
 impl IdSealer for OwnerIdSealer {
     fn seal(&self, field: &str, id: &str) -> Option<String> {
         let kind = match id.split_once(['_', '-'])?.0 {
+            prefix if self.is_thread => (prefix == "msg").then_some(StoredObjectKind::Response)?,
             "resp" if self.is_response_stored => StoredObjectKind::Response,
             "batch" => StoredObjectKind::Batch,
             "file" if field == "input_file_id" => StoredObjectKind::Requests,
@@ -108,7 +119,8 @@ impl IdSealer for OwnerIdSealer {
             self.node.funds.attach_job_later(job, id.to_owned());
         }
         let object = StoredObjectRef { kind, provider: self.provider.clone(), id: id.to_owned() };
-        self.node.catalog().seal(&object, &self.key)
+        let sealed = self.node.catalog().seal(&object, &self.key)?;
+        Some(if self.is_thread { sealed.replacen(RESPONSE_PREFIX, MESSAGE_PREFIX, 1) } else { sealed })
     }
 
     fn saw_encrypted(&self, content: &str) {

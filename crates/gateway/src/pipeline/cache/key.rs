@@ -85,7 +85,12 @@ pub(super) fn base_key(
         let provider = catalog.providers().get(&model.spec.provider);
         parts.number(model.revision.max(provider.map(|it| it.revision).unwrap_or_default()).get());
     }
-    add_owner(&mut parts, &catalog, request, if is_stored { CacheScope::Key } else { scope });
+    add_owner(
+        &mut parts,
+        &catalog,
+        request,
+        if is_stored || request.has_thread() { CacheScope::Key } else { scope },
+    );
     Key::of([&parts.0[..]])
 }
 

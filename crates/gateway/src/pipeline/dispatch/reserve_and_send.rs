@@ -147,15 +147,15 @@ fn upstream_call(
     Ok((attempt, prepared.translation))
 }
 
-/// Returns the sealer for the ids in the response, if the provider serves the Responses API and so stores
-/// responses.
+/// Returns the sealer for the ids in the response, if the provider stores it: in the Responses API, or in a thread.
 fn id_sealer(state: &DispatchState<'_>, target: &Target, job: Option<JobId>) -> Option<Arc<dyn IdSealer>> {
     let (node, request, provider) = (&state.services.node, &*state.request, target.provider.name());
-    if request.native.is_none() || !target.provider.has_responses() {
+    if request.native.is_none() || !(target.provider.has_responses() || request.has_thread()) {
         return None;
     }
     let mut sealer = OwnerIdSealer::new(node, &request.payer.key, provider);
     sealer.is_response_stored = !request.is_compaction();
+    sealer.is_thread = request.has_thread();
     sealer.job = job.into();
     if let Some(recorder) = state.services.targets.reasoning_origins.recorder(node, request, provider) {
         sealer.on_encrypted = Some(Box::new(recorder));

@@ -264,7 +264,9 @@ pub(crate) fn job_record(node: &NodeContext, exchange: &Exchange) -> RequestReco
 /// Returns the provider's own id for a response, unless the gateway has made it up.
 fn response_id(id: &str, request_id: &str) -> Option<Text> {
     let is_made_up = id.strip_prefix("chatcmpl-") == Some(request_id);
-    let unsealed = id.starts_with("resp_").then(|| StoredObjectRef::provider_id_in(id)).flatten();
+    let unsealed = (id.starts_with("resp_") || id.starts_with("msg_"))
+        .then(|| StoredObjectRef::provider_id_in(id))
+        .flatten();
     short_text(unsealed.as_deref().unwrap_or(id)).filter(|_| !is_made_up)
 }
 
