@@ -38,7 +38,7 @@ def test_what_a_vendor_lacks_is_named_or_asked_elsewhere(cluster, sdk):
     model = serve(cluster, "groq")
     raw = sdk.chat.completions.with_raw_response.create(model=model, messages=MESSAGES, n=1, logit_bias={"5": 1}, top_p=0.5)
     assert raw.headers["x-quorate-ignored"] == "logit_bias"
-    assert json.loads(cluster.provider.last_request()) == {"model": model, "messages": MESSAGES, "top_p": 0.5}
+    assert json.loads(cluster.provider.last_request()) == {"model": model, "messages": MESSAGES, "top_p": 0.5, "max_tokens": 4_096}
     with pytest.raises(openai.BadRequestError) as refused:
         sdk.chat.completions.create(model=model, messages=MESSAGES, n=2)
     assert (refused.value.code, refused.value.param) == ("unsupported_parameter", "n")
@@ -49,7 +49,7 @@ def test_what_a_vendor_lacks_is_named_or_asked_elsewhere(cluster, sdk):
 
 def test_a_credential_goes_into_the_vendors_own_header_and_the_body_stays(cluster, sdk):
     model = serve(cluster, "azure")
-    body = '{ "model":"azure","messages" :[{"role":"user","content":"hello there"}],"logit_bias":{},"n":1 }'
+    body = '{ "model":"azure","messages" :[{"role":"user","content":"hello there"}],"logit_bias":{},"n":1,"max_completion_tokens":9 }'
     answer = httpx.post(f"{sdk.base_url}chat/completions", content=body, headers={"authorization": f"Bearer {sdk.api_key}"})
     assert answer.status_code == 200, answer.text
     headers = cluster.provider.last_headers()

@@ -18,6 +18,7 @@
 //! | Folder | Job |
 //! |---|---|
 //! | `deprecated_rust_aliases` | Old public names |
+//! | `internal` | Unstable exports for Quorate's other crates |
 //! | [`content`] | Finds and replaces the text in requests, responses and streams of the client APIs |
 //! | [`jobs`] | Reads the states and results of batches and background responses |
 //! | `translate` | The entry points above, which select a client API or a dialect |
@@ -36,6 +37,8 @@ mod clients;
 pub mod content;
 mod deprecated_rust_aliases;
 mod fit_request_to_model;
+#[doc(hidden)]
+pub mod internal;
 pub mod jobs;
 pub mod operations;
 mod providers;

@@ -40,7 +40,7 @@ pub(crate) use attempt_summary::{
     AttemptSummary, CLIENT_CLOSED, INCOMPLETE_AUDIO, PROVIDER_ERROR, error_code,
 };
 pub(crate) use background_wait::BackgroundWait;
-pub(crate) use build_upstream_body::target_model;
+pub(crate) use build_upstream_body::{limit_field, target_model};
 pub(crate) use called_endpoint::{BodyFormat, Endpoint};
 pub use charged_amount::Charged;
 pub(crate) use charged_amount::{add_costs, max_costs, token_counts};

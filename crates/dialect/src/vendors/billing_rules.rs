@@ -12,7 +12,7 @@ pub struct BillingRules {
     pub tool_template: Tokens,
     /// Tokens of the system prompt that the vendor adds to every request.
     pub hidden_prompt: Tokens,
-    /// Whether the server has no output maximum of its own, and generates until the context window is full.
+    /// Whether the server may generate beyond the model's `output_tokens_max` unless it is sent a limit.
     pub lacks_output_max: bool,
     /// Whether reasoning tokens are billed on top of the output limit.
     pub reasons_beyond_limit: bool,

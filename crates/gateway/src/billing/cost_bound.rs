@@ -239,7 +239,13 @@ impl Inference {
             let bound = self.bound(model, size, Tokens::new(limit));
             covers(&bound, Unit::Tokens) && covers(&bound, Unit::NanoUsd)
         }));
-        (limit < self.output_limit(model)).then(|| (limit, self.bound(model, size, limit)))
+        if limit >= self.output_limit(model) {
+            return None;
+        }
+        // The context window may stand in for a missing limit, and a provider rejects one above its own.
+        let is_added = self.as_chat().is_some_and(|chat| chat.bound_options().adds_output_limit);
+        let limit = if is_added { limit.min(longest_output(model)) } else { limit };
+        Some((limit, self.bound(model, size, limit)))
     }
 }
 

@@ -46,15 +46,20 @@ impl Sizer {
 
     /// Sets the terms of a chat request for this target: the vendor's rules and the key's policy.
     pub(crate) fn set_terms(&self, request: &mut Admitted, target: &Target) {
+        let takes_output_limit = !request.is_compaction();
         let Inference::Chat(chat) = &mut request.inference else { return };
         let (policy, is_limited) = (request.payer.bound_policy(), needs_a_bound(&request.payer.budgets));
-        let limits_calls = chat.has_hosted_tools()
-            && (is_limited || needs_a_bound(&provider_budget_lookup::of_target(&self.node, target)));
-        let rules = target.billing_rules;
+        let is_bounded =
+            || is_limited || needs_a_bound(&provider_budget_lookup::of_target(&self.node, target));
+        let limits_calls = chat.has_hosted_tools() && is_bounded();
+        let mut rules = target.billing_rules;
+        rules.lacks_output_max = rules.lacks_output_max
+            && chat.output_limit().is_none()
+            && !target.provider.dialect().requires_output_limit()
+            && is_bounded();
         chat.set_bound_options(BoundOptions {
             rules,
-            adds_output_limit: rules.lacks_output_max
-                && (is_limited || needs_a_bound(&provider_budget_lookup::of_target(&self.node, target))),
+            adds_output_limit: rules.lacks_output_max && takes_output_limit,
             learned_overhead: self.estimates.overheads.of(&target.model, chat.prompt_kind()),
             default_calls: limits_calls.then_some(policy.hosted_tool_calls.get()),
             stated_calls_max: None,

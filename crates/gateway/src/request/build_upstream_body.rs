@@ -87,6 +87,14 @@ fn output_limit(
     Ok(limit)
 }
 
+/// Returns the field in which a model takes its output limit in OpenAI's chat format.
+pub(crate) const fn limit_field(model: &ModelSpec) -> OutputLimitField {
+    match model.output_limit_parameter {
+        OutputLimitParameter::MaxTokens => OutputLimitField::MaxTokens,
+        OutputLimitParameter::MaxCompletionTokens => OutputLimitField::MaxCompletionTokens,
+    }
+}
+
 /// Describes a model for translation.
 pub(crate) fn target_model<'a>(
     model: &'a ModelSpec,
@@ -98,10 +106,7 @@ pub(crate) fn target_model<'a>(
         vendor,
         name: model.upstream_model.as_str(),
         overrides: model.request_rules.as_deref(),
-        limit_field: match model.output_limit_parameter {
-            OutputLimitParameter::MaxTokens => OutputLimitField::MaxTokens,
-            OutputLimitParameter::MaxCompletionTokens => OutputLimitField::MaxCompletionTokens,
-        },
+        limit_field: limit_field(model),
         adds_cache_marks,
         drops_signatures: false,
     }

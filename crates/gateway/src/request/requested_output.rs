@@ -68,15 +68,15 @@ impl Inference {
 pub(super) fn stated_limit(request: &ChatRequest, model: &ModelSpec) -> Tokens {
     match request.output_limit() {
         Some(limit) => request.fitted_limit(limit.0, model.output_tokens_max).min(model.context_tokens),
-        // A self-hosted server that is sent no limit generates until the context window is full.
-        None if request.bound_options().adds_output_limit && !adds_limit(request, model) => {
+        // A server that is sent no limit may generate until the context window is full.
+        None if request.bound_options().rules.lacks_output_max && !adds_limit(request, model) => {
             model.context_tokens
         }
         None => model.output_tokens_max.min(model.context_tokens),
     }
 }
 
-/// Checks whether a self-hosted server must be sent the model's `output_tokens_max`, which it does not know.
+/// Checks whether the server must be sent the model's `output_tokens_max`, which it does not know.
 ///
 /// It is not sent where the context window may have no room for it, which some servers reject. Nor is it sent
 /// with a legacy completion, where it would replace the API's default of 16 tokens.

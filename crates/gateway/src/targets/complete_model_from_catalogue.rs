@@ -6,7 +6,7 @@ use arc_swap::ArcSwap;
 use parking_lot::RwLock;
 use quorate_catalog::{Model, Provider};
 use quorate_dialect::BillingRules;
-use quorate_domain::{Clock, LogTime, Name};
+use quorate_domain::{Clock, LogTime, Name, Tokens};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -45,6 +45,18 @@ impl Models {
     pub(crate) fn complete(&self, stored: &Arc<Model>, requested: &str) -> Option<Arc<Model>> {
         let provider = self.node.catalog().provider(stored.spec.provider.as_str())?;
         Some(self.complete_at(stored, &provider, requested)?.model)
+    }
+
+    /// Does the same, if the provider must be sent the model's `output_tokens_max` to stop there.
+    pub(crate) fn needing_output_limit(
+        &self,
+        stored: &Arc<Model>,
+        upstream_name: &str,
+    ) -> Option<Arc<Model>> {
+        let provider = self.node.catalog().provider(stored.spec.provider.as_str())?;
+        let requested = stored.spec.wildcard_part(upstream_name).unwrap_or(upstream_name);
+        let completed = self.complete_at(stored, &provider, requested)?;
+        completed.billing_rules.lacks_output_max.then_some(completed.model)
     }
 
     /// Returns the model that a provider knows by this name: the operator's, or else the catalogue's.
@@ -124,7 +136,11 @@ impl Completed {
         let Model { revision, created_at, updated_at, .. } = *stored;
         let model = Arc::new(Model { spec: done.spec, revision, created_at, updated_at });
         let vendor = provider.spec.vendor.as_ref().map(Name::as_str);
-        let billing_rules = BillingRules::of(vendor, model.spec.upstream_model.as_str());
+        let mut billing_rules = BillingRules::of(vendor, model.spec.upstream_model.as_str());
+        let listed = done.listing.and_then(|listing| listing.output_tokens_max.or(listing.context_tokens));
+        let vendors_max = listed.map_or(model.spec.context_tokens, |max| max.min(model.spec.context_tokens));
+        billing_rules.lacks_output_max |=
+            (Tokens::new(1)..vendors_max).contains(&model.spec.output_tokens_max);
         Some(Self { model, billing_rules, valid_until: done.valid_until })
     }
 

@@ -67,6 +67,7 @@ const GATEWAY: &[&str] = &[
 /// The top-level modules of `dialect`, highest first.
 const DIALECT: &[&str] = &[
     "deprecated_rust_aliases",
+    "internal",
     "content",
     "jobs",
     "translate",

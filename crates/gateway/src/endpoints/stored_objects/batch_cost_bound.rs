@@ -5,15 +5,16 @@ use crate::endpoints::direct_call::{Amounts, DirectRequest};
 use crate::error::{RequestError, excerpt};
 use crate::guardrails::requested_in_header;
 use crate::pipeline::job_record;
-use crate::request::{Inference, add_costs, attribution, max_costs};
+use crate::request::{Inference, add_costs, attribution, limit_field, max_costs};
 use bytes::Bytes;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Attribution, Model, Provider, UnknownFields};
 use quorate_dialect::chat::{BoundOptions, ChatRequest};
+use quorate_dialect::internal::with_default_limit;
 use quorate_dialect::jobs::JobApi;
 use quorate_dialect::wire::{InvalidRequest, JsonBody};
 use quorate_dialect::{BillingRules, ClientApi, Operation, UrlParams};
-use quorate_domain::{Amount, BudgetId, Name, ServiceTier, Subject, Unit};
+use quorate_domain::{Amount, BudgetId, Name, ServiceTier, Subject, Tokens, Unit};
 use quorate_jobs::{JobDetails, RequestGroup};
 use quorate_wallet::Cost;
 use std::collections::BTreeMap;
@@ -62,6 +63,8 @@ struct GroupTotal {
     route: Name,
     /// The models whose prices may apply, completed. There is at least one.
     models: Vec<Arc<Model>>,
+    /// Whether a request without an output limit can exceed the `output_tokens_max` of one of them.
+    lacks_output_max: bool,
     count: u64,
     /// The sum and the largest of the bounds of the requests that have one.
     bound: Cost,
@@ -69,6 +72,26 @@ struct GroupTotal {
     /// The reason why a request has no bound.
     unbounded: Option<RequestError>,
     ids: String,
+}
+
+impl Candidate {
+    /// Gives a chat request without an output limit the model's, unless the provider stops there by itself.
+    ///
+    /// # Errors
+    /// The request is invalid.
+    pub(super) fn limit_output(
+        &self,
+        request: &DirectRequest,
+        upstream_name: &str,
+        (api, body): (ClientApi, Bytes),
+    ) -> Result<Bytes, RequestError> {
+        let model = request.services.targets.models.needing_output_limit(&self.model, upstream_name);
+        let Some(spec) = model.as_deref().map(|model| &model.spec) else { return Ok(body) };
+        if !(Tokens::new(1)..spec.context_tokens).contains(&spec.output_tokens_max) {
+            return Ok(body);
+        }
+        Ok(with_default_limit(api, body, (limit_field(spec), spec.output_tokens_max))?)
+    }
 }
 
 impl BatchBound {
@@ -154,8 +177,9 @@ impl BatchBound {
         if let Inference::Chat(chat) = &mut line {
             let (overheads, kind) = (&request.services.estimates.overheads, chat.prompt_kind());
             let learned = total.models.iter().map(|model| overheads.of(model, kind)).max();
-            let options =
+            let mut options =
                 BoundOptions { learned_overhead: learned.unwrap_or_default(), ..*chat.bound_options() };
+            options.rules.lacks_output_max = total.lacks_output_max;
             chat.set_bound_options(options);
         }
         match largest_bound(&line, &total.models) {
@@ -287,7 +311,9 @@ impl GroupTotal {
             return Err(RequestError::ModelNotPriced(excerpt(name)));
         }
         let (count, bound, request_bound, unbounded, ids) = Default::default();
-        Ok(Self { route, models, count, bound, request_bound, unbounded, ids })
+        let lacks_output_max = priced()
+            .any(|it| request.services.targets.models.needing_output_limit(&it.model, name).is_some());
+        Ok(Self { route, models, lacks_output_max, count, bound, request_bound, unbounded, ids })
     }
 
     fn amount(&self, unit: Unit) -> Result<Amount, RequestError> {

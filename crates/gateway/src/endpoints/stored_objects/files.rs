@@ -23,8 +23,9 @@ use http::header::CONTENT_TYPE;
 use percent_encoding::percent_decode_str;
 use quorate_catalog::{Dialect, StoredObjectKind, StoredObjectRef};
 use quorate_dialect::ClientApi;
+use quorate_dialect::internal::edit_batch_lines;
 use quorate_dialect::jobs::JobApi;
-use quorate_dialect::operations::{edit_batch_file, rename_model, unseal_ids};
+use quorate_dialect::operations::{rename_model, unseal_ids};
 use quorate_dialect::wire::{Form, InvalidRequest, replace_ranges};
 use quorate_domain::Name;
 use quorate_jobs::JobDetails;
@@ -194,14 +195,17 @@ fn upstream_batch_file(
         stored_id_mapping::open(&request.services.node, id, &request.key, &mut Some(provider.clone()))
     };
     let (mut screen, mut routes) = (RequestScreen::new(request), BTreeSet::new());
-    let file = edit_batch_file(file, |body| {
+    let file = edit_batch_lines(file, |chat_api, body| {
         let body = unseal_ids(ClientApi::OpenAi, &body, open).map_err(stored_id_mapping::open_error)?;
-        let mut own = Vec::new();
-        let body = rename_model(body, |model| {
-            let (candidate, name) = batch_target(request, provider, model)?;
-            own.push(candidate.route);
-            Ok::<_, RequestError>(name)
+        let mut target = None;
+        let mut body = rename_model(body, |model| {
+            let (_, name) = target.insert(batch_target(request, provider, model)?);
+            Ok::<_, RequestError>(name.clone())
         })?;
+        if let Some(((candidate, name), api)) = target.as_ref().zip(chat_api) {
+            body = candidate.limit_output(request, name, (api, body))?;
+        }
+        let own: Vec<_> = target.into_iter().map(|(candidate, _)| candidate.route).collect();
         routes.extend(own.iter().cloned());
         screen.screen(own, body)
     })?;

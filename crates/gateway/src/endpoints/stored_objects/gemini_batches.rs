@@ -69,6 +69,7 @@ async fn create_inline(request: &DirectRequest, model: &str) -> Result<Response,
     let mut bound = BatchBound::new(API.jobs, provider, (API.client, Operation::Chat))?;
     let mut screen = RequestScreen::new(request);
     for inline in &mut batch.requests {
+        inline.body = candidate.limit_output(request, &upstream_model, (API.client, inline.body.clone()))?;
         API.add((request, &mut screen), &mut bound, inline, (candidate.clone(), &upstream_model)).await?;
     }
     let call = |marker: &str| {
