@@ -187,6 +187,13 @@ impl Completed {
 
     fn make_free(&mut self, missing: &mut BTreeSet<RequiredField>) {
         (self.spec.price.input, self.spec.price.output) = (PicoUsdPerToken::FREE, PicoUsdPerToken::FREE);
+        // Speech, transcripts and images have no bound without these rates.
+        self.record(Source::SelfHosted, |ModelSpec { price, .. }| {
+            if is_text_model(price) {
+                [price.audio_input, price.audio_output, price.image_output] =
+                    [Some(PicoUsdPerToken::FREE); 3];
+            }
+        });
         missing.retain(|field| !TOKEN_RATES.contains(field));
         self.sources.extend(TOKEN_RATES.map(|rate| (rate.path().to_owned(), Source::SelfHosted)));
         // Without an output limit, a budget would reject requests that state none.

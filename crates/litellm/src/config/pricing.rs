@@ -136,6 +136,9 @@ fn assume_the_rest(
         if model["price"].is_null() && provider["vendor"] == "azure" {
             return Err("its price is unknown: set model_info.base_model, or input_cost_per_token and output_cost_per_token".to_owned());
         }
+        if !is_paid && model["price"].is_null() {
+            model["price"] = json!({ "audio_input": "0", "audio_output": "0", "image_output": "0" });
+        }
         let note = copy_token_rate(&mut model["price"]).unwrap_or_else(|| {
             (model["price"]["input"], model["price"]["output"]) = (json!(input), json!(output_rate));
             let advice = if is_paid { "correct its price" } else { "dollar budgets do not limit it" };
