@@ -178,7 +178,7 @@ pub struct Timeouts {
     #[serde(rename = "connect_ms")]
     pub connect: Span,
     /// The timeout from sending the request until the first byte of the response, or the first content of a
-    /// stream.
+    /// stream. At the default, a stream that has begun is limited by `idle_ms` instead.
     #[serde(rename = "first_byte_ms")]
     pub first_byte: Span,
     /// The longest pause between two chunks of a response.
@@ -193,15 +193,15 @@ const HEADERS_MAX: usize = 32;
 const MEDIA_HOSTS_MAX: usize = 64;
 const PASSTHROUGH_PATHS_MAX: usize = 128;
 
-/// A reasoning model may think for minutes before its first byte. The official SDKs wait ten minutes in
-/// total.
+/// The SDKs of OpenAI and Anthropic wait ten minutes for each read, and the gateway must not give up before them.
+/// TCP keep-alive finds a dead peer within a minute.
 impl Default for Timeouts {
     fn default() -> Self {
         Self {
             connect: Span::from_millis(5_000),
-            first_byte: Span::from_millis(300_000),
-            idle: Span::from_millis(120_000),
-            total: Span::from_millis(600_000),
+            first_byte: Span::from_millis(630_000),
+            idle: Span::from_millis(630_000),
+            total: Span::from_millis(86_400_000),
         }
     }
 }

@@ -49,7 +49,13 @@ pub(crate) fn new_route() -> [Change; 3] {
     fn spec<T: serde::de::DeserializeOwned>(value: Value) -> T {
         serde_json::from_value(value).expect("the specs below are valid")
     }
-    let provider = json!({ "name": "provider", "base_url": "http://localhost/v1" });
+    // These values are in the log, so a change of their defaults would change the trace of every seed.
+    let provider = json!({
+        "name": "provider",
+        "base_url": "http://localhost/v1",
+        "timeouts": { "first_byte_ms": 300_000, "idle_ms": 120_000, "total_ms": 600_000 },
+        "when_client_leaves": { "read_on_ms": 10_000 },
+    });
     let model = json!({
         "name": "model", "provider": "provider", "upstream_model": "model", "context_tokens": 1_000,
         "output_tokens_max": 1_000, "price": { "input": "1", "output": "1" },

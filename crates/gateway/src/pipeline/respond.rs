@@ -19,15 +19,19 @@ use super::stored_items::ItemWriter;
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Exchange, Payer, RequestId, X_REQUEST_ID};
 use crate::request_caps_and_timeouts::Limits;
+use axum::body::HttpBody;
 use axum::response::Response;
 use capture_bodies::Capture;
 use guardrail_and_cache_steps::ContentWork;
 use http::header::CONNECTION;
-use http::{HeaderValue, StatusCode, Version};
+use http::{HeaderName, HeaderValue, StatusCode, Version};
 use quorate_dialect::ClientApi;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
+
+/// Without this header, nginx holds a stream back until its buffer is full.
+const X_ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 /// The connection's side of a request.
 pub(crate) struct Responder {
@@ -109,6 +113,9 @@ impl Responder {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response.headers_mut().insert(X_REQUEST_ID, self.id.header());
+        if response.body().size_hint().exact().is_none() {
+            response.headers_mut().insert(X_ACCEL_BUFFERING, HeaderValue::from_static("no"));
+        }
         if let Some(content) = self.content {
             response = Box::pin(content.apply(self.api, response, self.capture)).await;
         } else {

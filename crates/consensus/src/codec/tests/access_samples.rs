@@ -1,5 +1,6 @@
 //! The commands of roles, accounts, logins and encryption, and their tables as snapshots store them.
 
+use super::catalogue_samples::read_provider;
 use super::compare_with_frozen_bytes::Samples;
 use super::guardrail_and_prompt_samples::{NOW, apply, founded, name, read};
 use crate::codec::Kind;
@@ -36,8 +37,10 @@ fn writes() -> Vec<Change> {
         login(5, Principal::Key(KeyId::new(1), digest), Some(expires_at)),
         AccessChange::RequireEncryption(name("01")),
     ];
-    let others =
-        [Change::CreateKey(key(3, Role::Member)), Change::PutProvider { expected, spec: read(provider) }];
+    let others = [
+        Change::CreateKey(key(3, Role::Member)),
+        Change::PutProvider { expected, spec: read_provider(provider) },
+    ];
     access.map(Change::from).into_iter().chain(others).collect()
 }
 

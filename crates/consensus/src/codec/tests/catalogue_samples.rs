@@ -367,3 +367,11 @@ fn rejections_of_keys() -> Vec<Rejection> {
         Rejection::NoPriceOfSound { model: name("small") },
     ]
 }
+
+/// Reads a provider with the defaults of the releases that froze its samples.
+pub(super) fn read_provider(mut spec: serde_json::Value) -> ProviderSpec {
+    spec["timeouts"] =
+        serde_json::json!({ "first_byte_ms": 300_000, "idle_ms": 120_000, "total_ms": 600_000 });
+    spec["when_client_leaves"] = serde_json::json!({ "read_on_ms": 10_000 });
+    serde_json::from_value(spec).unwrap()
+}

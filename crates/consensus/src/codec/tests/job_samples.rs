@@ -1,5 +1,6 @@
 //! The commands about jobs, the billing fields of providers and tenants, and a snapshot with both.
 
+use super::catalogue_samples::read_provider;
 use super::compare_with_frozen_bytes::Samples;
 use super::guardrail_and_prompt_samples::{apply, name, read};
 use super::{snapshot_state_samples, tenancy_samples};
@@ -54,7 +55,7 @@ fn billing_fields() -> Vec<Change> {
         "forward_credential": true, "passthrough": [ocr, { "method": "GET", "path": "videos/*", "price": "0" }] });
     let expected = Expected::Any;
     vec![
-        Change::PutProvider { expected, spec: read(provider) },
+        Change::PutProvider { expected, spec: read_provider(provider) },
         Change::PutOrganisation { expected, spec: read(json!({ "name": "beta", "markup": "1.15" })) },
         Change::PutTeam { expected, spec: read(json!({ "name": "ads", "markup": "1.2" })) },
     ]

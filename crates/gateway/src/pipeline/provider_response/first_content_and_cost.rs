@@ -5,6 +5,7 @@ use crate::billing::chat_cost;
 use crate::request::{Client, OutputExtent, add_costs, max_costs};
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, StatusCode};
+use quorate_catalog::Timeouts;
 use quorate_dialect::StreamDecoder;
 use quorate_dialect::chat::{ReportedUsage, StreamReader, UsageChunk, UsageCoverage, without_comments};
 use quorate_domain::{Clock, PicoUsdPerToken, Tokens};
@@ -72,10 +73,20 @@ impl EventStream {
         client: &mut Client,
         clock: &dyn Clock,
     ) -> Result<(), NoContent> {
+        // A model may reason for an hour, and send nothing but pings meanwhile.
+        let has_content_timeout =
+            self.attempt.target.config.spec.timeouts.first_byte != Timeouts::default().first_byte;
         loop {
+            let next = async {
+                if has_content_timeout {
+                    self.body.next_chunk_before_content().await
+                } else {
+                    self.body.next_chunk().await
+                }
+            };
             let chunk = tokio::select! {
                 biased;
-                chunk = self.body.next_chunk_before_content() => chunk.map_err(NoContent::Connection)?,
+                chunk = next => chunk.map_err(NoContent::Connection)?,
                 () = self.attempt.disconnect.expired(client, clock) => return Err(NoContent::Abandoned),
             };
             let is_end = chunk.is_none();
