@@ -67,6 +67,8 @@ def test_an_answer_without_usage_is_charged_in_full_and_counted(cluster):
 
 def test_a_provider_that_drips_for_ever_is_left_a_while_after_the_client_is_gone(cluster):
     model = cluster.serve("dripping")
+    patient = {"name": model, "base_url": f"{cluster.provider.url}/v1", "when_client_leaves": {"read_on_ms": 2_000}}
+    cluster.admin.call("PUT", f"/providers/{model}", patient)
     key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": LIMIT}])
     # A piece comes more often than any wait for one ends, and the last after some ten minutes.
     cluster.provider.behave(chunk_delay_ms=200, chunks=3_000, completion_tokens=3_000)

@@ -136,16 +136,15 @@ impl RetryRules {
 pub enum WhenClientLeaves {
     /// Closes the stream at once, so that the provider stops generating.
     Cancel,
-    /// Keeps reading for at most this long, to get the stream's usage.
+    /// Keeps reading for at most this long to get the stream's usage, unless closing it costs less.
     #[serde(rename = "read_on_ms")]
     ReadOn(Span),
 }
 
-/// The default keeps reading, because most providers finish and bill the whole response even after a
-/// disconnect.
+/// The default outlasts any response, because many providers finish and bill it even after a disconnect.
 impl Default for WhenClientLeaves {
     fn default() -> Self {
-        Self::ReadOn(Span::from_millis(10_000))
+        Self::ReadOn(Span::from_millis(3_600_000))
     }
 }
 

@@ -1,4 +1,5 @@
 //! Items for Quorate's other crates. They are unstable.
 
+pub use crate::chat::response::output_size::OutputSize;
 pub use crate::operations::validate_and_rewrite_batch::edit_batch_lines;
 pub use crate::translate::default_limit::with_default_limit;

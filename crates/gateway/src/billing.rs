@@ -1,8 +1,8 @@
 //! Bounds, reserves and settles the cost of attempts.
 //!
 //! Every attempt has its own reservation. It is released if the provider did no work, charged by the usage
-//! that the provider reports, and charged in full if the usage is unknown. Start with [`Reserver`], then
-//! [`Settler`].
+//! that the provider reports, and charged the most that it can have cost if the usage is unknown. Start with
+//! [`Reserver`], then [`Settler`].
 
 mod apply_settlement;
 mod budget_queue;
@@ -12,6 +12,7 @@ mod fit_attempt_to_budgets;
 pub(crate) mod jobs;
 mod learned_prompt_overheads;
 mod learned_usage_estimates;
+mod meter;
 mod per_request_budget_share;
 mod preview_search_fee;
 pub(crate) mod provider_budget_lookup;

@@ -1,6 +1,11 @@
 //! Counts the requests in flight, and stops them in steps when the node drains or shuts down.
 
+mod read_on;
+
+pub(crate) use read_on::ReadOnSlot;
+
 use parking_lot::Mutex;
+use read_on::ReadOnSlots;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -15,6 +20,7 @@ pub const CUT_LIMIT: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct Drain {
     in_flight: TaskTracker,
+    pub(crate) read_on: ReadOnSlots,
     is_draining: AtomicBool,
     is_closed: AtomicBool,
     stop_waiting: Mutex<CancellationToken>,

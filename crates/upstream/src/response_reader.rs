@@ -7,6 +7,7 @@ use crate::{AttemptError, Provider, header_forwarding};
 use bytes::{Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
+use quorate_dialect::chat::Usage;
 use quorate_dialect::{
     Dialect, EmbedContent, Heading, Operation, Seal, Translation, Translator, Words, sealed,
 };
@@ -270,6 +271,13 @@ impl UpstreamBody {
     pub fn time_left(&self) -> (Duration, AttemptError) {
         let (left, deadline) = self.deadlines.left(Awaited::Client, self.clock.mono());
         (left, self.deadlines.error_for(deadline, Awaited::Client, &self.provider))
+    }
+
+    /// Returns the usage of a stream's prompt, if the provider has reported it ahead of the output.
+    #[must_use]
+    pub fn prompt_usage(&self) -> Option<Usage> {
+        let Decoder::Events(translator) = &self.decoder else { return None };
+        translator.prompt_usage()
     }
 
     /// Removes the total and request deadlines, so that the rest of the body can still be read. The caller

@@ -53,7 +53,7 @@ pub(crate) struct ProviderFields {
     total_timeout: Option<u64>,
     /// The action when a streaming client disconnects.
     ///
-    /// Write `cancel`, or a duration such as 10s for which to keep reading in order to get the usage.
+    /// Write `cancel`, or the longest time for which to keep reading in order to get the usage, such as 10m.
     #[arg(long, value_parser = disconnect_policy, help_heading = "Timeouts and retries")]
     when_client_leaves: Option<Value>,
     /// A status after which another target is tried.

@@ -138,7 +138,11 @@ fn print_chart(mut items: Vec<Value>, report: &Value, output: &Output) {
         .unwrap_or_default();
     let charged =
         charge.map(|_| format!("; {} with mark-ups", dollars(&total["charge_usd"]))).unwrap_or_default();
-    output.sentence(&format!("{}{charged}{saved}{net}", summary(report)), report);
+    let assumed = Some(&total["assumed_cost_usd"])
+        .filter(|cost| nanos(cost) > 0)
+        .map(|cost| format!("; {} of it is assumed, because providers reported no usage", dollars(cost)))
+        .unwrap_or_default();
+    output.sentence(&format!("{}{assumed}{charged}{saved}{net}", summary(report)), report);
     if previous.is_object() {
         let change = change(nanos(&previous["total"]["cost_usd"]), nanos(&total["cost_usd"]));
         output.sentence(&format!("before: {}; change: {change}", summary(previous)), report);

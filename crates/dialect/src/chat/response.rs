@@ -22,6 +22,7 @@ pub(crate) mod finish_reason;
 pub(crate) mod full_decode;
 mod image_usage;
 pub(crate) mod model_and_finish_reasons;
+pub(crate) mod output_size;
 pub(crate) mod parse_usage;
 pub(crate) mod provider_error;
 pub(crate) mod read_usage_and_error;

@@ -5,6 +5,7 @@ use crate::api_and_operation_enums::dialect::Dialect;
 use crate::api_and_operation_enums::provider_api::ProviderApi;
 use crate::chat::response::chunk_writer::unreadable_event;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
+use crate::chat::response::parse_usage::Usage;
 use crate::operations::stored_id_rewrite::{self, IdSealer};
 use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat_streams, responses};
 use crate::wire::chunk_buffer::ChunkBuffer;
@@ -150,6 +151,13 @@ impl StreamDecoder {
     #[must_use]
     pub fn with_sealer(self, sealer: Option<Arc<dyn IdSealer>>) -> Self {
         Self { sealer, ..self }
+    }
+
+    /// Returns the usage of the prompt, if the provider reports that at the start of its stream.
+    #[must_use]
+    pub fn prompt_usage(&self) -> Option<Usage> {
+        let DialectDecoder::Anthropic(decoder) = &self.decoder else { return None };
+        decoder.usage_so_far().filter(|usage| usage.prompt.get() > 0)
     }
 
     /// Consumes the next chunk of the stream and returns the events that it completes, decoded.

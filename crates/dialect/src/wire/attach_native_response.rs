@@ -80,6 +80,12 @@ pub(crate) fn is_progress(event: &[u8]) -> bool {
     event.strip_prefix(PROGRESS_LINE).is_some_and(|rest| rest.starts_with(NAME))
 }
 
+/// Returns a translated event without its attached native one, or the native one if it was not translated.
+pub(crate) fn with_output_once(event: &[u8]) -> &[u8] {
+    static ATTACHED: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(NEXT_LINE));
+    event.strip_prefix(PROGRESS_LINE).unwrap_or_else(|| &event[..ATTACHED.find(event).unwrap_or(event.len())])
+}
+
 fn write_lines<'a>(lines: impl Iterator<Item = &'a [u8]>, into: &mut Vec<u8>) {
     for line in lines {
         into.extend_from_slice(NAME);

@@ -53,8 +53,8 @@ pub struct ProviderInput {
     #[serde(default)]
     timeouts: Timeouts,
     /// How the gateway treats a stream after its client disconnects. With `{ read_on_ms = N }`, it reads the
-    /// stream for that long to get its usage. With `"cancel"`, it closes the stream at once. See
-    /// `docs/charging.md`.
+    /// stream for at most that long to get its usage, unless closing it costs less. The default is an hour. With
+    /// `"cancel"`, it closes the stream at once. See `docs/charging.md#interrupted-requests`.
     #[serde(default)]
     when_client_leaves: WhenClientLeaves,
     /// The HTTP statuses for which this provider needs other retry rules than the usual ones.

@@ -1,6 +1,7 @@
 //! Computes the most that an attempt can cost at a model, for any output limit. Pure.
 
 use super::expected_usage::Expected;
+use super::meter::Meter;
 use super::per_request_budget_share::largest;
 use super::preview_search_fee::prices_with_search;
 use super::unit_cost_bounds;
@@ -158,6 +159,15 @@ impl Inference {
             tokens: limits.prompt.saturating_add(limits.output).saturating_add(tokens),
             money: priced.money.saturating_add(usd),
         }
+    }
+
+    /// Returns the meter for an attempt, unless its stream and its duration say too little about its cost.
+    pub(super) fn meter(&self, model: &ModelSpec, size: &Size, limit: Tokens) -> Option<Box<Meter>> {
+        let chat = self.as_chat().filter(|chat| !chat.may_run_again() && size.allowance.is_none())?;
+        let limits = self.usage_limits(model, size, limit);
+        let may_draw = limits.image_output || model.price.image_output > Some(PicoUsdPerToken::FREE);
+        (!may_draw && !limits.audio_output)
+            .then(|| Box::new(Meter::new(limits, chat.billed_choices(), chat.output_bound(Tokens::ZERO))))
     }
 
     fn usage_limits(&self, model: &ModelSpec, size: &Size, limit: Tokens) -> UsageLimits {

@@ -1,6 +1,7 @@
 //! The reservation of one attempt, with what is needed to settle it.
 
 use super::learned_usage_estimates::AttemptSize;
+use super::meter::Meter;
 use crate::request::Permits;
 use quorate_dialect::operations::Workload;
 use quorate_domain::Tokens;
@@ -12,6 +13,10 @@ pub(crate) struct AttemptReservation {
     pub(crate) reservation: Reservation,
     /// The most that the attempt can cost.
     pub(crate) bound: Cost,
+    /// The charge if its usage stays unknown. It is the bound until more is known.
+    pub(crate) assumed: Cost,
+    /// Set if closing the connection stops the provider, and the attempt's cost until then can be bounded.
+    pub(crate) meter: Option<Box<Meter>>,
     /// The output limit that the provider is sent, if the budget does not cover the client's own.
     pub(crate) lowered_limit: Option<Tokens>,
     /// Held until the attempt is settled.

@@ -131,7 +131,7 @@ impl Reserver {
         if size.is_none_or(|size| self.sizer.room_if_crowding(request, &model.spec, &size).is_none()) {
             let need = self.need(request, model, size);
             if let Some(reservation) = self.queue.try_reserve(&request.payer, &need) {
-                return Ok(self.hold(request, (model, size), reservation, (need.most, None)));
+                return Ok(self.hold(request, (target, size), reservation, (need.most, None)));
             }
         }
         // Boxed, since few requests get here and its state is large.
@@ -151,7 +151,7 @@ impl Reserver {
             // Nothing limits the request, so there is no need to count it.
             let (payer, name) = request.payer_and_model();
             self.admission.readmit(payer, name).await?;
-            return self.overspend(request, model).await;
+            return self.overspend(request, target).await;
         }
         let started = self.node.now();
         let counted = match by_bytes {
@@ -169,22 +169,23 @@ impl Reserver {
         self.node.metrics.budget_wait(self.node.now().since(started));
         match queued? {
             Queued::Reserved(reservation) => {
-                Ok(self.fit_output_limit(request, (model, size), reservation, need.most)?)
+                Ok(self.fit_output_limit(request, (target, size), reservation, need.most)?)
             }
-            Queued::MayOverspend => self.overspend(request, model).await,
+            Queued::MayOverspend => self.overspend(request, target).await,
         }
     }
 
     async fn overspend(
         &self,
         request: &mut Admitted,
-        model: &Model,
+        target: &Target,
     ) -> Result<AttemptReservation, NotReserved> {
+        let model = &*target.model;
         // A new budget may need a bound where the earlier ones did not.
         let size = size_of(request, &model.spec)?;
         let need = self.need(request, model, size);
         let reservation = self.queue.overspend(&request.payer, &need).await?;
-        Ok(self.hold(request, (model, size), reservation, (need.most, None)))
+        Ok(self.hold(request, (target, size), reservation, (need.most, None)))
     }
 
     /// Returns what a request of this size needs of its budgets. One without a size needs no tokens or money.
@@ -198,10 +199,11 @@ impl Reserver {
     fn fit_output_limit(
         &self,
         request: &mut Admitted,
-        (model, size): (&Model, Option<Size>),
+        (target, size): (&Target, Option<Size>),
         mut reservation: Reservation,
         most: Cost,
     ) -> Result<AttemptReservation, RequestError> {
+        let model = &*target.model;
         if size.is_none() && needs_a_bound(&request.payer.budgets) {
             // The budget was created while the request queued, and nothing was reserved for its usage.
             self.node.funds.cancel(reservation);
@@ -213,14 +215,14 @@ impl Reserver {
             self.node.metrics.output_limited();
         }
         let limited = lowered.map_or((most, None), |(limit, bound)| (bound, Some(limit)));
-        Ok(self.hold(request, (model, size), reservation, limited))
+        Ok(self.hold(request, (target, size), reservation, limited))
     }
 
     /// Moves the reservation's permits to the request, and packages the rest for the attempt.
     fn hold(
         &self,
         request: &mut Admitted,
-        (model, size): (&Model, Option<Size>),
+        (target, size): (&Target, Option<Size>),
         mut reservation: Reservation,
         (bound, lowered_limit): (Cost, Option<Tokens>),
     ) -> AttemptReservation {
@@ -229,10 +231,15 @@ impl Reserver {
         if size.is_some_and(|size| size.allowance.is_some()) {
             self.node.metrics.admitted_by_allowance();
         }
-        let inference = &request.inference;
+        let (inference, model) = (&request.inference, &*target.model);
+        let metered =
+            size.filter(|_| target.stops_when_closed(inference.is_stream()) && !request.is_background());
         AttemptReservation {
             reservation,
             bound,
+            assumed: bound,
+            meter: metered
+                .and_then(|size| inference.meter(&model.spec, &size, lowered_limit.unwrap_or(size.output))),
             lowered_limit,
             permits: request.payer.permits.clone(),
             request_slot: None,

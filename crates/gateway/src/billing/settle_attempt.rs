@@ -1,4 +1,4 @@
-//! Settles an attempt: by the provider's usage, or by its bound if there is no credible usage.
+//! Settles an attempt: by the provider's usage, or by the most that it can have cost if there is no credible usage.
 
 use super::apply_settlement::Settlement;
 use super::jobs;
@@ -23,13 +23,8 @@ use std::sync::Arc;
 pub(crate) enum WithoutUsage {
     /// The provider reported a failure, so nothing is charged.
     Nothing,
-    /// The provider did the work. The bound is charged, or this cost if it is higher.
-    AtLeast(Cost),
-}
-
-impl WithoutUsage {
-    /// Charges the bound.
-    pub(crate) const BOUND: Self = Self::AtLeast(Cost::NOTHING);
+    /// The provider did the work, so [`AttemptReservation::assumed`] is charged.
+    Assumed,
 }
 
 /// Settles attempts, and learns estimates from their usage.
@@ -66,9 +61,9 @@ impl Settler {
                 Settlement::Reported(self.price(&usage, reserved.workload, target))
             }
             (None, WithoutUsage::Nothing) => Settlement::Free,
-            (None, WithoutUsage::AtLeast(at_least)) => {
+            (None, WithoutUsage::Assumed) => {
                 self.report_missing_usage(usage, target);
-                Settlement::Assumed { at_least }
+                Settlement::Assumed { at_least: reserved.assumed }
             }
         };
         Charged { tokens, ..self.apply(reserved, settlement).await }
@@ -94,9 +89,10 @@ impl Settler {
         self.apply(reserved, settlement).await
     }
 
-    /// Charges the bound, because the provider may have done the work and its bill is unknown.
-    pub(crate) async fn charge_in_full(&self, reserved: AttemptReservation) -> Charged {
-        self.apply(reserved, Settlement::IN_FULL).await
+    /// Charges the most that the attempt can have cost, because the provider may have worked on it.
+    pub(crate) async fn charge_assumed(&self, reserved: AttemptReservation) -> Charged {
+        let at_least = reserved.assumed;
+        self.apply(reserved, Settlement::Assumed { at_least }).await
     }
 
     /// Releases the reservation of an attempt that cost nothing.
@@ -109,7 +105,9 @@ impl Settler {
 
     /// Applies a settlement. The attempt's permits are released only after its charge is durable.
     async fn apply(&self, reserved: AttemptReservation, settlement: Settlement) -> Charged {
-        let AttemptReservation { reservation, bound, permits, job, turn, .. } = reserved;
+        let AttemptReservation { reservation, bound, assumed, permits, job, turn, .. } = reserved;
+        // A settlement never assumes less than the bound that it is given.
+        let bound = if assumed == bound || job.is_some() { bound } else { Cost::NOTHING };
         if let Some(estimated) = reservation.estimated() {
             let debt = settlement.charged(bound).total().tokens.amount().saturating_sub(estimated);
             if !debt.is_zero() {

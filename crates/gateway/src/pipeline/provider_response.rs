@@ -1,10 +1,10 @@
 //! A successful provider response, as `dispatch` hands it to `relay`.
 
-mod first_content_and_cost;
+mod event_stream;
 mod pending_audio_stream;
 mod sent_attempt;
 
-pub(super) use first_content_and_cost::{EventStream, NoContent};
+pub(super) use event_stream::{EventStream, NoContent};
 pub(super) use pending_audio_stream::AudioStream;
 pub(super) use sent_attempt::SentAttempt;
 

@@ -102,7 +102,7 @@ impl StreamSender {
     pub(crate) async fn send(&mut self, chunk: Bytes) {
         self.copy.iter().for_each(|copy| copy.push(&chunk));
         if self.is_connected && !chunk.is_empty() {
-            if self.chunks.capacity() == 0 && !self.has_lagged {
+            if self.is_full() && !self.has_lagged {
                 self.has_lagged = tokio::time::timeout(LAGS_AFTER, self.chunks.reserve()).await.is_err();
             }
             let sent = tokio::time::timeout(STALLED_AFTER, self.chunks.send(chunk)).await;
@@ -144,6 +144,11 @@ impl StreamSender {
     /// Returns whether the client read so slowly that the provider may have closed the stream.
     pub(crate) const fn has_lagged(&self) -> bool {
         self.has_lagged
+    }
+
+    /// Returns whether the next chunk has to wait for the client.
+    pub(crate) fn is_full(&self) -> bool {
+        self.chunks.capacity() == 0
     }
 
     pub(crate) fn is_connected(&self) -> bool {

@@ -74,6 +74,24 @@ impl Target {
         self.provider.vendor()
     }
 
+    /// Returns whether the model runs on the operator's own server, and costs nothing.
+    pub(crate) fn is_free_own_model(&self) -> bool {
+        let price = &self.model.spec.price;
+        price.input.get() == 0
+            && price.output.get() == 0
+            && !price.has_unit_price()
+            && [price.audio_input, price.audio_output, price.image_output]
+                .iter()
+                .flatten()
+                .all(|it| it.get() == 0)
+            && self.vendor_name().is_none_or(quorate_prices::is_self_hosted)
+    }
+
+    /// Returns whether the provider stops generating when the connection closes. Vendors say so only of streams.
+    pub(crate) fn stops_when_closed(&self, is_stream: bool) -> bool {
+        (is_stream && self.vendor().is_some_and(|vendor| vendor.stops_when_left)) || self.is_free_own_model()
+    }
+
     /// Describes the model for the translation of `request`.
     pub(crate) fn model_for(&self, request: &Admitted) -> TargetModel<'_> {
         let model = target_model(

@@ -173,7 +173,7 @@ impl Metrics {
         registry.register("answers_cut_short", "Responses whose output limit was lowered to fit a budget", self.outputs_limited.clone());
         registry.register("requests_overspending", "Requests that spent without a grant because the quorum was lost and their key allows it", self.overspending.clone());
         registry.register("limits_ignored", "Streams that were ended because the provider ignored the output limit", self.limits_ignored.clone());
-        registry.register("usage_missing", "Responses without valid usage, charged in full, by reason", self.usage_missing.family());
+        registry.register("usage_missing", "Responses without valid usage, whose cost was assumed, by reason", self.usage_missing.family());
         registry.register("usage_unpriced", "Responses charged at an assumed rate, by the rate that their model lacks", self.usage_unpriced.family());
         registry.register("other_tier", "Responses served at a service tier without configured prices", self.other_tier.clone());
         registry.register("estimated_requests", "Attempts that reserved an estimate instead of their bound", self.estimated_requests.clone());
@@ -182,8 +182,8 @@ impl Metrics {
         registry.register("estimates_exceeded_tokens", "Tokens charged beyond estimates", self.estimates_exceeded_tokens.clone());
         registry.register("charged_tokens", "Tokens charged by reported usage", self.charged_tokens.clone());
         registry.register("charged_nano_usd", "Billionths of a US dollar charged by reported usage", self.charged_nano_usd.clone());
-        registry.register("charged_assumed_tokens", "Tokens charged in full because the provider's usage is unknown; not included in charged_tokens", self.assumed_tokens.clone());
-        registry.register("charged_assumed_nano_usd", "Billionths of a US dollar charged in full because the provider's usage is unknown; not included in charged_nano_usd", self.assumed_nano_usd.clone());
+        registry.register("charged_assumed_tokens", "Tokens assumed because the provider's usage is unknown; not included in charged_tokens", self.assumed_tokens.clone());
+        registry.register("charged_assumed_nano_usd", "Billionths of a US dollar assumed because the provider's usage is unknown; not included in charged_nano_usd", self.assumed_nano_usd.clone());
         registry.register("idempotent_requests", "Requests with an Idempotency-Key, by result", self.idempotent.family());
         registry.register("idempotent_records_ended_late", "Idempotency records that could not be completed before the response was sent", self.records_ended_late.clone());
     }

@@ -8,7 +8,7 @@ const COLUMNS: &[Column] =
     &[("", "/sign"), ("LINE", "/line"), ("AMOUNT", "/amount"), ("MEANING", "/meaning")];
 const LINES: [(&str, &str, &str); 9] = [
     ("", "recorded", "usage that providers reported, by the records"),
-    ("+", "assumed", "requests and jobs without usage, charged their bound"),
+    ("+", "assumed", "requests and jobs without usage, charged the most they can have cost"),
     ("+", "held", "what running jobs may cost"),
     ("+", "crash_charged", "what crashed nodes may have spent"),
     ("+", "in_doubt", "what dead sessions hold"),

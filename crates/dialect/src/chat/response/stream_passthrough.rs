@@ -9,6 +9,7 @@ use super::chunk_progress::{Choices, NewContent};
 use super::cutoff_events::ChunkHead;
 use super::finish_reason::{FINISH_KEY, is_standard, standardised};
 use super::model_and_finish_reasons::Generation;
+use super::output_size::OutputSize;
 use super::parse_usage::ReportedUsage;
 use super::provider_error::ProviderError;
 use super::read_usage_and_error::{ERROR_KEY, Envelope};
@@ -47,6 +48,8 @@ pub struct StreamReader {
     /// Whether a choice has ended with a reason that OpenAI's API lacks.
     has_own_reason: bool,
     progress: StreamProgress,
+    /// `None` unless the output is measured.
+    output: Option<OutputSize>,
 }
 
 /// The state of a stream so far.
@@ -157,7 +160,14 @@ impl StreamReader {
             ended: BTreeMap::new(),
             has_own_reason: false,
             progress: StreamProgress::default(),
+            output: None,
         }
+    }
+
+    /// Returns the output so far. The first call starts to measure it.
+    #[doc(hidden)]
+    pub fn measure_output(&mut self) -> OutputSize {
+        *self.output.get_or_insert_default()
     }
 
     /// Returns the state of the stream so far.
@@ -263,6 +273,9 @@ impl StreamReader {
             // Drop events after the end. Later reads are not processed, so the result must not depend on how
             // the bytes were split.
             return EventAction::Hide;
+        }
+        if let Some(output) = &mut self.output {
+            output.add(&buffer[span.clone()]);
         }
         if is_progress(&buffer[span.clone()]) && self.only_counts_content() {
             self.progress.n_chunks += 1;

@@ -21,7 +21,7 @@ pub(crate) struct UsageBuilder {
     other_model: Option<OtherModelUsage>,
     /// The service tier that served the response, unless it is the ordinary one.
     #[serde(skip)]
-    pub(super) tier: Option<&'static str>,
+    pub(crate) tier: Option<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]

@@ -5,9 +5,11 @@ use super::response::{self, finish_reason};
 use super::usage::Usage;
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
+use crate::chat::response::parse_usage::{self, ReportedUsage};
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::sse::{Event, write_event, write_keep_alive};
 use memchr::memmem::Finder;
+use quorate_domain::ServiceTier;
 use serde::Deserialize;
 use std::sync::LazyLock;
 
@@ -92,6 +94,14 @@ struct MessageDelta {
 impl Decoder {
     pub(crate) const fn new(metadata: ResponseMetadata) -> Self {
         Self { chunks: ChunkWriter::new(metadata), usage: Usage::EMPTY, has_text: false }
+    }
+
+    /// Returns the usage that the events so far have reported.
+    pub(crate) fn usage_so_far(&self) -> Option<parse_usage::Usage> {
+        let usage = self.usage.to_openai()?;
+        let tier = usage.tier.map(ServiceTier::named).unwrap_or_default();
+        let usage = ReportedUsage::read(&serde_json::to_string(&usage).ok()?).found()?;
+        Some(parse_usage::Usage { tier, ..usage })
     }
 
     /// Checks, without parsing it, whether an event only continues a text, thinking or a call's arguments.

@@ -159,7 +159,7 @@ pub(super) async fn close(
     // Close the provider's connection before its permit goes to another request (I11).
     drop((sender, receiver));
     if session.active_response.lock().is_some() {
-        session.settle(ReportedUsage::Absent, WithoutUsage::BOUND).await;
+        session.settle(ReportedUsage::Absent, WithoutUsage::Assumed).await;
     }
 }
 
@@ -171,7 +171,7 @@ async fn close_provider(session: &Session, sender: &mut SocketWriter, receiver: 
         while let Ok(Some(event)) = receiver.receive().await {
             let news = session.conversation.lock().on_provider_event(&event).news;
             match news {
-                TurnEvent::Ended(usage) => return session.settle(usage, WithoutUsage::BOUND).await,
+                TurnEvent::Ended(usage) => return session.settle(usage, WithoutUsage::Assumed).await,
                 TurnEvent::Failed(usage) => return session.settle(usage, WithoutUsage::Nothing).await,
                 TurnEvent::NotBegun => {
                     return session.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await;

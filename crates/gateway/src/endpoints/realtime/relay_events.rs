@@ -221,7 +221,7 @@ async fn forward_event(session: &Session, event: &str) -> Result<(), CloseReason
         TurnEvent::Nothing => {}
         TurnEvent::Spoken => session.speech_ended.notify_one(),
         TurnEvent::Begun => check_requested(session)?,
-        TurnEvent::Ended(usage) => session.settle(usage, WithoutUsage::BOUND).await,
+        TurnEvent::Ended(usage) => session.settle(usage, WithoutUsage::Assumed).await,
         TurnEvent::Failed(usage) => session.settle(usage, WithoutUsage::Nothing).await,
         TurnEvent::NotBegun => session.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await,
     }

@@ -52,7 +52,12 @@ pub(super) async fn receive(
 
 /// Settles an attempt without a response. If the guard has not let it through by now, it is never sent and is
 /// free.
-async fn not_received(services: &Services, sent: SentAttempt, error: Option<AttemptError>) -> FailedAttempt {
+async fn not_received(
+    services: &Services,
+    mut sent: SentAttempt,
+    error: Option<AttemptError>,
+) -> FailedAttempt {
+    sent.note_closed(None, services.node.now());
     let SentAttempt { target, guard, reserved, .. } = sent;
     match error {
         Some(AttemptError::Withheld { .. }) => {
@@ -67,7 +72,7 @@ async fn not_received(services: &Services, sent: SentAttempt, error: Option<Atte
             services.settler.cancel(reserved);
             FailedAttempt::Abandoned { charged: Charged::NOTHING }
         }
-        None => FailedAttempt::Abandoned { charged: services.settler.charge_in_full(reserved).await },
+        None => FailedAttempt::Abandoned { charged: services.settler.charge_assumed(reserved).await },
     }
 }
 
@@ -87,7 +92,7 @@ async fn read_buffered(
     let read = tokio::select! {
         biased;
         read = body.read_to_end(RESPONSE_BYTES_MAX) => Some(read),
-        () = disconnect.expired(state.client, &*services.node.clock) => None,
+        () = disconnect.expired(state.client, &services.node) => None,
     };
     let mut body = match read {
         Some(Ok(body)) => body,
@@ -96,7 +101,7 @@ async fn read_buffered(
         }
         None => {
             return Err(FailedAttempt::Abandoned {
-                charged: services.settler.charge_in_full(reserved).await,
+                charged: services.settler.charge_assumed(reserved).await,
             });
         }
     };
@@ -104,7 +109,7 @@ async fn read_buffered(
     let (summary, is_readable) =
         check_response(&mut body, state.exchange.api, state.request.inference.operation());
     let did_work = summary.error.is_none() || summary.is_broken_off;
-    let without_usage = if did_work { WithoutUsage::BOUND } else { WithoutUsage::Nothing };
+    let without_usage = if did_work { WithoutUsage::Assumed } else { WithoutUsage::Nothing };
     let charged = services.settler.settle(reserved, summary.usage, &target, without_usage).await;
     if let Some(error) = &summary.error {
         return Err(settle_failure::embedded_error(services, &target, error, (headers, body), charged));
@@ -137,19 +142,24 @@ async fn begin_events(
     let inference = &state.request.inference;
     let extent = inference.output_extent(&sent.target.model.spec, sent.reserved.lowered_limit);
     let mut stream = Box::new(EventStream::new(response, sent, extent, inference.wants_usage_chunk()));
-    match stream.read_to_content(state.client, &*state.services.node.clock).await {
+    match stream.read_to_content(state.client, &state.services.node).await {
         Ok(()) => Ok(ProviderResponse::Events(stream)),
         Err(reason) => Err(Box::pin(abandon_events(state.services, stream, reason)).await),
     }
 }
 
 /// Settles a stream that brought no content. The client has seen none of it.
-async fn abandon_events(services: &Services, stream: Box<EventStream>, reason: NoContent) -> FailedAttempt {
+async fn abandon_events(
+    services: &Services,
+    mut stream: Box<EventStream>,
+    reason: NoContent,
+) -> FailedAttempt {
+    stream.note_closed(services.node.now());
     // A model that aborted had started, and may have reasoned for long without any output.
     // A background response runs on without its stream.
     let (usage, without_usage) =
         if stream.reader.progress().is_broken_off || stream.attempt.reserved.job.is_some() {
-            (stream.final_usage(true), WithoutUsage::AtLeast(stream.assumed_cost()))
+            (stream.final_usage(true), WithoutUsage::Assumed)
         } else {
             (stream.reader.progress().usage, WithoutUsage::Nothing)
         };
@@ -168,12 +178,12 @@ async fn abandon_events(services: &Services, stream: Box<EventStream>, reason: N
             settle_failure::no_response(services, &target, reserved, &error).await
         }
         NoContent::Empty => {
-            settle_failure::invalid_response(&target, Cause::Broken, settler.charge_in_full(reserved).await)
+            settle_failure::invalid_response(&target, Cause::Broken, settler.charge_assumed(reserved).await)
         }
         NoContent::Aborted => {
             settle_failure::aborted(&target, settler.settle(reserved, usage, &target, without_usage).await)
         }
-        NoContent::Abandoned => FailedAttempt::Abandoned { charged: settler.charge_in_full(reserved).await },
+        NoContent::Abandoned => FailedAttempt::Abandoned { charged: settler.charge_assumed(reserved).await },
         NoContent::ErrorEvent => {
             let charged = settler.settle(reserved, usage, &target, without_usage).await;
             let error = reader.progress().error.clone().unwrap_or_default();
@@ -200,7 +210,7 @@ async fn begin_audio(
     let read = tokio::select! {
         biased;
         read = body.next_chunk() => Some(read),
-        () = attempt.disconnect.expired(state.client, &*services.node.clock) => None,
+        () = attempt.disconnect.expired(state.client, &services.node) => None,
     };
     if let Some(Ok(first_chunk)) = read {
         return Ok(ProviderResponse::Audio(Box::new(AudioStream {
@@ -214,6 +224,6 @@ async fn begin_audio(
     drop(body);
     Err(match read.and_then(Result::err) {
         Some(error) => settle_failure::no_response(services, &attempt.target, attempt.reserved, &error).await,
-        None => FailedAttempt::Abandoned { charged: services.settler.charge_in_full(attempt.reserved).await },
+        None => FailedAttempt::Abandoned { charged: services.settler.charge_assumed(attempt.reserved).await },
     })
 }

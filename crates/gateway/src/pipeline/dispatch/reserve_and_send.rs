@@ -75,11 +75,11 @@ pub(super) async fn send(
     reserved.job.iter_mut().for_each(|job| job.mark_sent());
     state.exchange.credential_number = provider.credential_number(target.credential.index);
     state.exchange.start_attempt(&target.config, Some(&target.model), sent_to.at);
-    let mut disconnect = disconnect_policy(state, &target, cut_off);
+    let mut disconnect = disconnect_policy(state, (&target, &reserved), cut_off);
     let response = tokio::select! {
         biased;
         response = sending => Some(response),
-        () = disconnect.expired(state.client, &*services.node.clock) => None,
+        () = disconnect.expired(state.client, &services.node) => None,
     };
     let sent = SentAttempt { target, sent_to: sent_to.clone(), guard, reserved, disconnect };
     let status = response.as_ref().and_then(|response| Some(response.as_ref().ok()?.status.as_u16()));
@@ -163,16 +163,22 @@ fn id_sealer(state: &DispatchState<'_>, target: &Target, job: Option<JobId>) -> 
     Some(Arc::new(sealer))
 }
 
-/// A buffered response is awaited for its usage, unless it lost a hedge and its provider is set to cancel.
+/// Decides how long the attempt goes on without its client. A vendor bills a buffered response in any case, so that
+/// is awaited for its usage, unless it lost a hedge and its provider is set to cancel.
 fn disconnect_policy(
     state: &DispatchState<'_>,
-    target: &Target,
+    (target, reserved): (&Target, &AttemptReservation),
     cut_off: CancellationToken,
 ) -> DisconnectPolicy {
-    let (mut policy, setting) =
-        (DisconnectPolicy::read_to_end(cut_off), target.config.spec.when_client_leaves);
-    if state.request.inference.is_stream() || (state.leg.is_some() && setting == WhenClientLeaves::Cancel) {
+    let (request, setting) = (&*state.request, target.config.spec.when_client_leaves);
+    let mut policy = DisconnectPolicy::read_to_end(request, cut_off);
+    if request.inference.is_stream() || (state.leg.is_some() && setting == WhenClientLeaves::Cancel) {
         policy.limit(setting);
+    }
+    if target.is_free_own_model() {
+        policy.await_usage_for(Duration::ZERO);
+    } else if let Some(meter) = &reserved.meter {
+        policy.await_usage_for(meter.worthwhile_wait(&target.model.spec));
     }
     policy
 }

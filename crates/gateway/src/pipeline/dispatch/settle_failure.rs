@@ -32,7 +32,7 @@ pub(super) struct InvalidSignature;
 #[derive(Clone, Copy)]
 pub(super) struct RejectedFormat;
 
-/// Handles an attempt that got no response. It is charged in full if the provider may have received it.
+/// Handles an attempt that got no response. It is charged if the provider may have received it.
 pub(crate) async fn no_response(
     services: &Services,
     target: &Target,
@@ -40,7 +40,7 @@ pub(crate) async fn no_response(
     error: &AttemptError,
 ) -> FailedAttempt {
     let charged = if error.may_have_been_charged() {
-        services.settler.charge_in_full(reserved).await
+        services.settler.charge_assumed(reserved).await
     } else {
         services.settler.cancel(reserved);
         Charged::NOTHING
@@ -74,7 +74,7 @@ pub(crate) async fn error_response(
             invalid_response(
                 target,
                 Cause::Status(status.as_u16()),
-                services.settler.charge_in_full(reserved).await,
+                services.settler.charge_assumed(reserved).await,
             )
         }
     }
@@ -114,7 +114,7 @@ async fn provider_error(
         services.targets.health.outages.record_failure(target.provider.name(), services.node.now());
     }
     let charged = if classify_failure::is_proxy_timeout(status) && usage.found().is_none() {
-        services.settler.charge_in_full(reserved).await
+        services.settler.charge_assumed(reserved).await
     } else {
         services.settler.settle(reserved, usage, target, WithoutUsage::Nothing).await
     };

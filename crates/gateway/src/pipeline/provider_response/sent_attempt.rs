@@ -5,6 +5,8 @@ use crate::billing::AttemptReservation;
 use crate::error::RequestError;
 use crate::request::DisconnectPolicy;
 use crate::targets::{SentTo, Target};
+use quorate_dialect::chat::Usage;
+use quorate_domain::MonoTime;
 use quorate_upstream::AttemptError;
 use std::sync::Arc;
 
@@ -30,6 +32,14 @@ impl SentAttempt {
     /// Returns `false` if [`SentAttempt::interrupted`] would not resolve now.
     pub(in crate::pipeline) fn may_be_interrupted(&self) -> bool {
         self.disconnect.is_cut_off() || (self.guard.cuts_streams() && self.guard.check().is_err())
+    }
+
+    /// Notes that the provider's connection closes now, which limits the charge without usage. `prompt` is what
+    /// the provider has reported for the prompt.
+    pub(in crate::pipeline) fn note_closed(&mut self, prompt: Option<&Usage>, now: MonoTime) {
+        if let Some(meter) = &self.reserved.meter {
+            self.reserved.assumed = meter.cost(&self.target.model.spec, prompt, now.since(self.sent_to.at));
+        }
     }
 
     /// Logs a stream that broke or stalled after its first content.

@@ -26,7 +26,7 @@ pub(super) async fn relay(
     exchange.skip_wait();
     let charged = services
         .settler
-        .settle(attempt.reserved, ReportedUsage::Absent, &attempt.target, WithoutUsage::BOUND)
+        .settle(attempt.reserved, ReportedUsage::Absent, &attempt.target, WithoutUsage::Assumed)
         .await;
     exchange.add_charge(charged);
     exchange.end_phase(Phase::Settle);

@@ -208,7 +208,7 @@ async fn read_backlog(stream: &mut EventStream, clock: &dyn Clock) {
         };
         time_left = time_left.saturating_sub(clock.mono().since(started));
         bytes += chunk.len();
-        if stream.reader.feed(&chunk).is_err() {
+        if stream.feed(&chunk, clock).is_err() {
             return;
         }
     }
@@ -217,11 +217,14 @@ async fn read_backlog(stream: &mut EventStream, clock: &dyn Clock) {
 async fn settle(
     services: &RelayServices<'_>,
     exchange: &mut Exchange,
-    stream: Box<EventStream>,
+    mut stream: Box<EventStream>,
     is_stopped_by_us: bool,
 ) {
     let is_truncated = is_stopped_by_us || matches!(stream.reader.end(), StreamEnd::Cut);
-    let (usage, assumed) = (stream.final_usage(is_truncated), stream.assumed_cost());
+    let usage = stream.final_usage(is_truncated);
+    if usage.of_generation().found().is_none_or(|usage| usage.total().get() == 0) {
+        stream.note_closed(services.node.now());
+    }
     if exchange.receipt.is_some() || exchange.routing.is_some() {
         exchange.response_id = stream.reader.chunk_head().map(|head| head.id);
         exchange.note_generation(|| stream.reader.generation());
@@ -232,10 +235,8 @@ async fn settle(
         drop(body);
     }
     exchange.usage = usage.found();
-    let charged = services
-        .settler
-        .settle(attempt.reserved, usage, &attempt.target, WithoutUsage::AtLeast(assumed))
-        .await;
+    let charged =
+        services.settler.settle(attempt.reserved, usage, &attempt.target, WithoutUsage::Assumed).await;
     exchange.add_charge(charged);
     exchange.end_phase(Phase::Settle);
 }

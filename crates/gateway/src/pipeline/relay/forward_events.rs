@@ -1,17 +1,16 @@
 //! Forwards a provider's event stream to the client.
 //!
-//! A client that disconnects does not end the stream at once. The provider keeps billing, and the usage at
-//! the end of the stream is worth a short wait.
+//! After the client disconnects, the stream is read for as long as its `DisconnectPolicy` says.
 
 use super::end_stream::{Stop, end};
 use super::services::RelayServices;
 use crate::error::{RequestError, attempt_error};
+use crate::node_context::NodeContext;
 use crate::pipeline::deduplicate::IdempotencyRecord;
 use crate::pipeline::provider_response::EventStream;
 use crate::request::{Client, Exchange, Outcome, StreamSender};
 use bytes::Bytes;
 use quorate_dialect::chat::StreamEnd;
-use quorate_domain::Clock;
 
 /// Relays the stream to its end, and settles it.
 pub(super) async fn relay(
@@ -28,7 +27,7 @@ pub(super) async fn relay(
     }
     let mut sender = client.start_stream(status, std::mem::take(&mut stream.headers));
     let mut forwarder = Forwarder { stream: &mut stream, sender: &mut sender, record: record.as_deref_mut() };
-    let stop = forwarder.run(&*services.node.clock).await.unwrap_or_else(Stop::Interrupted);
+    let stop = forwarder.run(services.node).await.unwrap_or_else(Stop::Interrupted);
     exchange.skip_wait();
     Box::pin(end(services, exchange, (stream, stop), record, sender)).await;
     Outcome::streamed(status)
@@ -53,7 +52,7 @@ enum Read {
 
 impl Forwarder<'_> {
     /// Forwards every event but the final one.
-    async fn run(&mut self, clock: &dyn Clock) -> Result<Stop, RequestError> {
+    async fn run(&mut self, node: &NodeContext) -> Result<Stop, RequestError> {
         if self.stream.attempt.guard.cuts_streams() {
             self.stream.attempt.guard.check()?;
         }
@@ -63,8 +62,8 @@ impl Forwarder<'_> {
             if self.stream.extent.is_ignored_by(self.stream.reader.progress().min_tokens()) {
                 return Ok(Stop::LimitIgnored);
             }
-            let (events, is_end) = match self.read(clock).await? {
-                Read::Chunk(chunk) => match self.stream.reader.feed(&chunk) {
+            let (events, is_end) = match self.read(node).await? {
+                Read::Chunk(chunk) => match self.stream.feed(&chunk, &*node.clock) {
                     Ok(events) => (events, false),
                     Err(_too_long) => break,
                 },
@@ -99,6 +98,9 @@ impl Forwarder<'_> {
     }
 
     async fn wait_and_send(&mut self, chunk: Bytes) -> Result<(), RequestError> {
+        if self.sender.is_full() {
+            self.stream.attempt.reserved.meter.iter_mut().for_each(|meter| meter.pause());
+        }
         let (time_left, timeout) = self.stream.body.time_left();
         tokio::select! {
             biased;
@@ -108,7 +110,7 @@ impl Forwarder<'_> {
         }
     }
 
-    async fn read(&mut self, clock: &dyn Clock) -> Result<Read, RequestError> {
+    async fn read(&mut self, node: &NodeContext) -> Result<Read, RequestError> {
         let EventStream { body, attempt, .. } = &mut *self.stream;
         let read = if self.sender.is_connected() {
             tokio::select! {
@@ -120,17 +122,11 @@ impl Forwarder<'_> {
                 read = body.next_chunk() => read,
             }
         } else {
-            let grace = attempt.disconnect.grace_left(clock.mono());
-            // A zero timeout would still accept every chunk that is ready, without end.
-            if grace.is_zero() {
-                return Ok(Read::Abandoned);
-            }
             tokio::select! {
-                () = attempt.disconnect.cut_off() => return Ok(Read::Abandoned),
-                read = tokio::time::timeout(grace, body.next_chunk()) => match read {
-                    Ok(read) => read,
-                    Err(_elapsed) => return Ok(Read::Abandoned),
-                },
+                // The grace period comes first, because chunks that are always ready must not extend it.
+                biased;
+                () = Box::pin(attempt.disconnect.grace_over(node)) => return Ok(Read::Abandoned),
+                read = body.next_chunk() => read,
             }
         };
         Ok(match read {

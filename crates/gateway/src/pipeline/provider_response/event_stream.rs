@@ -2,15 +2,19 @@
 
 use super::sent_attempt::SentAttempt;
 use crate::billing::chat_cost;
+use crate::node_context::NodeContext;
 use crate::request::{Client, OutputExtent, add_costs, max_costs};
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, StatusCode};
 use quorate_catalog::Timeouts;
 use quorate_dialect::StreamDecoder;
-use quorate_dialect::chat::{ReportedUsage, StreamReader, UsageChunk, UsageCoverage, without_comments};
-use quorate_domain::{Clock, PicoUsdPerToken, Tokens};
+use quorate_dialect::chat::{
+    RelayedBytes, ReportedUsage, StreamError, StreamReader, UsageChunk, UsageCoverage, without_comments,
+};
+use quorate_domain::{Clock, MonoTime, PicoUsdPerToken, Tokens};
 use quorate_upstream::{AttemptError, UpstreamBody, UpstreamResponse};
 use quorate_wallet::Cost;
+use std::time::Duration;
 
 /// The most that is buffered before the first content. A stream that sends more is relayed, and cannot fail
 /// over.
@@ -54,11 +58,15 @@ impl EventStream {
         // A provider may stream although the client did not ask for it.
         attempt.disconnect.limit(attempt.target.config.spec.when_client_leaves);
         let usage_chunk = if shows_usage { UsageChunk::Show } else { UsageChunk::Hide };
+        let mut reader = StreamReader::new(usage_chunk, extent.choices, StreamDecoder::EVENT_BYTES_MAX);
+        if attempt.reserved.meter.is_some() {
+            reader.measure_output();
+        }
         Self {
             status: response.status,
             headers: response.headers,
             body: response.body,
-            reader: StreamReader::new(usage_chunk, extent.choices, StreamDecoder::EVENT_BYTES_MAX),
+            reader,
             attempt,
             extent,
             buffered: BytesMut::new(),
@@ -71,7 +79,7 @@ impl EventStream {
     pub(in crate::pipeline) async fn read_to_content(
         &mut self,
         client: &mut Client,
-        clock: &dyn Clock,
+        node: &NodeContext,
     ) -> Result<(), NoContent> {
         // A model may reason for an hour, and send nothing but pings meanwhile.
         let has_content_timeout =
@@ -87,15 +95,18 @@ impl EventStream {
             let chunk = tokio::select! {
                 biased;
                 chunk = next => chunk.map_err(NoContent::Connection)?,
-                () = self.attempt.disconnect.expired(client, clock) => return Err(NoContent::Abandoned),
+                () = self.attempt.disconnect.expired(client, node) => return Err(NoContent::Abandoned),
             };
             let is_end = chunk.is_none();
             let events = match chunk {
-                Some(chunk) => self.reader.feed(&chunk).map_err(|_| NoContent::Empty)?,
+                Some(chunk) => self.feed(&chunk, &*node.clock).map_err(|_| NoContent::Empty)?,
                 None => self.reader.close(),
             };
             self.buffered.extend_from_slice(&without_comments(&events.forward));
             self.final_event = events.last;
+            if self.attempt.reserved.meter.is_some() && self.body.prompt_usage().is_some() {
+                self.attempt.disconnect.await_usage_for(Duration::ZERO);
+            }
             let seen = self.reader.progress();
             match (seen.has_content(), &seen.error) {
                 // `[DONE]` came without any content, finish reason or usage.
@@ -118,6 +129,22 @@ impl EventStream {
         }
     }
 
+    /// Reads the provider's next chunk, and returns the events that it completes.
+    ///
+    /// # Errors
+    /// An event is too long.
+    pub(in crate::pipeline) fn feed(
+        &mut self,
+        chunk: &Bytes,
+        clock: &dyn Clock,
+    ) -> Result<RelayedBytes, StreamError> {
+        let events = self.reader.feed(chunk);
+        if let Some(meter) = &mut self.attempt.reserved.meter {
+            meter.observe(self.reader.measure_output(), clock.mono());
+        }
+        events
+    }
+
     /// Returns the usage if it covers the whole response. A running total of a truncated stream is not the
     /// final bill.
     pub(in crate::pipeline) fn final_usage(&self, is_truncated: bool) -> ReportedUsage {
@@ -132,15 +159,17 @@ impl EventStream {
         if is_final { seen.usage } else { ReportedUsage::Absent }
     }
 
-    /// Returns the charge for a stream without final usage: its bound plus any output beyond its limit, and
-    /// at least the provider's running total.
-    pub(in crate::pipeline) fn assumed_cost(&self) -> Cost {
+    /// Sets the charge of a stream that closes now without its final usage. That includes any output beyond its
+    /// limit, and is at least the provider's running total.
+    pub(in crate::pipeline) fn note_closed(&mut self, now: MonoTime) {
+        self.attempt.note_closed(self.body.prompt_usage().as_ref(), now);
         let (seen, model) = (self.reader.progress(), &self.attempt.target.model.spec);
         let excess = self.extent.excess(seen.min_tokens());
         let running_total = seen.usage.found().map_or(Cost::NOTHING, |usage| chat_cost(&usage, model));
         let rate = model.price.highest_output_rate();
         let rate = model.price.factor.map_or(rate, |factor| factor.of_rate(rate));
-        max_costs(with_excess(self.attempt.reserved.bound, excess, rate), running_total)
+        let assumed = &mut self.attempt.reserved.assumed;
+        *assumed = max_costs(with_excess(*assumed, excess, rate), running_total);
     }
 }
 
