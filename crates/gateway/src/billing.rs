@@ -4,16 +4,15 @@
 //! that the provider reports, and charged the most that it can have cost if the usage is unknown. Start with
 //! [`Reserver`], then [`Settler`].
 
+mod answer_lengths;
 mod apply_settlement;
 mod budget_queue;
 mod cost_bound;
 mod expected_usage;
-mod fit_attempt_to_budgets;
 pub(crate) mod jobs;
 mod learned_prompt_overheads;
 mod learned_usage_estimates;
 mod meter;
-mod per_request_budget_share;
 mod preview_search_fee;
 pub(crate) mod provider_budget_lookup;
 mod provider_token_count;
@@ -21,6 +20,8 @@ mod reservation;
 mod reserve;
 mod reserve_provider_budgets;
 mod settle_attempt;
+mod share;
+mod sizer;
 mod token_counter;
 mod unit_cost_bounds;
 mod usage_to_cost;

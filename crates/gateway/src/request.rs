@@ -37,7 +37,7 @@ pub(crate) mod trace_context;
 
 pub(crate) use admitted::Admitted;
 pub(crate) use attempt_summary::{
-    AttemptSummary, CLIENT_CLOSED, INCOMPLETE_AUDIO, PROVIDER_ERROR, error_code,
+    AttemptSummary, CLIENT_CLOSED, CUT_BY_BUDGET, INCOMPLETE_AUDIO, PROVIDER_ERROR, error_code,
 };
 pub(crate) use background_wait::BackgroundWait;
 pub(crate) use build_upstream_body::{limit_field, target_model};

@@ -2,8 +2,8 @@
 
 use super::expected_usage::Expected;
 use super::meter::Meter;
-use super::per_request_budget_share::largest;
 use super::preview_search_fee::prices_with_search;
+use super::share::largest;
 use super::unit_cost_bounds;
 use crate::error::RequestError;
 use crate::request::{Inference, longest_output, model_bounds};

@@ -3,6 +3,7 @@
 //! Only budgets that reserve estimates use them, and their accuracy is not guaranteed
 //! ([ADR 22](../../../../docs/adr/0022-estimates.md)).
 
+use super::answer_lengths::AnswerLengths;
 use super::cost_bound::Size;
 use super::expected_usage::{Expected, UNKNOWN};
 use super::learned_prompt_overheads::{BoundedPrompt, PromptOverheads};
@@ -63,6 +64,7 @@ impl AttemptSize {
 pub(crate) struct Estimates {
     models: RwLock<HashMap<Name, Arc<ModelStats>>>,
     pub(crate) overheads: PromptOverheads,
+    pub(super) answers: AnswerLengths,
 }
 
 impl Estimates {

@@ -2,10 +2,11 @@
 
 use super::budget_queue::{BudgetQueue, NotReserved, Queued};
 use super::cost_bound::Size;
-use super::fit_attempt_to_budgets::{Sizer, needs_a_bound, size_of};
+use super::expected_usage::Expected;
 use super::learned_usage_estimates::{AttemptSize, Estimates};
 use super::reservation::AttemptReservation;
 use super::reserve_provider_budgets::ProviderCapacity;
+use super::sizer::{Sizer, needs_a_bound, size_of};
 use crate::admission::Admission;
 use crate::error::{Denial, RequestError};
 use crate::node_context::NodeContext;
@@ -13,7 +14,9 @@ use crate::request::{Admitted, Charged, Client, FailedAttempt};
 use crate::targets::Target;
 use quorate_catalog::Model;
 use quorate_dialect::chat::ChatRequest;
-use quorate_domain::{NanoUsd, Span, Tokens, Unit};
+use quorate_domain::{MonoTime, NanoUsd, Span, Tokens, Unit};
+use quorate_gateway_funds::{Cause as Shortage, Refusal};
+use quorate_ledger::Budget;
 use quorate_routing::Cause;
 use quorate_wallet::{Cost, Need, Reservation};
 use std::sync::Arc;
@@ -162,10 +165,10 @@ impl Reserver {
             },
             None => None,
         };
-        let size = counted.map(|size| self.sizer.fair_share(request, &model.spec, size));
+        let (size, _claim) = counted.map(|size| self.sizer.fair_share(request, &model.spec, size)).unzip();
         let need = self.need(request, model, size);
         let deadline = started.plus(Span::of(request.options.budget_wait));
-        let queued = self.queue.wait(request.payer_and_model(), &need, deadline, client.gone()).await;
+        let queued = self.queue_for_whole_answer(request, (model, size), (need, deadline), client).await;
         self.node.metrics.budget_wait(self.node.now().since(started));
         match queued? {
             Queued::Reserved(reservation) => {
@@ -173,6 +176,44 @@ impl Reserver {
             }
             Queued::MayOverspend => self.overspend(request, target).await,
         }
+    }
+
+    /// Queues for at least a whole answer. Accepts the least of `need` only if no retry could get one either.
+    async fn queue_for_whole_answer(
+        &self,
+        request: &mut Admitted,
+        (model, size): (&Model, Option<Size>),
+        (need, deadline): (Need, MonoTime),
+        client: &mut Client,
+    ) -> Result<Queued, NotReserved> {
+        let least = size.map_or(need.least, |size| {
+            let floor = self.sizer.output_floor(request, &model.spec, &size);
+            request.inference.need(&model.spec, &size, floor, &Expected::BOUND).least
+        });
+        match self
+            .queue
+            .wait(request.payer_and_model(), &Need { least, ..need }, deadline, client.gone())
+            .await
+        {
+            Err(NotReserved::Refused(refusal)) if least != need.least && self.is_lasting(&refusal) => {
+                self.queue.wait(request.payer_and_model(), &need, deadline, client.gone()).await
+            }
+            queued => queued,
+        }
+    }
+
+    /// Returns whether tokens or money stay short after the requests in flight have ended and rate limits have
+    /// refilled.
+    fn is_lasting(&self, refusal: &Refusal) -> bool {
+        let Refusal::Denied { budget, cause, doubtful, .. } = refusal else { return false };
+        self.node.ledger().budget(*budget).map(Budget::spec).is_some_and(|spec| {
+            let is_lasting = match cause {
+                Shortage::TooBig | Shortage::InDoubt => true,
+                Shortage::Spent => spec.kind.refill().is_none(),
+                Shortage::Held => !doubtful.is_zero(),
+            };
+            is_lasting && matches!(spec.unit, Unit::Tokens | Unit::NanoUsd)
+        })
     }
 
     async fn overspend(

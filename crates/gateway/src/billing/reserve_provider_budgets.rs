@@ -7,10 +7,10 @@
 
 use super::budget_queue::{BudgetQueue, window_ends_in};
 use super::cost_bound::Size;
-use super::fit_attempt_to_budgets::{bounded_size, needs_a_bound};
 use super::learned_usage_estimates::Estimates;
 use super::provider_budget_lookup;
 use super::reservation::AttemptReservation;
+use super::sizer::{bounded_size, needs_a_bound};
 use crate::admission::{Admission, BudgetSet};
 use crate::error::RequestError;
 use crate::node_context::NodeContext;

@@ -167,11 +167,16 @@ impl Settler {
         Some(Box::new(Prices { factor: own.price.factor, ..completed.ok()?.spec.price }))
     }
 
-    /// Updates the model's prompt overhead and its expected usage.
+    /// Updates the model's prompt overhead and its expected usage, and the length of the key's answers.
     fn learn(&self, reserved: &AttemptReservation, usage: &Usage, target: &Target) {
         let Some(size) = &reserved.size else { return };
         size.bounded
             .inspect(|bounded| self.estimates.overheads.learn(&self.node, bounded, usage.prompt, target));
+        if let Some((key, length)) =
+            target.label.key.zip(usage.completion.get().checked_div(size.extent.choices))
+        {
+            self.estimates.answers.learn(key, Tokens::new(length), || self.node.now());
+        }
         let exists = |name: &Name| self.node.catalog().model(name.as_str()).is_some();
         self.estimates.learn(&target.model, size, usage, exists);
     }

@@ -28,14 +28,13 @@ pub(super) use shadow::copy_for_model;
 pub(crate) use state::DispatchState;
 
 use super::provider_response::ProviderResponse;
-use super::response_headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, rate_limit, serving_details};
+use super::response_headers::{X_MAX_TOOL_CALLS, rate_limit, serving_details};
 use super::run_input_guardrails::Screened;
 use super::services::Services;
 use crate::request::{Admitted, Client, Exchange, Outcome};
 use crate::telemetry::Phase;
 use http::HeaderMap;
 use quorate_catalog::Route;
-use quorate_domain::Tokens;
 use std::sync::Arc;
 
 /// Tries the route's targets until one succeeds.
@@ -66,10 +65,6 @@ pub(super) async fn dispatch(
     rate_limit::add(response.headers_mut(), &services.node, &request.payer.budgets);
     if services.shows_details {
         serving_details::add_remaining(response.headers_mut(), &services.node, &request.payer.budgets);
-    }
-    if cached_route.is_some() || exchange.is_shadow || request.route.spec.learns() {
-        let limit = response.headers_mut().get(X_MAX_TOKENS);
-        exchange.lowered_limit = limit.and_then(|it| it.to_str().ok()?.parse().ok()).map(Tokens::new);
     }
     if let Some(route) = cached_route {
         note_quality(exchange, (&route, &request), response.headers_mut());

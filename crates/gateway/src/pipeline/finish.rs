@@ -10,7 +10,7 @@ pub(super) use pending_record::OpenRecord;
 use crate::error::ErrorCode;
 use crate::memory_budget::MemoryClaim;
 use crate::node_context::NodeContext;
-use crate::request::{AttemptSummary, Ending, Exchange, Kind, Outcome};
+use crate::request::{AttemptSummary, CUT_BY_BUDGET, Ending, Exchange, Kind, Outcome};
 use crate::telemetry::{Metrics, RequestResult};
 use axum::response::Response;
 use build_record::FinishedRequest;
@@ -71,7 +71,8 @@ impl ExchangeGuard {
         self.is_reported = true;
         let status = outcome.response.status().as_u16();
         count(&self.node.metrics, &self.exchange, status, outcome.ending);
-        let error = outcome.error_code().or(self.exchange.stream_error);
+        let cut = self.exchange.has_reached_lowered_limit().then_some(CUT_BY_BUDGET);
+        let error = outcome.error_code().or(self.exchange.stream_error).or(cut);
         if error == Some(ErrorCode::Overloaded.as_str()) {
             self.node.metrics.request_overloaded();
         }

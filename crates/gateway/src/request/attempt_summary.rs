@@ -15,6 +15,8 @@ pub(crate) const CLIENT_CLOSED: &str = "client_closed";
 pub(crate) const PROVIDER_ERROR: &str = "provider_error";
 /// The error code of binary audio that was not relayed to its end.
 pub(crate) const INCOMPLETE_AUDIO: &str = "incomplete_audio";
+/// The error code of a response that ended at an output limit which a budget had lowered.
+pub(crate) const CUT_BY_BUDGET: &str = "cut_by_budget";
 
 /// One attempt that was sent to a provider.
 #[derive(Clone, Debug)]

@@ -17,6 +17,8 @@ pub(crate) const X_SESSION: HeaderName = HeaderName::from_static("x-quorate-sess
 pub(crate) struct RequestOptions {
     /// The lowest output limit that is worth sending. The gateway never lowers a limit below it.
     pub(crate) output_tokens_min: Tokens,
+    /// Whether the client has set that itself, and so prefers such a limit to a refusal.
+    pub(crate) has_own_output_min: bool,
     /// The timeout of the whole request. `None` leaves only the timeouts of its attempts.
     pub(crate) timeout: Option<Duration>,
     /// How long the request queues for budget.
@@ -40,6 +42,7 @@ impl RequestOptions {
         let capped = |limit: Duration| max_wait.into_iter().chain(timeout).fold(limit, Duration::min);
         Ok(Self {
             output_tokens_min: min_tokens.map_or(limits.output_tokens_min, Tokens::new),
+            has_own_output_min: min_tokens.is_some(),
             timeout,
             budget_wait: capped(limits.budget_wait),
             duplicate_wait: capped(limits.idempotency.wait),

@@ -63,7 +63,7 @@ pub(crate) struct Exchange {
     pub(crate) content: Option<Box<ContentNotes>>,
     pub(crate) mcp: Option<Box<McpNotes>>,
     pub(crate) routing: Option<Box<RoutingNotes>>,
-    /// The output limit to which a budget lowered the client's. It is noted only for the cache and for learning.
+    /// The output limit to which a budget lowered the client's, in the latest attempt.
     pub(crate) lowered_limit: Option<Tokens>,
     pub(crate) trace: Option<Trace>,
     /// Identifies the captured bodies, if there are any.
@@ -79,7 +79,7 @@ pub(crate) struct Exchange {
     pub(crate) credential_number: Option<usize>,
     /// The id in the provider's response.
     pub(crate) response_id: Option<String>,
-    /// The response's model and finish reasons, if the trace is sampled.
+    /// The response's model and finish reasons, if the trace is sampled or the output limit was lowered.
     pub(crate) generation: Option<Box<Generation>>,
     /// The job that the request has opened.
     pub(crate) job: Option<JobId>,
@@ -194,6 +194,12 @@ impl Exchange {
         self.lowered_limit.is_some_and(is_near)
     }
 
+    /// Returns whether the provider says that the response ended at a limit that a budget had lowered.
+    pub(crate) fn has_reached_lowered_limit(&self) -> bool {
+        self.lowered_limit.is_some()
+            && self.generation.iter().flat_map(|it| &it.finish_reasons).any(|reason| reason == "length")
+    }
+
     pub(crate) fn elapsed(&self) -> Duration {
         self.clock.mono().since(self.started)
     }
@@ -214,9 +220,10 @@ impl Exchange {
         Ok(())
     }
 
-    /// Notes the response's model and finish reasons. They are read only for a sampled trace.
+    /// Notes the response's model and finish reasons. They are read only where they are needed.
     pub(crate) fn note_generation(&mut self, read: impl FnOnce() -> Generation) {
-        self.generation = self.trace.and_then(|trace| trace.span).map(|_| Box::new(read()));
+        let is_needed = self.lowered_limit.is_some() || self.trace.is_some_and(|trace| trace.span.is_some());
+        self.generation = is_needed.then(|| Box::new(read()));
     }
 
     /// Makes the next attempt's span the parent of the provider's spans, if the trace is sampled.

@@ -72,6 +72,7 @@ pub(super) async fn send(
 
     let sent_to = target.sent_at(services.node.now(), state.request.inference.is_stream());
     state.request.was_sent = true;
+    state.exchange.lowered_limit = lowered_limit;
     reserved.job.iter_mut().for_each(|job| job.mark_sent());
     state.exchange.credential_number = provider.credential_number(target.credential.index);
     state.exchange.start_attempt(&target.config, Some(&target.model), sent_to.at);

@@ -2,7 +2,9 @@
 
 use crate::error::{Denial, RequestError, excerpt};
 use crate::node_context::NodeContext;
-use crate::request::{CLIENT_CLOSED, Exchange, INCOMPLETE_AUDIO, Outcome, ProviderFault, trace_context};
+use crate::request::{
+    CLIENT_CLOSED, CUT_BY_BUDGET, Exchange, INCOMPLETE_AUDIO, Outcome, ProviderFault, trace_context,
+};
 use quorate_domain::LogTime;
 use quorate_gateway_funds::Cause;
 use quorate_records::{Failure, Text};
@@ -27,6 +29,10 @@ pub(super) fn explain(
         _ if code == CLIENT_CLOSED && exchange.is_child => summary("the call was no longer needed"),
         _ if code == CLIENT_CLOSED => summary("the client disconnected before the response was complete"),
         _ if code == INCOMPLETE_AUDIO => summary("the audio ended before it was complete"),
+        _ if code == CUT_BY_BUDGET => summary(&format!(
+            "the response was cut at {} tokens, because a budget did not cover the request's own output limit",
+            exchange.lowered_limit.unwrap_or_default()
+        )),
         (_, Some(fault)) if error.is_none() || is_rejected => Failure {
             provider_code: fault.code.clone(),
             provider_message_id: store_message(node, exchange, fault),

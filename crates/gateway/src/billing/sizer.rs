@@ -4,7 +4,7 @@
 
 use super::cost_bound::Size;
 use super::learned_usage_estimates::Estimates;
-use super::per_request_budget_share::{Room, SHARED_OUTPUT_MIN, largest};
+use super::share::{Balance, Room, WHOLE_ANSWER, largest};
 use super::token_counter::{CountTimeout, TokenCounter};
 use super::{provider_budget_lookup, provider_token_count};
 use crate::admission::Keys;
@@ -13,11 +13,14 @@ use crate::node_context::NodeContext;
 use crate::request::{Admitted, Inference};
 use crate::targets::Target;
 use http::HeaderMap;
+use parking_lot::Mutex;
 use quorate_catalog::{Allowance, ModelSpec, UnknownFields};
 use quorate_dialect::chat::{BoundOptions, ChatRequest, Unbounded};
-use quorate_domain::{ServiceTier, Tokens, Unit};
+use quorate_domain::{BudgetId, ServiceTier, Tokens, Unit};
 use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost};
+use smallvec::SmallVec;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Counting a shorter prompt frees too little to be worth a round trip, unless the request does not fit at
@@ -32,6 +35,20 @@ pub(crate) struct Sizer {
     node: Arc<NodeContext>,
     keys: Keys,
     estimates: Arc<Estimates>,
+    /// The budgets for which a lone request is queued. It has reserved nothing yet, but the next is not alone.
+    claimed: Mutex<BTreeSet<BudgetId>>,
+}
+
+/// A lone request's claim to more than its share of these budgets. It lasts while the request queues.
+pub(crate) struct LoneClaim<'a> {
+    claimed: &'a Mutex<BTreeSet<BudgetId>>,
+    budgets: Vec<BudgetId>,
+}
+
+impl Drop for LoneClaim<'_> {
+    fn drop(&mut self) {
+        self.claimed.lock().retain(|budget| !self.budgets.contains(budget));
+    }
 }
 
 impl Sizer {
@@ -41,6 +58,7 @@ impl Sizer {
             node: Arc::clone(node),
             keys: keys.clone(),
             estimates: Arc::clone(estimates),
+            claimed: Mutex::default(),
         }
     }
 
@@ -76,18 +94,23 @@ impl Sizer {
         size: &Size,
     ) -> Option<Room> {
         let chat = request.inference.as_chat()?;
-        if size.output <= SHARED_OUTPUT_MIN && size.prompt <= LONG_PROMPT && !chat.has_hosted_tools() {
+        if size.output <= WHOLE_ANSWER && size.prompt <= LONG_PROMPT && !chat.has_hosted_tools() {
             return None;
         }
         let room = self.room(&request.payer.budgets)?;
         (!room.fits(request.inference.bound(model, size, size.output), parallel(request))).then_some(room)
     }
 
-    /// Returns what is left of the budgets that reserve bounds; `None` if there are none.
+    /// Returns what is unreserved of the budgets that reserve bounds; `None` if there are none.
+    fn room(&self, budgets: &[Charge]) -> Option<Room> {
+        Some(Room::of(&self.balances(budgets)?, Balance::unreserved))
+    }
+
+    /// Returns the balances of the budgets that reserve bounds; `None` if there are none.
     ///
     /// Grants count as left wherever they are, since the ledger recalls them. Reservations on other nodes are
     /// not known here. An error only makes a share too large or too small: the wallet still reserves exactly.
-    fn room(&self, budgets: &[Charge]) -> Option<Room> {
+    fn balances(&self, budgets: &[Charge]) -> Option<SmallVec<[Balance; 4]>> {
         let mut bounded = budgets
             .iter()
             .filter(|charge| charge.reserve == Reserve::Bound && counts_usage(charge))
@@ -95,18 +118,19 @@ impl Sizer {
         bounded.peek()?;
         let wallet = self.node.funds.wallet()?;
         let ledger = self.node.ledger();
-        let mut room = Room::UNLIMITED;
-        for charge in bounded {
-            let Some(budget) = ledger.budget(charge.budget) else { continue };
-            let account = budget.current();
-            let left = budget
-                .free_at(ledger.time())
-                .saturating_add(account.outstanding())
-                .saturating_sub(wallet.reserved(charge.budget, account.window().id));
-            let least = if charge.unit == Unit::Tokens { &mut room.tokens } else { &mut room.money };
-            *least = left.get().min(*least);
-        }
-        Some(room)
+        let balance = |charge: &Charge| {
+            let budget = ledger.budget(charge.budget)?;
+            let (account, spec) = (budget.current(), budget.spec());
+            let left = budget.free_at(ledger.time()).saturating_add(account.outstanding()).get();
+            Some(Balance {
+                budget: charge.budget,
+                unit: charge.unit,
+                left,
+                reserved: wallet.reserved(charge.budget, account.window().id).get(),
+                attainable: spec.kind.refill().map_or(left, |_| spec.limit.get()),
+            })
+        };
+        Some(bounded.filter_map(balance).collect())
     }
 
     /// Replaces the byte-based bound of the prompt with a token count, if one is available in time.
@@ -150,13 +174,18 @@ impl Sizer {
     }
 
     /// Lowers the call limits of hosted tools and the output limit to the request's share of its budgets.
-    pub(crate) fn fair_share(&self, request: &mut Admitted, model: &ModelSpec, size: Size) -> Size {
+    pub(crate) fn fair_share(
+        &self,
+        request: &mut Admitted,
+        model: &ModelSpec,
+        size: Size,
+    ) -> (Size, Option<LoneClaim<'_>>) {
         // A route with cheaper models falls back to them before it lowers a limit.
         let has_cheaper = request.has_cheaper_models();
         let Some(room) = self.room_if_crowding(request, model, &size).filter(|_| !has_cheaper) else {
-            return size;
+            return (size, None);
         };
-        let floor = SHARED_OUTPUT_MIN.max(request.options.output_tokens_min).min(size.output);
+        let floor = self.whole_answer(request).min(size.output);
         let parallel = parallel(request);
         let fits =
             |inference: &Inference, requests| room.fits(inference.bound(model, &size, floor), requests);
@@ -170,7 +199,38 @@ impl Sizer {
             );
         }
         let bound = |limit| request.inference.bound(model, &size, limit);
-        Size { output: room.output_share(parallel, (floor, size.output), bound), ..size }
+        match self.claim_alone(request, bound(size.output)) {
+            Some(claim) => (size, Some(claim)),
+            None => (Size { output: room.output_share(parallel, (floor, size.output), bound), ..size }, None),
+        }
+    }
+
+    /// Claims the budgets of which this cost takes more than a share, if the request is alone on each of them.
+    fn claim_alone(&self, request: &Admitted, cost: Cost) -> Option<LoneClaim<'_>> {
+        let mut claimed = self.claimed.lock();
+        let balances = self.balances(&request.payer.budgets)?;
+        let crowded = balances.iter().filter(|balance| !balance.fits(cost, parallel(request)));
+        let claim =
+            |it: &Balance| (it.fits_alone(cost) && !claimed.contains(&it.budget)).then_some(it.budget);
+        let budgets: Vec<_> = crowded.map(claim).collect::<Option<_>>()?;
+        claimed.extend(&budgets);
+        Some(LoneClaim { claimed: &self.claimed, budgets })
+    }
+
+    /// Returns the lowest output limit that the request accepts while others hold the rest of its budgets.
+    pub(crate) fn output_floor(&self, request: &Admitted, model: &ModelSpec, size: &Size) -> Tokens {
+        let balances = self.balances(&request.payer.budgets).filter(|_| !request.options.has_own_output_min);
+        let floor = balances.map(|balances| {
+            let bound = |limit| request.inference.bound(model, size, limit);
+            Room::of(&balances, |it| it.attainable)
+                .output_floor(self.whole_answer(request).min(size.output), bound)
+        });
+        floor.unwrap_or_default().max(request.options.output_tokens_min)
+    }
+
+    fn whole_answer(&self, request: &Admitted) -> Tokens {
+        let of_key = self.estimates.answers.whole_answer(request.payer.key.id, self.node.now());
+        of_key.max(request.options.output_tokens_min)
     }
 }
 
