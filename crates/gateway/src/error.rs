@@ -16,6 +16,7 @@ mod request_error;
 mod source_and_retry_headers;
 
 pub use budget_denial::Denial;
+pub(crate) use budget_denial::{BoundPart, DenialDetails};
 pub use code::ErrorCode;
 pub use content::ContentError;
 pub(crate) use from_provider_failure::attempt_error;

@@ -5,12 +5,14 @@ use super::meter::Meter;
 use super::preview_search_fee::prices_with_search;
 use super::share::largest;
 use super::unit_cost_bounds;
-use crate::error::RequestError;
+use crate::error::{BoundPart, RequestError};
 use crate::request::{Inference, longest_output, model_bounds};
 use quorate_catalog::{Allowance, MissingRate, ModelSpec, UsageLimits};
 use quorate_dialect::Operation;
 use quorate_dialect::chat::{ChatRequest, Unbounded};
-use quorate_domain::{BilledUnits, HostedTool, NanoUsd, PicoUsdPerToken, ServiceTier, Tokens, Unit};
+use quorate_domain::{
+    BilledUnits, HostedTool, NanoUsd, PicoUsdPerToken, ServiceTier, Tokens, ToolCalls, Unit,
+};
 use quorate_tokenizer::Encoding;
 use quorate_wallet::{Cost, Need, Reservation};
 
@@ -159,6 +161,38 @@ impl Inference {
             tokens: limits.prompt.saturating_add(limits.output).saturating_add(tokens),
             money: priced.money.saturating_add(usd),
         }
+    }
+
+    /// Returns the largest part of the amount that a chat request needs of a budget.
+    pub(super) fn largest_part(
+        &self,
+        model: &ModelSpec,
+        size: &Size,
+        (unit, need): (Unit, u64),
+    ) -> Option<(BoundPart, u64)> {
+        let chat = self.as_chat().filter(|_| matches!(unit, Unit::Tokens | Unit::NanoUsd))?;
+        let bound = |size: &Size, limit| self.bound(model, size, Tokens::new(limit)).to_reserve(unit).get();
+        let limit = largest(0, size.output.get(), |limit| bound(size, limit) <= need);
+        let limits = self.usage_limits(model, size, Tokens::new(limit));
+        let one_run = |prompt: Tokens, output| {
+            let money = model
+                .price
+                .bound(&UsageLimits { prompt, output, tool_calls: ToolCalls::NONE, ..limits })
+                .money;
+            Cost { tokens: prompt.saturating_add(output), money }.to_reserve(unit).get()
+        };
+        let output = if chat.may_run_again() { chat.output_bound(Tokens::new(limit)) } else { limits.output };
+        let running_totals = [
+            (BoundPart::Text, one_run(self.prompt_visible(model).min(size.prompt), Tokens::ZERO)),
+            (BoundPart::Hidden, one_run(size.prompt, Tokens::ZERO)),
+            (BoundPart::Output, one_run(size.prompt, output)),
+            (BoundPart::Reruns, bound(&Size { allowance: None, ..*size }, limit)),
+            (BoundPart::Allowance, need),
+        ];
+        let mut before = 0;
+        let parts = running_totals
+            .map(|(part, total)| (part, total.saturating_sub(std::mem::replace(&mut before, total))));
+        parts.into_iter().max_by_key(|(_, amount)| *amount)
     }
 
     /// Returns the meter for an attempt, unless its stream and its duration say too little about its cost.

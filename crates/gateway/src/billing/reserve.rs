@@ -16,7 +16,7 @@ use quorate_catalog::Model;
 use quorate_dialect::chat::ChatRequest;
 use quorate_domain::{MonoTime, NanoUsd, Span, Tokens, Unit};
 use quorate_gateway_funds::{Cause as Shortage, Refusal};
-use quorate_ledger::Budget;
+use quorate_ledger::{Budget, Reserve};
 use quorate_routing::Cause;
 use quorate_wallet::{Cost, Need, Reservation};
 use std::sync::Arc;
@@ -170,6 +170,13 @@ impl Reserver {
         let deadline = started.plus(Span::of(request.options.budget_wait));
         let queued = self.queue_for_whole_answer(request, (model, size), (need, deadline), client).await;
         self.node.metrics.budget_wait(self.node.now().since(started));
+        if let Err(NotReserved::Refused(Refusal::Denied { budget, need, .. })) = &queued {
+            let charge =
+                request.payer.budgets.iter().find(|it| it.budget == *budget && it.reserve == Reserve::Bound);
+            request.refused_part = size.zip(charge).and_then(|(size, charge)| {
+                request.inference.largest_part(&model.spec, &size, (charge.unit, need.get()))
+            });
+        }
         match queued? {
             Queued::Reserved(reservation) => {
                 Ok(self.fit_output_limit(request, (target, size), reservation, need.most)?)

@@ -38,6 +38,45 @@ pub struct Denial {
     pub is_tool_call: bool,
 }
 
+/// A part of a request's bound.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BoundPart {
+    Text,
+    /// Content whose size the body does not show.
+    Hidden,
+    Output,
+    /// Further runs of the model, and the fees of tools.
+    Reruns,
+    Allowance,
+}
+
+/// What a denial's message says beyond the [`Denial`], where it is known.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct DenialDetails {
+    /// The amount that is not spent, including what requests in flight hold.
+    pub(crate) left: Option<u64>,
+    pub(crate) largest_part: Option<(BoundPart, u64)>,
+}
+
+impl BoundPart {
+    /// Returns what the part is for, and how to make it smaller.
+    const fn texts(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Text => ("the prompt", "shorten the prompt"),
+            Self::Hidden => (
+                "media, files or stored context, whose size the request does not show",
+                "leave these out, have the model's media_tokens_max set",
+            ),
+            Self::Output => ("the output", "ask for fewer output tokens"),
+            Self::Reruns => (
+                "the further runs of the model that hosted tools or compaction need",
+                "leave these out, have the key's bounds.hosted_tool_result_tokens set",
+            ),
+            Self::Allowance => ("the key's bounds.allowance", "have the allowance lowered"),
+        }
+    }
+}
+
 impl Denial {
     /// Returns the limit in words, such as `$25 a month`.
     pub(crate) fn limit_text(&self) -> String {
@@ -73,7 +112,9 @@ impl Denial {
             Cause::TooBig => {
                 format!("was smaller than this request, which needed {}", self.amount_text(self.need))
             }
-            Cause::InDoubt => "was spent, except for an amount in doubt after a node failure".to_owned(),
+            Cause::InDoubt => {
+                "had too little left, except for an amount in doubt after a node failure".to_owned()
+            }
             Cause::Spent | Cause::Held if self.is_bucket || self.unit == Unit::Permits => {
                 "was reached".to_owned()
             }
@@ -102,20 +143,78 @@ impl Denial {
             .map_or_else(|| format!("${dollars}"), |(whole, cents)| format!("${whole}.{cents:0<2}"))
     }
 
-    /// Says what the caller can do.
-    fn hint(&self) -> String {
-        if !self.is_tool_call {
-            let is_bound = self.cause == Cause::TooBig && matches!(self.unit, Unit::Tokens | Unit::NanoUsd);
-            return if is_bound { LARGE_BOUND_HINT } else { "" }.to_owned();
+    /// Returns the message for the client: what is left, what the request needs and why, and what to do.
+    pub(crate) fn message(&self, details: DenialDetails) -> String {
+        let (kind, subject, limit) = (self.kind_text(), &self.subject, self.limit_text());
+        let (state, need) = (self.state_text(details.left), self.amount_text(self.need));
+        let verb = if self.unit == Unit::Permits { "needs" } else { "may cost" };
+        let left = match (self.cause, details.left.map(|left| self.amount_text(left))) {
+            (Cause::TooBig, _) => String::new(),
+            (Cause::Held, Some(left)) => {
+                format!(", and other requests hold too much of the remaining {left}")
+            }
+            (_, Some(left)) => format!(", which is more than is left ({left})"),
+            (_, None) => ", which is more than is left".to_owned(),
+        };
+        let amount = |amount: u64| (amount > 0).then(|| self.amount_text(amount));
+        let clauses = [
+            Some(format!("the {kind} of {subject} {state}: the request {verb} {need} of {limit}{left}")),
+            details
+                .largest_part
+                .map(|(part, size)| format!("it reserves {} for {}", self.amount_text(size), part.texts().0)),
+            amount(self.in_doubt).map(|held| format!("{held} are held by dead or unresponsive nodes")),
+            amount(self.held_by_jobs).filter(|_| self.cause != Cause::TooBig).map(|held| {
+                format!(
+                    "running batches and background responses hold {held}, and release what they do not use"
+                )
+            }),
+            Some(self.advice(details)),
+        ];
+        clauses.into_iter().flatten().collect::<Vec<_>>().join("; ")
+    }
+
+    fn state_text(&self, left: Option<u64>) -> &'static str {
+        match self.cause {
+            Cause::Spent | Cause::Held if self.is_bucket => "has too little left until it refills",
+            // Less is left than the request needs.
+            Cause::Spent
+                if self.held_by_jobs == 0
+                    && left.unwrap_or(self.need.saturating_sub(1)) <= self.limit / 100 =>
+            {
+                "is spent"
+            }
+            Cause::Spent => "has too little left",
+            Cause::TooBig => "is smaller than this request",
+            Cause::InDoubt => "has too little left, except for an amount in doubt after a node failure",
+            Cause::Held => "is held by requests in flight",
         }
+    }
+
+    /// Says what the caller can do.
+    fn advice(&self, details: DenialDetails) -> String {
+        let available = if self.cause == Cause::TooBig { Some(self.limit) } else { details.left };
+        let fits_without =
+            |size: u64| available.is_some_and(|available| self.need.saturating_sub(size) < available);
+        let change =
+            details.largest_part.filter(|(_, size)| fits_without(*size) || self.cause == Cause::TooBig);
+        let change = change.map(|(part, _)| format!("{}, or ", part.texts().1)).unwrap_or_default();
         match (self.cause, self.resets_in.map(wait_text)) {
             (Cause::Spent | Cause::Held | Cause::InDoubt, Some(wait)) if self.is_bucket => {
-                format!("; retry in {wait}")
+                format!("{change}retry in {wait}")
             }
-            (Cause::Held, _) => "; retry in a few seconds".to_owned(),
-            (Cause::Spent | Cause::InDoubt, Some(wait)) => format!("; it resets in {wait}"),
+            (Cause::Spent | Cause::InDoubt, None) if self.is_bucket => {
+                format!("{change}retry in a few seconds")
+            }
+            (Cause::Held, _) => format!("{change}retry in a few seconds"),
+            (Cause::Spent | Cause::InDoubt, Some(wait)) if self.is_tool_call => {
+                format!("it resets in {wait}")
+            }
+            _ if self.is_tool_call => "do not retry until an administrator has raised the limit".to_owned(),
+            (Cause::Spent | Cause::InDoubt, Some(wait)) => {
+                format!("{change}have the limit raised; it resets in {wait}")
+            }
             (Cause::Spent | Cause::InDoubt, None) | (Cause::TooBig, _) => {
-                "; do not retry until an administrator has raised the limit".to_owned()
+                format!("{change}have the limit raised")
             }
         }
     }
@@ -160,35 +259,7 @@ impl Denial {
 }
 
 pub(super) fn denial_text(denial: &Denial) -> String {
-    let Denial { subject, unit, in_doubt, .. } = denial;
-    let (kind, need, limit) = (denial.kind_text(), denial.amount_text(denial.need), denial.limit_text());
-    let doubt = match in_doubt {
-        0 => String::new(),
-        doubtful => format!("; {} are held by dead or unresponsive nodes", denial.amount_text(*doubtful)),
-    };
-    let jobs = match denial.held_by_jobs {
-        held @ 1.. if denial.cause != Cause::TooBig => {
-            let held = denial.amount_text(held);
-            format!(
-                "; running batches and background responses hold {held}, and release what they do not use"
-            )
-        }
-        _ => String::new(),
-    };
-    let state = match denial.cause {
-        Cause::Spent | Cause::Held if denial.is_bucket => "is exhausted until it refills",
-        Cause::Spent => "is spent",
-        Cause::TooBig => "is smaller than this request",
-        Cause::InDoubt => "is spent, except for an amount in doubt after a node failure",
-        Cause::Held => "is held by requests in flight; some of it may be released when they finish",
-    };
-    let verb = match unit {
-        Unit::Tokens | Unit::NanoUsd | Unit::Requests => "may cost",
-        Unit::Permits => "needs",
-    };
-    let hint = denial.hint();
-    let short = if denial.cause == Cause::TooBig { "" } else { ", which is more than is left" };
-    format!("the {kind} of {subject} {state}: the request {verb} {need} of {limit}{short}{doubt}{jobs}{hint}")
+    denial.message(DenialDetails::default())
 }
 
 /// Rounds up, so that a retry is not early.
@@ -200,8 +271,3 @@ fn wait_text(wait: Span) -> String {
         seconds => format!("{} hours", seconds.div_ceil(3_600)),
     }
 }
-
-const LARGE_BOUND_HINT: &str = "; ask for fewer output tokens, shorten the prompt or raise the limit; \
-    media and hosted tools reserve the model's whole context window, unless an \
-    operator sets the model's media_tokens_max or the key's bounds.hosted_tool_result_tokens; text reserves a token \
-    for each byte, unless the model has a tokenizer";

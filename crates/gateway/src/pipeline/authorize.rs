@@ -69,6 +69,7 @@ pub(crate) async fn authorize(
         ignored_parameters: None,
         has_left_route: false,
         learned_choice: None,
+        refused_part: None,
     }))
 }
 

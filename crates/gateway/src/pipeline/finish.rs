@@ -1,6 +1,7 @@
 //! The last stage of every request: reports it in metrics, the log and its record, exactly once.
 
 mod build_record;
+mod denial;
 mod explain_failure;
 mod pending_record;
 
@@ -14,6 +15,7 @@ use crate::request::{AttemptSummary, CUT_BY_BUDGET, Ending, Exchange, Kind, Outc
 use crate::telemetry::{Metrics, RequestResult};
 use axum::response::Response;
 use build_record::FinishedRequest;
+use http::StatusCode;
 use quorate_domain::KeyId;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -99,7 +101,10 @@ impl ExchangeGuard {
 }
 
 /// Reports a request, and returns the response for its client.
-pub(crate) fn finish(mut exchange: ExchangeGuard, outcome: Outcome) -> Response {
+pub(crate) fn finish(mut exchange: ExchangeGuard, mut outcome: Outcome) -> Response {
+    if outcome.response.status() == StatusCode::TOO_MANY_REQUESTS && exchange.kind != Kind::Mcp {
+        denial::add_details(&exchange.node, &mut outcome.response);
+    }
     exchange.report(&outcome);
     outcome.response
 }

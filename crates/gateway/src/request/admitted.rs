@@ -11,6 +11,7 @@ use super::idempotency_key::IdempotencyKey;
 use super::payer::Payer;
 use super::routing_attributes::Attributes;
 use super::routing_preferences::{EncryptedInput, Preferences};
+use crate::error::BoundPart;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
 use quorate_catalog::{Ability, EndUser, ModelRequirements, Route};
@@ -58,6 +59,8 @@ pub(crate) struct Admitted {
     pub(crate) has_left_route: bool,
     /// The target that a learned route has chosen. Without one, such a route uses its best target.
     pub(crate) learned_choice: Option<Name>,
+    /// The largest part of the bound that a budget has just refused, in that budget's unit.
+    pub(crate) refused_part: Option<(BoundPart, u64)>,
 }
 
 impl Admitted {

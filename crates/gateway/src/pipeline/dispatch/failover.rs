@@ -22,6 +22,7 @@ pub(super) async fn try_targets(
     plan: Plan,
 ) -> Result<ProviderResponse, Outcome> {
     follow(state, plan).await.map_err(|mut outcome| {
+        state.request.refused_part.inspect(|part| _ = outcome.response.extensions_mut().insert(*part));
         // An SDK's automatic retry could be billed a second time.
         if state.exchange.charged != Charged::NOTHING {
             discourage_retry(outcome.response.headers_mut());
