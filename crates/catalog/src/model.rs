@@ -37,8 +37,8 @@ pub struct ModelSpec {
     /// catalogue has it.
     #[schemars(with = "Option<Tokens>")]
     pub context_tokens: Tokens,
-    /// The model's true output limit. A request that sets no limit reserves this many tokens. With 0, a
-    /// request under a hard budget must set `max_tokens`.
+    /// The model's output limit, or a lower one. Under a budget, a request that sets no limit gets this one.
+    /// With 0, such a request must set `max_tokens`.
     #[serde(default)]
     pub output_tokens_max: Tokens,
     /// The tokens that the provider bills in addition to the text of a prompt.

@@ -20,7 +20,7 @@ pub struct BoundPolicy {
     /// The amounts to reserve for a request whose cost has no bound. Without an allowance, such a request is
     /// rejected.
     pub allowance: Option<Allowance>,
-    /// The number of large requests that share the remainder of a budget. With 1, a single request may
+    /// The most large requests among which the remainder of a budget is divided. With 1, a single request may
     /// reserve all of it. See `docs/bounds.md#fair-shares`.
     pub parallel_requests: NonZeroU32,
 }
