@@ -33,6 +33,14 @@ def test_a_twelve_hour_cache_write_is_reserved_and_charged_at_its_own_rate(clust
         model.assert_used("0.10001")
 
 
+def test_a_chat_completion_with_a_twelve_hour_breakpoint_pays_that_rate_for_its_writes(cluster):
+    usage = {"prompt_tokens": 20_000, "prompt_tokens_details": {"cache_write_tokens": 20_000}, "completion_tokens": 1}
+    part = {"type": "text", "text": "1 " * 10_000, "prompt_cache_breakpoint": {"mode": "explicit", "ttl": "12h"}}
+    with listed_model(cluster, GPT, lambda _: (200, {"choices": [], "usage": usage})) as model:
+        model.post("chat/completions", messages=[{"role": "user", "content": [part]}], max_tokens=16).raise_for_status()
+        model.assert_used("0.10001")
+
+
 @pytest.mark.parametrize("stream", [False, True])
 @pytest.mark.parametrize(("image_model", "dollars"), [("gpt-image-2.6-sunburst", "0.00904"), ("unknown", "0.25003")])
 def test_the_image_tool_costs_its_tokens_if_its_model_has_prices(cluster, stream, image_model, dollars):
@@ -58,7 +66,8 @@ def test_searches_are_charged_as_often_as_the_provider_counts_them(cluster):
         ({"multi_agent": {"enabled": False}}, None),
         ({"reasoning": PERSISTENT}, "reasoning.experimental"),
         (update(reasoning=PERSISTENT), "input.reasoning.experimental"),
-        (update(tools={"add": [{"type": "web_search"}]}), "input.tools"),
+        (update(tools={"add": [{"type": "web_search"}]}), "input.tools[type=web_search]"),
+        ({**update(tools={"add": [{"type": "web_search"}]}), "store": False}, None),
         (update(tools={"replace": [{"type": "code_interpreter"}]}), "input.tools[type=code_interpreter]"),
         (update(tools={"add": [{"type": "function", "name": "f"}], "remove": [{"type": "web_search"}]}), None),
         ({"tools": [{"type": "video_read", "execution": "server"}]}, "tools[type=video_read]"),

@@ -177,7 +177,7 @@ pub struct Timeouts {
     #[serde(rename = "connect_ms")]
     pub connect: Span,
     /// The timeout from sending the request until the first byte of the response, or the first content of a
-    /// stream. At the default, a stream that has begun is limited by `idle_ms` instead.
+    /// stream. At the default, a stream that keeps sending has an hour for its first content.
     #[serde(rename = "first_byte_ms")]
     pub first_byte: Span,
     /// The longest pause between two chunks of a response.

@@ -203,6 +203,8 @@ pub fn unseal_ids_in(
         if found.is_id(&text, id_fields) {
             match (unseal(&text), found.plain_span(body.bytes())) {
                 (Some(id), Some(span)) => edits.push((span, Insert::Owned(id))),
+                // Cache diagnostics name an ordinary message, whose id is not sealed.
+                (_, _) if (found.parent, found.field) == ("diagnostics", "previous_message_id") => {}
                 (_, _) => return Err(UnsealError::Unknown(text)),
             }
         }

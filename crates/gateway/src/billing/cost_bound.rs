@@ -181,12 +181,13 @@ impl Inference {
                 .money;
             Cost { tokens: prompt.saturating_add(output), money }.to_reserve(unit).get()
         };
-        let output = if chat.may_run_again() { chat.output_bound(Tokens::new(limit)) } else { limits.output };
+        let output = chat.output_bound(Tokens::new(limit));
+        let rest = if chat.may_run_again() { BoundPart::Reruns } else { BoundPart::Reasoning };
         let running_totals = [
             (BoundPart::Text, one_run(self.prompt_visible(model).min(size.prompt), Tokens::ZERO)),
             (BoundPart::Hidden, one_run(size.prompt, Tokens::ZERO)),
             (BoundPart::Output, one_run(size.prompt, output)),
-            (BoundPart::Reruns, bound(&Size { allowance: None, ..*size }, limit)),
+            (rest, bound(&Size { allowance: None, ..*size }, limit)),
             (BoundPart::Allowance, need),
         ];
         let mut before = 0;
@@ -197,7 +198,9 @@ impl Inference {
 
     /// Returns the meter for an attempt, unless its stream and its duration say too little about its cost.
     pub(super) fn meter(&self, model: &ModelSpec, size: &Size, limit: Tokens) -> Option<Box<Meter>> {
-        let chat = self.as_chat().filter(|chat| !chat.may_run_again() && size.allowance.is_none())?;
+        let chat = self
+            .as_chat()
+            .filter(|chat| !chat.may_run_again() && !chat.may_inherit_tools() && size.allowance.is_none())?;
         let limits = self.usage_limits(model, size, limit);
         let may_draw = limits.image_output || model.price.image_output > Some(PicoUsdPerToken::FREE);
         (!may_draw && !limits.audio_output)

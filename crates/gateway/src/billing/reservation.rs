@@ -33,6 +33,8 @@ pub(crate) struct AttemptReservation {
     pub(super) always_searches: bool,
     /// Whether the request has OpenAI's preview search, which its usage does not tell from the other.
     pub(super) has_preview_search: bool,
+    /// Whether its cache writes may be for twelve hours, although its usage does not say so.
+    pub(super) hides_long_cache_writes: bool,
     /// The size against which its usage is measured, to learn estimates.
     pub(super) size: Option<AttemptSize>,
 }

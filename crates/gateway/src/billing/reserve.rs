@@ -298,6 +298,7 @@ impl Reserver {
                 .as_chat()
                 .is_some_and(|chat| chat.bound_options().rules.unasked_searches > 0),
             has_preview_search: inference.as_chat().is_some_and(ChatRequest::has_preview_search),
+            hides_long_cache_writes: inference.as_chat().is_some_and(ChatRequest::may_hide_long_cache_writes),
             size: size.and_then(|size| AttemptSize::of(inference, &model.spec, &size, lowered_limit)),
         }
     }

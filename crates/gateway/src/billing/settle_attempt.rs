@@ -244,6 +244,9 @@ fn billable(
         };
         let mut usage = reported.found().filter(|usage| has_failed || !is_placeholder(usage))?;
         usage.is_preview_search = reserved.has_preview_search;
+        if reserved.hides_long_cache_writes && usage.written_1h == Tokens::ZERO {
+            usage.written_1h = usage.written;
+        }
         if reserved.always_searches && !has_failed {
             usage.tool_calls = usage.tool_calls.max(ToolCalls::NONE.plus(HostedTool::WebSearch, 1));
         }

@@ -68,7 +68,11 @@ impl<'a> Pricing<'a> {
                 prices_with_search(self.model, usage.is_preview_search).cost(&billable)
             }
             None => self.model.price.cost(&billable),
-            Some(other) => self.price_two_models(billable, other),
+            Some(other) => self.price_two_models(
+                &prices_with_search(self.model, usage.is_preview_search),
+                billable,
+                other,
+            ),
         }
     }
 
@@ -135,7 +139,7 @@ impl<'a> Pricing<'a> {
     }
 
     /// Prices the other model's tokens at its own rates, and the rest at this model's.
-    fn price_two_models(&self, mut own: BillableUsage, other: &OtherModelUsage) -> Priced {
+    fn price_two_models(&self, price: &Prices, mut own: BillableUsage, other: &OtherModelUsage) -> Priced {
         let mut other_part = BillableUsage { region: own.region, ..BillableUsage::default() };
         for (class, tokens) in [
             (TokenClass::Input, other.input_tokens),
@@ -149,10 +153,10 @@ impl<'a> Pricing<'a> {
             other_part = other_part.with(class, tokens);
         }
         if own.tool_calls.of(HostedTool::ImageGeneration) > 0 {
-            return self.price_image_tool(own, other_part);
+            return self.price_image_tool(price, own, other_part);
         }
         own.prompt = own.prompt.saturating_sub(other_part.prompt);
-        let own = self.model.price.cost(&own);
+        let own = price.cost(&own);
         let other_part = self
             .other_prices
             .map_or_else(|| self.price_unknown_model(&other_part), |known| known.cost(&other_part));
@@ -160,12 +164,11 @@ impl<'a> Pricing<'a> {
     }
 
     /// Prices the image tool by its tokens. Its fee applies instead if one is set, or its model is unknown.
-    fn price_image_tool(&self, mut own: BillableUsage, mut tool: BillableUsage) -> Priced {
+    fn price_image_tool(&self, price: &Prices, mut own: BillableUsage, mut tool: BillableUsage) -> Priced {
         for class in [TokenClass::ImageInput, TokenClass::ImageOutput] {
             tool = tool.with(class, std::mem::take(&mut own.tokens[class as usize]));
         }
         own.prompt = own.prompt.saturating_sub(tool.prompt);
-        let price = &self.model.price;
         match self
             .other_prices
             .filter(|it| it.image_output.is_some() && price.per_call.image_generation.is_none())

@@ -45,6 +45,8 @@ pub(crate) enum BoundPart {
     /// Content whose size the body does not show.
     Hidden,
     Output,
+    /// Reasoning that the output limit does not cover.
+    Reasoning,
     /// Further runs of the model, and the fees of tools.
     Reruns,
     Allowance,
@@ -65,12 +67,15 @@ impl BoundPart {
             Self::Text => ("the prompt", "shorten the prompt"),
             Self::Hidden => (
                 "media, files or stored context, whose size the request does not show",
-                "leave these out, have the model's media_tokens_max set",
+                "leave these out (the model's media_tokens_max can bound media and files)",
             ),
             Self::Output => ("the output", "ask for fewer output tokens"),
+            Self::Reasoning => {
+                ("reasoning, which this model does not count towards the output limit", "use another model")
+            }
             Self::Reruns => (
-                "the further runs of the model that hosted tools or compaction need",
-                "leave these out, have the key's bounds.hosted_tool_result_tokens set",
+                "the further runs of the model that hosted tools, compaction or pro mode need",
+                "leave these out (the key's bounds.hosted_tool_result_tokens can bound hosted tools)",
             ),
             Self::Allowance => ("the key's bounds.allowance", "have the allowance lowered"),
         }

@@ -52,8 +52,11 @@ pub(super) async fn dispatch(
     let plan = plan(services, &request, exchange);
     exchange.end_phase(Phase::Parse);
     // An idempotency record stores the response of exactly one attempt, and a job runs on even if it loses.
+    // A thread can be continued from each message only once.
     let hedge_delay =
-        request.route.spec.hedge.filter(|_| request.idempotency_key.is_none() && !request.is_background());
+        request.route.spec.hedge.filter(|_| {
+            request.idempotency_key.is_none() && !request.is_background() && !request.has_thread()
+        });
     let cached_route = request.route.spec.cache.is_some().then(|| Arc::clone(&request.route));
     let mut state = DispatchState::new(services, exchange, &mut request, client);
     let mut response = match hedge_delay.zip(plan.for_hedge()) {

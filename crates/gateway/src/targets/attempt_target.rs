@@ -84,7 +84,7 @@ impl Target {
                 .iter()
                 .flatten()
                 .all(|it| it.get() == 0)
-            && self.vendor_name().is_none_or(quorate_prices::is_self_hosted)
+            && self.vendor_name().is_some_and(quorate_prices::is_self_hosted)
     }
 
     /// Returns whether the provider stops generating when the connection closes. Vendors say so only of streams.

@@ -43,6 +43,7 @@ impl Features {
             }
         }
         scan.apply_shared_call_limit(request);
+        scan.find_kept_tools(request);
         scan.found.reasoning_max = top_level_options::reasoning_max(request);
         scan.finish()
     }

@@ -49,7 +49,7 @@ pub enum Unbounded {
     #[error("the session began without a budget, and one now applies: start a new session")]
     BegunWithoutBudget,
     /// The request uses a hosted tool whose calls it cannot limit.
-    #[error("the provider runs a tool without a limit on its calls, whose cost is not bounded")]
+    #[error("the provider runs a tool or a model without a limit on its calls, whose cost is not bounded")]
     UnlimitedCalls,
     /// The request has a field that the gateway does not know, and its key rejects unknown fields.
     #[error(

@@ -12,13 +12,14 @@ use super::prompt_token_bound::ModelBounds;
 use super::target_api::RESPONSES_OUTPUT_MIN;
 use super::unbounded_cost_reason::Unbounded;
 use crate::api_and_operation_enums::client_api::ClientApi;
+use crate::api_and_operation_enums::provider_api::ProviderApi;
 use crate::wire::JsonBody;
-use memchr::memmem::Finder;
+use memchr::memmem;
 use quorate_domain::{self as domain, InferenceRegion, Tokens, ToolCalls};
-use std::sync::LazyLock;
 
 /// OpenAI limits the results of its web search to this many tokens, whatever the model's context window.
 const OPENAI_SEARCH_CONTEXT: Tokens = Tokens::new(131_072);
+const TWELVE_HOURS: &str = r#""12h""#;
 
 /// The most that all runs of the model for one request can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,6 +164,12 @@ impl ChatRequest {
         self.features().has_thread
     }
 
+    /// Checks whether the provider adds an earlier conversation, whose tools the request need not show.
+    #[must_use]
+    pub fn may_inherit_tools(&self) -> bool {
+        self.has_thread() || self.has_stored_context()
+    }
+
     /// Returns the kind of the prompt.
     #[must_use]
     pub fn prompt_kind(&self) -> PromptKind {
@@ -188,17 +195,29 @@ impl ChatRequest {
     /// Checks whether the request may ask for a cache entry that lasts an hour or longer. It errs towards yes.
     #[must_use]
     pub fn may_cache_for_an_hour(&self) -> bool {
-        static FINDERS: LazyLock<[Finder<'static>; 2]> =
-            LazyLock::new(|| [r#""1h""#, r"\u00"].map(Finder::new));
-        let ([hour, escape], body) = (&*FINDERS, self.native().1);
-        let hides_hour = |at: usize| {
-            let code = &body[at + escape.needle().len()..];
-            code.starts_with(b"31") || (code.starts_with(b"68") && body[..at].ends_with(b"1"))
+        // A thread keeps the cache marks of its first request.
+        self.has_thread() || self.may_have_cache_lifetime(&[r#""1h""#, TWELVE_HOURS])
+    }
+
+    /// Checks whether the request may ask for OpenAI's 12-hour cache in a chat completion, whose usage does not tell
+    /// such writes from others.
+    #[must_use]
+    pub fn may_hide_long_cache_writes(&self) -> bool {
+        self.native().0 == ClientApi::OpenAi
+            && self.destination.api == ProviderApi::Chat
+            && self.may_have_cache_lifetime(&[TWELVE_HOURS])
+    }
+
+    fn may_have_cache_lifetime(&self, lifetimes: &[&str]) -> bool {
+        const ESCAPE: &[u8] = br"\u00";
+        let body = self.native().1;
+        let hides_hours = |at: usize| match &body[at + ESCAPE.len()..] {
+            [b'3', b'1' | b'2', ..] => true,
+            code => code.starts_with(b"68") && matches!(body[..at].last(), Some(b'1' | b'2')),
         };
         self.may_have_field("ttl")
-            && (self.features().has_long_cache
-                || hour.find(body).is_some()
-                || escape.find_iter(body).any(hides_hour))
+            && (lifetimes.iter().any(|lifetime| memmem::find(body, lifetime.as_bytes()).is_some())
+                || memmem::find_iter(body, ESCAPE).any(hides_hours))
     }
 
     /// Returns the value of a field that some servers obey before the output limit, such as `n_predict`.

@@ -97,7 +97,7 @@ async fn attempt(
     let mut reserved = reserved.with_receipt(state.exchange.receipt.as_ref());
     reserved.request_slot.take().into_iter().for_each(|slot| node.funds.cancel(slot));
     node.funds.shrink(&mut reserved.reservation, &Cost::NOTHING);
-    reserved.bound = Cost::NOTHING;
+    (reserved.bound, reserved.assumed) = (Cost::NOTHING, Cost::NOTHING);
     state.request.was_sent = true;
     state.exchange.credential_number = target.provider.credential_number(target.credential.index);
     let sent_to = target.sent_at(node.now(), true);

@@ -337,6 +337,11 @@ impl GroupTotal {
 }
 
 fn largest_bound(line: &Inference, models: &[Arc<Model>]) -> Result<Cost, RequestError> {
+    if line.as_chat().is_some_and(ChatRequest::may_hide_long_cache_writes) {
+        return Err(RequestError::Unsupported(
+            "a batch of chat completions does not report its 12-hour cache writes; on a budget, use /v1/responses",
+        ));
+    }
     models.iter().map(|model| &model.spec).try_fold(Cost::NOTHING, |largest, model| {
         let mut size = line.size(model, None)?;
         size.tier = ServiceTier::Batch;

@@ -25,7 +25,7 @@ pub(super) fn send_if_sampled(services: &Arc<Services>, original: &Exchange, req
     let Some(shadow) = &request.route.spec.shadow else { return };
     // The seed differs from the one that chose the target. Otherwise only some targets would ever be
     // shadowed.
-    if !SeededRng::of_request(!original.number).sample_percent(shadow.percent) {
+    if request.has_thread() || !SeededRng::of_request(!original.number).sample_percent(shadow.percent) {
         return;
     }
     let mut copy = Box::new(copy_for_model(request.child(), &shadow.model));

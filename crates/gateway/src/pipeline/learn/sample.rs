@@ -58,6 +58,7 @@ impl Sample {
         let judge = node.catalog().route(judge.as_str())?;
         let is_eligible = services.admission.learning_budgets(&route.id.0).is_some()
             && !request.is_background()
+            && !request.has_thread()
             && is_repeatable(node, exchange.api, request, |_| false)
             && may_reach_all(services, route, &judge, request);
         let turns = text_conversation(request).filter(|_| is_eligible)?;

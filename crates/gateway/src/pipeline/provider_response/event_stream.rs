@@ -19,6 +19,9 @@ use std::time::Duration;
 /// The most that is buffered before the first content. A stream that sends more is relayed, and cannot fail
 /// over.
 const BUFFERED_BYTES_MAX: usize = 1 << 20;
+/// How long a stream may send nothing but pings, unless the operator has set a timeout for its first content.
+/// Anthropic works on a request for up to an hour.
+const REASONING_TIME_MAX: Duration = Duration::from_hours(1);
 
 /// An open event stream.
 pub(in crate::pipeline) struct EventStream {
@@ -81,12 +84,11 @@ impl EventStream {
         client: &mut Client,
         node: &NodeContext,
     ) -> Result<(), NoContent> {
-        // A model may reason for an hour, and send nothing but pings meanwhile.
         let has_content_timeout =
             self.attempt.target.config.spec.timeouts.first_byte != Timeouts::default().first_byte;
         loop {
             let next = async {
-                if has_content_timeout {
+                if has_content_timeout || node.now().since(self.attempt.sent_to.at) > REASONING_TIME_MAX {
                     self.body.next_chunk_before_content().await
                 } else {
                     self.body.next_chunk().await

@@ -91,6 +91,17 @@ impl Scan<'_> {
         }
     }
 
+    /// Finds a hosted tool that the provider keeps for later turns. Their requests do not show it, so nothing would
+    /// be reserved for its calls.
+    pub(super) fn find_kept_tools(&mut self, request: Node<'_>) {
+        let is_stored = || self.api == ClientApi::Responses && request.get("store").is_none_or(Node::is_set);
+        let is_kept =
+            |it: &&HostedUse| self.found.has_thread || (it.field.starts_with("input") && is_stored());
+        if let Some(field) = self.found.hosted.iter().find(is_kept).map(|it| it.field.clone()) {
+            self.no_bound(Unbounded::UnlimitedCalls, &field);
+        }
+    }
+
     /// Scans Gemini's `tools`. Google offers no limit on the calls of the tools that it runs.
     pub(super) fn gemini_tools(&mut self, tools: Node<'_>) {
         for (name, value) in tools.items().flat_map(Node::fields).filter(|(_, value)| !value.is_null()) {

@@ -126,17 +126,11 @@ impl Scan<'_> {
 
     /// Scans an item that changes the tools and the reasoning of a conversation.
     fn configuration_update(&mut self, update: Node<'_>) {
-        const FIELD: &str = "input.tools";
         self.found.has_opaque_content = true;
         update.all("reasoning").for_each(|settings| self.reasoning(settings, "input.reasoning"));
-        let n_hosted = self.found.hosted.len();
         for (_, tools) in update.all("tools").flat_map(Node::fields).filter(|(change, _)| change != "remove")
         {
-            self.tools(tools, FIELD);
-        }
-        // The provider keeps such a tool for later turns, whose requests do not show it.
-        if self.found.hosted.len() > n_hosted {
-            self.no_bound(Unbounded::UnlimitedCalls, FIELD);
+            self.tools(tools, "input.tools");
         }
     }
 
@@ -169,6 +163,12 @@ impl Scan<'_> {
             }
             if is(&"functionResponse") {
                 self.gemini_parts_of(value);
+            } else if is(&"mediaProcessing")
+                && value
+                    .text()
+                    .is_some_and(|it| it.eq_ignore_ascii_case("agentic") || it.eq_ignore_ascii_case("auto"))
+            {
+                self.no_bound(Unbounded::UnlimitedCalls, "contents.parts.mediaProcessing");
             } else if is(&"inlineData") || is(&"fileData") {
                 self.media(gemini_media(value), value);
             } else {

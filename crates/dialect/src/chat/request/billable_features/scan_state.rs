@@ -38,8 +38,6 @@ pub(crate) struct Features {
     pub(crate) has_citations: bool,
     /// Whether a hosted tool is OpenAI's `web_search_preview`, which has a fee of its own.
     pub(crate) has_preview_search: bool,
-    /// Whether `prompt_cache_options` asks for OpenAI's long cache lifetime.
-    pub(crate) has_long_cache: bool,
     /// Whether the request starts or continues a conversation that Anthropic stores.
     pub(crate) has_thread: bool,
     pub(crate) wants_audio: bool,
@@ -89,7 +87,6 @@ impl Features {
         has_hidden_pass: false,
         has_citations: false,
         has_preview_search: false,
-        has_long_cache: false,
         has_thread: false,
         wants_audio: false,
         wants_images: false,

@@ -69,9 +69,6 @@ impl Scan<'_> {
             (_, "tools" | "functions") => self.tools(value, "tools"),
             (_, "service_tier") => self.record_tier(name, value),
             (_, "thinking") => self.found.has_thinking_budget |= value.all("budget_tokens").next().is_some(),
-            (_, "prompt_cache_options") => {
-                self.found.has_long_cache |= value.all("ttl").any(|ttl| ttl.text().as_deref() != Some("30m"));
-            }
             (_, "context_management") => self.found.has_hidden_pass |= !only_clears(value),
             (_, name) if PAID_OPTIONS.contains(&name) => {
                 if value.is_set() && value.text_at("mode").as_deref() != Some("off") {
@@ -156,6 +153,14 @@ impl Scan<'_> {
         } else if is("generationConfig") {
             for modalities in google_values(value, "responseModalities") {
                 self.modalities(modalities, "generationConfig.responseModalities");
+            }
+            for format in google_values(value, "responseFormat").flat_map(Node::items) {
+                let has = |modality| format.all(modality).next().is_some();
+                self.found.wants_audio |= has("audio");
+                self.found.wants_images |= has("image");
+                if has("video") {
+                    self.no_bound(Unbounded::AudioOutput, "generationConfig.responseFormat");
+                }
             }
             // Vertex AI may then serve the request with a more expensive model.
             if google_values(value, "routingConfig").next().is_some() {
