@@ -60,7 +60,9 @@ class Release:
 
 def unpack_data_directory(release, node):
     with tarfile.open(release.folder / "data.tar.gz") as archive:
-        archive.extractall(node.folder, filter="data")
+        # The Python of Debian 12 has no filters.
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
+        archive.extractall(node.folder)
 
 
 def restore_backup(release, node):
