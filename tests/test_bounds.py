@@ -109,15 +109,15 @@ def test_eight_parallel_agent_requests_share_five_dollars(cluster, claude, count
     claude.count_status = count_status
     claude.may_respond.clear()
     with ThreadPoolExecutor(8) as pool:
-        running = [pool.submit(ask, cluster.nodes[n % 3], key, claude, conversation(12_500)) for n in range(8)]
+        running = [pool.submit(ask, cluster.nodes[n % 3], key, claude, conversation(5_000)) for n in range(8)]
         eventually(lambda: len(claude.requests) + sum(one.done() for one in running) >= 8, 60, "eight requests")
         claude.may_respond.set()
     responses = [one.result() for one in running]
     assert [response.status_code for response in responses] == [200] * 8
     limits = sorted(request["max_tokens"] for request in claude.requests)
     assert limits == sorted(int(response.headers["x-quorate-max-tokens"]) for response in responses)
-    assert limits[0] >= 4_096
-    assert sum(limit * 25 + 12_500 * 5 for limit in limits) <= 5_000_000, "all could have used their limits"
+    assert limits[0] >= 16_384
+    assert sum(limit * 25 + 5_000 * 5 for limit in limits) <= 5_000_000, "all could have used their limits"
 
 
 def test_a_limit_is_kept_where_the_budget_is_large_or_the_key_or_the_client_says_so(cluster, claude):

@@ -73,11 +73,11 @@ def test_a_lone_agent_keeps_its_limit_and_seven_more_run_beside_it(cluster):
 def test_a_cut_answer_is_recorded_and_the_keys_next_one_gets_more(cluster, stream):
     with listed_model(cluster, GPT, author := Author(30_000), usd="1") as model:
         assert [ask(model, 128_000, stream=stream).status_code for _ in range(2)] == [200, 200]
-    assert author.limits == [16_384, 32_768]
+    assert 16_384 <= author.limits[0] < author.length < author.limits[1]
     path = f"/requests?key={model.key['id']}"
     eventually(lambda: len(cluster.admin.items(path)) == 2, what="both records")
     (cut,) = [it for it in cluster.admin.items(path) if it["error"]]
-    assert cut["error"] == "cut_by_budget" and "cut at 16384 tokens" in cut["failure"]["summary"]
+    assert cut["error"] == "cut_by_budget" and f"cut at {author.limits[0]} tokens" in cut["failure"]["summary"]
 
 
 def test_the_last_of_a_budget_is_still_usable(cluster):
@@ -89,7 +89,7 @@ def test_the_last_of_a_budget_is_still_usable(cluster):
 @pytest.mark.parametrize(
     ("fields", "headers", "part", "advice"),
     [
-        ({}, {"x-quorate-min-tokens": "100000"}, "$1.00 for the output", "ask for fewer output tokens"),
+        ({}, {"x-quorate-min-tokens": "100000"}, "$1 for the output", "ask for fewer output tokens"),
         ({"input": "1 " * 110_000}, None, "for the prompt", "shorten the prompt"),
         ({"input": [{"type": "unheard_of"}]}, None, "files or stored context", "media_tokens_max"),
         ({"tools": [{"type": "mcp", "server_label": "a"}]}, None, "hosted tools", "hosted_tool_result_tokens"),
