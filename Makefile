@@ -508,11 +508,16 @@ quality-routing: bench-binaries .venv/ready ## only the accuracy of learned rout
 	QUORATE_BIN=$(BENCH_BIN)/quorate ROUTING_EXAMPLES=$(DATA)/routing/mmlu.jsonl.gz \
 	  .venv/bin/python -m pytest -rP tests/learning/test_online.py
 
+.PHONY: quality-budgets
+quality-budgets: bench-binaries .venv/ready ## only what small budgets buy in a simulated working day (SEED=1, a few minutes)
+	QUORATE_BIN=$(BENCH_BIN)/quorate PYTHONPATH=tests:tests/money .venv/bin/python -m working_day --seed $(SEED)
+
 .PHONY: quality
 # The guardrails' false findings are counted in the sources of these packages, and of Cargo's.
 quality: tests/js/node_modules/ready $(patsubst %,.npm-%/ready,access agents mcp)
 quality: $(patsubst %,.venv-%/ready,access cluster exporters frameworks lint litellm llama phoenix presidio)
-quality: setup .venv/ready .conda-llama/ready .model-embedder/ready quality-routing ## accuracy of the semantic cache, guardrails and learned routing (DATA=folder; tests/bench/README.md); needs root
+quality: setup .venv/ready .conda-llama/ready .model-embedder/ready quality-routing ## accuracy of the semantic cache, guardrails, learned routing and budgets (DATA=folder; tests/bench/README.md); needs root
 	cargo fetch --locked
 	PYTHONPATH=tests .venv/bin/python tests/content/embed_questions.py $(DATA)/banking77/train.csv $(TARGET)/banking77.jsonl
 	$(BENCH_BIN)/quorate-bench quality $(DATA) $(TARGET)/banking77.jsonl
+	@$(MAKE) --no-print-directory quality-budgets

@@ -1,0 +1,1 @@
+"""A simulated working day on small budgets. `__main__.py` describes the method."""
