@@ -31,13 +31,18 @@ def require(config):
         (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(f"this test needs {missing}")
 
 
-def run(program, url, key, workspace, prompt=PROMPT):
-    """Runs one of the programs below to its end and returns its exit code and output."""
+def start(program, url, key, workspace, prompt=PROMPT):
+    """Starts one of the programs below. Runs in the same workspace share their home folder and their log."""
     home = workspace.parent / "home"
-    home.mkdir()
+    home.mkdir(exist_ok=True)
     command, environment = program(url, key["secret"], home, prompt)
     environment |= {"HOME": str(home), "TMPDIR": str(workspace.parent), "PATH": "/usr/bin:/bin"}
-    process = Process(command, workspace.parent / "agent.log", cwd=workspace, env=environment)
+    return Process(command, workspace.parent / "agent.log", cwd=workspace, env=environment)
+
+
+def run(program, url, key, workspace, prompt=PROMPT):
+    """Runs one of the programs below to its end and returns its exit code and output."""
+    process = start(program, url, key, workspace, prompt)
     try:
         process.popen.wait(RUN_S)
     finally:
@@ -61,6 +66,11 @@ def claude_code(url, key, _home, prompt=PROMPT):
         "DISABLE_ERROR_REPORTING": "1",
     }
     return [program, "-p", prompt, "--allowedTools", "Read"], environment
+
+
+def claude_code_resumed(*arguments):
+    command, environment = claude_code(*arguments)
+    return [*command, "--continue"], environment
 
 
 def codex(url, key, home, prompt=PROMPT):
@@ -91,6 +101,11 @@ def codex(url, key, home, prompt=PROMPT):
     write(home / ".codex/config.toml", settings)
     program = installed("@openai/codex-linux-*/vendor/*/bin/codex")
     return [program, "exec", "--skip-git-repo-check", "--sandbox", "read-only", prompt], {"QUORATE_KEY": key}
+
+
+def codex_resumed(*arguments):
+    (*command, prompt), environment = codex(*arguments)
+    return [*command, "resume", "--last", prompt], environment
 
 
 def gemini_cli(url, key, home, prompt=PROMPT):
