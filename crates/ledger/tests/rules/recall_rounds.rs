@@ -351,3 +351,27 @@ fn a_return_is_not_granted_to_a_request_that_the_same_message_withdraws() {
     assert_eq!((fixture.served(a), fixture.served(b)), (vec![], vec![1]));
     assert_eq!(fixture.balances(), (0, 4, 6));
 }
+
+/// Returns whether a last call of 1 is served from a pool of 2, behind a last call of 30 whose session holds
+/// nothing and has stopped syncing. The second holder misses every round.
+fn is_served_behind_an_abandoned_last_call((mut fixture, [a, _, c]): (Fixture, [SessionId; 3])) -> bool {
+    fixture.send(c, urgent(&[last_call(3, 30)]));
+    fixture.acknowledge(a, 38, 2);
+    assert_eq!(fixture.balances().2, 2);
+    for _ in 0..3 {
+        let urgency = Urgency::Overdue(fixture.round());
+        fixture.send(a, GrantRequest { urgency, ..queued(&[last_call(1, 1)]) });
+    }
+    fixture.served(a) == [1]
+}
+
+#[test]
+fn an_abandoned_last_call_is_skipped_if_the_silent_holder_knew_of_the_recall() {
+    assert!(is_served_behind_an_abandoned_last_call(three_aware_holders()));
+}
+
+/// This is the known gap in L2. Replicas of all releases must agree (I9), so a fix needs a new format level.
+#[test]
+fn an_abandoned_last_call_blocks_the_queue_if_the_silent_holder_never_knew_of_the_recall() {
+    assert!(!is_served_behind_an_abandoned_last_call(three_holders()));
+}
