@@ -7,12 +7,15 @@ mod account_and_login_changes;
 mod cascade_to_keys_and_budgets;
 mod learning_edits;
 mod mcp_edits;
+mod option_changes;
 mod track_tenants_moved_between_orgs;
 
 pub use track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers};
 
 use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
+use crate::command::extra_changes::ExtraChanges;
 use crate::learning::LearningTable;
+use crate::options::OptionTable;
 use crate::organisation_team_and_user_specs::check_markup;
 use crate::{
     AccessChange, ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec,
@@ -39,11 +42,22 @@ impl Catalog {
     /// Applies a command like [`Self::apply`], and also returns the budget transfers for the subjects that it
     /// put into another organisation.
     pub fn apply_with_transfers(&mut self, at: LogTime, command: Command) -> (Outcome, BudgetTransfers) {
+        self.apply_extended(at, command, ExtraChanges::default())
+    }
+
+    /// Applies a command like [`Self::apply_with_transfers`]. The extra changes belong to the transaction of a
+    /// [`Command::Apply`], and other commands have none.
+    pub fn apply_extended(
+        &mut self,
+        at: LogTime,
+        command: Command,
+        extra: ExtraChanges,
+    ) -> (Outcome, BudgetTransfers) {
         let mut transfers = BudgetTransfers::default();
         let result = match command {
             Command::Found(founding) => self.initialise(at, founding),
             Command::Apply(Apply { actor: _, reason: _, changes }) => {
-                self.apply_all(at, changes, &mut transfers)
+                self.apply_all(at, changes, extra, &mut transfers)
             }
             Command::GoOn { cluster, left_out } => self.resume_from_copy(cluster, left_out),
         };
@@ -78,6 +92,7 @@ impl Catalog {
         &mut self,
         at: LogTime,
         changes: Vec<Change>,
+        extra: ExtraChanges,
         transfers: &mut BudgetTransfers,
     ) -> Result<Revision, Rejection> {
         if self.foundation.is_none() {
@@ -100,9 +115,10 @@ impl Catalog {
             access: Vec::new(),
             mcp_edits: Vec::new(),
             learning: LearningTable::new(),
+            options: OptionTable::new(),
             placements,
         };
-        match transaction.run(changes) {
+        match transaction.run(changes, extra) {
             Ok(()) => {
                 *transfers = transaction.commit_placements();
                 Ok(transaction.commit())
@@ -129,16 +145,20 @@ struct Transaction<'a> {
     mcp_edits: Vec<(Name, McpEdit)>,
     /// The edited states of learned routes, which replace the stored ones in [`Self::commit`].
     learning: LearningTable,
+    /// The new options, which also take effect in [`Self::commit`].
+    options: OptionTable,
     placements: Placements,
 }
 
 impl Transaction<'_> {
-    fn run(&mut self, changes: Vec<Change>) -> Result<(), Rejection> {
+    fn run(&mut self, changes: Vec<Change>, extra: ExtraChanges) -> Result<(), Rejection> {
         changes.into_iter().try_for_each(|change| self.change(change))?;
         self.revoke_keys_from_former_admins()?;
         self.revoke_dependent_keys()?;
         self.detach_revoked_keys();
         self.empty_unbounded_mcp_lists();
+        let ExtraChanges { options } = extra;
+        options.into_iter().try_for_each(|(subject, options)| self.put_options(subject, options))?;
         self.check_encryption()?;
         self.undo_log.iter().try_for_each(|before| self.catalog.check_changed(before))
     }
@@ -148,11 +168,13 @@ impl Transaction<'_> {
             || !self.purged.is_empty()
             || !self.access.is_empty()
             || !self.mcp_edits.is_empty()
+            || !self.options.is_empty()
         {
             self.catalog.revision = self.revision;
         }
         self.commit_mcp_edits();
         self.commit_learning();
+        self.commit_options();
         self.access.into_iter().for_each(|change| self.catalog.write_access(change, self.at));
         let content = &mut self.catalog.content;
         for target in self.purged {
@@ -372,6 +394,8 @@ impl Transaction<'_> {
 mod guardrail_prompt_and_cache_purge_tests;
 #[cfg(test)]
 mod learning_tests;
+#[cfg(test)]
+mod option_tests;
 #[cfg(test)]
 mod tenant_recreate_and_reparent_tests;
 #[cfg(test)]

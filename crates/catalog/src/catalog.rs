@@ -11,12 +11,14 @@ mod check_references;
 mod find_user_by_login_or_scim_id;
 pub(crate) mod generic_table_and_undo;
 mod indirectly_disabled_keys;
+mod inherited_options;
 mod learned_routes;
 pub(crate) mod litellm_key_lookup;
 pub(crate) mod owner_tenants_and_limits;
 pub(crate) mod seal_provider_object_ids;
 
 use crate::learning::LearningTable;
+use crate::options::OptionTable;
 use crate::tables::keys_by_id_and_user::KeyTable;
 use crate::versioned_object::Table;
 use crate::{
@@ -53,6 +55,8 @@ pub struct Catalog {
     pub(crate) mcp: McpTables,
     #[serde(skip)]
     pub(crate) learning: LearningTable,
+    #[serde(skip)]
+    pub(crate) options: Arc<OptionTable>,
 }
 
 /// The identity and the secret that a cluster was created with.
@@ -86,6 +90,7 @@ impl Catalog {
             receivers: self.receivers.clone(),
             mcp: self.mcp.clone(),
             learning: self.learning.clone(),
+            options: Arc::clone(&self.options),
         };
         move || Self { keys: keys.into(), ..rest }
     }

@@ -3,8 +3,9 @@
 
 pub(crate) mod account_and_login_change;
 pub(crate) mod expected_revision;
+pub(crate) mod extra_changes;
 
-use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_TENANCY};
+use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_OPTIONS, LEVEL_TENANCY};
 use crate::learning::LearningEdit;
 use crate::{
     AccessChange, ApiKeyText, Digest, Expected, GuardrailSpec, KeySpec, McpEdit, McpServerSpec, ModelSpec,
@@ -321,6 +322,7 @@ impl Change {
             } if route.is_for_routes_only() => LEVEL_TENANCY,
             Self::PutGuardrail { spec, .. } if spec.stream_window_chars.is_some() => LEVEL_TENANCY,
             Self::PutGuardrail { spec, .. } if spec.names_national_id() => LEVEL_TENANCY,
+            Self::PutReceiver { spec, .. } if spec.selects_later_kind() => LEVEL_OPTIONS,
             Self::PutReceiver { .. }
             | Self::DeleteReceiver { .. }
             | Self::PutMcpServer { .. }

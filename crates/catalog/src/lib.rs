@@ -16,10 +16,14 @@ mod command_outcome;
 mod credential_encryption;
 mod deprecated_rust_aliases;
 mod guardrail;
+#[doc(hidden)]
+pub mod internal;
 mod key;
 pub mod learning;
 mod mcp;
 mod model;
+mod options;
+mod options_as_fields;
 mod organisation_team_and_user_specs;
 mod parameters;
 mod price;
@@ -72,6 +76,7 @@ pub use model::{
     CooldownPolicy, MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer,
     UnlistedModels,
 };
+pub use options::BoundMode;
 pub use organisation_team_and_user_specs::{Organisation, OrganisationSpec, Team, TeamSpec, User, UserSpec};
 pub use parameters::Parameters;
 pub use price::{

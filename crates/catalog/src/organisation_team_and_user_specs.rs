@@ -1,5 +1,6 @@
 //! Tenants: organisations, their teams, and users.
 
+use crate::options_as_fields::add_options_to_schema;
 use crate::{McpAccess, Multiplier, Object, ObjectId, Owner, Rejection, Role, Text, guardrail};
 use quorate_domain::Name;
 use schemars::JsonSchema;
@@ -71,7 +72,7 @@ macro_rules! tenant_spec {
 
 tenant_spec! {
     /// An organisation is the outermost tenant. It contains teams, users and keys.
-    #[schemars(rename = "OrganisationSpec")]
+    #[schemars(rename = "OrganisationSpec", transform = add_options_to_schema)]
     OrganisationSpec {
         /// Free text about the organisation.
         #[serde(default)]
@@ -92,7 +93,7 @@ tenant_spec! {
 
 tenant_spec! {
     /// A team is a tenant that contains users and keys.
-    #[schemars(rename = "TeamSpec")]
+    #[schemars(rename = "TeamSpec", transform = add_options_to_schema)]
     TeamSpec {
         /// The organisation that the team belongs to.
         #[serde(default)]

@@ -24,7 +24,7 @@ pub struct ReceiverSpec {
     pub team: Option<Name>,
     /// The kinds of alerts that it gets. By default it gets all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(extend("items" = { "type": "string", "enum": ALERT_KINDS }))]
+    #[schemars(extend("items" = { "type": "string", "enum": alert_kinds() }))]
     pub only: Vec<String>,
     /// For `webhook` and `slack`: the URL, or a reference to it. It is shown as `***`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,7 +91,21 @@ pub enum SmtpSecurity {
     None,
 }
 
+/// The kinds of alerts that the released [`ALERT_KINDS`] lacks.
+const LATER_ALERT_KINDS: &[&str] = &["answers_cut"];
+
+/// Returns every kind of alert.
+#[must_use]
+pub fn alert_kinds() -> Vec<&'static str> {
+    [&ALERT_KINDS, LATER_ALERT_KINDS].concat()
+}
+
 impl ReceiverSpec {
+    /// Returns whether `only` names a kind that a node below level 5 would reject.
+    pub(crate) fn selects_later_kind(&self) -> bool {
+        self.only.iter().any(|kind| LATER_ALERT_KINDS.contains(&kind.as_str()))
+    }
+
     /// Checks the rules that depend only on the receiver.
     ///
     /// # Errors
@@ -100,7 +114,7 @@ impl ReceiverSpec {
         if self.name.as_str().contains('/') {
             return Err("name: must not have a slash".to_owned());
         }
-        if let Some(unknown) = self.only.iter().find(|kind| !ALERT_KINDS.contains(&kind.as_str())) {
+        if let Some(unknown) = self.only.iter().find(|kind| !alert_kinds().contains(&kind.as_str())) {
             return Err(format!("only: {unknown:?} is not a kind of alert; see docs/alerts.md#kinds"));
         }
         let is_email = self.kind == ReceiverKind::Email;

@@ -13,7 +13,7 @@
 //! # Adding a field
 //!
 //! The released specs and the types inside them gain no more fields or variants, because that would break
-//! Rust programs. A new field goes into a table beside its spec (docs/CONTRIBUTING.md#add-a-catalogue-field).
+//! Rust programs. A new field is an option beside its spec (docs/CONTRIBUTING.md#add-a-catalogue-field).
 //! Never change a `…V1` type.
 //!
 //! Declare the field with `#[serde(default, skip_serializing_if = "…")]`. The default must keep the meaning
@@ -30,8 +30,8 @@
 //!
 //! # Adding a command or a table
 //!
-//! [`Change`](crate::Change) and [`Command`](crate::Command) are released too, so a new command is a variant
-//! of a successor (docs/CONTRIBUTING.md#add-a-command). Mark a payload that may grow
+//! [`Change`](crate::Change) and [`Command`](crate::Command) are released too, so a new command is a field
+//! of `ExtraChanges` (docs/CONTRIBUTING.md#add-a-command). Mark a payload that may grow
 //! with `#[serde(with = "crate::stored::json")]`. A new field of [`Catalog`](crate::Catalog) is
 //! `#[serde(skip)]`, and the state machine of `quorate_consensus` stores it as a snapshot section of its own.
 

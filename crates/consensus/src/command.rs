@@ -3,13 +3,14 @@
 //! The order of variants and fields is a stored format: append, never reorder.
 
 use quorate_audit::Note;
+use quorate_catalog::internal::{ExtraChanges, LEVEL_OPTIONS};
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_domain::{BootId, LogTime};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// A request to change the replicated state.
+/// A request to change the replicated state, as the log stores it. It begins with the released variants.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
     /// Changes the configuration.
@@ -26,6 +27,12 @@ pub enum Command {
     AuditedLedger(quorate_ledger::Command, Note),
     /// Changes the alerts and soft budgets. The note's changes, if any, go into the audit log.
     Alerts(quorate_alerts::Command, Note),
+    /// Changes the configuration like [`Self::AuditedCatalog`], with extra changes in the same transaction.
+    ExtendedCatalog(
+        quorate_catalog::Command,
+        #[serde(with = "quorate_catalog::stored::json")] ExtraChanges,
+        Note,
+    ),
 }
 
 /// The result of a command. A rejection is an outcome too, and every replica computes the same one.
@@ -57,20 +64,20 @@ pub struct OpId {
 
 /// A command to be written to the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Proposal {
+pub(crate) struct Proposal {
     /// The operation id, for a command that must not be applied twice.
-    pub origin: Option<OpId>,
+    pub(crate) origin: Option<OpId>,
     /// The command.
-    pub command: Command,
+    pub(crate) command: Command,
 }
 
 /// The payload of a log entry: proposals that share one log time, each with its own outcome. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Batch {
+pub(crate) struct Batch {
     /// The leader's wall-clock time when it wrote the entry.
-    pub at: LogTime,
+    pub(crate) at: LogTime,
     /// The commands, applied in this order.
-    pub proposals: Arc<[Proposal]>,
+    pub(crate) proposals: Arc<[Proposal]>,
 }
 
 impl Command {
@@ -89,6 +96,7 @@ impl Command {
             Self::Ledger(_) | Self::Idempotency(_) => 1,
             Self::Membership(command) => command.level(),
             Self::AuditedCatalog(command, _) => command.level().max(LEVEL_JSON),
+            Self::ExtendedCatalog(command, extra, _) => command.level().max(extra.level()).max(LEVEL_OPTIONS),
         }
     }
 
@@ -97,7 +105,11 @@ impl Command {
     #[must_use]
     pub const fn is_idempotent(&self) -> bool {
         match self {
-            Self::Catalog(_) | Self::AuditedCatalog(..) | Self::AuditedLedger(..) | Self::Alerts(..) => false,
+            Self::Catalog(_)
+            | Self::AuditedCatalog(..)
+            | Self::AuditedLedger(..)
+            | Self::ExtendedCatalog(..)
+            | Self::Alerts(..) => false,
             Self::Ledger(command) => command.is_idempotent(),
             Self::Membership(command) => command.is_idempotent(),
             Self::Idempotency(command) => command.is_idempotent(),

@@ -68,11 +68,14 @@ mod command;
 mod deprecated_rust_aliases;
 pub mod discovery;
 pub mod host;
+#[doc(hidden)]
+pub mod internal;
 mod metrics;
 mod raft_runtime;
 mod raft_types;
 mod randomness;
 pub mod recovery;
+mod released_commands;
 mod replica;
 mod replicated_state;
 mod spend_watermark_journal;
@@ -82,12 +85,13 @@ mod transport;
 mod trust;
 
 pub use codec::CodecError;
-pub use command::{Batch, Command, OpId, Outcome, Proposal};
+pub use command::{OpId, Outcome};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::Underway;
 pub use host::write_batching::WriterWork;
 pub use host::write_stall_timer::WriteTimer;
 pub use metrics::{JournalMetrics, Metrics};
+pub use released_commands::{Batch, Command, Proposal};
 pub use replica::{
     ChangeError, MachineLimits, PeerStatus, ProposeError, ReadError, Replica, Role, RunError, Runner,
     Settings, SnapshotPolicy, Start, StartError, Status, Timings,

@@ -8,6 +8,7 @@ use parking_lot::RwLock;
 use quorate_alerts::Alerts;
 use quorate_audit::{AuditLog, Note};
 use quorate_catalog::Catalog;
+use quorate_catalog::internal::ExtraChanges;
 use quorate_domain::{BootId, Clock, LogTime, MonoTime, NodeId, Span};
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationStatus};
@@ -69,6 +70,21 @@ pub trait Replica: Send + Sync + 'static {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<quorate_ledger::Outcome, Unavailable>> {
         self.propose_ledger(command, timeout)
+    }
+
+    /// Proposes an audited catalogue command with extra changes, which need cluster level 5. The default
+    /// fails if there are any.
+    fn propose_extended_catalog(
+        &self,
+        command: quorate_catalog::Command,
+        extra: ExtraChanges,
+        note: Note,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_catalog::Outcome, Unavailable>> {
+        if extra.is_empty() {
+            return self.propose_audited_catalog(command, note, timeout);
+        }
+        Box::pin(std::future::ready(Err(Unavailable::Stopped)))
     }
 
     /// Returns the local copy of the alerts and soft budgets. The default has none.

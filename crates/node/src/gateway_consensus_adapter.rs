@@ -3,7 +3,9 @@
 
 use bytes::Bytes;
 use quorate_audit::{AuditLog, Note};
-use quorate_consensus::{ChangeError, Command, Journal, Outcome, ProposeError, ReadError, Replica};
+use quorate_catalog::internal::ExtraChanges;
+use quorate_consensus::internal::Command;
+use quorate_consensus::{ChangeError, Journal, Outcome, ProposeError, ReadError, Replica};
 use quorate_domain::{Amount, BootId, BudgetId, MonoTime, NodeId, SessionId, Span, WindowId};
 use quorate_gateway::replica::{
     self, ClusterStatus, Eventually, HistoryStatus, MemberStatus, NotChanged, NotHandedOver, Unavailable,
@@ -23,7 +25,7 @@ pub struct JournalAdapter(pub Journal);
 
 impl ReplicaAdapter {
     async fn propose(&self, command: Command, timeout: Duration) -> Result<Outcome, Unavailable> {
-        self.0.propose_within(command, timeout).await.map_err(|error| match error {
+        self.0.propose_extended(command, timeout).await.map_err(|error| match error {
             ProposeError::Unavailable => Unavailable::NoQuorum,
             ProposeError::TimedOut => Unavailable::TimedOut,
             ProposeError::Stopped => Unavailable::Stopped,
@@ -100,6 +102,23 @@ impl replica::Replica for ReplicaAdapter {
         let summary = Command::AuditedCatalog(command.clone(), note.summary());
         let command =
             Some(Command::AuditedCatalog(command, note)).filter(Command::fits_an_entry).unwrap_or(summary);
+        Box::pin(async move { catalog_outcome(self.propose(command, timeout).await?) })
+    }
+
+    fn propose_extended_catalog(
+        &self,
+        command: quorate_catalog::Command,
+        extra: ExtraChanges,
+        note: Note,
+        timeout: Duration,
+    ) -> Eventually<'_, Result<quorate_catalog::Outcome, Unavailable>> {
+        if extra.is_empty() {
+            return self.propose_audited_catalog(command, note, timeout);
+        }
+        let summary = Command::ExtendedCatalog(command.clone(), extra.clone(), note.summary());
+        let command = Some(Command::ExtendedCatalog(command, extra, note))
+            .filter(Command::fits_an_entry)
+            .unwrap_or(summary);
         Box::pin(async move { catalog_outcome(self.propose(command, timeout).await?) })
     }
 

@@ -8,6 +8,7 @@ use std::num::NonZeroU32;
 /// A key's settings for cost bounds. They matter only for requests under a budget of tokens or money.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schemars(transform = crate::options_as_fields::add_bound_options_to_schema)]
 pub struct BoundPolicy {
     /// How the gateway treats a request with an unknown top-level field. With `pass`, the field is assumed to
     /// cost no more than its bytes. With `refuse`, the request counts as having no bound.

@@ -39,6 +39,7 @@ pub(crate) enum Kind {
     Handshake = 16,
     Frame = 17,
     StateV3 = 18,
+    StateV4 = 19,
 }
 
 impl Kind {
@@ -54,7 +55,9 @@ impl Kind {
     /// Returns the envelope's version. Sectioned states have higher ones, so that an older release reports a
     /// newer format instead of a damaged file.
     const fn version(self) -> u8 {
-        if matches!(self, Self::StateV3) {
+        if matches!(self, Self::StateV4) {
+            4
+        } else if matches!(self, Self::StateV3) {
             3
         } else if matches!(self, Self::StateV2) {
             2
@@ -65,7 +68,7 @@ impl Kind {
 
     pub(super) const fn bytes_max(self) -> usize {
         match self {
-            Self::State | Self::StateV2 | Self::StateV3 => STATE_MAX,
+            Self::State | Self::StateV2 | Self::StateV3 | Self::StateV4 => STATE_MAX,
             Self::Format
             | Self::Vote
             | Self::LogId

@@ -15,6 +15,7 @@ mod learning_samples;
 mod ledger_samples;
 mod mcp_samples;
 mod membership_samples;
+mod option_samples;
 mod receiver_samples;
 mod second_decoder_with_variant_coverage;
 mod snapshot_state_samples;
@@ -97,9 +98,14 @@ fn commands(samples: &mut Samples) {
         tenancy_samples::commands(),
         job_samples::commands(),
         direct_grant_samples::commands(),
+        option_samples::commands(),
     ]
     .concat();
     for (name, command) in all {
+        if command.level() <= 4 {
+            let released: crate::Command = decode(Kind::Entry, &encode(Kind::Entry, &command)).unwrap();
+            assert_eq!(Command::from(released), command, "{name} has the bytes of the released command");
+        }
         let origin = Some(OpId { boot: BootId::new(0xB007), sequence: 42 });
         let proposals = vec![Proposal { origin, command }].into();
         let batch = Batch { at: LogTime::from_millis(1_800_000_000_000), proposals };
@@ -144,6 +150,7 @@ fn frozen_samples_round_trip_and_cover_every_variant() {
     tenancy_samples::check(&mut samples);
     job_samples::check(&mut samples);
     direct_grant_samples::check(&mut samples);
+    option_samples::check(&mut samples);
     samples.check_that_none_is_missing();
 }
 

@@ -34,6 +34,9 @@ pub(super) fn time(entry: &raft_types::Entry) -> Option<LogTime> {
 fn command(command: &Command) -> Vec<String> {
     match command {
         Command::Catalog(command) | Command::AuditedCatalog(command, _) => catalog(command),
+        Command::ExtendedCatalog(command, extra, _) => {
+            catalog(command).into_iter().chain(extra.descriptions()).collect()
+        }
         // A tick carries the note of a change that has no command here.
         Command::AuditedLedger(quorate_ledger::Command::Tick, _) => vec!["audit entry".to_owned()],
         Command::Ledger(command) | Command::AuditedLedger(command, _) => vec![ledger(command)],

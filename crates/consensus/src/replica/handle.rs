@@ -6,9 +6,10 @@ use super::error::{ChangeError, ProposeError, ReadError};
 use super::health::cluster_status::Status;
 use super::health::disk_space;
 use super::lease::revocation_barrier;
-use crate::command::{Command, Outcome};
+use crate::command::{self, Outcome};
 use crate::host::write_stall_timer::WriteTimer;
 use crate::recovery::BackupFile;
+use crate::released_commands::Command;
 use crate::replicated_state::State;
 use crate::transport::{Lane, Request, Response};
 use crate::{host, trust};
@@ -47,6 +48,18 @@ impl Replica {
     /// # Errors
     /// Each [`ProposeError`] says whether the command may have been applied.
     pub async fn propose_within(&self, command: Command, within: Duration) -> Result<Outcome, ProposeError> {
+        self.propose_extended(command.into(), within).await
+    }
+
+    /// Proposes any command of the log, like [`Self::propose_within`].
+    ///
+    /// # Errors
+    /// Each [`ProposeError`] says whether the command may have been applied.
+    pub async fn propose_extended(
+        &self,
+        command: command::Command,
+        within: Duration,
+    ) -> Result<Outcome, ProposeError> {
         self.0.proposer.propose(command, within).await
     }
 

@@ -1,8 +1,9 @@
 //! The sections of a snapshot that hold JSON.
 
+use quorate_catalog::internal::Options;
 use quorate_catalog::learning::{LearningTable, RouteLearning};
 use quorate_catalog::{McpTables, Receiver, TenancyTables};
-use quorate_domain::Name;
+use quorate_domain::{Name, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +21,12 @@ pub(super) struct StoredReceivers(
 /// The MCP servers with their pins and grants, also as JSON.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct StoredMcp(#[serde(with = "quorate_catalog::stored::json")] pub(super) McpTables);
+
+/// The options of keys, tenants and the cluster, also as JSON.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct StoredOptions(
+    #[serde(with = "quorate_catalog::stored::json")] pub(super) Vec<(Subject, Options)>,
+);
 
 /// What routes have learned, also as JSON.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]

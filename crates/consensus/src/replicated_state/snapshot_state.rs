@@ -1,6 +1,6 @@
 //! The state in the form that snapshots and backups store.
 
-use super::json_sections::{StoredLearning, StoredMcp, StoredReceivers, StoredTenancy};
+use super::json_sections::{StoredLearning, StoredMcp, StoredOptions, StoredReceivers, StoredTenancy};
 use super::leader_history::LeaderHistory;
 use super::log_digest::Fingerprint;
 use super::retry_dedup::Dedup;
@@ -8,6 +8,7 @@ use super::snapshot_sections::{SectionWriter, Sections};
 use crate::codec::{self, CodecError, Kind, LogIdV1, Part};
 use quorate_alerts::{Alerts, Conditions};
 use quorate_audit::AuditLog;
+use quorate_catalog::internal::LEVEL_OPTIONS;
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_catalog::{AccessTables, Catalog};
 use quorate_domain::LogTime;
@@ -45,7 +46,8 @@ impl SnapshotState {
         match self.members.level() {
             ..LEVEL_JSON => Kind::State,
             LEVEL_JSON => Kind::StateV2,
-            LEVEL_TENANCY.. => Kind::StateV3,
+            LEVEL_TENANCY => Kind::StateV3,
+            LEVEL_OPTIONS.. => Kind::StateV4,
         }
     }
 
@@ -107,6 +109,9 @@ impl SnapshotState {
         if !catalog.learning().is_empty() {
             sections.put("learning", StoredLearning::of(catalog.learning()));
         }
+        if !catalog.options().is_empty() {
+            sections.put("options", StoredOptions(catalog.options().clone().into_iter().collect()));
+        }
         if !catalog.content_tables().is_empty() {
             sections.put("content", catalog.content_tables());
         }
@@ -124,7 +129,9 @@ impl SnapshotState {
 
     /// Decodes the stored form of any level.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        let Some(kind) = [Kind::StateV2, Kind::StateV3].into_iter().find(|kind| kind.is_of(bytes)) else {
+        let Some(kind) =
+            [Kind::StateV2, Kind::StateV3, Kind::StateV4].into_iter().find(|kind| kind.is_of(bytes))
+        else {
             return codec::decode(Kind::State, bytes);
         };
         let mut sections = Sections::decode(kind, bytes)?;
@@ -141,6 +148,9 @@ impl SnapshotState {
                 .with_receivers(sections.take("receivers")?.map(|StoredReceivers(it)| it).unwrap_or_default())
                 .with_mcp_tables(sections.take("mcp")?.map(|StoredMcp(it)| it).unwrap_or_default())
                 .with_learning(sections.take("learning")?.map(StoredLearning::into_table).unwrap_or_default())
+                .with_options(
+                    sections.take::<StoredOptions>("options")?.unwrap_or_default().0.into_iter().collect(),
+                )
                 .with_content_tables(sections.take("content")?.unwrap_or_default())
                 .with_access_tables(sections.take("access")?.unwrap_or_default())
                 .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),

@@ -14,6 +14,7 @@ use parking_lot::{Mutex, RwLock};
 use quorate_alerts::Alerts;
 use quorate_audit::{AuditLog, Note};
 use quorate_catalog::Catalog;
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::stored::LEVEL_TENANCY;
 use quorate_domain::LogTime;
 use quorate_idempotency::Records;
@@ -245,7 +246,9 @@ impl State {
 
     fn execute(&self, at: LogTime, command: Command) -> Outcome {
         match command {
-            Command::Catalog(command) => self.execute_catalog(at, command, Note::default()),
+            Command::Catalog(command) => {
+                self.execute_catalog(at, command, ExtraChanges::default(), Note::default())
+            }
             Command::Ledger(command) => Outcome::Ledger(self.ledger.write().apply(at, command)),
             Command::Membership(command) => {
                 let outcome = self.membership.write().apply(at, command);
@@ -261,7 +264,10 @@ impl State {
                     self.idempotency.write().apply_with_tenants(at, command, &is_live, tenants),
                 )
             }
-            Command::AuditedCatalog(command, note) => self.execute_catalog(at, command, note),
+            Command::AuditedCatalog(command, note) => {
+                self.execute_catalog(at, command, ExtraChanges::default(), note)
+            }
+            Command::ExtendedCatalog(command, extra, note) => self.execute_catalog(at, command, extra, note),
             Command::AuditedLedger(command, note) => {
                 let outcome = self.ledger.write().apply(at, command);
                 if !matches!(outcome, quorate_ledger::Outcome::Rejected(_)) {
@@ -278,9 +284,15 @@ impl State {
         }
     }
 
-    fn execute_catalog(&self, at: LogTime, command: quorate_catalog::Command, note: Note) -> Outcome {
+    fn execute_catalog(
+        &self,
+        at: LogTime,
+        command: quorate_catalog::Command,
+        extra: ExtraChanges,
+        note: Note,
+    ) -> Outcome {
         let positions = PositionChanges::of(&self.catalog.read(), &command);
-        let (outcome, transfers) = self.catalog.write().apply_with_transfers(at, command);
+        let (outcome, transfers) = self.catalog.write().apply_extended(at, command, extra);
         if !matches!(outcome, quorate_catalog::Outcome::Rejected(_)) {
             positions.apply(&mut self.alerts.write());
             self.audit.write().append(at, note);

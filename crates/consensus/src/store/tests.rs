@@ -48,8 +48,8 @@ fn entry(index: u64) -> raft_types::Entry {
     raft_types::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
 }
 
-fn entry_with(index: u64, command: crate::Command) -> raft_types::Entry {
-    let proposals = vec![crate::Proposal { origin: None, command }].into();
+fn entry_with(index: u64, command: crate::command::Command) -> raft_types::Entry {
+    let proposals = vec![crate::command::Proposal { origin: None, command }].into();
     let batch = Batch { at: LogTime::from_millis(index), proposals };
     raft_types::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }
 }
@@ -146,7 +146,7 @@ async fn one_read_is_bounded_by_bytes_but_never_empty() {
             actor: address.clone(),
             root: quorate_membership::RootId::of(&[1]),
         };
-        entry_with(index, crate::Command::Membership(quorate_membership::Command::CreateToken(new)))
+        entry_with(index, crate::command::Command::Membership(quorate_membership::Command::CreateToken(new)))
     };
     log.blocking_append((0..10).map(big)).await.unwrap();
     assert_eq!(log.limited_get_log_entries(2, 10).await.unwrap().len(), 4);
@@ -169,11 +169,11 @@ fn a_database_of_another_purpose_or_a_newer_format_is_refused() {
 
     let dir = TempDir::new().unwrap();
     let database = database(dir.path(), "raft log");
-    let value = codec::encode(Kind::Format, &(4_u64, "raft log".to_owned()));
+    let value = codec::encode(Kind::Format, &(5_u64, "raft log".to_owned()));
     let newer = Write::Put { table: META, key: Keyspace::default().tag(0), value };
     database.write_synced(vec![newer]).unwrap();
     drop(database);
-    assert!(matches!(open(dir.path()), Err(StoreError::Newer { found: 4, supported: 3, .. })));
+    assert!(matches!(open(dir.path()), Err(StoreError::Newer { found: 5, supported: 4, .. })));
 }
 
 #[tokio::test]
@@ -186,7 +186,7 @@ async fn the_format_is_raised_with_the_first_entry_that_older_releases_cannot_de
             Change::PutProvider { expected: Expected::Any, spec: serde_json::from_value(spec).unwrap() };
         let apply =
             Apply { actor: Actor::Node(quorate_domain::NodeId::new(1)), reason: None, changes: vec![change] };
-        let entry = entry_with(index, crate::Command::Catalog(Command::Apply(apply)));
+        let entry = entry_with(index, crate::command::Command::Catalog(Command::Apply(apply)));
         let mut log = open(dir.path()).unwrap();
         log.blocking_append([entry]).await.unwrap();
         drop(log);

@@ -29,7 +29,7 @@ pub struct Levels {
 
 impl Levels {
     /// The levels that this binary supports.
-    pub const OURS: Self = Self { min: 1, max: 4 };
+    pub const OURS: Self = Self { min: 1, max: 5 };
 
     /// Returns whether the range includes `level`.
     #[must_use]

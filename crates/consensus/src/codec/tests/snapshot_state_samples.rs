@@ -3,9 +3,9 @@
 use super::compare_with_frozen_bytes::Samples;
 use super::{catalogue_samples, idempotency_samples, ledger_samples, membership_samples};
 use crate::codec::{Kind, encode};
-use crate::command::{Command, OpId, Proposal};
+use crate::command::{Batch, Command, OpId, Proposal};
+use crate::raft_types;
 use crate::replicated_state::{Fingerprint, SnapshotState, State};
-use crate::{Batch, raft_types};
 use bytes::Bytes;
 use quorate_catalog::KeyState;
 use quorate_domain::{

@@ -63,10 +63,14 @@ pub(super) fn commands() -> Vec<(&'static str, Command)> {
 
 /// Returns the commands that found a cluster at level 4, with three sessions.
 pub(super) fn founding() -> impl Iterator<Item = Command> {
+    founding_at(4)
+}
+
+pub(super) fn founding_at(level: u32) -> impl Iterator<Item = Command> {
     let quorate_membership::Command::Found(mut founding) = membership_samples::founding() else {
         panic!("no founding")
     };
-    founding.profile.levels.max = 4;
+    founding.profile.levels.max = level;
     let before = [
         Command::Catalog(quorate_catalog::Command::Found(catalogue_samples::founding())),
         Command::Membership(quorate_membership::Command::Found(founding)),

@@ -1,0 +1,75 @@
+//! Writes options, and removes them with their objects.
+
+use super::Transaction;
+use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
+use crate::options::Options;
+use crate::{Expected, Object, ObjectId, OrganisationSpec, Rejection, Role, TeamSpec};
+use quorate_domain::{KeyId, Name, Subject};
+use std::sync::Arc;
+
+impl Transaction<'_> {
+    /// Replaces a subject's options. Its object gets a new revision, so that preconditions cover the options.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no other subject has options")]
+    pub(super) fn put_options(&mut self, subject: Subject, options: Options) -> Result<(), Rejection> {
+        match &subject {
+            Subject::Organisation(name) => self.renew::<OrganisationSpec>(name)?,
+            Subject::Team(name) => self.renew::<TeamSpec>(name)?,
+            Subject::Key(id) => self.renew_key(*id, &options)?,
+            Subject::Cluster => {}
+            _ => return Ok(()),
+        }
+        self.options.insert(subject, options);
+        Ok(())
+    }
+
+    /// Removes the options of deleted tenants and revoked keys, and stores the new ones.
+    pub(super) fn commit_options(&mut self) {
+        for subject in self.undo_log.iter().filter_map(|it| self.ended_subject(it)).collect::<Vec<_>>() {
+            if self.catalog.options.contains_key(&subject) {
+                self.options.entry(subject).or_default();
+            }
+        }
+        for (subject, options) in std::mem::take(&mut self.options) {
+            let table = Arc::make_mut(&mut self.catalog.options);
+            if options.is_empty() {
+                table.remove(&subject);
+            } else {
+                table.insert(subject, options);
+            }
+        }
+    }
+
+    /// Returns the subject of a record whose earlier options end. That includes a new tenant, because the same
+    /// command may have deleted another of its name.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no other object has options")]
+    fn ended_subject(&self, record: &UndoRecord) -> Option<Subject> {
+        let (subject, has_ended) = match record {
+            UndoRecord::Organisation(name, old) => (Subject::Organisation(name.clone()), old.is_none()),
+            UndoRecord::Team(name, old) => (Subject::Team(name.clone()), old.is_none()),
+            UndoRecord::Key(id, _) => (Subject::Key(*id), self.catalog.keys.get(id)?.is_revoked()),
+            _ => return None,
+        };
+        (has_ended || !self.catalog.has_subject(&subject)).then_some(subject)
+    }
+
+    fn renew<S: Spec>(&mut self, name: &Name) -> Result<(), Rejection> {
+        let missing = || Rejection::Missing { object: S::id(name.clone()) };
+        let stored = S::table_mut(self.catalog).get_mut(name).ok_or_else(missing)?;
+        let updated_at = self.at.max(stored.created_at);
+        let renewed = Arc::new(Object { revision: self.revision, updated_at, ..Object::clone(stored) });
+        self.undo_log.push(S::undo_record(name.clone(), Some(std::mem::replace(stored, renewed))));
+        Ok(())
+    }
+
+    fn renew_key(&mut self, id: KeyId, options: &Options) -> Result<(), Rejection> {
+        let key = self.unrevoked_key(id, Expected::Any)?;
+        // It would seem to apply to the keys that this one creates.
+        if key.role != Role::Client && options.bounds.mode.is_some() {
+            let problem =
+                "bounds.mode: only a client key has one; set it on the team or organisation".to_owned();
+            return Err(Rejection::Invalid { object: ObjectId::Key(id), problem });
+        }
+        self.write_key(self.next_version(&key));
+        Ok(())
+    }
+}

@@ -1,0 +1,49 @@
+//! The command and the snapshot section of options, which need cluster level 5.
+
+use super::compare_with_frozen_bytes::Samples;
+use super::guardrail_and_prompt_samples::{apply, founded, read};
+use super::{snapshot_state_samples, tenancy_samples};
+use crate::codec::{Kind, encode};
+use crate::command::Command;
+use crate::replicated_state::SnapshotState;
+use bytes::Bytes;
+use quorate_audit::Note;
+use quorate_catalog::internal::OptionTable;
+use quorate_catalog::{Change, Expected, KeySpec, NewKey, Role};
+use quorate_domain::KeyId;
+use serde_json::json;
+use std::collections::BTreeMap;
+
+fn options() -> OptionTable {
+    let modes = [("cluster", "estimate"), ("org:o", "strict"), ("team:t", "estimate"), ("key:50", "strict")];
+    modes
+        .map(|(subject, mode)| (subject.parse().unwrap(), read(json!({ "bounds": { "mode": mode } }))))
+        .into()
+}
+
+pub(super) fn commands() -> Vec<(&'static str, Command)> {
+    let (expected, digest) = (Expected::Absent, founded().digest("key").unwrap());
+    let changes = vec![
+        Change::PutOrganisation { expected, spec: read(json!({ "name": "o" })) },
+        Change::PutTeam { expected, spec: read(json!({ "name": "t" })) },
+        Change::CreateKey(NewKey {
+            id: KeyId::new(50),
+            role: Role::Client,
+            spec: KeySpec::default(),
+            digest,
+        }),
+    ];
+    let command = Command::ExtendedCatalog(apply(changes), options().into(), Note::default());
+    assert_eq!(command.level(), 5);
+    vec![("options", command)]
+}
+
+pub(super) fn check(samples: &mut Samples) {
+    let script = tenancy_samples::founding_at(5).chain(commands().into_iter().map(|(_, command)| command));
+    let sections: BTreeMap<String, Bytes> =
+        samples.read("v5_state", Kind::StateV4, || snapshot_state_samples::after(script).freeze().1.encode());
+    let stored = encode(Kind::StateV4, &sections);
+    let frozen = SnapshotState::decode(&stored).unwrap();
+    assert_eq!(frozen.encode(), stored);
+    assert_eq!(*frozen.catalog.options(), options());
+}
