@@ -190,6 +190,8 @@ def cluster_steps(admin, mcp_server):
     yield OPERATORS, "POST", "/cluster/transfer-leader?dry_run=true", {}
     yield OPERATORS, "POST", "/nodes/2/drain?dry_run=true", {}
     yield OPERATORS, "PUT", "/autopilot", {}
+    yield CLUSTER, "GET", "/cluster/settings", None
+    yield ADMIN, "PUT", "/cluster/settings", {}
     yield OPERATORS, "PUT", "/log", {"level": "info"}
     yield OPERATORS, "DELETE", f"/tokens/{token}", None
     for (

@@ -2,6 +2,7 @@
 
 use crate::permission::Permission;
 use crate::rights::{Denied, Rights};
+use quorate_catalog::internal::Options;
 use quorate_catalog::{
     AccessChange, AllowedModels, ApiKey, Catalog, Change, Invitation, KeySpec, McpAccess, Owner,
     ReceiverSpec, Role, TeamSpec, UserSpec,
@@ -21,7 +22,10 @@ impl Rights {
                 self.ensure(false, "may not give a secret to a key that stands for a user's JWTs")
             }
             _ if self.role == Role::Admin => Ok(()),
-            Change::CreateKey(new) => self.check_new_key(catalog, new.role, &new.spec),
+            Change::CreateKey(new) => {
+                self.check_new_key(catalog, new.role, &new.spec)?;
+                self.check_mode_of_new_key(catalog, &new.spec.owner)
+            }
             Change::UpdateKey { id, spec, .. } => {
                 let old = self.managed_key(catalog, *id)?;
                 self.ensure(spec.owner == old.spec.owner, "may not change a key's owner")?;
@@ -41,11 +45,7 @@ impl Rights {
             }
             Change::RevokeKey { id, .. } => self.managed_key(catalog, *id).map(drop),
             Change::PutTeam { spec, .. } => self.check_team(catalog, spec),
-            Change::DeleteTeam { name, .. } => {
-                self.check_tenant(catalog, &Subject::Team(name.clone()))?;
-                // The caller could create it again, enabled.
-                self.check_switch(catalog.teams().get(name).and_then(|it| it.spec.disabling_role()), None)
-            }
+            Change::DeleteTeam { name, .. } => self.check_team_deletion(catalog, name),
             Change::PutUser { spec, .. } => self.check_user(catalog, spec),
             Change::DeleteUser { name, .. } => {
                 self.check_tenant(catalog, &Subject::User(name.clone()))?;
@@ -287,6 +287,14 @@ impl Rights {
         )
     }
 
+    fn check_team_deletion(&self, catalog: &Catalog, name: &Name) -> Result<(), Denied> {
+        let team = Subject::Team(name.clone());
+        self.check_tenant(catalog, &team)?;
+        // The caller could create it again, enabled and without its options.
+        self.check_switch(catalog.teams().get(name).and_then(|it| it.spec.disabling_role()), None)?;
+        self.check_options(catalog, &team, &Options::default())
+    }
+
     fn check_user(&self, catalog: &Catalog, user: &UserSpec) -> Result<(), Denied> {
         self.check_tenant(catalog, &Subject::User(user.name.clone()))?;
         let place = Owner { organisation: user.organisation.clone(), team: user.team.clone(), user: None };
@@ -297,6 +305,7 @@ impl Rights {
             user.team.clone().is_none_or(|team| self.scope.contains(catalog, &Subject::Team(team)));
         let is_inside = has_organisation && has_team && self.scope.contains_owner(catalog, &place);
         self.ensure(is_inside, "may not put a user outside that scope")?;
+        self.check_mode_of_user(catalog, user)?;
 
         let Some(old) = catalog.users().get(&user.name) else { return Ok(()) };
         self.check_switch(old.spec.disabling_role(), user.disabling_role())?;

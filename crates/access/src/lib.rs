@@ -4,6 +4,7 @@
 //! A [`RoleMapping`] gives a role to a group of the identity provider.
 
 mod authorize_catalog_changes;
+mod authorize_options;
 mod groups_to_roles;
 mod permission;
 mod rights;

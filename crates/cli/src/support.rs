@@ -8,6 +8,7 @@ pub(crate) mod find_budget;
 pub(crate) mod find_key;
 pub(crate) mod key_labels;
 pub(crate) mod mcp_access_flag;
+pub(crate) mod option_flags;
 pub(crate) mod parameter_flags;
 pub(crate) mod poll_drain_and_removal;
 pub(crate) mod readable_values;

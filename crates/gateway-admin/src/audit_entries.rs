@@ -1,12 +1,13 @@
 //! Describes catalogue changes for the audit log, by the fields that they change. Pure.
 
 use quorate_audit::Change as Described;
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::learning::LearningEdit;
 use quorate_catalog::{
     AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, McpEdit, McpServerSpec, NewKey, Object,
     PromptEdit, PromptSpec, ProviderSpec, ReceiverSpec, Text, UserSpec,
 };
-use quorate_domain::{Name, Revision};
+use quorate_domain::{Name, Revision, Subject};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -100,8 +101,8 @@ fn user(catalog: &Catalog, name: &Name, new: Option<&UserSpec>) -> Option<Descri
 }
 
 /// Describes a change without knowing the version that it replaces.
-pub(crate) fn unpinned_change(change: &Change) -> Described {
-    match catalog_change(&Catalog::default(), change) {
+pub(crate) fn unpinned_change(change: &Change, extra: &ExtraChanges) -> Described {
+    match catalog_change(&Catalog::default(), change, extra) {
         Some(described) if described.action == "create" => {
             Described { action: "write".to_owned(), ..described }
         }
@@ -110,8 +111,56 @@ pub(crate) fn unpinned_change(change: &Change) -> Described {
     }
 }
 
+/// Describes all changes of a command that have an effect.
+pub(crate) fn catalog_changes(catalog: &Catalog, changes: &[Change], extra: &ExtraChanges) -> Vec<Described> {
+    let of_objects = changes.iter().filter_map(|change| catalog_change(catalog, change, extra));
+    of_objects.chain(cluster_change(catalog, extra)).collect()
+}
+
+/// Describes the change of the cluster's options, if there is one.
+pub(crate) fn cluster_change(catalog: &Catalog, extra: &ExtraChanges) -> Option<Described> {
+    with_options(
+        catalog,
+        extra,
+        &Subject::Cluster,
+        "cluster".to_owned(),
+        [Some(Map::new()), Some(Map::new())],
+    )
+}
+
+/// Describes the step between two versions of an object, with its options among its fields.
+fn with_options(
+    catalog: &Catalog,
+    extra: &ExtraChanges,
+    subject: &Subject,
+    object: String,
+    [before, after]: [Fields; 2],
+) -> Option<Described> {
+    let old = catalog.options_of(subject);
+    let new = extra.options.get(subject).unwrap_or(&old);
+    let [before, after] = [(before, &old), (after, new)]
+        .map(|(spec, options)| serde_json::from_value(options.added_to(spec?.into())).ok());
+    difference(object, before, after)
+}
+
+fn organisation(catalog: &Catalog, extra: &ExtraChanges, name: &Name, new: Fields) -> Option<Described> {
+    let old = catalog.organisations().get(name).and_then(|old| fields(&old.spec));
+    with_options(
+        catalog,
+        extra,
+        &Subject::Organisation(name.clone()),
+        format!("organisation {name}"),
+        [old, new],
+    )
+}
+
+fn team(catalog: &Catalog, extra: &ExtraChanges, name: &Name, new: Fields) -> Option<Described> {
+    let old = catalog.teams().get(name).and_then(|old| fields(&old.spec));
+    with_options(catalog, extra, &Subject::Team(name.clone()), format!("team {name}"), [old, new])
+}
+
 /// Describes a change against the catalogue that it will be applied to. Returns `None` if it changes nothing.
-pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Described> {
+pub(crate) fn catalog_change(catalog: &Catalog, change: &Change, extra: &ExtraChanges) -> Option<Described> {
     fn of<S: Serialize>(
         kind: &str,
         table: &BTreeMap<Name, Arc<Object<S>>>,
@@ -132,21 +181,20 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Descr
         Change::DeleteModel { name, .. } => of("model", catalog.models(), name, None),
         Change::PutRoute { spec, .. } => of("route", catalog.routes(), &spec.name, Some(spec)),
         Change::DeleteRoute { name, .. } => of("route", catalog.routes(), name, None),
-        Change::PutOrganisation { spec, .. } => {
-            of("organisation", catalog.organisations(), &spec.name, Some(spec))
-        }
-        Change::DeleteOrganisation { name, .. } => of("organisation", catalog.organisations(), name, None),
-        Change::PutTeam { spec, .. } => of("team", catalog.teams(), &spec.name, Some(spec)),
-        Change::DeleteTeam { name, .. } => of("team", catalog.teams(), name, None),
+        Change::PutOrganisation { spec, .. } => organisation(catalog, extra, &spec.name, fields(spec)),
+        Change::DeleteOrganisation { name, .. } => organisation(catalog, extra, name, None),
+        Change::PutTeam { spec, .. } => team(catalog, extra, &spec.name, fields(spec)),
+        Change::DeleteTeam { name, .. } => team(catalog, extra, name, None),
         Change::PutUser { spec, .. } => user(catalog, &spec.name, Some(spec)),
         Change::DeleteUser { name, .. } => user(catalog, name, None),
         Change::CreateKey(NewKey { id, role, spec, .. }) => {
             let mut new = key_fields(spec)?;
             new.insert("role".to_owned(), json!(role));
-            difference(format!("key {id}"), None, Some(new))
+            with_options(catalog, extra, &Subject::Key(*id), format!("key {id}"), [None, Some(new)])
         }
         Change::UpdateKey { id, spec, .. } => {
-            difference(format!("key {id}"), key(*id).and_then(|old| key_fields(&old.spec)), key_fields(spec))
+            let versions = [key(*id).and_then(|old| key_fields(&old.spec)), key_fields(spec)];
+            with_options(catalog, extra, &Subject::Key(*id), format!("key {id}"), versions)
         }
         Change::RotateKey { id, overlap, .. } => {
             Some(action("rotate", format!("key {id}"), &json!({ "overlap_ms": overlap })))
@@ -225,7 +273,7 @@ fn access(catalog: &Catalog, change: &AccessChange) -> Option<Described> {
 /// Returns the audit log's note of changes that a node makes for an actor.
 #[must_use]
 pub fn audit_note(catalog: &Catalog, actor: String, changes: &[Change]) -> quorate_audit::Note {
-    let changes = changes.iter().filter_map(|change| catalog_change(catalog, change)).collect();
+    let changes = catalog_changes(catalog, changes, &ExtraChanges::default());
     quorate_audit::Note { actor, reason: String::new(), changes }
 }
 

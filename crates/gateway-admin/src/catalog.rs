@@ -1,5 +1,6 @@
 //! The endpoints for the catalogue: providers, models, routes, tenants, keys, guardrails and prompts.
 
+pub(crate) mod cluster_options;
 pub(crate) mod crud;
 pub(crate) mod encryption;
 pub(crate) mod find_keys_by_creator;

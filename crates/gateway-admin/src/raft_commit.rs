@@ -8,6 +8,7 @@ use crate::error::AdminError;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use quorate_access::Denied;
 use quorate_audit::Note;
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_catalog::{
     AccessChange, Apply, Catalog, Change, Command, OrganisationSpec, Outcome, Rejection, Role, TeamSpec,
@@ -32,11 +33,22 @@ impl Admin {
     pub(crate) async fn commit_catalog(
         &self,
         caller: &Administrator,
+        changes: Vec<Change>,
+    ) -> Result<Revision, AdminError> {
+        self.commit_extended(caller, changes, &ExtraChanges::default()).await
+    }
+
+    /// Commits changes like [`Self::commit_catalog`], with extra changes in the same revision.
+    pub(crate) async fn commit_extended(
+        &self,
+        caller: &Administrator,
         mut changes: Vec<Change>,
+        extra: &ExtraChanges,
     ) -> Result<Revision, AdminError> {
         let replica = self.replica()?;
         self.require_level(changes.iter().map(Change::level).max().unwrap_or(1))?;
-        if !takes_access_away(&changes) {
+        self.require_level_of(extra)?;
+        if !takes_access_away(&changes) || (changes.is_empty() && !extra.is_empty()) {
             disk_check::ensure_space(&replica.status())?;
         }
         let is_limited = caller.rights.role != Role::Admin;
@@ -45,10 +57,10 @@ impl Admin {
             self.check_names_of_single_sign_on(caller, &changes)?;
             changes.iter_mut().for_each(|change| caller.rights.sign(&replica.catalog().read(), change));
         }
-        let descriptions: Vec<String> = changes.iter().map(ToString::to_string).collect();
         let (mut rejected, mut turn) = (None, None);
         for attempt in 0.. {
-            let (mut pinned, note, is_current) = pin(&replica.catalog().read(), caller, &changes)?;
+            let (mut pinned, effective, note, is_current) =
+                pin(&replica.catalog().read(), caller, &changes, extra)?;
             if attempt == 0 && !is_current {
                 replica.read_barrier(CONSENSUS_TIMEOUT).await?;
                 continue;
@@ -58,13 +70,21 @@ impl Admin {
             // The rights of a limited caller were checked against the pinned versions alone.
             let note = if is_final && !is_limited {
                 pinned.clone_from(&changes);
-                caller.note(changes.iter().map(audit_entries::unpinned_change))
+                let of_cluster = audit_entries::cluster_change(&replica.catalog().read(), extra);
+                caller.note(
+                    changes.iter().map(|it| audit_entries::unpinned_change(it, extra)).chain(of_cluster),
+                )
             } else {
                 note
             };
             let apply =
                 Apply { actor: caller.actor(), reason: caller.reason.clone(), changes: pinned.clone() };
-            match replica.propose_audited_catalog(Command::Apply(apply), note, CONSENSUS_TIMEOUT).await? {
+            let descriptions: Vec<_> =
+                changes.iter().map(ToString::to_string).chain(effective.descriptions()).collect();
+            match replica
+                .propose_extended_catalog(Command::Apply(apply), effective, note, CONSENSUS_TIMEOUT)
+                .await?
+            {
                 Outcome::Applied { revision } => {
                     descriptions.iter().for_each(|change| caller.log_change(change));
                     self.wait_until_applied().await?;
@@ -178,6 +198,12 @@ impl Admin {
         if needs > level { Err(AdminError::Level { level, needs }) } else { Ok(()) }
     }
 
+    /// Fails if the cluster cannot store those of the extra changes that would have an effect.
+    pub(crate) fn require_level_of(&self, extra: &ExtraChanges) -> Result<(), AdminError> {
+        let needs = self.replica()?.catalog().read().effective_changes(extra).level();
+        self.require_level(needs)
+    }
+
     /// Commits a membership command and waits until this node has applied it. Logs `description` on success.
     pub(crate) async fn commit_membership(
         &self,
@@ -224,12 +250,15 @@ fn pin(
     catalog: &Catalog,
     caller: &Administrator,
     changes: &[Change],
-) -> Result<(Vec<Change>, Note, bool), AdminError> {
+    extra: &ExtraChanges,
+) -> Result<(Vec<Change>, ExtraChanges, Note, bool), AdminError> {
     changes.iter().try_for_each(|change| caller.rights.check_change(catalog, change))?;
+    let extra = catalog.effective_changes(extra);
+    caller.rights.check_extra_changes(catalog, &extra)?;
     let (mut pinned, mut is_current) = (changes.to_vec(), true);
     pinned.iter_mut().for_each(|change| is_current &= audit_entries::pin_to_current(catalog, change));
-    let note = caller.note(pinned.iter().filter_map(|change| audit_entries::catalog_change(catalog, change)));
-    Ok((pinned, note, is_current))
+    let note = caller.note(audit_entries::catalog_changes(catalog, &pinned, &extra));
+    Ok((pinned, extra, note, is_current))
 }
 
 fn takes_access_away(changes: &[Change]) -> bool {

@@ -14,7 +14,8 @@ use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::mcp_tools;
 use crate::catalog::resolve_provider_definition::ProviderInput;
 use crate::catalog::{
-    crud, encryption, key_crud as keys, price_updates, prompts, purge_cache, test_provider, vendors,
+    cluster_options, crud, encryption, key_crud as keys, price_updates, prompts, purge_cache, test_provider,
+    vendors,
 };
 use crate::cluster::{
     autopilot_settings as autopilot, certificate_authority as authority, download_snapshot,
@@ -38,6 +39,7 @@ use axum::response::IntoResponse;
 use axum::routing::{self, MethodRouter};
 use http::header::CONTENT_TYPE;
 use quorate_access::Permission;
+use quorate_catalog::internal::Options;
 use quorate_catalog::{
     GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, ReceiverSpec,
     RouteSpec, TeamSpec, UserSpec,
@@ -106,6 +108,7 @@ pub(crate) static ROUTES: &[Row] = routes! {
     /// `organisation` go inside `owner`, and `allowed_models` may be `"all"`.
     WriteKeys     post   "/keys", "Create a key":
         keys::create, [] NewKeyInput => 201 Key;
+    /// `effective_bounds_mode` is the `bounds.mode` that a client key sets or inherits.
     ReadUsage     get    "/keys/{id}", "Show a key":
         keys::show, [Read] () => 200 Key;
     /// A key that was read can be written back as it is. Its `revision` must then still be current.
@@ -445,6 +448,12 @@ pub(crate) static ROUTES: &[Row] = routes! {
     /// `broken_invariant` names a fault in the ledger of the node that you call.
     ReadCluster   get    "/machines", "Show diagnostics":
         node_diagnostics::show, [Read] () => 200 Machines;
+    /// Organisations, teams and keys inherit these settings.
+    ReadCluster   get    "/cluster/settings", "Show the cluster's settings":
+        cluster_options::show, [Read] () => 200 Options;
+    /// An omitted setting is unset.
+    Configure     put    "/cluster/settings", "Write the cluster's settings":
+        cluster_options::set, [] Options => 200 Options;
     /// The cluster keeps the last 1,000 changes of membership, votes and drains.
     ReadCluster   get    "/cluster/events", "List membership events":
         membership_history::list, [Paged] () => 200 List<Event>;

@@ -8,6 +8,7 @@ pub(crate) mod collect_all_problems;
 pub(crate) mod egress_proxy_section;
 pub(crate) mod expand_route_patterns;
 pub(crate) mod file_format;
+pub(crate) mod initial_options;
 pub(crate) mod initial_state;
 pub(crate) mod json_schema;
 pub(crate) mod load_file;

@@ -19,6 +19,8 @@ mod exit_code;
 mod fetch_vendor_bills;
 mod gateway_consensus_adapter;
 mod generate_api_keys_and_random_secrets;
+#[doc(hidden)]
+pub mod internal;
 mod lifecycle;
 mod logging;
 mod offline_recovery;

@@ -11,6 +11,7 @@ use crate::support::crud_subcommands::{FieldMap, listed, overlay};
 use crate::support::find_key::KeyName;
 use crate::support::key_labels::with_labels;
 use crate::support::mcp_access_flag::McpAccessFlag;
+use crate::support::option_flags::OptionFlags;
 use crate::support::readable_values::{drop_switches_that_are_off, owner};
 use crate::support::revocation_output::{check_revocation, reword_withdrawal, show_with_created_keys};
 use clap::{Args, Subcommand, ValueEnum};
@@ -191,6 +192,8 @@ pub(crate) struct KeyFields {
     on_revocation: Option<OnRevocation>,
     #[command(flatten)]
     bounds: BoundFlags,
+    #[command(flatten)]
+    options: OptionFlags,
 }
 
 /// The treatment of a key's requests on a node that cannot know whether the key was revoked.
@@ -310,7 +313,8 @@ impl KeyFields {
             .with("guardrails", listed(&self.guardrail))
             .with("mcp", self.mcp.given())
             .with("class", self.class.as_deref().map(str::to_ascii_lowercase))
-            .nested("bounds", self.bounds.given());
+            .nested("bounds", self.bounds.given())
+            .merged(self.options.given());
         match self.expires.as_deref().map(|text| (text, duration::millis(text))) {
             None => parts,
             Some((_, Ok(millis))) => parts.with("expires_at", Some("-")).with("expires_in_ms", Some(millis)),
@@ -425,6 +429,7 @@ fn reword(key: &mut Value) {
         ("/on_revocation", "finish_streams"),
         ("/end_user", "optional"),
         ("/class", "interactive"),
+        ("/effective_bounds_mode", "strict"),
         ("/bounds/unknown_fields", "pass"),
         ("/bounds/allowance", "-"),
         ("/bounds/hosted_tool_calls", "8"),

@@ -7,7 +7,8 @@ use crate::read_input_file;
 use crate::support::render_config_as_toml;
 use crate::support::revocation_output::check_revocation;
 use clap::Args;
-use quorate_node::{ConfigFile, OBJECT_TABLES};
+use quorate_node::ConfigFile;
+use quorate_node::internal::is_applied;
 use serde_json::Value;
 use std::path::PathBuf;
 
@@ -47,7 +48,7 @@ impl ApplyDocument {
         let changes = done["changes"].as_array().map_or(&[][..], Vec::as_slice);
         let diff: String = changes.iter().map(describe).collect();
         output.sentence(&format!("{diff}revision  {}", done["revision"]), &done);
-        for table in file.tables().keys().filter(|name| !OBJECT_TABLES.contains(&name.as_str())) {
+        for table in file.tables().keys().filter(|name| !is_applied(name)) {
             tell(&format!("note: [{table}] is not applied: each node reads its settings when it starts"));
         }
         tell(&match (self.dry_run, changes.len()) {

@@ -8,7 +8,10 @@ use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::read_input_file;
 use crate::support::confirm_plan::{PlanOptions, PlanOutcome};
+use crate::support::crud_subcommands::overlay;
 use crate::support::key_labels::with_labels;
+use crate::support::option_flags::OptionFlags;
+use crate::support::readable_values::show_settings;
 use clap::{Args, Subcommand};
 use quorate_domain::Secret;
 use rolling_restart::RollingRestart;
@@ -36,6 +39,11 @@ pub(crate) enum ClusterVerb {
         #[arg(long, short)]
         watch: bool,
     },
+    /// Show or change the settings that organisations, teams and keys inherit.
+    ///
+    /// Only the options that you give are changed.
+    #[command(alias = "set")]
+    Settings(OptionFlags),
     /// List recent membership changes, newest first.
     Events,
     /// Hand leadership to another voter, and wait until it leads.
@@ -103,6 +111,7 @@ impl ClusterVerb {
                 output.show(&secret.added_to(client)?.join(text.trim()).await?);
             }
             Self::Status { watch } => status::show(client, output, watch).await?,
+            Self::Settings(flags) => settings(client, output, &flags).await?,
             Self::Events => {
                 output.list(&with_labels(client.get("/cluster/events").await?, client, output).await, EVENTS);
             }
@@ -117,6 +126,21 @@ impl ClusterVerb {
         }
         Ok(())
     }
+}
+
+async fn settings(client: &Client, output: &Output, flags: &OptionFlags) -> Result<(), CliError> {
+    let (path, given) = ("/cluster/settings", flags.given().into_map());
+    let mut settings = client.get(path).await?;
+    if let Some(fields) = settings.as_object_mut().filter(|_| !given.is_empty()) {
+        overlay(fields, given);
+        settings = client.put(path, &settings).await?;
+    }
+    if output.is_table() && settings == json!({}) {
+        tell("all settings of the cluster have their defaults");
+    } else {
+        show_settings(&settings, output);
+    }
+    Ok(())
 }
 
 /// Transfers leadership. The request names the plan's current and next leader, so only the transfer that was

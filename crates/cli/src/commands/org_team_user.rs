@@ -3,6 +3,7 @@
 use crate::output::Column;
 use crate::support::crud_subcommands::{FieldMap, Fields, listed};
 use crate::support::mcp_access_flag::McpAccessFlag;
+use crate::support::option_flags::OptionFlags;
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -59,6 +60,8 @@ pub(crate) struct OrganisationFields {
     /// The factor by which reports multiply its cost for chargeback, such as 1.15.
     #[arg(long, value_name = "FACTOR", allow_hyphen_values = true)]
     markup: Option<String>,
+    #[command(flatten)]
+    options: OptionFlags,
 }
 
 /// The fields of a team.
@@ -102,6 +105,7 @@ impl Fields for OrganisationFields {
             .with("guardrails", listed(&self.guardrail))
             .with("mcp", self.mcp.given())
             .with("markup", self.markup.clone())
+            .merged(self.options.given())
     }
 }
 

@@ -8,6 +8,7 @@ use crate::output::{Output, tell};
 use clap::Args;
 use futures_util::future::select;
 use quorate_input::{Document, Format};
+use quorate_node::internal::{InitialOptions, serve_with_options};
 use quorate_node::{ConfigFile, FirstStart, Settings};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::path::{Path, PathBuf};
@@ -36,7 +37,7 @@ pub(crate) struct Serve {
 }
 
 impl Serve {
-    fn settings(&self) -> Result<Settings, CliError> {
+    fn settings(&self) -> Result<(Settings, InitialOptions), CliError> {
         match self
             .config
             .as_deref()
@@ -45,18 +46,18 @@ impl Serve {
             Some(file) if self.init_options != InitOptions::default() => {
                 Err(CliError::Usage(format!("write --address and --budget into {}", file.display())))
             }
-            Some(file) => Ok(Settings::load(file)?),
+            Some(file) => Ok(ConfigFile::read(file)?.settings_and_options()?),
             None => {
                 let parsed =
                     Document::parse(&self.init_options.config(self.join_token_file.is_some())?, Format::Toml);
                 Ok(ConfigFile::new(Path::new("the configuration that `quorate init` writes"), parsed)?
-                    .settings()?)
+                    .settings_and_options()?)
             }
         }
     }
 
     pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
-        let mut settings = self.settings()?;
+        let (mut settings, options) = self.settings()?;
         if let Some(file) = self.join_token_file {
             settings.cluster.first_start = FirstStart::Join(file);
         }
@@ -74,7 +75,7 @@ impl Serve {
             }
             std::future::pending().await
         };
-        let node = Box::pin(quorate_node::serve(settings.clone()));
+        let node = serve_with_options(settings.clone(), options);
         runtime.block_on(select(node, Box::pin(welcome))).factor_first().0.map_err(|error| CliError::Node {
             message: format!("{error:#}"),
             next: quorate_node::next_step(&error),

@@ -112,6 +112,12 @@ impl FieldMap {
         self.with(name, given)
     }
 
+    /// Adds other fields. Nested objects are merged field by field.
+    pub(crate) fn merged(mut self, other: Self) -> Self {
+        overlay(&mut self.0, other.0);
+        self
+    }
+
     pub(crate) fn into_map(self) -> Map<String, Value> {
         self.0
     }

@@ -21,6 +21,7 @@ use axum::Json;
 use axum::extract::State;
 use http::request::Parts;
 use quorate_catalog::Change;
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_domain::{Revision, Subject, Unit};
 use quorate_gateway_replica::Replica;
@@ -64,7 +65,7 @@ pub(crate) async fn apply_document(
     ApplyQuery { dry_run, prune, revoke_keys, keep_existing }: ApplyQuery,
     body: JsonBody,
 ) -> Result<Value, AdminError> {
-    let ApplyRequest { objects, limits, mut tables } = blocking(|| ApplyRequest::read(body)).await?;
+    let ApplyRequest { objects, limits, extra, mut tables } = blocking(|| ApplyRequest::read(body)).await?;
     tables.retain(|table| revoke_keys || table != "keys");
     let providers: Vec<_> = objects.providers.iter().map(|it| it.name.clone()).collect();
     admin.catch_up().await?;
@@ -72,12 +73,15 @@ pub(crate) async fn apply_document(
         validate_receiver(admin, receiver, &format!("receivers[{at}].")).await?;
     }
     let objects = complete(admin, objects.changes()).await?;
-    let document = Arc::new((objects, limits, prune.then_some(tables)));
+    let document = Arc::new((objects, extra, limits, prune.then_some(tables)));
     let (mut catalog, mut budgets) = plan_document(admin, &document, keep_existing).await?;
+    for changes in [&catalog.objects, &catalog.steps] {
+        admin.require_level_of(&catalog.extra_for(changes))?;
+    }
     catalog.warnings.extend((!catalog.transfers.is_empty()).then(|| TRANSFERS.to_owned()));
     if !catalog.transfers.is_empty() && !dry_run {
         // Writing such a tenant deletes or restarts the budgets of its name, so the document's own must come after it.
-        admin.commit_catalog(caller, catalog.objects.clone()).await?;
+        admin.commit_extended(caller, catalog.objects.clone(), &catalog.extra_for(&catalog.objects)).await?;
         budgets = plan_document(admin, &document, keep_existing).await?.1;
     }
 
@@ -92,7 +96,7 @@ pub(crate) async fn apply_document(
         response["revision"] = json!(admin.replica()?.catalog().read().revision());
     } else {
         write_budgets(admin, caller, &budgets).await?;
-        response["revision"] = json!(write_catalog(admin, caller, objects, &catalog.steps).await?);
+        response["revision"] = json!(write_catalog(admin, caller, objects, &catalog).await?);
         if !catalog.stopped.is_empty() || !budgets.writes.is_empty() {
             let unbounded = catalog.stopped.iter().filter(|key| key.may_serve_without_quorum());
             response["withdrawn"] = await_all_nodes(admin, unbounded.map(|key| key.created_at).min()).await?;
@@ -108,8 +112,8 @@ pub(crate) async fn apply_document(
     Ok(response)
 }
 
-/// A document's objects, its keys and budgets, and the tables to prune.
-type Document = (Vec<Change>, KeysAndBudgets, Option<BTreeSet<String>>);
+/// A document's objects, their options, its keys and budgets, and the tables to prune.
+type Document = (Vec<Change>, ExtraChanges, KeysAndBudgets, Option<BTreeSet<String>>);
 
 async fn plan_document(
     admin: &Admin,
@@ -118,8 +122,8 @@ async fn plan_document(
 ) -> Result<(CatalogPlan, BudgetPlan), AdminError> {
     let (replica, document, now) = (Arc::clone(admin.replica()?), Arc::clone(document), admin.clock.wall());
     blocking(move || {
-        let ((objects, limits, pruned), current) = (&*document, replica.catalog().read().clone());
-        let mut catalog = CatalogPlan::new(current, objects.clone(), keep_existing, now)?;
+        let ((objects, extra, limits, pruned), current) = (&*document, replica.catalog().read().clone());
+        let mut catalog = CatalogPlan::new(current, objects.clone(), extra.clone(), keep_existing, now)?;
         let budgets = plan(&*replica, &mut catalog, limits, pruned.as_ref()).map_err(AdminError::Body)?;
         Ok((catalog, budgets))
     })
@@ -140,10 +144,10 @@ fn plan(
     pruned: Option<&BTreeSet<String>>,
 ) -> Result<BudgetPlan, String> {
     let (mut definitions, mut spent, mut budgets) = (Vec::new(), BTreeMap::new(), BudgetPlan::default());
-    for (at, key) in input.keys.iter().enumerate() {
+    for (at, (key, options)) in input.keys.iter().zip(&input.key_options).enumerate() {
         definitions.extend(
             catalog
-                .add_key(key)
+                .add_key(key, options)
                 .map_err(|cause| format!("keys[{at}]: {cause}"))?
                 .into_iter()
                 .map(BudgetDefinition::from),
@@ -209,9 +213,10 @@ async fn write_catalog(
     admin: &Admin,
     caller: &Administrator,
     objects: Vec<Change>,
-    mut steps: &[Change],
+    plan: &CatalogPlan,
 ) -> Result<Revision, AdminError> {
-    let mut revision = admin.commit_catalog(caller, objects).await?;
+    let (extra, mut steps) = (plan.extra_for(&objects), plan.steps.as_slice());
+    let mut revision = admin.commit_extended(caller, objects, &extra).await?;
     while !steps.is_empty() {
         let mut bytes = 0;
         let fits = |change: &&Change| {
@@ -219,7 +224,8 @@ async fn write_catalog(
             bytes <= BATCH_BYTES
         };
         let (batch, rest) = steps.split_at(steps.iter().take(BATCH_CHANGES).take_while(fits).count().max(1));
-        (revision, steps) = (admin.commit_catalog(caller, batch.to_vec()).await?, rest);
+        (revision, steps) =
+            (admin.commit_extended(caller, batch.to_vec(), &plan.extra_for(batch)).await?, rest);
     }
     Ok(revision)
 }

@@ -4,10 +4,12 @@ use super::key_entry::KeyEntry;
 use crate::budgets::parse_definition::{AmountInput, BudgetInput};
 use crate::error::AdminError;
 use crate::request::body::{JsonBody, deserialize};
+use quorate_catalog::internal::{ExtraChanges, ListedOptions, Options, add_options_to_schema, option_names};
 use quorate_catalog::{
     Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec,
     ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
 };
+use quorate_domain::Subject;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -78,11 +80,15 @@ impl Document {
 /// Objects with keys and budgets.
 #[derive(Default, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schemars(transform = add_options_to_schema)]
 pub(crate) struct ApplyRequest {
     #[serde(flatten)]
     pub(super) objects: Document,
     #[serde(flatten)]
     pub(super) limits: KeysAndBudgets,
+    /// The options of the tenants, and those of the cluster if the body has any of their tables.
+    #[serde(skip)]
+    pub(super) extra: ExtraChanges,
     /// The tables that the body has, even if they are empty.
     #[serde(skip)]
     pub(super) tables: BTreeSet<String>,
@@ -92,6 +98,9 @@ pub(crate) struct ApplyRequest {
 #[serde(default)]
 pub(super) struct KeysAndBudgets {
     pub(super) keys: Vec<KeyEntry>,
+    /// The options of each key.
+    #[serde(skip)]
+    pub(super) key_options: Vec<Options>,
     pub(super) budgets: Vec<BudgetInput>,
     /// Dollars that were spent elsewhere in the open window, by subject or by a key's `sha256`.
     pub(super) spent: BTreeMap<String, AmountInput>,
@@ -100,14 +109,20 @@ pub(super) struct KeysAndBudgets {
 impl ApplyRequest {
     /// Reads the two parts separately, because serde names neither paths nor unknown fields of flattened structs.
     pub(super) fn read(body: JsonBody) -> Result<Self, AdminError> {
-        let fields: Map<_, _> = deserialize(body.normalized::<Self>()?)?;
+        let names_cluster = option_names().any(|name| body.has(name));
+        let mut body = body.normalized::<Self>()?;
+        let cluster: Options = deserialize(Options::take(&mut body))?;
+        let listed: ListedOptions = deserialize(ListedOptions::take(&mut body))?;
+        let fields: Map<_, _> = deserialize(body)?;
         let tables = fields.keys().cloned().collect();
         let (limits, objects) =
             fields.into_iter().partition(|(name, _)| ["keys", "budgets", "spent"].contains(&name.as_str()));
-        Ok(Self {
-            objects: deserialize(Value::Object(objects))?,
-            limits: deserialize(Value::Object(limits))?,
-            tables,
-        })
+        let objects: Document = deserialize(Value::Object(objects))?;
+        let limits = KeysAndBudgets { key_options: listed.keys, ..deserialize(Value::Object(limits))? };
+        let organisations = objects.organisations.iter().map(|it| Subject::Organisation(it.name.clone()));
+        let teams = objects.teams.iter().map(|it| Subject::Team(it.name.clone()));
+        let tenants = organisations.zip(listed.organisations).chain(teams.zip(listed.teams));
+        let extra = tenants.chain(names_cluster.then_some((Subject::Cluster, cluster))).into();
+        Ok(Self { objects, limits, extra, tables })
     }
 }

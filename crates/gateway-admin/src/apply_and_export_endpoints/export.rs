@@ -56,7 +56,7 @@ fn document(replica: &dyn Replica) -> Value {
     let servers: Vec<_> =
         catalog.mcp_servers().values().map(|it| shortest(json!(it.spec.masked()), &read_server)).collect();
     let receivers: Vec<_> = catalog.receivers().values().map(|it| it.spec.masked()).collect();
-    json!({
+    let objects = json!({
         "providers": catalog.providers().values().map(|it| shortest(json!(it.spec.masked()), &read_provider)).collect::<Value>(),
         "models": models.map(|it| shortest(it, &|value| quorate_prices::read_model(value).ok())).collect::<Value>(),
         "routes": table::<RouteSpec>(&catalog),
@@ -68,15 +68,18 @@ fn document(replica: &dyn Replica) -> Value {
         // The last release, which may read this document, does not know these two tables.
         "mcp_servers": Some(servers).filter(|it| !it.is_empty()),
         "receivers": Some(receivers).filter(|it| !it.is_empty()),
-        "keys": keys.into_values().map(|(it, budgets)| key(it, budgets)).collect::<Value>(),
+        "keys": keys.into_values().map(|(it, budgets)| key(&catalog, it, budgets)).collect::<Value>(),
         "budgets": budgets,
-    })
+    });
+    catalog.options_of(&Subject::Cluster).added_to(objects)
 }
 
 fn table<R: Resource + PartialEq>(catalog: &Catalog) -> Value {
     R::table(catalog)
         .values()
-        .map(|it| shortest(json!(it.spec), &|value| from_value::<R>(value).ok()))
+        .map(|it| {
+            it.spec.options(catalog).added_to(shortest(json!(it.spec), &|value| from_value::<R>(value).ok()))
+        })
         .collect()
 }
 
@@ -125,7 +128,7 @@ fn prompt(spec: &PromptSpec) -> Option<Value> {
     }))
 }
 
-fn key(key: &ApiKey, budgets: Vec<Value>) -> Value {
+fn key(catalog: &Catalog, key: &ApiKey, budgets: Vec<Value>) -> Value {
     let (mut entry, defaults) = (json!(key.spec.owner), key_json::settings(&KeySpec::default()));
     for (name, value) in key_json::settings(&key.spec).as_object().into_iter().flatten() {
         if defaults[name] != *value && !["owner", "disabled_by"].contains(&name.as_str()) {
@@ -134,7 +137,7 @@ fn key(key: &ApiKey, budgets: Vec<Value>) -> Value {
     }
     (entry["id"], entry["disabled"]) = (json!(key.id), json!(key.spec.disabled_by.map(|_| true)));
     entry["budgets"] = json!(Some(budgets).filter(|it| !it.is_empty()));
-    entry
+    catalog.options_of(&Subject::Key(key.id)).added_to(entry)
 }
 
 fn budget(ledger: &Ledger, id: BudgetId) -> Option<(Subject, Value)> {

@@ -2,6 +2,7 @@
 
 use crate::budgets::parse_definition::NewBudget;
 use crate::catalog::key_request_bodies::parse_expiry;
+use quorate_catalog::internal::add_options_to_schema;
 use quorate_catalog::{
     AllowedModels, BoundPolicy, Catalog, Digest, EndUserPolicy, KeyClass, KeySpec, MalformedKey, McpAccess,
     OnRevocation, Owner, Role, Text, WithoutQuorum,
@@ -16,6 +17,7 @@ use std::fmt;
 /// `docs/bounds.md` for the settings under `bounds`.
 #[derive(Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schemars(transform = add_options_to_schema)]
 pub struct KeyEntry {
     /// A name for the key that is shown to people.
     pub label: String,

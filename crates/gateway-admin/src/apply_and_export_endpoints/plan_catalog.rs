@@ -1,10 +1,11 @@
 //! Plans the catalogue's part of an apply by trying it on a copy, so that an invalid document changes nothing. Pure.
 
 use super::key_entry::{KeyEntry, ResolvedKey};
-use crate::audit_entries::catalog_change;
+use crate::audit_entries::{catalog_change, catalog_changes, cluster_change};
 use crate::catalog::crud::Resource;
 use crate::error::AdminError;
 use crate::raft_commit::disables_tenant;
+use quorate_catalog::internal::{ExtraChanges, Options, options_subject};
 use quorate_catalog::{
     AccessChange, Actor, ApiKey, ApiKeyText, Apply, BudgetTransfers, Catalog, Change, Command, Expected,
     GuardrailSpec, KeySpec, McpServerSpec, ModelSpec, NewKey, ObjectId, OrganisationSpec, Outcome,
@@ -31,6 +32,8 @@ pub(super) struct CatalogPlan {
     pub(super) keys: BTreeSet<KeyId>,
     /// The keys that get revoked or disabled.
     pub(super) stopped: Vec<Arc<ApiKey>>,
+    /// The options that the document declares. Each is written only with a change of its object.
+    extra: ExtraChanges,
     /// The objects that the document names, such as `team search`.
     declared: BTreeSet<String>,
     now: LogTime,
@@ -40,6 +43,7 @@ impl CatalogPlan {
     pub(super) fn new(
         mut trial: Catalog,
         mut objects: Vec<Change>,
+        mut extra: ExtraChanges,
         keeps_existing: bool,
         now: LogTime,
     ) -> Result<Self, AdminError> {
@@ -50,13 +54,18 @@ impl CatalogPlan {
                 return Err(AdminError::Body(format!("{} is defined twice", object_of(change))));
             }
         }
-        let is_update =
-            |change: &mut Change| catalog_change(&trial, change).is_some_and(|it| it.action == "update");
-        let warnings = objects
+        let is_update = |change: &mut Change| {
+            catalog_change(&trial, change, &extra).is_some_and(|it| it.action == "update")
+        };
+        let mut warnings: Vec<_> = objects
             .extract_if(.., |it| keeps_existing && is_update(it))
             .map(|it| kept(&object_of(&it)))
             .collect();
-        let described = objects.iter().filter_map(|change| catalog_change(&trial, change)).collect();
+        if keeps_existing && trial.options().contains_key(&Subject::Cluster) {
+            warnings.extend(cluster_change(&trial, &extra).map(|_| kept("the cluster")));
+            extra.options.remove(&Subject::Cluster);
+        }
+        let described = catalog_changes(&trial, &objects, &extra);
         let was_enabled = |key: &&Arc<ApiKey>| trial.disabled_tenant(key.role, &key.spec.owner).is_none();
         let mut stopped: Vec<_> = if objects.iter().any(disables_tenant) {
             trial.keys().values().filter(was_enabled).cloned().collect()
@@ -76,17 +85,25 @@ impl CatalogPlan {
             warnings,
             keys,
             stopped,
+            extra,
             declared,
             now,
         })
     }
 
+    /// Returns the options of the cluster, and of the objects that these changes write.
+    pub(super) fn extra_for(&self, changes: &[Change]) -> ExtraChanges {
+        let subjects = changes.iter().filter_map(options_subject).chain([Subject::Cluster]);
+        subjects.filter_map(|subject| self.extra.options.get(&subject).map(|it| (subject, it.clone()))).into()
+    }
+
     /// Creates or updates a key, and returns its budgets.
-    pub(super) fn add_key(&mut self, entry: &KeyEntry) -> Result<Vec<BudgetSpec>, String> {
+    pub(super) fn add_key(&mut self, entry: &KeyEntry, options: &Options) -> Result<Vec<BudgetSpec>, String> {
         let ResolvedKey { id, digest, spec, budgets } = entry.resolve(&self.trial)?;
         if !self.keys.insert(id) {
             return Err(format!("key {id} is defined twice"));
         }
+        self.extra.options.insert(Subject::Key(id), options.clone());
         let skipped = match (self.trial.key(id), digest) {
             (Some(old), _) if old.role != Role::Client => {
                 return Err(format!("key {id} is not a client key"));
@@ -125,8 +142,10 @@ impl CatalogPlan {
     ) -> Result<(), Rejection> {
         let (id, expected, by) = (old.id, Expected::Any, spec.disabled_by);
         let spec = spec.replacing(&old.spec);
+        let subject = Subject::Key(id);
+        let has_new_options = self.extra.options[&subject] != self.trial.options_of(&subject);
         // An import sends only the hash and the time of an expired key.
-        let differs = spec != old.spec && !(by.is_some() && self.has_expired(&spec));
+        let differs = (spec != old.spec || has_new_options) && !(by.is_some() && self.has_expired(&spec));
         if differs && self.keeps_existing {
             self.warnings.push(kept(&format!("key {id}")));
         } else if differs {
@@ -194,7 +213,7 @@ impl CatalogPlan {
     }
 
     fn step(&mut self, change: Change) -> Result<(), Rejection> {
-        let described = catalog_change(&self.trial, &change);
+        let described = catalog_change(&self.trial, &change, &self.extra);
         apply(&mut self.trial, vec![change.clone()], self.now)?;
         self.described.extend(described);
         self.steps.push(change);

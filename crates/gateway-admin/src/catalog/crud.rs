@@ -18,6 +18,7 @@ use axum::extract::State;
 use axum::response::IntoResponse;
 use http::{HeaderValue, StatusCode};
 use quorate_access::Scope;
+use quorate_catalog::internal::{ExtraChanges, Options};
 use quorate_catalog::{
     Catalog, Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, Object, OrganisationSpec,
     ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
@@ -37,6 +38,9 @@ pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 
     /// For a tenant, its subject. Callers see only the tenants in their scope.
     const SUBJECT: Option<fn(Name) -> Subject> = None;
 
+    /// Whether the kind has [`Options`], which are stored under its subject.
+    const HAS_OPTIONS: bool = false;
+
     fn name(&self) -> &Name;
     fn table(catalog: &Catalog) -> &BTreeMap<Name, Arc<Object<Self>>>;
     fn put(expected: Expected, spec: Self) -> Change;
@@ -50,9 +54,19 @@ pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 
         Self::SUBJECT.is_none_or(|of| scope.contains(catalog, &of(self.name().clone())))
     }
 
+    /// Returns the subject of the object's options, if its kind has any.
+    fn options_subject(&self) -> Option<Subject> {
+        Self::SUBJECT.filter(|_| Self::HAS_OPTIONS).map(|of| of(self.name().clone()))
+    }
+
+    /// Returns the object's stored options.
+    fn options(&self, catalog: &Catalog) -> Options {
+        self.options_subject().map(|it| catalog.options_of(&it)).unwrap_or_default()
+    }
+
     /// Renders the object without its secrets.
-    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
-        json_response::to_json(self)
+    fn to_json(&self, catalog: &Catalog, _now: LogTime) -> Value {
+        self.options(catalog).added_to(json_response::to_json(self))
     }
 }
 
@@ -120,7 +134,8 @@ resource!(
     PutOrganisation,
     DeleteOrganisation,
     JsonBody::read,
-    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Organisation);
+    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Organisation);,
+    const HAS_OPTIONS: bool = true;
 );
 resource!(
     TeamSpec,
@@ -129,7 +144,8 @@ resource!(
     PutTeam,
     DeleteTeam,
     JsonBody::read,
-    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Team);
+    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Team);,
+    const HAS_OPTIONS: bool = true;
 );
 resource!(
     UserSpec,
@@ -230,9 +246,9 @@ pub(crate) async fn create<R: Resource>(
     caller: Administrator,
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
-    let spec = R::read(body)?;
+    let (spec, extra) = read_with_options::<R>(body)?;
     let name = spec.name().clone();
-    complete_and_commit(&admin, &caller, vec![R::put(Expected::Absent, spec)]).await?;
+    complete_and_commit(&admin, &caller, vec![R::put(Expected::Absent, spec)], &extra).await?;
     Ok((warning::<R>(&admin, &name), respond::<R>(&admin, StatusCode::CREATED, &name)?))
 }
 
@@ -243,8 +259,8 @@ pub(crate) async fn set<R: Resource>(
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
     let name = parse_name::<R>(&name)?;
-    let spec = R::read(body.with_name(&name)?)?;
-    complete_and_commit(&admin, &caller, vec![R::put(precondition.into(), spec)]).await?;
+    let (spec, extra) = read_with_options::<R>(body.with_name(&name)?)?;
+    complete_and_commit(&admin, &caller, vec![R::put(precondition.into(), spec)], &extra).await?;
     let unconfirmed = match R::SUBJECT {
         Some(subject) => await_limits(&admin, subject(name.clone())).await?,
         None => None,
@@ -260,6 +276,13 @@ pub(crate) async fn remove<R: Resource>(
     let name = parse_name::<R>(&name)?;
     admin.commit_catalog(&caller, vec![R::delete(precondition.into(), name)]).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+fn read_with_options<R: Resource>(mut body: JsonBody) -> Result<(R, ExtraChanges), AdminError> {
+    let options = R::HAS_OPTIONS.then(|| body.take_options(Options::take)).transpose()?;
+    let spec = R::read(body)?;
+    let extra = spec.options_subject().zip(options).into();
+    Ok((spec, extra))
 }
 
 /// Waits until all nodes have a tenant's limits, if it has any. Returns a warning if some may still serve its keys.

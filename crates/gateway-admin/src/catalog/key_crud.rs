@@ -5,7 +5,7 @@ use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::budgets::crud::{remove_key_budgets, store_key_budgets};
 use crate::budgets::parse_definition::NewBudget;
 use crate::catalog::find_keys_by_creator::CreatedKeys;
-use crate::catalog::key_json::{READ_ONLY, inherited_fields, search_text, to_json};
+use crate::catalog::key_json::{EFFECTIVE_MODE, READ_ONLY, inherited_fields, search_text, to_json};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::list_filters::KeyQuery;
 use crate::catalog::revocation_barrier::await_revocation;
@@ -21,6 +21,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use quorate_access::{Denied, Scope};
+use quorate_catalog::internal::{ExtraChanges, Options};
 use quorate_catalog::{
     AccessChange, ApiKeyText, Catalog, Change, Creator, Digest, KeySpec, NewKey, ObjectId, Owner, Rejection,
     Role,
@@ -63,8 +64,9 @@ pub(crate) async fn show(
 pub(crate) async fn create(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
-    body: JsonBody,
+    mut body: JsonBody,
 ) -> Result<Response, AdminError> {
+    let options = body.take_options(Options::take_from_key)?;
     let (role, spec, budgets) = read_new_key(&admin, &caller, body).await?;
     loop {
         let (text, digest) = random::secret(&admin.replica()?.catalog().read())?;
@@ -73,13 +75,16 @@ pub(crate) async fn create(
         // Before the budgets are stored.
         caller.rights.check_change(&admin.replica()?.catalog().read(), &change)?;
         let subject = Subject::Key(id);
+        let extra = ExtraChanges::from([(subject.clone(), options.clone())]);
+        caller.rights.check_extra_changes(&admin.replica()?.catalog().read(), &extra)?;
+        admin.require_level_of(&extra)?;
         let budgets = budgets
             .iter()
             .map(|budget| budget.spec_for(subject.clone()))
             .collect::<Result<Vec<_>, _>>()
             .map_err(AdminError::Body)?;
         store_key_budgets(&admin, &caller, budgets).await?;
-        match admin.commit_catalog(&caller, vec![change]).await {
+        match admin.commit_extended(&caller, vec![change], &extra).await {
             Ok(_) => {
                 return respond(
                     &admin,
@@ -129,6 +134,8 @@ pub(crate) async fn set(
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
     let mut read_at = take_read_only_fields(&admin, &caller, id, &mut body).await?;
+    body.take(EFFECTIVE_MODE);
+    let extra = ExtraChanges::from([(Subject::Key(id), body.take_options(Options::take_from_key)?)]);
     // An older client does not know `mcp`. Without its list, the key would get all that its tenants have.
     let keeps_mcp = !body.has("mcp");
     let mut spec = body.read::<KeyInput>()?.into_spec(admin.clock.wall())?;
@@ -142,9 +149,8 @@ pub(crate) async fn set(
         }
     }
     let precondition = if precondition == Precondition::None { read_at } else { precondition };
-    admin
-        .commit_catalog(&caller, vec![Change::UpdateKey { id, expected: precondition.into(), spec }])
-        .await?;
+    let change = Change::UpdateKey { id, expected: precondition.into(), spec };
+    admin.commit_extended(&caller, vec![change], &extra).await?;
     respond(&admin, StatusCode::OK, id, OneTimeFields { is_written: true, ..OneTimeFields::default() })
 }
 

@@ -3,7 +3,7 @@
 use crate::json_response;
 use quorate_access::Rights;
 use quorate_catalog::{AllowedModels, ApiKey, Catalog, KeySpec, KeyState, Owner, Role};
-use quorate_domain::{LogTime, Name};
+use quorate_domain::{LogTime, Name, Subject};
 use serde_json::{Map, Value, json};
 
 /// The restrictions that a new key takes from its creator's, unless the request gives them.
@@ -36,8 +36,15 @@ pub(super) const READ_ONLY: [&str; 9] = [
     "updated_at",
 ];
 
+/// The field with the `bounds.mode` that a client key sets or inherits. An update ignores it.
+pub(super) const EFFECTIVE_MODE: &str = "effective_bounds_mode";
+
 pub(super) fn to_json(key: &ApiKey, catalog: &Catalog, now: LogTime) -> Value {
-    let ((state, until, revoked_at), mut object) = (state(key, catalog, now), settings(&key.spec));
+    let (state, until, revoked_at) = state(key, catalog, now);
+    let mut object = catalog.options_of(&Subject::Key(key.id)).added_to(settings(&key.spec));
+    if key.role == Role::Client && !key.is_revoked() {
+        object[EFFECTIVE_MODE] = json!(catalog.bound_mode(key));
+    }
     let references = [
         ("created_by", key.spec.created_by.as_ref().map(|it| it.subject())),
         ("stopped_by", catalog.stopped_by(key, now).filter(|_| state == "disabled")),

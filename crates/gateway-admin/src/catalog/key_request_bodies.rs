@@ -2,6 +2,7 @@
 
 use crate::budgets::parse_definition::NewBudget;
 use crate::error::AdminError;
+use quorate_catalog::internal::add_options_to_schema;
 use quorate_catalog::{
     AllowedModels, BoundPolicy, EndUserPolicy, KeyClass, KeySpec, McpAccess, OnRevocation, Owner, Role, Text,
     WithoutQuorum,
@@ -15,6 +16,7 @@ use std::collections::BTreeSet;
 /// The body of a key update.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schemars(transform = add_options_to_schema)]
 pub(crate) struct KeyInput {
     label: Option<Text>,
     owner: Owner,
@@ -53,6 +55,7 @@ pub(crate) struct KeyInput {
 /// The body of a key creation.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schemars(transform = add_options_to_schema)]
 pub(crate) struct NewKeyInput {
     role: Role,
     label: Option<Text>,

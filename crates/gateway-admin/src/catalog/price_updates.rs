@@ -8,6 +8,7 @@ use crate::request::body::JsonBody;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::{Change, Date};
 use quorate_dialect::Vendor;
 use quorate_domain::{LogTime, Revision};
@@ -32,6 +33,7 @@ pub(super) async fn complete_and_commit(
     admin: &Admin,
     caller: &Administrator,
     changes: Vec<Change>,
+    extra: &ExtraChanges,
 ) -> Result<Revision, AdminError> {
     for change in &changes {
         let Change::PutReceiver { spec, .. } = change else { continue };
@@ -48,7 +50,7 @@ pub(super) async fn complete_and_commit(
                 .map_err(|it| AdminError::Body(it.to_owned()))?;
         }
     }
-    admin.commit_catalog(caller, complete(admin, changes).await?).await
+    admin.commit_extended(caller, complete(admin, changes).await?, extra).await
 }
 
 /// Compiles the guardrails among the changes, encrypts credentials, completes the models, and adds those that routes imply.

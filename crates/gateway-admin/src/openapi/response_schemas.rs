@@ -6,8 +6,8 @@ use crate::catalog::key_request_bodies::{AllowedModelsInput, KeyInput};
 use crate::catalog::resolve_provider_definition::ProviderInput;
 use crate::node_traits::alert_sender::{FileReceiver, TestDelivery};
 use quorate_catalog::{
-    Dialect, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, Owner, PromptMessage, ReceiverSpec,
-    Role, RouteSpec, TeamSpec, UserSpec, Weights,
+    BoundMode, Dialect, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, Owner, PromptMessage,
+    ReceiverSpec, Role, RouteSpec, TeamSpec, UserSpec, Weights,
 };
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
@@ -69,7 +69,8 @@ objects! {
 
     Key: KeyInput + Versioned {
         id: u64, role: Role, state: String, old_secret_valid_until revoked_at: Text;
-        secret warning: String, withdrawn: Withdrawn, disabled_by: Role, dependent_keys running_keys: Vec<KeySummary>
+        secret warning: String, withdrawn: Withdrawn, disabled_by: Role, dependent_keys running_keys: Vec<KeySummary>,
+        effective_bounds_mode: BoundMode
     }
     KeySummary { id: u64, label: Text, role: Role, owner: Owner }
     BudgetSummary { id: u64, subject: String }

@@ -6,6 +6,7 @@ use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequest, Request};
 use http::StatusCode;
 use parking_lot::Mutex;
+use quorate_catalog::internal::Options;
 use quorate_domain::Name;
 use quorate_input::{Document, Format, normalize, text};
 use schemars::{JsonSchema, Schema};
@@ -53,6 +54,14 @@ impl JsonBody {
         let mut value = Value::Object(self.0);
         let problems = normalize(&mut value, schema_of::<T>().as_value());
         problems.first().map_or(Ok(value), |problem| Err(AdminError::Body(problem.to_string())))
+    }
+
+    /// Removes an object's options with `take`, and reads them.
+    pub(crate) fn take_options(&mut self, take: fn(&mut Value) -> Value) -> Result<Options, AdminError> {
+        let mut object = Value::Object(std::mem::take(&mut self.0));
+        let options = Self(deserialize(take(&mut object))?);
+        self.0 = deserialize(object)?;
+        options.read()
     }
 
     /// Returns whether it has a field, even if that is `null`.

@@ -1,9 +1,12 @@
 //! Initialises a new cluster with its pepper, its first admin key and the objects of the configuration file.
 
 use crate::bootstrap_errors::{AdminKeyFileError, InitialStateRejected};
+use crate::config::initial_options::InitialOptions;
 use crate::generate_api_keys_and_random_secrets::random_bytes;
 use crate::{InitialState, mint_key};
 use anyhow::{Context, bail};
+use quorate_audit::Note;
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::{
     AccessChange, Actor, ApiKeyText, Apply, Change, Command, Founding, Keyring, Outcome, Pepper,
 };
@@ -46,6 +49,7 @@ pub(crate) struct ClusterInit {
     pub(crate) data_dir: PathBuf,
     pub(crate) admin_key_file: Option<PathBuf>,
     pub(crate) initial_state: InitialState,
+    pub(crate) initial_options: InitialOptions,
     pub(crate) keyring: Keyring,
 }
 
@@ -87,7 +91,14 @@ impl ClusterInit {
             Founder::Caller(caller) => drop(caller.send(self.found_for_caller().await)),
         }
         self.encrypt_new_cluster().await?;
-        create_missing_objects(&*self.replica, &self.initial_state, &self.keyring, self.clock.wall()).await
+        create_missing_objects(
+            &*self.replica,
+            &self.initial_state,
+            &self.initial_options,
+            &self.keyring,
+            self.clock.wall(),
+        )
+        .await
     }
 
     /// Returns the first admin key, which is in a file before it is committed. A key that is stored nowhere,
@@ -115,7 +126,13 @@ impl ClusterInit {
         };
         let is_untouched = is_alone && self.replica.catalog().read().revision() == Revision::default().next();
         let Some(key) = self.keyring.ids().into_iter().next().filter(|_| is_untouched) else { return Ok(()) };
-        apply_changes(&*self.replica, vec![AccessChange::RequireEncryption(key).into()], level).await
+        apply_changes(
+            &*self.replica,
+            vec![AccessChange::RequireEncryption(key).into()],
+            ExtraChanges::default(),
+            level,
+        )
+        .await
     }
 
     async fn found_for_caller(&self) -> Result<Initialised, SetupError> {
@@ -168,13 +185,15 @@ fn generate_admin_key(path: &Path) -> anyhow::Result<Secret<String>> {
 async fn create_missing_objects(
     replica: &dyn Replica,
     initial_state: &InitialState,
+    initial_options: &InitialOptions,
     keyring: &Keyring,
     now: LogTime,
 ) -> anyhow::Result<()> {
     let level = replica.membership().read().level();
     let mut changes = initial_state.missing_in(&replica.catalog().read(), level, now);
     keyring.encrypt_changes(&replica.catalog().read(), &mut changes)?;
-    check_level(&changes, level)?;
+    let extra = initial_options.missing_in(&replica.catalog().read(), &changes);
+    check_level(&changes, &extra, level)?;
     // The file was read for the newest level, at which a self-hosted model needs no price.
     quorate_prices::prepare(&replica.catalog().read(), &changes, level)
         .map_err(|error| InitialStateRejected(format!("at the cluster's level {level}, {error}")))?;
@@ -189,15 +208,22 @@ async fn create_missing_objects(
             return Err(InitialStateRejected(rejection.to_string()).into());
         }
     }
-    apply_changes(replica, changes, level).await
+    apply_changes(replica, changes, extra, level).await
 }
 
-async fn apply_changes(replica: &dyn Replica, changes: Vec<Change>, level: u32) -> anyhow::Result<()> {
-    check_level(&changes, level)?;
-    if !changes.is_empty() {
+async fn apply_changes(
+    replica: &dyn Replica,
+    changes: Vec<Change>,
+    extra: ExtraChanges,
+    level: u32,
+) -> anyhow::Result<()> {
+    check_level(&changes, &extra, level)?;
+    if !changes.is_empty() || !extra.is_empty() {
         let reason = Some("configuration file".to_owned());
         let apply = Apply { actor: Actor::Node(replica.node()), reason, changes };
-        if let Outcome::Rejected(rejection) = replica.propose_catalog(Command::Apply(apply), TIMEOUT).await? {
+        let proposed =
+            replica.propose_extended_catalog(Command::Apply(apply), extra, Note::default(), TIMEOUT);
+        if let Outcome::Rejected(rejection) = proposed.await? {
             return Err(InitialStateRejected(rejection.to_string()).into());
         }
     }
@@ -205,11 +231,12 @@ async fn apply_changes(replica: &dyn Replica, changes: Vec<Change>, level: u32) 
 }
 
 /// Rejects a file that uses a setting which the cluster cannot store before `upgrade finalize`.
-fn check_level(changes: &[Change], level: u32) -> Result<(), InitialStateRejected> {
-    let Some(change) = changes.iter().find(|change| change.level() > level) else { return Ok(()) };
+fn check_level(changes: &[Change], extra: &ExtraChanges, level: u32) -> Result<(), InitialStateRejected> {
+    let released = changes.iter().map(|change| (change.to_string(), change.level()));
+    let mut all = released.chain(extra.descriptions().map(|change| (change, extra.level())));
+    let Some((change, needs)) = all.find(|(_, needs)| *needs > level) else { return Ok(()) };
     Err(InitialStateRejected(format!(
-        "`{change}` uses a setting that needs level {}, and the cluster is at level {level}; leave the setting out \
-         until all nodes run this release and you have run `quorate upgrade finalize`",
-        change.level()
+        "`{change}` uses a setting that needs level {needs}, and the cluster is at level {level}; leave the setting out \
+         until all nodes run this release and you have run `quorate upgrade finalize`"
     )))
 }

@@ -10,6 +10,7 @@ use crate::config::cache_section::CacheTable;
 use crate::config::egress_proxy_section::EgressTable;
 use crate::config::records_and_exporters_sections::{ExporterTable, RecordsTable};
 use crate::config::tls_secrets_sso_sections::{SecretsTable, SsoTable, TlsTable};
+use quorate_catalog::internal::add_options_to_schema;
 use quorate_catalog::{
     BaseUrl, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec,
     ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
@@ -26,6 +27,7 @@ use std::path::PathBuf;
 /// A node's configuration file.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schemars(transform = add_options_to_schema)]
 pub struct Config {
     /// The node's identity, directories and ports.
     pub node: Node,

@@ -1,13 +1,15 @@
 //! Reads a configuration file, and reports all its mistakes with their lines.
 
+use crate::config::initial_options::InitialOptions;
 use crate::config::{expand_route_patterns, secret_reference};
 use crate::{Config, ConfigError, Settings};
+use quorate_catalog::internal::{ListedOptions, Options, option_names};
 use quorate_input::{Document, Problem, find_problems, normalize};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The tables that hold objects of the cluster. All other tables hold settings of one node.
+/// The tables that hold objects of the cluster.
 pub const OBJECT_TABLES: [&str; 12] = [
     "providers",
     "models",
@@ -23,6 +25,12 @@ pub const OBJECT_TABLES: [&str; 12] = [
     "budgets",
 ];
 const PROBLEMS_MAX: usize = 100;
+
+/// Returns whether a table holds objects or options of the cluster. All others hold settings of one node.
+#[must_use]
+pub fn is_applied(table: &str) -> bool {
+    OBJECT_TABLES.contains(&table) || option_names().any(|name| name == table)
+}
 
 /// A parsed file. Tables and objects with a wrong shape are set aside, so that the others can still be
 /// checked.
@@ -105,8 +113,10 @@ impl ConfigFile {
 
     /// Returns whether `config`, which holds a single table or object at the path `alone`, has the right
     /// shape. Records its problems under `file_path`.
-    fn accepts(&mut self, config: Value, alone: &str, file_path: &str) -> bool {
-        let found = find_problems::<Config>(config);
+    fn accepts(&mut self, mut config: Value, alone: &str, file_path: &str) -> bool {
+        let mut found = find_problems::<Options>(Options::take(&mut config));
+        found.extend(find_problems::<ListedOptions>(ListedOptions::take(&mut config)));
+        found.extend(find_problems::<Config>(config));
         for Problem { path, message } in &found {
             let path = path.replacen(alone, file_path, 1);
             let is_known = |it: &Problem| {
@@ -125,14 +135,22 @@ impl ConfigFile {
         &self.tables
     }
 
-    /// Validates the file as a node's configuration.
+    /// Validates the file as a node's configuration. [`Settings`] has no place for `bounds.mode`, so a program
+    /// that calls [`serve`](crate::serve) must set that through the admin API or `[apply]`.
     ///
     /// # Errors
     /// Every problem in the file.
     pub fn settings(&self) -> Result<Settings, ConfigError> {
-        let config =
-            serde_json::from_value(self.tables.clone().into()).map_err(|error| vec![error.to_string()]);
-        let mut more = match config.and_then(Settings::check) {
+        self.settings_and_options().map(|(settings, _)| settings)
+    }
+
+    /// Validates the file like [`Self::settings`], and also returns its options.
+    ///
+    /// # Errors
+    /// Every problem in the file.
+    pub fn settings_and_options(&self) -> Result<(Settings, InitialOptions), ConfigError> {
+        let config = self.config().map_err(|error| vec![error.to_string()]);
+        let mut more = match config.and_then(|(config, options)| Ok((Settings::check(config)?, options))) {
             Ok(settings) if self.problems.is_empty() => return Ok(settings),
             checked => checked.err().unwrap_or_default(),
         };
@@ -146,13 +164,22 @@ impl ConfigFile {
         Err(self.error(&more))
     }
 
+    fn config(&self) -> serde_json::Result<(Config, InitialOptions)> {
+        let mut tables = Value::from(self.tables.clone());
+        let cluster = serde_json::from_value(Options::take(&mut tables))?;
+        let listed = serde_json::from_value(ListedOptions::take(&mut tables))?;
+        let config = serde_json::from_value(tables)?;
+        let options = InitialOptions::new(&config, cluster, listed);
+        Ok((config, options))
+    }
+
     /// Returns the body of `POST /apply`, with the secrets of keys resolved.
     ///
     /// # Errors
     /// A value has a wrong shape, or a secret cannot be found.
     pub fn objects(&self) -> Result<Value, ConfigError> {
         let mut objects: Value =
-            OBJECT_TABLES.iter().filter_map(|name| Some((*name, self.tables.get(*name)?.clone()))).collect();
+            self.tables.clone().into_iter().filter(|(name, _)| is_applied(name)).collect();
         let mut more = Vec::new();
         let keys = objects.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten();
         for (index, key) in keys.enumerate() {

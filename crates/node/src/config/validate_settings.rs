@@ -390,8 +390,9 @@ mod tests {
         // The second example needs certificates, so tests/manual validates it.
         let [far_apart, node, _security, objects] = examples(&secret).try_into().unwrap();
         for text in [node.clone(), objects.clone(), format!("{node}\n{objects}"), far_apart] {
-            let config = toml::from_str(&text).unwrap();
-            assert_eq!(Settings::check(config).map(|_| ()), Ok(()), "{text}");
+            let file = dir.path().join("node.toml");
+            std::fs::write(&file, &text).unwrap();
+            assert_eq!(Settings::load(&file).map(|_| ()), Ok(()), "{text}");
         }
     }
 

@@ -12,6 +12,7 @@ use crate::background::{
 };
 use crate::bootstrap::seed_admin_key_and_objects::ClusterInit;
 use crate::bootstrap_secret_and_encryption::encryption_key_check_and_scrub::Encryption;
+use crate::config::initial_options::InitialOptions;
 use crate::data_dir_guards::copy_detection::DirLocation;
 use crate::data_dir_guards::write_watchdog::{Watchdog, WatchedDatabase};
 use crate::gateway_consensus_adapter::JournalAdapter;
@@ -79,6 +80,7 @@ pub(super) fn start_funds_worker(funds: &Funds) -> Tasks {
 /// The parts of a node other than its replica and its journal.
 pub(super) struct Node {
     pub(super) settings: Settings,
+    pub(super) initial_options: InitialOptions,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) admin: Arc<Admin>,
@@ -169,6 +171,7 @@ impl Node {
             data_dir: self.settings.data_dir.clone(),
             admin_key_file: self.settings.cluster.admin_key_file.clone(),
             initial_state: self.settings.beginning.clone(),
+            initial_options: self.initial_options.clone(),
             keyring: self.settings.security.keyring.clone(),
         }
     }

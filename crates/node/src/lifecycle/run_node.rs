@@ -14,6 +14,7 @@ use crate::bootstrap::join_or_create::{Bootstrap, Member};
 use crate::bootstrap::setup_call_channel::SetupCalls;
 use crate::bootstrap_secret_and_encryption::bootstrap_secret;
 use crate::bootstrap_secret_and_encryption::encryption_key_check_and_scrub::Encryption;
+use crate::config::initial_options::InitialOptions;
 use crate::data_dir_guards::copy_detection;
 use crate::data_dir_guards::{ballast_file, rejection_marker};
 use crate::gateway_consensus_adapter::ReplicaAdapter;
@@ -41,20 +42,20 @@ use tokio_util::sync::CancellationToken;
 /// # Errors
 /// The node cannot start, or an essential part of it has failed, such as its disk.
 pub async fn serve(settings: Settings) -> Result<()> {
-    #[inline(never)]
-    fn boxed(settings: Settings) -> BoxFuture<'static, Result<()>> {
-        Box::pin(start_and_run(settings))
-    }
-    boxed(settings).await
+    serve_with_options(settings, InitialOptions::default()).await
 }
 
-async fn start_and_run(settings: Settings) -> Result<()> {
+/// Runs a node like [`serve`], with the options of its configuration file.
+#[inline(never)]
+pub fn serve_with_options(settings: Settings, options: InitialOptions) -> BoxFuture<'static, Result<()>> {
+    Box::pin(start_and_run(settings, options))
+}
+
+async fn start_and_run(settings: Settings, initial_options: InitialOptions) -> Result<()> {
     let filter = logging::start(&settings.log_level)?;
     let mut stop = StopSignal::listen()?;
     settings.egress.clone().install();
-    for problem in settings.beginning.unresolved_credentials() {
-        tracing::warn!(problem, "a credential in the configuration file has no value on this node");
-    }
+    warn_of_unresolved_credentials(&settings);
     make_private(&settings.data_dir)?;
     ballast_file::maintain(&settings.data_dir, settings.reserve_bytes)?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
@@ -104,6 +105,7 @@ async fn start_and_run(settings: Settings) -> Result<()> {
     dispatch_peer_calls::serve(&member.replica, &cache, cluster_records, &encryption, &admin);
     let node = Node {
         settings,
+        initial_options,
         clock,
         metrics,
         admin,
@@ -117,6 +119,12 @@ async fn start_and_run(settings: Settings) -> Result<()> {
     };
     let ended = node.run(member, journal, client_listener, stop).await;
     ended.inspect_err(|error| rejection_marker::record(&data_dir, error))
+}
+
+fn warn_of_unresolved_credentials(settings: &Settings) {
+    for problem in settings.beginning.unresolved_credentials() {
+        tracing::warn!(problem, "a credential in the configuration file has no value on this node");
+    }
 }
 
 fn open_journal(data_dir: &Path, member: &Member, metrics: JournalMetrics) -> Result<Journal> {
@@ -167,7 +175,7 @@ impl Node {
             } else {
                 background.spawn("foundation", OnEnd::Ignore, cluster_init.complete_after_restart(founder));
             }
-        } else if !self.settings.beginning.is_empty() {
+        } else if !self.settings.beginning.is_empty() || !self.initial_options.is_empty() {
             tracing::warn!(
                 "ignoring the objects, keys and budgets in the configuration file: this node did not found \
                  the cluster"

@@ -63,6 +63,19 @@ const kindIs =
 const isExternal = kindIs("webhook", "presidio", "openai_moderation", "bedrock");
 const isClient = (/** @type {Json} */ { role = "client" }) => role === "client";
 
+/** @type {(unset: string) => Layout} */
+const bounds = (unset) => ({
+  label: "Cost bounds",
+  isRare: true,
+  hint: "",
+  fields: {
+    mode: {
+      unset,
+      hint: "With Estimate, searches, code, image tools and documents need less budget to start, but can exceed it. Only an admin can choose it, or undo Strict.",
+    },
+  },
+});
+
 /** @returns {Record<string, Layout>} */
 const tenant = () => ({
   name: NAME,
@@ -74,11 +87,13 @@ const tenant = () => ({
   organisation: { from: "/organisations", isRare: true },
   guardrails: { ...GUARDRAILS, isRare: true },
   markup: { label: "Mark-up", isRare: true },
+  bounds: bounds("Inherited"),
   disabled_by: HIDDEN,
 });
 
 /** @type {Record<string, () => Record<string, Layout>>} */
 export const LAYOUTS = {
+  cluster: () => ({ bounds: { ...bounds("Default (strict)"), isRare: false } }),
   organisation: () => ({ ...tenant(), mcp: toolAccess("Those given to its teams or keys") }),
   team: tenant,
   user: () => ({ ...tenant(), allowed_models: { ...MODELS, unset: "All that their team may use" } }),
@@ -254,6 +269,7 @@ export const LAYOUTS = {
       guardrails: { ...GUARDRAILS, isRare: true },
       passthrough: { from: "/providers", isRare: true },
       read_bodies: { isRare: true, hint: "Whether the key's role may read recorded prompts and responses." },
+      bounds: bounds("Inherited"),
       expires_in_ms: HIDDEN,
       created_by: HIDDEN,
       stopped_by: HIDDEN,

@@ -1,11 +1,13 @@
 // Who leads, how far the others lag, and how many may fail. Every change shows its plan first.
 
 import { call, get, items, path } from "../api.js";
-import { action, inform } from "../change.js";
+import { action, changeButton, inform } from "../change.js";
 import { h } from "../dom.js";
 import { cli, count, duration, fullTime, percent, words } from "../format.js";
+import { openEditor } from "../forms/editor.js";
 import { queryString } from "../location.js";
-import { badge, card, copyable, facts, filterText, heading, live, stat, table } from "../widgets.js";
+import { layoutOf } from "../objects.js";
+import { badge, card, copyable, facts, failure, filterText, heading, live, stat, table } from "../widgets.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
@@ -47,8 +49,27 @@ export async function cluster() {
       "Every node serves requests. The voters agree on keys, routes and budgets, and learners follow them.",
       addNode,
     ),
-    await live(1000, state),
+    await Promise.all([live(1000, state), settings().catch(failure)]),
   ];
+}
+
+/** @returns {Promise<Child>} */
+async function settings() {
+  const load = () => get("/cluster/settings");
+  const edit = () =>
+    openEditor({
+      title: "Edit the cluster's settings",
+      operation: "put /cluster/settings",
+      layout: layoutOf("cluster"),
+      load,
+      save: (send, body) => send("PUT", "/cluster/settings", body),
+    });
+  const { bounds } = await load();
+  return card(
+    "Settings that tenants and keys inherit",
+    facts({ "Cost bounds": words(bounds?.mode ?? "strict") }),
+    changeButton("Edit", "configure", edit),
+  );
 }
 
 /**

@@ -147,6 +147,7 @@ async function detail(id) {
     isClient && monthTotals({ key: id }),
     isClient && limitsCard([`key:${id}`, ...subjectsOf(owner), ...new Set(tags)]),
     settingsCard("key", key, ["label"], {
+      "Cost bounds in effect": key.effective_bounds_mode && words(key.effective_bounds_mode),
       "Stopped by": stopper,
       Created: fullTime(key.created_at),
       "Created by": creator,
