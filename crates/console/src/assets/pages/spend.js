@@ -40,6 +40,7 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
   }));
   if (report.error) return [heading("Spend", ""), filters(fields), await chips(filter), failure(report.error)];
   const { total, previous } = report;
+  const assumed = Number(total.assumed_cost_usd);
   const deeper = (/** @type {Json} */ row) =>
     refined({ [group_by]: row[group_by], group_by: unfiltered.find((name) => name !== group_by) });
   const rows = table(
@@ -57,6 +58,7 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
       ["Failed", (row) => percent(row.errors, row.requests), "right"],
       ["Tokens", (row) => count(row.total_tokens), "right"],
       ["Spend", (row) => dollars(row.cost_usd), "right"],
+      assumed > 0 && ["Assumed", (row) => dollars(row.assumed_cost_usd), "right"],
       ["Period before", (row) => dollars(row.previous.cost_usd), "right"],
       ["Change", (row) => change(row.cost_usd, row.previous.cost_usd), "right"],
       total.charge_usd !== total.cost_usd && ["With mark-up", (row) => dollars(row.charge_usd), "right"],
@@ -106,6 +108,8 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
     h(
       "div.stats",
       stat("Spend", dollars(total.cost_usd), compared("cost_usd", dollars)),
+      assumed > 0 &&
+        stat("Assumed", dollars(assumed), `${percent(assumed, total.cost_usd)} of the spend had no usage report`),
       stat("Requests", count(total.requests), compared("requests", count)),
       stat("Per request", dollars(total.cost_usd / (total.requests || 1))),
       stat("Saved by the cache", dollars(total.net_saved_usd), afterCacheCost(total.cache_cost_usd)),
