@@ -11,7 +11,7 @@ pub struct Finding {
     pub key: String,
     /// When a finding with this key may fire again.
     pub quiet_until: LogTime,
-    /// One of [`KINDS`](crate::KINDS).
+    /// The kind of alert, such as one of [`KINDS`](crate::KINDS).
     pub kind: String,
     /// What it is about, such as `team:search` or `node:2`.
     pub subject: String,

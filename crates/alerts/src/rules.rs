@@ -4,7 +4,7 @@ use crate::alert::Finding;
 use crate::forecast::{FORECAST_AFTER_PERCENT, Forecast};
 use quorate_domain::{ALERT_KINDS, Amount, LogTime, NanoUsd, Period, Span, Unit, Window};
 
-/// Every kind of alert.
+/// The kinds of alerts of release 0.3.0. `docs/alerts.md` lists all kinds.
 pub const KINDS: [&str; ALERT_KINDS.len()] = ALERT_KINDS;
 /// The days before today with which today's spend is compared.
 pub const SPEND_HISTORY_DAYS: usize = 7;
@@ -56,7 +56,7 @@ pub struct BudgetUsage {
 /// A fault of a provider or of the cluster.
 #[derive(Clone, Debug)]
 pub struct Incident {
-    /// One of [`KINDS`].
+    /// The kind of alert, such as one of [`KINDS`].
     pub kind: &'static str,
     /// The provider or node.
     pub subject: String,

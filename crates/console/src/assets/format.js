@@ -115,6 +115,7 @@ export const LOCAL_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
 export const ALERT_KINDS = {
   budget_threshold: "Budget nearly or fully spent",
   budget_forecast: "Budget will not last",
+  answers_cut: "Budget often cuts answers",
   spend_anomaly: "Unusual spend",
   mcp_tool_changed: "MCP tool awaits approval",
   route_retreated: "Learned route went back to its dearest target",

@@ -38,6 +38,7 @@ impl Admin {
         };
         let mut incidents = self.provider_outages(rules, &status);
         incidents.extend(ledger_incident(&status));
+        incidents.extend(self.cut_answers(&**replica));
         // A restarted node needs time to find a lasting fault again.
         if uptime < Duration::from(rules.outage).saturating_mul(2) {
             of_node.clear();
@@ -106,6 +107,19 @@ impl Admin {
             }
         }
         self.report_findings(Observer::Spend, findings, may_end, now).await
+    }
+
+    fn cut_answers(&self, replica: &dyn Replica) -> Vec<Incident> {
+        let incident = |(key, how_often)| {
+            let subject = Subject::Key(key);
+            let label = subject_label(&replica.catalog().read(), &subject);
+            Incident {
+                kind: "answers_cut",
+                subject: subject.to_string(),
+                message: format!("a budget has cut the answers of {label} {how_often}: raise its limit"),
+            }
+        };
+        self.request_path.get().into_iter().flat_map(|it| it.keys_with_cut_answers()).map(incident).collect()
     }
 
     fn provider_outages(&self, rules: &Rules, status: &ClusterStatus) -> Vec<Incident> {

@@ -5,7 +5,7 @@ use super::provider_test::ProviderTest;
 use axum::extract::Request;
 use axum::response::Response;
 use quorate_catalog::{ProviderSpec, ToolDefinitions};
-use quorate_domain::Name;
+use quorate_domain::{KeyId, Name};
 use quorate_gateway_replica::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -24,6 +24,11 @@ pub trait RequestPath: Send + Sync + 'static {
 
     /// Returns the providers that have failed without a success for this long, each with its number of failures.
     fn provider_outages(&self, _duration: Duration) -> Vec<(Name, u64)> {
+        Vec::new()
+    }
+
+    /// Returns the keys whose responses a budget has often cut on this node, each with words that say how often.
+    fn keys_with_cut_answers(&self) -> Vec<(KeyId, String)> {
         Vec::new()
     }
 

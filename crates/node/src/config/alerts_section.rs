@@ -2,8 +2,9 @@
 
 use crate::config::collect_all_problems::Problems;
 use crate::config::records_and_exporters_sections::{InvalidField, http_url, required};
-use quorate_alerts::{KINDS, Rules};
+use quorate_alerts::Rules;
 use quorate_catalog::ReceiverKind;
+use quorate_catalog::internal::alert_kinds;
 use quorate_domain::{Name, NanoUsd, Secret, Span};
 use quorate_export::{AlertReceiver, Webhook};
 use schemars::JsonSchema;
@@ -142,8 +143,9 @@ impl AlertSettings {
 
 impl ReceiverTable {
     fn check(&self) -> Result<Receiver, InvalidField> {
-        if let Some(unknown) = self.only.iter().flatten().find(|kind| !KINDS.contains(&kind.as_str())) {
-            return Err(("only", format!("{unknown:?} is not one of {}", KINDS.join(", "))));
+        if let Some(unknown) = self.only.iter().flatten().find(|kind| !alert_kinds().contains(&kind.as_str()))
+        {
+            return Err(("only", format!("{unknown:?} is not one of {}", alert_kinds().join(", "))));
         }
         let url = http_url(&self.url)?;
         let target = match (self.kind, self.secret.as_ref()) {
