@@ -5,6 +5,7 @@
 //! A write goes through [`read_model`] and [`prepare`] before it is proposed; a request is served with the result
 //! of [`complete`].
 
+mod allowances;
 mod builtin_price_table;
 mod complete_changes_before_proposal;
 mod derive_missing_rates;
@@ -13,6 +14,8 @@ mod file;
 mod file_error;
 mod fill_model_defaults;
 mod import;
+#[doc(hidden)]
+pub mod internal;
 mod json;
 mod list_vendor_models;
 mod match_model_names;

@@ -6,14 +6,17 @@
 mod billable_features;
 pub(crate) mod builder;
 mod cap_thinking_and_tools;
+pub(crate) mod conversation;
 pub(crate) mod cost_bound_options;
 pub(crate) mod decode_content_parts;
 pub(crate) mod decode_tools;
 mod from_other_api;
 pub(crate) mod full_decode;
 mod image_url_media_type;
+mod inline_media;
 mod message_and_media_counts;
 pub(crate) mod native_body_rewrite;
+pub(crate) mod open_work;
 mod prompt_text;
 pub(crate) mod prompt_token_bound;
 mod prompt_token_minimum;
@@ -95,6 +98,8 @@ pub struct ChatRequest {
     /// `None` for a chat request that is plain text, which is not scanned.
     scanned: Option<Arc<Scanned>>,
     bound_options: BoundOptions,
+    /// The most tokens of an image of a width and a height, if the target has such a rule.
+    image_rule: Option<fn(u64, u64) -> u64>,
     destination: Destination,
     preferences: Option<Box<RoutingPreferences>>,
 }
@@ -283,6 +288,7 @@ impl ChatRequest {
             growth: Default::default(),
             scanned: None,
             bound_options: BoundOptions::default(),
+            image_rule: None,
             destination: Destination::NATIVE,
             preferences: None,
             body: body.clone(),

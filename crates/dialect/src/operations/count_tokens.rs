@@ -1,9 +1,9 @@
 //! The request and response bodies of the providers' token counting endpoints.
 
-use crate::wire::attach_native_response;
 use crate::wire::google_field_names::is_google_name;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::upstream_body::UpstreamBody;
+use crate::wire::{JsonBody, attach_native_response};
 use bytes::Bytes;
 use quorate_domain::Tokens;
 
@@ -34,12 +34,18 @@ pub fn unwrap_count_request(body: Bytes) -> Bytes {
 /// Reads the response of a counting endpoint.
 #[must_use]
 pub fn counted_tokens(response: &[u8]) -> Option<Tokens> {
-    #[derive(serde::Deserialize)]
-    struct Count {
-        #[serde(alias = "totalTokens")]
-        input_tokens: u64,
-    }
+    const PLACES: [&str; 6] = [
+        "/input_tokens",
+        "/totalTokens",
+        "/inputTokens",
+        "/data/total_tokens",
+        "/usage/prompt_tokens",
+        "/count",
+    ];
     let native = attach_native_response::extract_body(response).unwrap_or(response);
-    let Count { input_tokens } = serde_json::from_slice(native).ok()?;
-    (input_tokens > 0).then_some(Tokens::new(input_tokens))
+    let response = JsonBody::new(Bytes::copy_from_slice(native));
+    let root = response.is_valid().then(|| response.root())?;
+    let count =
+        PLACES.iter().find_map(|place| place.split('/').skip(1).try_fold(root, Node::get)?.count())?;
+    (count > 0).then_some(Tokens::new(count))
 }

@@ -16,6 +16,7 @@ use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::wire::JsonBody;
 use crate::wire::json_scan::borrowed_value::Node;
 use scan_state::{Scan, shortened};
+use std::borrow::Cow;
 
 impl Features {
     /// Scans a request body, which must be valid JSON.
@@ -32,10 +33,16 @@ impl Features {
         found
     }
 
+    /// Scans only these top-level fields of the body. One message may stand for the list of messages.
+    pub(crate) fn of_fields(api: ClientApi, body: &JsonBody, fields: &[(Cow<'_, str>, Node<'_>)]) -> Self {
+        let mut scan = Scan::new(api, body.bytes());
+        fields.iter().filter(|(_, it)| !it.is_null()).for_each(|(name, it)| scan.top_level_field(name, *it));
+        scan.finish()
+    }
+
     fn scan(api: ClientApi, body: &JsonBody, n_text_messages: Option<u32>) -> Self {
         let (request, body) = (body.root(), body.bytes());
-        let mut scan =
-            Scan { api, body, found: Self::NONE.clone(), tool_bytes_max: 0, references: Vec::new() };
+        let mut scan = Scan::new(api, body);
         for (name, value) in request.fields().filter(|(_, value)| !value.is_null()) {
             match n_text_messages.filter(|_| name == "messages") {
                 Some(count) => scan.found.messages = scan.found.messages.saturating_add(count),

@@ -5,6 +5,7 @@
 //! does not show is bounded by the model's context window.
 
 use super::ChatRequest;
+use super::billable_features::Features;
 use super::unbounded_cost_reason::Unbounded;
 use crate::api_and_operation_enums::operation::Operation;
 use memchr::{memchr2_iter, memchr3_iter};
@@ -65,6 +66,12 @@ pub struct ModelBounds {
     pub context: Tokens,
 }
 
+impl ModelBounds {
+    fn window(&self, otherwise: Unbounded) -> Result<Tokens, Unbounded> {
+        Some(self.context).filter(|context| *context != Tokens::ZERO).ok_or(otherwise)
+    }
+}
+
 impl ChatRequest {
     /// Returns the most tokens that the prompt can have when the provider first runs the model.
     ///
@@ -93,28 +100,50 @@ impl ChatRequest {
         Tokens::new(self.text_bytes() + growth)
     }
 
+    /// Sets the target's rule for the most tokens of an image of a width and a height. `find` is called only if
+    /// the request shows the size of an image.
+    pub fn set_image_rule(&mut self, find: impl FnOnce() -> Option<fn(u64, u64) -> u64>) {
+        self.image_rule = self.features().image_sizes.first().and_then(|_| find());
+    }
+
+    /// Returns [`Self::whole_prompt`], unless the request asks for something without a bound.
+    pub(super) fn with_media(&self, text: Tokens, model: &ModelBounds) -> Result<Tokens, Unbounded> {
+        self.unbounded_feature().map_or_else(|| self.whole_prompt(text, model), |(reason, _)| Err(reason))
+    }
+
     /// Adds overhead, media and content of unknown size to the tokens of the text.
     ///
     /// The text itself is not capped by the context window, which an operator may have understated.
-    pub(super) fn with_media(&self, text: Tokens, model: &ModelBounds) -> Result<Tokens, Unbounded> {
-        if let Some((reason, _)) = self.unbounded_feature() {
-            return Err(reason);
-        }
-        let (features, overhead) = (self.features(), self.overhead(&model.overhead));
-        let window = |reason| Some(model.context).filter(|context| *context != Tokens::ZERO).ok_or(reason);
+    pub(super) fn whole_prompt(&self, text: Tokens, model: &ModelBounds) -> Result<Tokens, Unbounded> {
+        let (features, window) = (self.features(), model.window(Unbounded::UnknownPart));
+        let media = self.media_bound(features, model)?;
+        let opaque =
+            if features.has_opaque_content || self.has_stored_context() { window? } else { Tokens::ZERO };
+        let all = text.saturating_add(media).saturating_add(opaque);
+        Ok(window
+            .map_or(all, |context| all.min(context).max(text))
+            .saturating_add(self.overhead(&model.overhead)))
+    }
+
+    /// Returns the most tokens of the images, audio clips and files among these features.
+    pub(super) fn media_bound(&self, features: &Features, model: &ModelBounds) -> Result<Tokens, Unbounded> {
         let of = |count: u32, each: Option<Tokens>, reason| match (count, each) {
             (0, _) => Ok(Tokens::ZERO),
             (_, Some(each)) => Ok(each.saturating_mul(count.into())),
-            (_, None) => window(reason),
+            (_, None) => model.window(reason),
         };
-        let is_opaque = features.has_opaque_content || self.has_stored_context();
-        let hidden = of(features.images, model.media.image, Unbounded::Image)?
+        let (mut by_size, mut other_images) = (Tokens::ZERO, features.images);
+        if let Some(rule) = self.image_rule {
+            for (width, height) in &features.image_sizes {
+                let tokens = Tokens::new(rule(*width, *height));
+                by_size = by_size.saturating_add(model.media.image.map_or(tokens, |most| most.min(tokens)));
+                other_images -= 1;
+            }
+        }
+        Ok(by_size
+            .saturating_add(of(other_images, model.media.image, Unbounded::Image)?)
             .saturating_add(of(features.audios, model.media.audio, Unbounded::Audio)?)
-            .saturating_add(of(features.files, model.media.file, Unbounded::File)?)
-            .saturating_add(of(is_opaque.into(), None, Unbounded::UnknownPart)?);
-        let all = text.saturating_add(hidden);
-        let all = window(Unbounded::UnknownPart).map_or(all, |context| all.min(context).max(text));
-        Ok(all.saturating_add(overhead))
+            .saturating_add(of(features.files, model.media.file, Unbounded::File)?))
     }
 
     /// Returns the most prompt tokens that can be billed as audio: those of audio clips, and of files.

@@ -15,7 +15,7 @@ use std::ops::Range;
 pub type TokenCounter<'c> = &'c dyn Fn(&str) -> Tokens;
 
 /// Request fields that no provider includes in the prompt.
-const NON_PROMPT_FIELDS: &[&str] = &[
+pub(super) const NON_PROMPT_FIELDS: &[&str] = &[
     "dimensions",
     "encoding_format",
     "frequency_penalty",

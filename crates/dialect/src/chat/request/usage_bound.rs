@@ -85,13 +85,13 @@ impl ChatRequest {
                 .searches_without_limit
                 .then(|| (Unbounded::PaidExtras, "model".to_owned()))
         };
-        let unknown = || {
-            let (api, body) = self.native();
-            let field =
-                self.bound_options.refuses_unknown_fields.then(|| Features::unknown_field(api, body))??;
-            Some((Unbounded::UnknownField, field))
-        };
-        features.unbounded.clone().or_else(unlimited).or_else(searching).or_else(unknown)
+        features.unbounded.clone().or_else(unlimited).or_else(searching).or_else(|| self.unknown_field())
+    }
+
+    /// Finds a field that is not part of the client's API, if the key refuses those.
+    pub(super) fn unknown_field(&self) -> Option<(Unbounded, String)> {
+        let (api, body) = self.bound_options.refuses_unknown_fields.then(|| self.native())?;
+        Some((Unbounded::UnknownField, Features::unknown_field(api, body)?))
     }
 
     /// Names the field of the client's request to which `reason` refers, if there is one.
@@ -249,8 +249,21 @@ impl ChatRequest {
         limit: Tokens,
         output_max: Tokens,
     ) -> UsageBound {
+        self.usage_with(self.most_calls(), model, prompt, (limit, output_max))
+    }
+
+    /// Does the same for a number of calls of all hosted tools together, and of each tool that has a fee.
+    pub(super) fn usage_with(
+        &self,
+        (calls, tool_calls): (u64, ToolCalls),
+        model: &ModelBounds,
+        prompt: Tokens,
+        (limit, output_max): (Tokens, Tokens),
+    ) -> UsageBound {
         let (features, rules) = (self.features(), self.bound_options.rules);
-        let (calls, tool_calls) = self.most_calls();
+        if calls == 0 && !features.has_hidden_pass && !rules.reasons_beyond_limit {
+            return UsageBound { prompt, output: self.output_bound(limit), tool_calls };
+        }
         let is_messages = self.hosted_api() == ClientApi::Anthropic;
         // Anthropic runs the model once more after it rejects a call beyond `max_uses`.
         let reruns = calls + u64::from(is_messages && calls > 0);

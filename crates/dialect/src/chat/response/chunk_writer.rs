@@ -244,8 +244,11 @@ impl ChunkWriter {
 ///
 /// Skipping the event would make an incomplete response look complete.
 pub(crate) fn unreadable_event_error() -> ErrorBody {
-    ErrorBody::new(ErrorKind::ServerError, "the provider sent an event that cannot be read")
+    ErrorBody::new(ErrorKind::ServerError, UNREADABLE_EVENT)
 }
+
+/// The message of the one error in a stream that is not the provider's own.
+pub const UNREADABLE_EVENT: &str = "the provider sent an event that cannot be read";
 
 /// Returns [`unreadable_event_error`] as a stream event.
 pub(crate) fn unreadable_event() -> &'static [u8] {

@@ -2,6 +2,7 @@
 
 use super::tools::decode_tool;
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
+use crate::chat::request::conversation::BILLING_LINE;
 use crate::clients::unsupported_fields::{Losses, ToolList};
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
@@ -13,10 +14,6 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 const CONTENT: &str = "messages.content";
-
-/// The start of the line that Claude Code puts before its system prompt, as JSON. The line is for Anthropic,
-/// and differs in every request.
-pub(crate) const BILLING_LINE: &str = "\"x-anthropic-billing-header:";
 
 /// A content block of any type.
 #[derive(Default, Deserialize)]

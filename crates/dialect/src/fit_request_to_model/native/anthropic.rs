@@ -1,7 +1,7 @@
 //! Fits a Messages API request to a provider of the same API.
 
 use super::shared::{CallIds, add_cache_mark, has_token, may_have_tokens, mentions, needs_cache_marks};
-use crate::clients::anthropic::messages::BILLING_LINE;
+use crate::chat::request::conversation::BILLING_LINE;
 use crate::fit_request_to_model::params::forces_tool;
 use crate::fit_request_to_model::target_and_dropped_fields::Fit;
 use crate::fit_request_to_model::thinking::{Mode, Thinking, effort_name, effort_named};

@@ -58,6 +58,9 @@ impl Scan<'_> {
                     self.found.has_preview_search |= without_version(&name) == "web_search_preview";
                     self.hosted(hosted, tool, named());
                 }
+                Kind::Unbounded if types.len() == 1 => {
+                    self.open_tool(without_version(&name), Unbounded::UnknownPart, &named());
+                }
                 Kind::Unbounded => self.no_bound(Unbounded::UnknownPart, &named()),
             }
         }
@@ -94,6 +97,9 @@ impl Scan<'_> {
     /// Finds a hosted tool that the provider keeps for later turns. Their requests do not show it, so nothing would
     /// be reserved for its calls.
     pub(super) fn find_kept_tools(&mut self, request: Node<'_>) {
+        if self.found.has_thread {
+            self.found.without_allowance = self.found.unbounded.clone();
+        }
         let is_stored = || self.api == ClientApi::Responses && request.get("store").is_none_or(Node::is_set);
         let is_kept =
             |it: &&HostedUse| self.found.has_thread || (it.field.starts_with("input") && is_stored());
@@ -111,7 +117,7 @@ impl Scan<'_> {
             } else if is_google_name(&name, "computerUse") {
                 self.found.builtin_tools = self.found.builtin_tools.saturating_add(1);
             } else {
-                self.no_bound(Unbounded::UnlimitedCalls, &format!("tools.{}", shortened(&name)));
+                self.open_tool(&name, Unbounded::UnlimitedCalls, &format!("tools.{}", shortened(&name)));
             }
         }
     }

@@ -3,6 +3,7 @@
 use super::scan_state::Scan;
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::chat::request::image_url_media_type::is_image_url;
+use crate::chat::request::inline_media::MediaContent;
 use crate::chat::request::unbounded_cost_reason::Unbounded;
 use crate::wire::google_field_names::{google_values, is_google_name};
 use crate::wire::json_scan::borrowed_value::Node;
@@ -112,9 +113,11 @@ impl Scan<'_> {
             "document" => self.document(part),
             "document_url" | "file" | "input_file" | "video_url" => self.media(Media::File, part),
             "tool_reference" => {
+                self.found.loads_tools = true;
                 self.references.push(part.text_at("tool_name").unwrap_or_default().into_owned());
             }
             "tool_addition" => {
+                self.found.loads_tools = true;
                 let definitions = part.all("tool").flat_map(|tool| tool.all("definition"));
                 definitions.for_each(|definition| self.tools(definition, "messages.content.tool"));
             }
@@ -185,6 +188,11 @@ impl Scan<'_> {
         };
         *count = count.saturating_add(1);
         self.found.media_spans.push(part.span(self.body));
+        let content = MediaContent::of(part);
+        self.found.has_linked_media |= content == MediaContent::Linked;
+        if matches!(kind, Media::Image) {
+            self.found.image_sizes.extend(content.image_size());
+        }
     }
 }
 

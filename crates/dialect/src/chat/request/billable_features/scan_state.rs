@@ -2,12 +2,27 @@
 
 use super::hosted_tool_types::HostedUse;
 use crate::api_and_operation_enums::client_api::ClientApi;
+use crate::chat::request::inline_media::ImageSize;
 use crate::chat::request::unbounded_cost_reason::Unbounded;
-use quorate_domain::InferenceRegion;
+use crate::wire::google_field_names::is_google_name;
+use quorate_domain::{HostedTool, InferenceRegion, ToolCalls};
 use std::ops::Range;
 
 /// The longest part of a client's text that an error repeats.
 const NAME_CHARS_MAX: usize = 64;
+
+/// The tool types and the options, in any API, that switch on each kind of hosted tool. Snake case matches too.
+const OPEN_TOOLS: &[(HostedTool, &str)] = &[
+    (
+        HostedTool::WebSearch,
+        "browserSearch enableSearch enterpriseWebSearch googleSearch googleSearchRetrieval plugins searchParameters \
+         webSearch webSearchOptions webSearchPreview xSearch",
+    ),
+    (HostedTool::FileSearch, "fileSearch retrieval urlContext webFetch"),
+    (HostedTool::MapsSearch, "googleMaps"),
+    (HostedTool::CodeExecution, "codeExecution codeInterpreter container enableCodeInterpreter shell"),
+    (HostedTool::ImageGeneration, "imageGeneration"),
+];
 
 /// The billable features of one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +33,12 @@ pub(crate) struct Features {
     pub(crate) files: u32,
     /// The positions of the images, audio clips and files in the body, in order. Their bytes are not text.
     pub(crate) media_spans: Vec<Range<usize>>,
+    /// The sizes of those images that show theirs.
+    pub(crate) image_sizes: Vec<ImageSize>,
+    /// Whether the provider fetches media, which may differ from request to request.
+    pub(crate) has_linked_media: bool,
+    /// Whether a message adds a tool to the prompt that may be defined elsewhere.
+    pub(crate) loads_tools: bool,
     /// Whether the prompt has content whose size the body does not show, such as an item of an unknown type.
     pub(crate) has_opaque_content: bool,
     /// Whether the prompt has content that a counting endpoint is not shown, or leaves out.
@@ -56,6 +77,10 @@ pub(crate) struct Features {
     pub(crate) region: Option<InferenceRegion>,
     /// The first feature without a bound, and the field that asks for it.
     pub(crate) unbounded: Option<(Unbounded, String)>,
+    /// The first such feature for which no allowance can stand in either.
+    pub(crate) without_allowance: Option<(Unbounded, String)>,
+    /// `u32::MAX` for each kind of tool that has an allowance, but no bound.
+    pub(crate) open_calls: ToolCalls,
 }
 
 /// The state of one scan.
@@ -77,6 +102,9 @@ impl Features {
         audios: 0,
         files: 0,
         media_spans: Vec::new(),
+        image_sizes: Vec::new(),
+        has_linked_media: false,
+        loads_tools: false,
         has_opaque_content: false,
         is_uncountable: false,
         tools: 0,
@@ -97,6 +125,8 @@ impl Features {
         tier: None,
         region: None,
         unbounded: None,
+        without_allowance: None,
+        open_calls: ToolCalls::NONE,
     };
 
     /// Returns how many bytes of the body are images, audio clips and files.
@@ -105,10 +135,30 @@ impl Features {
     }
 }
 
-impl Scan<'_> {
+impl<'a> Scan<'a> {
+    pub(super) fn new(api: ClientApi, body: &'a [u8]) -> Self {
+        Self { api, body, found: Features::NONE.clone(), tool_bytes_max: 0, references: Vec::new() }
+    }
+
     /// Records a feature without a bound, unless there is an earlier one.
     pub(super) fn no_bound(&mut self, reason: Unbounded, field: &str) {
         self.found.unbounded.get_or_insert_with(|| (reason, field.to_owned()));
+        self.found.without_allowance.get_or_insert_with(|| (reason, field.to_owned()));
+    }
+
+    /// Records a tool without a bound. It has an allowance if its name is a known one.
+    pub(super) fn open_tool(&mut self, name: &str, reason: Unbounded, field: &str) {
+        let name = name.rsplit(':').next().unwrap_or(name);
+        let is_named = |names: &str| names.split(' ').any(|known| is_google_name(name, known));
+        let Some((tool, _)) = OPEN_TOOLS.iter().find(|(_, names)| is_named(names)) else {
+            return self.no_bound(reason, field);
+        };
+        self.found.unbounded.get_or_insert_with(|| (reason, field.to_owned()));
+        self.found.open_calls = self.found.open_calls.max(ToolCalls::NONE.plus(*tool, u32::MAX));
+        if field.starts_with("input") {
+            // The provider may keep it for later turns, whose requests do not show it.
+            self.no_bound(reason, field);
+        }
     }
 
     /// Records state that the provider stores and adds to the prompt.

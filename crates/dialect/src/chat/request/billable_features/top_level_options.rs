@@ -72,7 +72,7 @@ impl Scan<'_> {
             (_, "context_management") => self.found.has_hidden_pass |= !only_clears(value),
             (_, name) if PAID_OPTIONS.contains(&name) => {
                 if value.is_set() && value.text_at("mode").as_deref() != Some("off") {
-                    self.no_bound(Unbounded::PaidExtras, name);
+                    self.open_tool(name, Unbounded::PaidExtras, name);
                 }
             }
             (_, name) if LIMIT_OVERRIDES.contains(&name) => {
@@ -127,7 +127,9 @@ impl Scan<'_> {
             "system" => self.parts(value),
             "thread" => {
                 self.found.has_thread = true;
-                self.stored_content();
+                if value.text_at("type").as_deref() != Some("create") {
+                    self.stored_content();
+                }
             }
             "resumption" if value.all("token").next().is_some() => self.stored_content(),
             "compaction" => self.found.has_hidden_pass = true,
@@ -135,7 +137,7 @@ impl Scan<'_> {
             "inference_geo" => self.found.region = value.text().map(|name| InferenceRegion::named(&name)),
             "mcp_servers" if value.is_set() => self.hosted(HostedTool::Mcp, value, name.to_owned()),
             // Containers are billed by time, and fallbacks at the prices of other models.
-            "container" | "fallbacks" if value.is_set() => self.no_bound(Unbounded::PaidExtras, name),
+            "container" | "fallbacks" if value.is_set() => self.open_tool(name, Unbounded::PaidExtras, name),
             _ => {}
         }
     }

@@ -1,0 +1,4 @@
+//! Items for Quorate's other crates. They are unstable.
+
+pub use crate::allowances::{PAGE_TOKENS, ToolAllowance};
+pub use crate::family::{ImageRule, image_rule};
