@@ -124,3 +124,9 @@ groups:
         annotations:
           summary: "grants of dead nodes are in doubt: they count as spent until they are resolved"
           runbook: docs/operations/lost-node.md
+      - alert: QuorateAnswersCut
+        expr: sum by (job) (increase(quorate_answers_cut_by_budget_total{job="quorate"}[1h])) > 10
+        labels: {severity: ticket}
+        annotations:
+          summary: "budgets have cut more than ten answers within an hour"
+          runbook: docs/errors/cut_by_budget.md

@@ -276,3 +276,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, instance: a, severity: ticket}
             exp_annotations: {summary: "a cannot apply the objects file: its log names the cause", runbook: docs/apply.md}
+
+  - name: budgets cut an answer a minute
+    interval: 1m
+    input_series:
+      - {series: 'quorate_answers_cut_by_budget_total{job="quorate", instance="a"}', values: '0+1x20'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: QuorateAnswersCut}
+      - eval_time: 15m
+        alertname: QuorateAnswersCut
+        exp_alerts:
+          - exp_labels: {job: quorate, severity: ticket}
+            exp_annotations:
+              summary: "budgets have cut more than ten answers within an hour"
+              runbook: docs/errors/cut_by_budget.md

@@ -93,6 +93,14 @@ def test_a_vendor_that_keeps_billing_is_read_to_its_usage_for_longer_than_ten_se
         assert charge(model) == Decimal("0.029579")
 
 
+@pytest.mark.parametrize("end", [{}, {"candidates": "unreadable"}, {"error": {"message": "busy", "status": "UNAVAILABLE"}}])
+def test_a_vendor_that_keeps_billing_has_stopped_only_if_it_reports_the_failure(cluster, end):
+    word = {"candidates": [{"content": {"role": "model", "parts": [{"text": " word"}]}}]}
+    with listed_model(cluster, "gemini/gemini-2.5-pro", lambda _: (200, [word, end])) as model:
+        assert "error" in model.post("chat/completions", messages=SHORT, max_tokens=60_000, stream=True).text
+        assert (charge(model) < Decimal("0.6")) == ("error" in end)
+
+
 @pytest.mark.parametrize("stream", [False, True])
 def test_free_work_on_an_own_server_ends_with_its_client(cluster, stream):
     name, node = f"own-{stream}", cluster.nodes[0]

@@ -932,6 +932,14 @@ spec:
       for: 10m
       labels:
         severity: ticket
+    - alert: QuorateAnswersCut
+      annotations:
+        runbook: docs/errors/cut_by_budget.md
+        summary: budgets have cut more than ten answers within an hour
+      expr: sum by (job, namespace, service) (increase(quorate_answers_cut_by_budget_total{job="quorate",
+        namespace="gateway", service="prod-quorate-admin"}[1h])) > 10
+      labels:
+        severity: ticket
 
 ---
 # Source: quorate/templates/servicemonitor.yaml

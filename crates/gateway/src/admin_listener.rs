@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use quorate_catalog::{ProviderSpec, ToolDefinitions};
 use quorate_domain::Clock;
-use quorate_domain::Name;
+use quorate_domain::{KeyId, Name};
 use quorate_gateway_admin::{Admin, CallResults, ModelHealth, Probes, ProviderTest, RequestPath};
 use quorate_gateway_replica::{BoxFuture, Replica};
 use std::sync::{Arc, OnceLock};
@@ -72,6 +72,10 @@ impl RequestPath for Proxy {
 
     fn provider_outages(&self, duration: Duration) -> Vec<(Name, u64)> {
         self.outages_longer_than(duration)
+    }
+
+    fn keys_with_cut_answers(&self) -> Vec<(KeyId, String)> {
+        self.often_cut_keys()
     }
 
     fn provider_problem(&self, provider: &Name) -> Option<String> {

@@ -4,14 +4,17 @@
 //! that the provider reports, and charged the most that it can have cost if the usage is unknown. Start with
 //! [`Reserver`], then [`Settler`].
 
+mod allowances;
 mod answer_lengths;
 mod apply_settlement;
 mod budget_queue;
+mod conversations;
 mod cost_bound;
 mod expected_usage;
 pub(crate) mod jobs;
 mod learned_prompt_overheads;
 mod learned_usage_estimates;
+mod margin;
 mod meter;
 mod preview_search_fee;
 pub(crate) mod provider_budget_lookup;

@@ -3,8 +3,9 @@
 use crate::drain::Drain;
 use crate::fair_cpu_scheduling::FairTurns;
 use crate::memory_budget::MemoryBudget;
-use crate::telemetry::Metrics;
+use crate::telemetry::{CutAnswers, Metrics};
 use parking_lot::RwLockReadGuard;
+use quorate_cache::Cache;
 use quorate_catalog::Catalog;
 use quorate_domain::{Clock, MonoTime};
 use quorate_gateway_funds::Funds;
@@ -25,10 +26,13 @@ pub struct NodeContext {
     pub(crate) drain: Drain,
     pub(crate) memory: Arc<MemoryBudget>,
     pub(crate) turns: FairTurns,
+    pub(crate) cut_answers: CutAnswers,
     /// Empty if records are turned off.
     pub(crate) recording: OnceLock<Recording>,
     /// Empty unless clients may send JWTs.
     pub(crate) client_tokens: OnceLock<ClientTokens>,
+    /// Until it is set, every request bypasses the cache.
+    pub(crate) cache: OnceLock<Arc<Cache>>,
     next_request: AtomicU64,
 }
 
@@ -56,8 +60,10 @@ impl NodeContext {
             drain: Drain::default(),
             memory: Arc::default(),
             turns: FairTurns::default(),
+            cut_answers: CutAnswers::default(),
             recording: OnceLock::new(),
             client_tokens: OnceLock::new(),
+            cache: OnceLock::new(),
             next_request: AtomicU64::new(0),
         })
     }

@@ -68,7 +68,7 @@ impl Proxy {
 
     /// Caches the responses of routes that ask for it, from now on. Only the first call has an effect.
     pub fn cache_in(&self, cache: Arc<quorate_cache::Cache>) {
-        self.services.cache.get_or_init(|| cache);
+        self.services.node.cache.get_or_init(|| cache);
     }
 
     /// Refuses requests beyond this much memory from now on. Until then there is no limit.
@@ -227,7 +227,7 @@ impl Proxy {
         gauges.read_memory(node.memory.usage());
         gauges.read_credentials(targets.providers.credential_states(&targets.health));
         gauges.read_providers(self.health_checker().results());
-        if let Some(cache) = self.services.cache.get() {
+        if let Some(cache) = self.services.node.cache.get() {
             node.metrics.content.observe_cache(cache.cluster().usage());
         }
     }
@@ -235,6 +235,11 @@ impl Proxy {
     pub(crate) fn outages_longer_than(&self, duration: Duration) -> Vec<(Name, u64)> {
         let checker = self.health_checker();
         checker.health.outages.longer_than(duration, checker.node.now())
+    }
+
+    pub(crate) fn often_cut_keys(&self) -> Vec<(quorate_domain::KeyId, String)> {
+        let node = &self.services.node;
+        node.cut_answers.frequent(node.now())
     }
 
     pub(crate) fn health_of_models(&self) -> Vec<ModelHealth> {

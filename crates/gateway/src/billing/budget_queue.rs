@@ -6,12 +6,12 @@
 use crate::admission::{Admission, BudgetSet};
 use crate::error::{Denial, RequestError};
 use crate::node_context::NodeContext;
-use crate::request::Payer;
+use crate::request::{Client, Payer};
 use quorate_catalog::WithoutQuorum;
-use quorate_domain::{BudgetId, MonoTime, Span};
+use quorate_domain::{BudgetId, MonoTime, NanoUsd, Span, Tokens};
 use quorate_gateway_funds::{Funds, Refusal};
 use quorate_ledger::{Kind, Ledger};
-use quorate_wallet::{Charge, Need, Reservation};
+use quorate_wallet::{Charge, Cost, Need, Reservation};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -136,6 +136,27 @@ impl BudgetQueue {
         Ok(Queued::MayOverspend)
     }
 
+    /// Checks that no budget that `cost` needs is empty, and keeps only the permits. A new end user gets their budgets.
+    pub(super) async fn take_permits(
+        &self,
+        (payer, model): (&mut Payer, &str),
+        cost: Cost,
+        deadline: MonoTime,
+        client: &mut Client,
+    ) -> Result<(), NotReserved> {
+        // A free model needs no money.
+        let need = Need::from(Cost { tokens: Tokens::new(1), money: cost.money.min(NanoUsd::new(1)) });
+        let queued = match self.try_reserve(payer, &need) {
+            Some(reservation) => Queued::Reserved(reservation),
+            None => self.wait((payer, model), &need, deadline, client.gone()).await?,
+        };
+        if let Queued::Reserved(mut reservation) = queued {
+            payer.permits.take_from(&mut reservation, &self.node.funds);
+            self.node.funds.cancel(reservation);
+        }
+        Ok(())
+    }
+
     /// Returns whether the request may spend more than was granted: its key allows it, and the quorum is
     /// lost.
     pub(super) fn may_overspend(&self, payer: &Payer) -> bool {
@@ -211,7 +232,7 @@ impl BudgetQueue {
     }
 }
 
-fn allows_overspending(payer: &Payer) -> bool {
+pub(super) fn allows_overspending(payer: &Payer) -> bool {
     payer.key.spec.without_quorum == WithoutQuorum::Open && payer.learning_route.is_none()
 }
 

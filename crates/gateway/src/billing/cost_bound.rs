@@ -1,5 +1,6 @@
 //! Computes the most that an attempt can cost at a model, for any output limit. Pure.
 
+use super::allowances::Allowances;
 use super::expected_usage::Expected;
 use super::meter::Meter;
 use super::preview_search_fee::prices_with_search;
@@ -10,6 +11,7 @@ use crate::request::{Inference, longest_output, model_bounds};
 use quorate_catalog::{Allowance, MissingRate, ModelSpec, UsageLimits};
 use quorate_dialect::Operation;
 use quorate_dialect::chat::{ChatRequest, Unbounded};
+use quorate_dialect::internal::OpenWork;
 use quorate_domain::{
     BilledUnits, HostedTool, NanoUsd, PicoUsdPerToken, ServiceTier, Tokens, ToolCalls, Unit,
 };
@@ -25,8 +27,17 @@ pub(crate) struct Size {
     pub(crate) output: Tokens,
     /// Reserved in place of a bound for features that have none.
     pub(crate) allowance: Option<Allowance>,
+    /// Set in estimate mode, if these stand in for the bounds of hosted tools or documents.
+    pub(crate) estimate: Option<Allowances>,
     pub(crate) tier: ServiceTier,
     pub(crate) caches_for_an_hour: bool,
+}
+
+impl Size {
+    /// Checks whether the request cannot cost more than this size says.
+    pub(crate) const fn is_bound(&self) -> bool {
+        self.allowance.is_none() && self.estimate.is_none()
+    }
 }
 
 impl Inference {
@@ -104,7 +115,37 @@ impl Inference {
     /// # Errors
     /// The request has no bound at this model.
     pub(crate) fn size(&self, model: &ModelSpec, tier: Option<&str>) -> Result<Size, RequestError> {
-        let size = self.size_with(model, self.prompt_by_bytes(model)?, tier);
+        self.if_priced(model, self.size_with(model, self.prompt_by_bytes(model)?, tier))
+    }
+
+    /// Sizes a request whose hosted tools have no bound, with the catalogue's allowances for them.
+    ///
+    /// # Errors
+    /// Something else in the request has no bound either.
+    pub(super) fn size_by_estimate(
+        &self,
+        model: &ModelSpec,
+        tier: Option<&str>,
+    ) -> Result<Size, RequestError> {
+        let Some(work) = self.as_chat().map(OpenWork) else { return self.size(model, tier) };
+        self.check_bounded_by(model)?;
+        if let Some((reason, field)) = work.without_allowance() {
+            return Err(RequestError::UnboundedField { reason, field });
+        }
+        let size = self.size_with(model, work.first_prompt(&model_bounds(model))?, tier);
+        self.if_priced(model, Size { estimate: Some(Allowances::FOR_TOOLS), ..size })
+    }
+
+    /// Returns the size with the catalogue's allowances for hosted tools and documents, if those make it smaller.
+    pub(super) fn estimated(&self, model: &ModelSpec, size: &Size) -> Option<Size> {
+        let chat = self.as_chat().filter(|_| size.allowance.is_none())?;
+        let estimated = Size { estimate: Some(Allowances::of(chat, model, size.prompt)), ..*size };
+        let tokens = |size| self.bound(model, size, Tokens::ZERO).tokens;
+        (tokens(&estimated) < tokens(size)).then_some(estimated)
+    }
+
+    /// Returns the size, unless the model lacks a rate that the request asks for.
+    fn if_priced(&self, model: &ModelSpec, size: Size) -> Result<Size, RequestError> {
         let Self::Chat(request) = self else { return Ok(size) };
         let options = request.rate_options();
         if size.tier == ServiceTier::Ordinary && !options.audio_output && !options.image_output {
@@ -139,6 +180,7 @@ impl Inference {
             prompt,
             output: self.output_limit(model),
             allowance: None,
+            estimate: None,
             tier: tier.map_or(ServiceTier::Ordinary, ServiceTier::named),
             caches_for_an_hour: request.is_some_and(ChatRequest::may_cache_for_an_hour),
         }
@@ -182,12 +224,22 @@ impl Inference {
             Cost { tokens: prompt.saturating_add(output), money }.to_reserve(unit).get()
         };
         let output = chat.output_bound(Tokens::new(limit));
-        let rest = if chat.may_run_again() { BoundPart::Reruns } else { BoundPart::Reasoning };
+        let text = self.prompt_visible(model).min(size.prompt);
+        let has_allowances = self.estimated(model, size).is_some();
+        let rest = match (size.estimate, chat.may_run_again()) {
+            (Some(_), _) => BoundPart::Estimate,
+            (None, true) => BoundPart::Reruns { has_allowances },
+            (None, false) => BoundPart::Reasoning,
+        };
+        let (prompt, all) = match size.estimate {
+            Some(_) => (text, need),
+            None => (size.prompt, bound(&Size { allowance: None, ..*size }, limit)),
+        };
         let running_totals = [
-            (BoundPart::Text, one_run(self.prompt_visible(model).min(size.prompt), Tokens::ZERO)),
-            (BoundPart::Hidden, one_run(size.prompt, Tokens::ZERO)),
-            (BoundPart::Output, one_run(size.prompt, output)),
-            (rest, bound(&Size { allowance: None, ..*size }, limit)),
+            (BoundPart::Text, one_run(text, Tokens::ZERO)),
+            (BoundPart::Hidden { has_allowances }, one_run(prompt, Tokens::ZERO)),
+            (BoundPart::Output, one_run(prompt, output)),
+            (rest, all),
             (BoundPart::Allowance, need),
         ];
         let mut before = 0;
@@ -200,7 +252,7 @@ impl Inference {
     pub(super) fn meter(&self, model: &ModelSpec, size: &Size, limit: Tokens) -> Option<Box<Meter>> {
         let chat = self
             .as_chat()
-            .filter(|chat| !chat.may_run_again() && !chat.may_inherit_tools() && size.allowance.is_none())?;
+            .filter(|chat| !chat.may_run_again() && !chat.may_inherit_tools() && size.is_bound())?;
         let limits = self.usage_limits(model, size, limit);
         let may_draw = limits.image_output || model.price.image_output > Some(PicoUsdPerToken::FREE);
         (!may_draw && !limits.audio_output)
@@ -212,7 +264,10 @@ impl Inference {
         match self {
             Self::Chat(request) => {
                 let (bounds, options) = (model_bounds(model), request.rate_options());
-                let usage = request.usage_bound(&bounds, size.prompt, limit, longest_output(model));
+                let usage = size.estimate.map_or_else(
+                    || request.usage_bound(&bounds, size.prompt, limit, longest_output(model)),
+                    |allowances| allowances.usage(request, model, size.prompt, limit),
+                );
                 let audio_prompt = request.audio_bound(&bounds);
                 let seconds = model
                     .price

@@ -55,7 +55,7 @@ impl AttemptSize {
             });
         let (prompt, extent) =
             (inference.prompt_visible(model), inference.output_extent(model, lowered_limit));
-        size.allowance.is_none().then_some(Self { prompt, extent, bounded })
+        size.is_bound().then_some(Self { prompt, extent, bounded })
     }
 }
 

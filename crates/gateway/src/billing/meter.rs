@@ -1,4 +1,4 @@
-//! Bounds what an unfinished attempt has cost, at a provider that stops when its connection closes. Pure.
+//! Bounds what an unfinished attempt has cost, once its provider has stopped. Pure.
 //!
 //! The prompt costs what the provider reported for it, or else its bound. The output is at most a token for each
 //! byte that has arrived, plus what the model can generate at top speed in the time in which it showed nothing.

@@ -15,7 +15,8 @@ use std::time::Duration;
 
 /// The longest wait for a count. The rest of the request's wait timeout is left for the queue.
 const TIMEOUT: Duration = Duration::from_secs(1);
-const RESPONSE_BYTES_MAX: usize = 64 << 10;
+/// vLLM lists every token beside their count.
+const RESPONSE_BYTES_MAX: usize = 8 << 20;
 /// Anthropic calls its count an estimate that may differ slightly from the bill. One part in this many is
 /// added.
 const MARGIN_ONE_IN: u64 = 50;

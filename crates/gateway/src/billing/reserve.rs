@@ -1,12 +1,14 @@
 //! Reserves for an attempt: first on the request's own budgets, then on those of its target.
 
 use super::budget_queue::{BudgetQueue, NotReserved, Queued};
+use super::conversations::TurnKeys;
 use super::cost_bound::Size;
 use super::expected_usage::Expected;
 use super::learned_usage_estimates::{AttemptSize, Estimates};
+use super::margin::MarginQueue;
 use super::reservation::AttemptReservation;
 use super::reserve_provider_budgets::ProviderCapacity;
-use super::sizer::{Sizer, needs_a_bound, size_of};
+use super::sizer::{LONG_PROMPT, Sizer, needs_a_bound};
 use crate::admission::Admission;
 use crate::error::{Denial, RequestError};
 use crate::node_context::NodeContext;
@@ -14,7 +16,7 @@ use crate::request::{Admitted, Charged, Client, FailedAttempt};
 use crate::targets::Target;
 use quorate_catalog::Model;
 use quorate_dialect::chat::ChatRequest;
-use quorate_domain::{MonoTime, NanoUsd, Span, Tokens, Unit};
+use quorate_domain::{MonoTime, Span, Tokens, Unit};
 use quorate_gateway_funds::{Cause as Shortage, Refusal};
 use quorate_ledger::{Budget, Reserve};
 use quorate_routing::Cause;
@@ -89,20 +91,10 @@ impl Reserver {
         model: &Model,
         client: &mut Client,
     ) -> Result<(), FailedAttempt> {
-        // A free model needs no money.
-        let most = self.need(request, model, size_of(request, &model.spec).ok().flatten()).most;
-        let need = Need::from(Cost { tokens: Tokens::new(1), money: NanoUsd::new(most.money.get().min(1)) });
-        let queued = if let Some(reservation) = self.queue.try_reserve(&request.payer, &need) {
-            Ok(Queued::Reserved(reservation))
-        } else {
-            let deadline = self.node.now().plus(Span::of(request.options.budget_wait));
-            self.queue.wait(request.payer_and_model(), &need, deadline, client.gone()).await
-        };
-        if let Queued::Reserved(mut reservation) = queued.map_err(|it| self.not_reserved(request, it))? {
-            request.payer.permits.take_from(&mut reservation, &self.node.funds);
-            self.node.funds.cancel(reservation);
-        }
-        Ok(())
+        let most = self.need(request, model, self.sizer.size(request, &model.spec).ok().flatten()).most;
+        let deadline = self.node.now().plus(Span::of(request.options.budget_wait));
+        let taken = self.queue.take_permits(request.payer_and_model(), most, deadline, client).await;
+        taken.map_err(|reason| self.not_reserved(request, reason))
     }
 
     fn not_reserved(&self, request: &mut Admitted, reason: NotReserved) -> FailedAttempt {
@@ -130,22 +122,36 @@ impl Reserver {
     ) -> Result<AttemptReservation, NotReserved> {
         let model = &*target.model;
         self.sizer.set_terms(request, target);
-        let size = size_of(request, &model.spec)?;
-        if size.is_none_or(|size| self.sizer.room_if_crowding(request, &model.spec, &size).is_none()) {
+        let size = self.sizer.size(request, &model.spec)?;
+        let is_crowding =
+            size.is_some_and(|size| self.sizer.room_if_crowding(request, &model.spec, &size).is_some());
+        let is_long = is_crowding && size.is_some_and(|size| size.prompt > LONG_PROMPT);
+        let turns = needs_a_bound(&request.payer.budgets)
+            .then(|| TurnKeys::of(&self.node, request, target, is_long))
+            .flatten();
+        if !is_crowding
+            && size.is_none_or(|size| {
+                size.estimate.is_none() && !self.sizer.crowds_target(request, target, &size)
+            })
+        {
             let need = self.need(request, model, size);
             if let Some(reservation) = self.queue.try_reserve(&request.payer, &need) {
-                return Ok(self.hold(request, (target, size), reservation, (need.most, None)));
+                return Ok(self
+                    .hold(request, (target, size), reservation, (need.most, None))
+                    .with_turns(turns));
             }
         }
         // Boxed, since few requests get here and its state is large.
-        Box::pin(self.count_and_queue(request, target, size, client)).await
+        let reserved =
+            Box::pin(self.count_and_queue(request, (target, turns.as_deref()), size, client)).await?;
+        Ok(reserved.with_turns(turns))
     }
 
     /// Counts the prompt, limits the request to its fair share, and queues. One timeout covers both waits.
     async fn count_and_queue(
         &self,
         request: &mut Admitted,
-        target: &Target,
+        (target, turns): (&Target, Option<&TurnKeys>),
         by_bytes: Option<Size>,
         client: &mut Client,
     ) -> Result<AttemptReservation, NotReserved> {
@@ -161,14 +167,16 @@ impl Reserver {
             Some(size) => tokio::select! {
                 biased;
                 () = client.gone() => return Err(NotReserved::ClientGone),
-                counted = self.sizer.counted(request, target, size) => Some(counted),
+                counted = self.sizer.counted(request, (target, turns), size) => Some(self.sizer.estimated(request, target, counted)),
             },
             None => None,
         };
         let (size, _claim) = counted.map(|size| self.sizer.fair_share(request, &model.spec, size)).unzip();
-        let need = self.need(request, model, size);
         let deadline = started.plus(Span::of(request.options.budget_wait));
-        let queued = self.queue_for_whole_answer(request, (model, size), (need, deadline), client).await;
+        let queued = match size.filter(|size| size.estimate.is_some()) {
+            Some(size) => self.queue_for_estimate(request, (target, size), deadline, client).await,
+            None => self.queue_for_bound(request, (target, size), deadline, client).await,
+        };
         self.node.metrics.budget_wait(self.node.now().since(started));
         if let Err(NotReserved::Refused(Refusal::Denied { budget, need, .. })) = &queued {
             let charge =
@@ -177,7 +185,39 @@ impl Reserver {
                 request.inference.largest_part(&model.spec, &size, (charge.unit, need.get()))
             });
         }
-        match queued? {
+        queued
+    }
+
+    async fn queue_for_estimate(
+        &self,
+        request: &mut Admitted,
+        (target, size): (&Target, Size),
+        deadline: MonoTime,
+        client: &mut Client,
+    ) -> Result<AttemptReservation, NotReserved> {
+        let Self { node, queue, sizer, estimates, .. } = self;
+        let queue = MarginQueue { node, queue, sizer, estimates, model: &target.model, deadline };
+        let Some((reservation, size, margin)) = queue.reserve(request, size, client).await? else {
+            return self.overspend(request, target).await;
+        };
+        let (inference, model) = (&request.inference, &target.model.spec);
+        let lowered = inference.covered_limit(model, &size, &reservation).map(|(limit, _)| limit);
+        lowered.inspect(|_| self.node.metrics.output_limited());
+        let estimate = inference.bound(model, &size, size.output);
+        let mut reserved = self.hold(request, (target, Some(size)), reservation, (estimate, lowered));
+        reserved.margin = Some(Box::new(margin));
+        Ok(reserved)
+    }
+
+    async fn queue_for_bound(
+        &self,
+        request: &mut Admitted,
+        (target, size): (&Target, Option<Size>),
+        deadline: MonoTime,
+        client: &mut Client,
+    ) -> Result<AttemptReservation, NotReserved> {
+        let need = self.need(request, &target.model, size);
+        match self.queue_for_whole_answer(request, (&target.model, size), (need, deadline), client).await? {
             Queued::Reserved(reservation) => {
                 Ok(self.fit_output_limit(request, (target, size), reservation, need.most)?)
             }
@@ -230,7 +270,7 @@ impl Reserver {
     ) -> Result<AttemptReservation, NotReserved> {
         let model = &*target.model;
         // A new budget may need a bound where the earlier ones did not.
-        let size = size_of(request, &model.spec)?;
+        let size = self.sizer.size(request, &model.spec)?;
         let need = self.need(request, model, size);
         let reservation = self.queue.overspend(&request.payer, &need).await?;
         Ok(self.hold(request, (target, size), reservation, (need.most, None)))
@@ -255,7 +295,11 @@ impl Reserver {
         if size.is_none() && needs_a_bound(&request.payer.budgets) {
             // The budget was created while the request queued, and nothing was reserved for its usage.
             self.node.funds.cancel(reservation);
-            return Err(size_of(request, &model.spec).err().unwrap_or(RequestError::QuotaUnavailable));
+            return Err(self
+                .sizer
+                .size(request, &model.spec)
+                .err()
+                .unwrap_or(RequestError::QuotaUnavailable));
         }
         let lowered = size.and_then(|size| request.inference.covered_limit(&model.spec, &size, &reservation));
         if let Some((_, bound)) = &lowered {
@@ -276,16 +320,18 @@ impl Reserver {
     ) -> AttemptReservation {
         request.payer.permits.take_from(&mut reservation, &self.node.funds);
         reservation.estimated().inspect(|tokens| self.node.metrics.estimated(*tokens));
-        if size.is_some_and(|size| size.allowance.is_some()) {
+        if size.is_some_and(|size| !size.is_bound()) {
             self.node.metrics.admitted_by_allowance();
         }
         let (inference, model) = (&request.inference, &*target.model);
-        let metered =
-            size.filter(|_| target.stops_when_closed(inference.is_stream()) && !request.is_background());
+        let stops_when_closed = target.stops_when_closed(inference.is_stream());
+        let is_vendors_stream = inference.is_stream() && target.vendor().is_some();
+        let metered = size.filter(|_| (stops_when_closed || is_vendors_stream) && !request.is_background());
         AttemptReservation {
             reservation,
             bound,
             assumed: bound,
+            stops_when_closed,
             meter: metered
                 .and_then(|size| inference.meter(&model.spec, &size, lowered_limit.unwrap_or(size.output))),
             lowered_limit,
@@ -293,6 +339,8 @@ impl Reserver {
             request_slot: None,
             turn: None,
             job: None,
+            margin: None,
+            turn_keys: None,
             workload: inference.workload(),
             always_searches: inference
                 .as_chat()

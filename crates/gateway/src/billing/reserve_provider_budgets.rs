@@ -8,9 +8,10 @@
 use super::budget_queue::{BudgetQueue, window_ends_in};
 use super::cost_bound::Size;
 use super::learned_usage_estimates::Estimates;
+use super::margin::Margin;
 use super::provider_budget_lookup;
 use super::reservation::AttemptReservation;
-use super::sizer::{bounded_size, needs_a_bound};
+use super::sizer::{bounded_size, needs_a_bound, targets_take_estimates};
 use crate::admission::{Admission, BudgetSet};
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
@@ -79,12 +80,19 @@ impl ProviderCapacity {
             return Ok(reserved);
         }
         let size = bounded_size(request, &target.model.spec);
-        let need = self.need(request, &budgets, (&target.model, size.as_ref().ok()), reserved.bound);
+        let estimated = reserved.margin.as_deref_mut().and_then(|it| self.for_estimate(it, target, &budgets));
+        let need = self.need(
+            request,
+            &budgets,
+            (&target.model, size.as_ref().ok()),
+            estimated.unwrap_or(reserved.bound),
+        );
         let taken = match size {
             // A request without a bound reserves nothing, so it would pass a budget that is spent.
             Err(unbounded)
                 if lacks_only_a_limit(&unbounded, &budgets)
-                    || provider_budget_lookup::target_has_spend_limit(&self.node, target) =>
+                    || (estimated.is_none()
+                        && provider_budget_lookup::target_has_spend_limit(&self.node, target)) =>
             {
                 Err(FailedAttempt::skipped(Cause::Unsuited, unbounded))
             }
@@ -111,6 +119,17 @@ impl ProviderCapacity {
                 Err(failed)
             }
         }
+    }
+
+    /// Returns what an estimated attempt reserves if its target has a spend limit: its bound, or its whole margin.
+    fn for_estimate(&self, margin: &mut Margin, target: &Target, budgets: &[Charge]) -> Option<Cost> {
+        provider_budget_lookup::target_has_spend_limit(&self.node, target).then_some(())?;
+        if !targets_take_estimates(&self.node) {
+            margin.has_strict_budget = true;
+            return margin.bound;
+        }
+        margin.budgets.extend(budgets.iter().map(|it| it.budget));
+        Some(margin.cost)
     }
 
     /// Counts an attempt that is about to be sent. Providers count the requests that they reject, too.

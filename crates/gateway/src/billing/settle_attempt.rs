@@ -41,7 +41,7 @@ impl Settler {
     /// Charges the usage that the provider reported, or else what `without_usage` says.
     pub(crate) async fn settle(
         &self,
-        reserved: AttemptReservation,
+        mut reserved: AttemptReservation,
         usage: ReportedUsage,
         target: &Target,
         without_usage: WithoutUsage,
@@ -53,10 +53,12 @@ impl Settler {
             return Box::pin(self.settle_background(reserved, billable, target, without_usage)).await;
         }
         let tokens = billable.as_ref().map(token_counts).unwrap_or_default();
+        let mut turn = None;
         let settlement = match (billable, without_usage) {
             (Some(usage), _) => {
                 if without_usage != WithoutUsage::Nothing {
                     self.learn(&reserved, &usage, target);
+                    turn = reserved.turn_keys.take().map(|keys| Box::pin(keys.store(&self.node, usage)));
                 }
                 Settlement::Reported(self.price(&usage, reserved.workload, target))
             }
@@ -66,7 +68,11 @@ impl Settler {
                 Settlement::Assumed { at_least: reserved.assumed }
             }
         };
-        Charged { tokens, ..self.apply(reserved, settlement).await }
+        let charged = self.apply(reserved, settlement).await;
+        if let Some(store) = turn {
+            store.await;
+        }
+        Charged { tokens, ..charged }
     }
 
     /// Settles the job of a background response if its usage is known already. Otherwise it is polled later.
@@ -105,7 +111,20 @@ impl Settler {
 
     /// Applies a settlement. The attempt's permits are released only after its charge is durable.
     async fn apply(&self, reserved: AttemptReservation, settlement: Settlement) -> Charged {
-        let AttemptReservation { reservation, bound, assumed, permits, job, turn, .. } = reserved;
+        let AttemptReservation {
+            mut reservation, mut bound, mut assumed, permits, job, turn, margin, ..
+        } = reserved;
+        if let Some(margin) = margin.filter(|_| matches!(settlement, Settlement::Assumed { .. })) {
+            // Unknown usage is charged the estimate, without the margin.
+            let mut held = reservation.split_budgets(|budget| margin.budgets.contains(&budget));
+            let total = settlement.charged(bound).total();
+            self.node.funds.shrink(&mut held, &total);
+            reservation.join(held);
+            if margin.has_strict_budget {
+                // Each budget is then charged all that it still holds.
+                (bound, assumed) = (total, total);
+            }
+        }
         // A settlement never assumes less than the bound that it is given.
         let bound = if assumed == bound || job.is_some() { bound } else { Cost::NOTHING };
         if let Some(estimated) = reservation.estimated() {

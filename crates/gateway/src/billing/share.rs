@@ -22,6 +22,7 @@ pub(crate) struct Balance {
     pub(crate) left: u64,
     /// The part of that which this node's requests have reserved.
     pub(crate) reserved: u64,
+    pub(crate) is_rate_limit: bool,
     /// The most that a request can get by waiting. Only a rate limit has more than is left.
     pub(crate) attainable: u64,
 }

@@ -2,6 +2,7 @@
 //!
 //! A request that fits its budgets many times over is only sized by its bytes.
 
+use super::conversations::TurnKeys;
 use super::cost_bound::Size;
 use super::learned_usage_estimates::Estimates;
 use super::share::{Balance, Room, WHOLE_ANSWER, largest};
@@ -14,9 +15,9 @@ use crate::request::{Admitted, Inference};
 use crate::targets::Target;
 use http::HeaderMap;
 use parking_lot::Mutex;
-use quorate_catalog::{Allowance, ModelSpec, UnknownFields};
+use quorate_catalog::{Allowance, BoundMode, ModelSpec, UnknownFields};
 use quorate_dialect::chat::{BoundOptions, ChatRequest, Unbounded};
-use quorate_domain::{BudgetId, ServiceTier, Tokens, Unit};
+use quorate_domain::{BudgetId, ServiceTier, Subject, Tokens, Unit};
 use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost};
 use smallvec::SmallVec;
@@ -25,7 +26,7 @@ use std::sync::Arc;
 
 /// Counting a shorter prompt frees too little to be worth a round trip, unless the request does not fit at
 /// all.
-const LONG_PROMPT: Tokens = Tokens::new(2_048);
+pub(super) const LONG_PROMPT: Tokens = Tokens::new(2_048);
 /// Vertex AI takes the service tier in this header.
 const VERTEX_TIER: &str = "x-vertex-ai-llm-shared-request-type";
 
@@ -75,6 +76,7 @@ impl Sizer {
             && chat.output_limit().is_none()
             && !target.provider.dialect().requires_output_limit()
             && is_bounded();
+        chat.set_image_rule(|| quorate_prices::internal::image_rule(&target.model.spec));
         chat.set_bound_options(BoundOptions {
             rules,
             adds_output_limit: rules.lacks_output_max && takes_output_limit,
@@ -86,6 +88,57 @@ impl Sizer {
         });
     }
 
+    /// Sizes a request by its bytes. Returns `None` if it has no bound and none of its budgets needs one.
+    ///
+    /// # Errors
+    /// The request has no bound, a budget needs one, and no allowance applies.
+    pub(crate) fn size(&self, request: &Admitted, model: &ModelSpec) -> Result<Option<Size>, RequestError> {
+        let error = match bounded_size(request, model) {
+            Ok(size) => return Ok(Some(size)),
+            Err(error) => error,
+        };
+        let (inference, budgets, tier) =
+            (&request.inference, &request.payer.budgets, tier_in(&request.forwarded_headers));
+        let estimated = self.allows_estimates(request).then(|| inference.size_by_estimate(model, tier));
+        match request.payer.bound_policy().allowance.filter(|allowance| covers(*allowance, budgets)) {
+            // The target's budgets may take an estimate.
+            _ if !needs_a_bound(budgets) => Ok(estimated.and_then(Result::ok)),
+            // A session has no single end at which an overrun would stop.
+            _ if matches!(inference, Inference::Turn(_)) => Err(error),
+            Some(allowance) => Ok(Some(inference.size_by_allowance(model, tier, allowance))),
+            None => match estimated.unwrap_or(Err(error)) {
+                Err(RequestError::Unbounded(reason)) => {
+                    Err(RequestError::UnboundedField { reason, field: field_of(request, reason) })
+                }
+                size => size.map(Some),
+            },
+        }
+    }
+
+    /// Puts allowances in place of the bounds that crowd the request's budgets, if its mode permits that.
+    pub(crate) fn estimated(&self, request: &Admitted, target: &Target, size: Size) -> Size {
+        let model = &target.model.spec;
+        let is_wanted = self.allows_estimates(request)
+            && (self.room_if_crowding(request, model, &size).is_some()
+                || self.crowds_target(request, target, &size));
+        is_wanted.then(|| request.inference.estimated(model, &size)).flatten().unwrap_or(size)
+    }
+
+    /// Checks whether hosted tools or documents crowd the target's own budgets, and those take estimates.
+    pub(super) fn crowds_target(&self, request: &Admitted, target: &Target, size: &Size) -> bool {
+        let (inference, model) = (&request.inference, &target.model.spec);
+        let is_crowded =
+            |room: Room| !room.fits(inference.bound(model, size, size.output), parallel(request));
+        (size.prompt >= model.context_tokens || inference.as_chat().is_some_and(ChatRequest::may_run_again))
+            && targets_take_estimates(&self.node)
+            && self.room(&provider_budget_lookup::of_target(&self.node, target)).is_some_and(is_crowded)
+    }
+
+    /// The key's mode does not apply to shadows and samples, which other budgets pay for.
+    fn allows_estimates(&self, request: &Admitted) -> bool {
+        !request.payer.is_shadow && self.node.catalog().bound_mode(&request.payer.key) == BoundMode::Estimate
+    }
+
     /// Returns the room in the request's budgets if the request is large enough to crowd out others there.
     pub(crate) fn room_if_crowding(
         &self,
@@ -94,7 +147,11 @@ impl Sizer {
         size: &Size,
     ) -> Option<Room> {
         let chat = request.inference.as_chat()?;
-        if size.output <= WHOLE_ANSWER && size.prompt <= LONG_PROMPT && !chat.has_hosted_tools() {
+        if size.output <= WHOLE_ANSWER
+            && size.prompt <= LONG_PROMPT
+            && !chat.has_hosted_tools()
+            && size.estimate.is_none()
+        {
             return None;
         }
         let room = self.room(&request.payer.budgets)?;
@@ -110,7 +167,7 @@ impl Sizer {
     ///
     /// Grants count as left wherever they are, since the ledger recalls them. Reservations on other nodes are
     /// not known here. An error only makes a share too large or too small: the wallet still reserves exactly.
-    fn balances(&self, budgets: &[Charge]) -> Option<SmallVec<[Balance; 4]>> {
+    pub(super) fn balances(&self, budgets: &[Charge]) -> Option<SmallVec<[Balance; 4]>> {
         let mut bounded = budgets
             .iter()
             .filter(|charge| charge.reserve == Reserve::Bound && counts_usage(charge))
@@ -127,6 +184,7 @@ impl Sizer {
                 unit: charge.unit,
                 left,
                 reserved: wallet.reserved(charge.budget, account.window().id).get(),
+                is_rate_limit: spec.kind.refill().is_some(),
                 attainable: spec.kind.refill().map_or(left, |_| spec.limit.get()),
             })
         };
@@ -135,9 +193,14 @@ impl Sizer {
 
     /// Replaces the byte-based bound of the prompt with a token count, if one is available in time.
     ///
-    /// The tokenizer counts text. The provider is asked only where the bytes would get the request limited or
-    /// rejected.
-    pub(crate) async fn counted(&self, request: &Admitted, target: &Target, size: Size) -> Size {
+    /// The tokenizer counts text. Other nodes are asked for the last turn's usage, and then the provider for its
+    /// count, only where the request would otherwise be limited or rejected.
+    pub(super) async fn counted(
+        &self,
+        request: &Admitted,
+        (target, turns): (&Target, Option<&TurnKeys>),
+        size: Size,
+    ) -> Size {
         if size.allowance.is_some() || !needs_a_bound(&request.payer.budgets) {
             return size;
         }
@@ -149,11 +212,16 @@ impl Sizer {
         let began = self.node.now();
         let tokenized =
             self.counter.count(&request.inference, &target.model, &limit, &self.node.metrics).await;
-        let size = Size { prompt: tokenized.unwrap_or(size.prompt), ..size };
-        let shows_its_size = size.prompt <= request.inference.prompt_visible(&target.model.spec);
-        if (tokenized.is_some() && shows_its_size)
-            || !self.needs_provider_count(request, &target.model.spec, &size)
+        let (model, mut size) =
+            (&target.model.spec, Size { prompt: tokenized.unwrap_or(size.prompt), ..size });
+        if let Some(turns) = turns.filter(|_| self.needs_count(request, target, &size))
+            && let Some(bound) =
+                turns.prompt_bound(&self.node, request, model, self.allows_estimates(request)).await
         {
+            size.prompt = size.prompt.min(bound);
+        }
+        let shows_its_size = size.prompt <= request.inference.prompt_visible(model);
+        if (tokenized.is_some() && shows_its_size) || !self.needs_count(request, target, &size) {
             return size;
         }
         let limit =
@@ -162,14 +230,16 @@ impl Sizer {
         Size { prompt: by_provider.map_or(size.prompt, |counted| counted.min(size.prompt)), ..size }
     }
 
-    fn needs_provider_count(&self, request: &Admitted, model: &ModelSpec, size: &Size) -> bool {
+    fn needs_count(&self, request: &Admitted, target: &Target, size: &Size) -> bool {
+        let model = &target.model.spec;
         let Some(room) = self.room(&request.payer.budgets) else { return false };
         let shortest = size.output.min(request.options.output_tokens_min);
         let fits =
             |size: &Size, limit, requests| room.fits(request.inference.bound(model, size, limit), requests);
         let is_crowding = size.prompt > LONG_PROMPT && !fits(size, size.output, parallel(request));
         // A key whose budget is spent must not keep the provider busy with counts.
-        let could_fit = fits(&Size { prompt: Tokens::ZERO, ..*size }, shortest, 1);
+        let could_fit =
+            fits(&self.estimated(request, target, Size { prompt: Tokens::ZERO, ..*size }), shortest, 1);
         could_fit && (is_crowding || !fits(size, shortest, 1))
     }
 
@@ -190,6 +260,8 @@ impl Sizer {
         let fits =
             |inference: &Inference, requests| room.fits(inference.bound(model, &size, floor), requests);
         if request.inference.as_chat().is_some_and(ChatRequest::has_hosted_tools) {
+            // Estimated requests take turns, so none gives up calls for another.
+            let parallel = if size.estimate.is_some() { 1 } else { parallel };
             // A limit that the client chose is lowered only if it takes more than half of the room.
             lower_calls(&mut request.inference, |terms| &mut terms.default_calls, |it| fits(it, parallel));
             lower_calls(
@@ -234,27 +306,9 @@ impl Sizer {
     }
 }
 
-/// Sizes a request by its bytes. Returns `None` if it has no bound and none of its budgets needs one.
-///
-/// # Errors
-/// The request has no bound, a budget needs one, and its key has no allowance.
-pub(crate) fn size_of(request: &Admitted, model: &ModelSpec) -> Result<Option<Size>, RequestError> {
-    let inference = &request.inference;
-    let allowance =
-        request.payer.bound_policy().allowance.filter(|allowance| covers(*allowance, &request.payer.budgets));
-    match (bounded_size(request, model), allowance) {
-        (Ok(size), _) => Ok(Some(size)),
-        (Err(_), _) if !needs_a_bound(&request.payer.budgets) => Ok(None),
-        // A session has no single end at which an overrun would stop.
-        (Err(error), _) if matches!(inference, Inference::Turn(_)) => Err(error),
-        (Err(_), Some(allowance)) => {
-            Ok(Some(inference.size_by_allowance(model, tier_in(&request.forwarded_headers), allowance)))
-        }
-        (Err(RequestError::Unbounded(reason)), None) => {
-            Err(RequestError::UnboundedField { reason, field: field_of(request, reason) })
-        }
-        (Err(error), None) => Err(error),
-    }
+/// The budgets of providers, models and credentials are the whole cluster's, so they follow only its mode.
+pub(super) fn targets_take_estimates(node: &NodeContext) -> bool {
+    node.catalog().options_of(&Subject::Cluster).bounds.mode == Some(BoundMode::Estimate)
 }
 
 /// Checks whether an allowance reserves something on every budget of tokens or money.

@@ -43,12 +43,18 @@ pub struct Denial {
 pub(crate) enum BoundPart {
     Text,
     /// Content whose size the body does not show.
-    Hidden,
+    Hidden {
+        has_allowances: bool,
+    },
     Output,
     /// Reasoning that the output limit does not cover.
     Reasoning,
     /// Further runs of the model, and the fees of tools.
-    Reruns,
+    Reruns {
+        has_allowances: bool,
+    },
+    /// The catalogue's allowances, and the margin that is held on top.
+    Estimate,
     Allowance,
 }
 
@@ -63,19 +69,28 @@ pub(crate) struct DenialDetails {
 impl BoundPart {
     /// Returns what the part is for, and how to make it smaller.
     const fn texts(self) -> (&'static str, &'static str) {
+        const ESTIMATE: &str = "leave these out, have an operator set bounds.mode to estimate";
         match self {
             Self::Text => ("the prompt", "shorten the prompt"),
-            Self::Hidden => (
+            Self::Hidden { has_allowances } => (
                 "media, files or stored context, whose size the request does not show",
-                "leave these out (the model's media_tokens_max can bound media and files)",
+                if has_allowances {
+                    ESTIMATE
+                } else {
+                    "leave these out (the model's media_tokens_max can bound media and files)"
+                },
             ),
             Self::Output => ("the output", "ask for fewer output tokens"),
             Self::Reasoning => {
                 ("reasoning, which this model does not count towards the output limit", "use another model")
             }
-            Self::Reruns => (
+            Self::Reruns { has_allowances } => (
                 "the further runs of the model that hosted tools, compaction or pro mode need",
-                "leave these out (the key's bounds.hosted_tool_result_tokens can bound hosted tools)",
+                if has_allowances { ESTIMATE } else { "leave these out" },
+            ),
+            Self::Estimate => (
+                "hosted tools or documents, which run one request at a time near the limit",
+                "leave these out",
             ),
             Self::Allowance => ("the key's bounds.allowance", "have the allowance lowered"),
         }

@@ -103,8 +103,8 @@ pub enum RequestError {
     Unbounded(#[from] Unbounded),
     /// A field of the request asks for something without a bound, and its key has no allowance.
     #[error(
-        "a hard budget needs an upper bound of the cost, and '{field}' has none: {reason}; {}, or have an operator set bounds.allowance on the key, in each unit of its budgets",
-        remedy(*.reason, .field)
+        "a hard budget needs an upper bound of the cost, and '{field}' has none: {reason}; {}, or have an operator set {}bounds.allowance on the key, in each unit of its budgets",
+        remedy(*.reason, .field), estimate_hint(*.reason)
     )]
     UnboundedField {
         /// The reason why there is no bound.
@@ -247,5 +247,13 @@ fn remedy(reason: Unbounded, field: &str) -> &'static str {
         "model" => "use another model",
         _ if reason == Unbounded::NoOutputLimit => "set it",
         _ => "leave it out",
+    }
+}
+
+const fn estimate_hint(reason: Unbounded) -> &'static str {
+    if matches!(reason, Unbounded::UnknownPart | Unbounded::PaidExtras | Unbounded::UnlimitedCalls) {
+        "bounds.mode to estimate, which admits searches, code and image tools, or else "
+    } else {
+        ""
     }
 }

@@ -76,7 +76,7 @@ async fn look_up_with(
         && is_cacheable(endpoint, request)
         && safe_to_replay::has_no_side_effects(&services.node, endpoint, &controls, request)
         && !services.targets.forwards_credential(&request.route.spec);
-    let Some(cache) = services.cache.get().filter(|_| is_used) else {
+    let Some(cache) = services.node.cache.get().filter(|_| is_used) else {
         exchange.notes().cache = Some(CacheStatus::Bypass);
         return if only_if_cached { Err(ContentError::NotCached.into()) } else { Ok(Cached::Miss(None)) };
     };

@@ -78,6 +78,13 @@ impl ExchangeGuard {
         if error == Some(ErrorCode::Overloaded.as_str()) {
             self.node.metrics.request_overloaded();
         }
+        if error == Some(CUT_BY_BUDGET)
+            && !self.exchange.is_child
+            && let Some(key) = &self.exchange.key
+        {
+            self.node.metrics.answer_cut();
+            self.node.cut_answers.record(key.id, self.node.now());
+        }
         log(&self.exchange, status, outcome.ending, error);
         let failure = error
             .filter(|_| self.node.recording.get().is_some())

@@ -32,7 +32,7 @@ impl OwnerStore {
         let catalog = node.catalog();
         let origin = catalog.cache_origin(key, &route.name);
         Some(Self {
-            cache: Arc::clone(services.cache.get()?),
+            cache: Arc::clone(services.node.cache.get()?),
             clock: Arc::clone(&node.clock),
             kind,
             owner: catalog.owner_tag(key)?,

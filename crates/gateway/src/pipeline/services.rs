@@ -11,7 +11,6 @@ use crate::mcp_servers::McpServers;
 use crate::node_context::NodeContext;
 use crate::request_caps_and_timeouts::Limits;
 use crate::targets::Targets;
-use quorate_cache::Cache;
 use quorate_gateway_admin::KeyReports;
 use quorate_upstream::Upstream;
 use std::sync::{Arc, OnceLock};
@@ -36,8 +35,6 @@ pub(crate) struct Services {
     pub(crate) jobs: Jobs,
     pub(super) deduplicator: Deduplicator,
     pub(crate) detectors: Detectors,
-    /// Until it is set, every request bypasses the cache.
-    pub(crate) cache: OnceLock<Arc<Cache>>,
     pub(crate) key_reports: KeyReports,
 }
 
@@ -60,7 +57,6 @@ impl Services {
             learner: Learner::default(),
             jobs: Jobs::new(&node),
             detectors: Detectors::default(),
-            cache: OnceLock::new(),
             key_reports: KeyReports::default(),
             node,
             limits,

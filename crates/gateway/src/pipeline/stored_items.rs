@@ -51,7 +51,7 @@ pub(super) async fn resolve_references(
         let expected = "a list with at most 4096 item references";
         return Err(InvalidRequest::WrongType { field: "input", expected }.into());
     }
-    let cache = services.cache.get().ok_or(RequestError::NotReady)?;
+    let cache = services.node.cache.get().ok_or(RequestError::NotReady)?;
     let owners: Vec<_> = services.node.catalog().owner_tags(key).collect();
     let (mut items, mut bytes, bytes_max) = (Vec::new(), body.bytes().len(), services.limits.body_bytes_max);
     for ids in ids.chunks(LOOKUP_BATCH) {

@@ -30,7 +30,7 @@ pub(super) async fn inherit_values(
 ) {
     let name = |(HiddenTurns::Response(name) | HiddenTurns::Compaction(name))| name;
     let names: Vec<_> = HiddenTurns::in_request(&request.body).into_iter().map(name).collect();
-    let Some(cache) = services.cache.get().filter(|_| !names.is_empty()) else { return };
+    let Some(cache) = services.node.cache.get().filter(|_| !names.is_empty()) else { return };
     let owners: Vec<_> = services.node.catalog().owner_tags(&request.payer.key).collect();
     for entry in look_up(cache, KIND, &owners, &names).await {
         if let Some(pairs) = entry.and_then(|entry| serde_json::from_slice(&entry.body()?).ok()) {

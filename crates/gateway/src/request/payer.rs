@@ -34,8 +34,8 @@ pub struct Payer {
     pub(crate) learning_route: Option<Name>,
     /// Set if it pays for a tool instead of a model.
     pub(crate) tool_call: Option<Box<ToolCall>>,
-    /// The budgets that need nothing more: they have counted an earlier part of the request.
-    counted: Vec<BudgetId>,
+    /// The budgets that need nothing more: they have counted an earlier part of the request, or it holds their margin.
+    pub(crate) counted: Vec<BudgetId>,
     pays_only_requests: bool,
     background_wait: Option<Box<BackgroundWait>>,
 }

@@ -58,9 +58,11 @@ pub struct Metrics {
     prompts_counted: Counter,
     provider_counts: Counter,
     provider_counts_failed: Counter,
+    last_turn_bounds: Counter,
     overheads_raised: Counter,
     allowances: Counter,
     outputs_limited: Counter,
+    answers_cut: Counter,
     overspending: Counter,
     limits_ignored: Counter,
     usage_missing: IndexedFamily<UsageFaultLabel, Counter>,
@@ -115,9 +117,11 @@ impl Metrics {
             prompts_counted: Counter::default(),
             provider_counts: Counter::default(),
             provider_counts_failed: Counter::default(),
+            last_turn_bounds: Counter::default(),
             overheads_raised: Counter::default(),
             allowances: Counter::default(),
             outputs_limited: Counter::default(),
+            answers_cut: Counter::default(),
             overspending: Counter::default(),
             limits_ignored: Counter::default(),
             usage_missing: IndexedFamily::new(
@@ -168,9 +172,11 @@ impl Metrics {
         registry.register("prompts_counted", "Prompts that were tokenized because local grants did not cover their bound by bytes", self.prompts_counted.clone());
         registry.register("provider_counts", "Calls to providers' token counting endpoints, made before limiting or rejecting a request", self.provider_counts.clone());
         registry.register("provider_counts_failed", "Token counting calls that failed or timed out, so that the prompt kept its bound by bytes", self.provider_counts_failed.clone());
+        registry.register("prompts_bounded_by_last_turn", "Prompts that were bounded by the usage of an earlier turn of their conversation", self.last_turn_bounds.clone());
         registry.register("prompt_overheads_raised", "Times that a model's prompt overhead was raised because the billed prompt exceeded its bound", self.overheads_raised.clone());
-        registry.register("requests_by_allowance", "Attempts without a bound that reserved their key's allowance instead", self.allowances.clone());
+        registry.register("requests_by_allowance", "Attempts that reserved an allowance instead of a bound: their key's, or the catalogue's in estimate mode", self.allowances.clone());
         registry.register("answers_cut_short", "Responses whose output limit was lowered to fit a budget", self.outputs_limited.clone());
+        registry.register("answers_cut_by_budget", "Responses that ended at an output limit which a budget had lowered", self.answers_cut.clone());
         registry.register("requests_overspending", "Requests that spent without a grant because the quorum was lost and their key allows it", self.overspending.clone());
         registry.register("limits_ignored", "Streams that were ended because the provider ignored the output limit", self.limits_ignored.clone());
         registry.register("usage_missing", "Responses without valid usage, whose cost was assumed, by reason", self.usage_missing.family());
@@ -293,6 +299,10 @@ impl Metrics {
         self.provider_counts_failed.inc_by((!succeeded).into());
     }
 
+    pub(crate) fn bounded_by_last_turn(&self) {
+        self.last_turn_bounds.inc();
+    }
+
     pub(crate) fn overhead_raised(&self) {
         self.overheads_raised.inc();
     }
@@ -315,6 +325,10 @@ impl Metrics {
 
     pub(crate) fn output_limited(&self) {
         self.outputs_limited.inc();
+    }
+
+    pub(crate) fn answer_cut(&self) {
+        self.answers_cut.inc();
     }
 
     pub(crate) fn overspends(&self) {

@@ -41,8 +41,8 @@ pub(super) async fn open(
         let with_unit = |budget: BudgetId| Some((budget, ledger.budget(budget)?.spec().unit));
         reserved.reservation.taken().filter_map(|(budget, ..)| with_unit(budget)).collect()
     };
-    let (models, bound) =
-        (vec![details.add_model(&target.model.spec)], (reserved.bound.tokens, reserved.bound.money));
+    let bound = reserved.largest_bound();
+    let (models, bound) = (vec![details.add_model(&target.model.spec)], (bound.tokens, bound.money));
     details.add_group(RequestGroup {
         route,
         models,

@@ -87,7 +87,7 @@ async fn read_buffered(
     sent: SentAttempt,
     response: UpstreamResponse,
 ) -> Result<ProviderResponse, FailedAttempt> {
-    let (services, SentAttempt { target, reserved, mut disconnect, .. }) = (state.services, sent);
+    let (services, SentAttempt { target, mut reserved, mut disconnect, .. }) = (state.services, sent);
     let UpstreamResponse { status, mut headers, body, .. } = response;
     let read = tokio::select! {
         biased;
@@ -110,6 +110,7 @@ async fn read_buffered(
         check_response(&mut body, state.exchange.api, state.request.inference.operation());
     let did_work = summary.error.is_none() || summary.is_broken_off;
     let without_usage = if did_work { WithoutUsage::Assumed } else { WithoutUsage::Nothing };
+    reserved.note_response_id(|| summary.id.clone());
     let charged = services.settler.settle(reserved, summary.usage, &target, without_usage).await;
     if let Some(error) = &summary.error {
         return Err(settle_failure::embedded_error(services, &target, error, (headers, body), charged));

@@ -178,7 +178,7 @@ fn disconnect_policy(
     }
     if target.is_free_own_model() {
         policy.await_usage_for(Duration::ZERO);
-    } else if let Some(meter) = &reserved.meter {
+    } else if let Some(meter) = reserved.closing_meter() {
         policy.await_usage_for(meter.worthwhile_wait(&target.model.spec));
     }
     policy

@@ -11,6 +11,7 @@ use quorate_dialect::StreamDecoder;
 use quorate_dialect::chat::{
     RelayedBytes, ReportedUsage, StreamError, StreamReader, UsageChunk, UsageCoverage, without_comments,
 };
+use quorate_dialect::internal::UNREADABLE_EVENT;
 use quorate_domain::{Clock, MonoTime, PicoUsdPerToken, Tokens};
 use quorate_upstream::{AttemptError, UpstreamBody, UpstreamResponse};
 use quorate_wallet::Cost;
@@ -106,7 +107,7 @@ impl EventStream {
             };
             self.buffered.extend_from_slice(&without_comments(&events.forward));
             self.final_event = events.last;
-            if self.attempt.reserved.meter.is_some() && self.body.prompt_usage().is_some() {
+            if self.attempt.reserved.closing_meter().is_some() && self.body.prompt_usage().is_some() {
                 self.attempt.disconnect.await_usage_for(Duration::ZERO);
             }
             let seen = self.reader.progress();
@@ -164,8 +165,12 @@ impl EventStream {
     /// Sets the charge of a stream that closes now without its final usage. That includes any output beyond its
     /// limit, and is at least the provider's running total.
     pub(in crate::pipeline) fn note_closed(&mut self, now: MonoTime) {
+        // Any vendor has stopped when it reports that the response has failed.
+        let seen = self.reader.progress();
+        self.attempt.reserved.stops_when_closed |=
+            seen.error.as_ref().is_some_and(|error| error.message != UNREADABLE_EVENT);
         self.attempt.note_closed(self.body.prompt_usage().as_ref(), now);
-        let (seen, model) = (self.reader.progress(), &self.attempt.target.model.spec);
+        let model = &self.attempt.target.model.spec;
         let excess = self.extent.excess(seen.min_tokens());
         let running_total = seen.usage.found().map_or(Cost::NOTHING, |usage| chat_cost(&usage, model));
         let rate = model.price.highest_output_rate();

@@ -37,7 +37,7 @@ impl SentAttempt {
     /// Notes that the provider's connection closes now, which limits the charge without usage. `prompt` is what
     /// the provider has reported for the prompt.
     pub(in crate::pipeline) fn note_closed(&mut self, prompt: Option<&Usage>, now: MonoTime) {
-        if let Some(meter) = &self.reserved.meter {
+        if let Some(meter) = self.reserved.closing_meter() {
             self.reserved.assumed = meter.cost(&self.target.model.spec, prompt, now.since(self.sent_to.at));
         }
     }

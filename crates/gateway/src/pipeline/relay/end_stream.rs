@@ -229,6 +229,7 @@ async fn settle(
         exchange.response_id = stream.reader.chunk_head().map(|head| head.id);
         exchange.note_generation(|| stream.reader.generation());
     }
+    stream.attempt.reserved.note_response_id(|| stream.reader.chunk_head().map(|head| head.id));
     let EventStream { body, attempt, .. } = *stream;
     if is_truncated {
         // Close the provider's connection before its permit is released (I11).
