@@ -110,6 +110,12 @@ def test_a_wrong_mode_is_named(admin, path, body, error):
     refuses(admin, "POST", path, body, error=error)
 
 
+@pytest.mark.parametrize("bounds", ["estimate", None, ["estimate"]])
+def test_bounds_must_be_a_table(admin, bounds):
+    for call in (("PUT", "/cluster/settings"), ("PUT", "/teams/t"), ("POST", "/keys"), ("POST", "/apply")):
+        refuses(admin, *call, {"bounds": bounds}, error="bounds: expected a table")
+
+
 @pytest.mark.parametrize("role", ["org_admin", "team_admin", "member"])
 def test_a_scoped_role_only_tightens_a_key(cluster, admin, org, role):
     own = {"owner": {"user": org.loose}}
@@ -119,8 +125,10 @@ def test_a_scoped_role_only_tightens_a_key(cluster, admin, org, role):
     assert caller.key(**own)["effective_bounds_mode"] == "estimate"
     path = f"/keys/{admin.key(**own, **ESTIMATE)['id']}"
     caller.call("PUT", path, own | ESTIMATE | {"label": "renamed"})
-    assert caller.call("POST", f"{path}/rotate", {})["bounds"]["mode"] == "estimate"
+    refuses(caller, "POST", f"{path}/rotate", {})
+    caller.call("POST", f"/keys/{admin.key(**own)['id']}/rotate", {})
     caller.call("PUT", path, own | STRICT)
+    caller.call("POST", f"{path}/rotate", {})
     for looser in (ESTIMATE, {}, {"bounds": {"mode": None}}):
         refuses(caller, "PUT", path, own | looser)
 
@@ -130,7 +138,7 @@ def test_a_scoped_role_cannot_loosen_a_team(org):
     refuses(org.admin, "POST", "/teams", {"name": unique("new")} | place | ESTIMATE)
     refuses(org.admin, "PUT", f"/teams/{org.strict}", place)
     refuses(org.admin, "DELETE", f"/teams/{org.strict}")
-    refuses(org.admin, "POST", "/offboard", {"subject": f"team:{org.strict}"})
+    refuses(org.admin, "POST", "/offboard", {"subject": f"team:{org.strict}"}, error="403 .*offboard a team whose")
     org.admin.call("POST", "/offboard", {"subject": f"team:{org.loose}"})
     assert "bounds" not in org.admin.call("PUT", f"/teams/{org.loose}", place)
 
@@ -145,6 +153,60 @@ def test_a_scoped_role_cannot_loosen_by_moving_users(admin, org):
     org.admin.call("POST", "/users", {"name": unique("new"), "team": org.loose})
     admin.key(owner={"user": org.loose}, **ESTIMATE)
     refuses(org.admin, "PUT", f"/users/{org.loose}", {"team": org.strict})
+
+
+def test_a_scoped_role_cannot_rotate_its_way_to_estimates(admin, org):
+    for fields in ({"owner": {"team": org.strict}, **ESTIMATE}, {"owner": {"user": org.strict, "team": org.loose}}):
+        refuses(org.admin, "POST", f"/keys/{admin.key(**fields)['id']}/rotate", {})
+
+
+def test_a_key_in_an_estimating_team_keeps_its_user_from_strict_places(org):
+    key = org.admin.key(owner={"user": org.loose, "team": org.loose})
+    for place in ({"team": org.strict}, {"organisation": org.name}):
+        refuses(org.admin, "PUT", f"/users/{org.loose}", place)
+    org.admin.revoke(key)
+    org.admin.call("PUT", f"/users/{org.loose}", {"team": org.strict})
+
+
+def test_an_export_unsets_a_later_mode_of_the_cluster(tmp_path):
+    file = tmp_path / "export.toml"
+    with running(NodeFile(tmp_path, found=True)) as node:
+        file.write_text(node.run("export").stdout)
+        node.admin.call("PUT", "/cluster/settings", ESTIMATE)
+        node.shown("apply", file, "--prune")
+        assert modes(node.admin) == {}
+
+
+def warns_of(file, subject):
+    def is_logged():
+        lines = (file.folder / "node.log").read_text().splitlines()
+        return any("`quorate apply`" in it and subject in it for it in lines)
+
+    eventually(is_logged, what=f"a warning about {subject}")
+
+
+def test_a_restart_only_warns_of_modes_that_differ(tmp_path):
+    file = NodeFile(tmp_path, found=True)
+    file.before = FILE
+    with running(file) as node:
+        assert run("config", "validate", file.path).returncode == 0
+        node.admin.call("PUT", "/cluster/settings", {})
+        node.admin.call("PUT", "/organisations/acme", {})
+    with running(file) as node:
+        warns_of(file, "cluster")
+        warns_of(file, "org:acme")
+        assert modes(node.admin) == {"search": "estimate", "app": "strict"}
+
+
+def test_level_4_neither_stores_nor_shows_a_mode(tmp_path):
+    file = NodeFile(tmp_path, found=True)
+    file.env, file.before = {**os.environ, "QUORATE_LEVELS": "1-4"}, 'bounds.mode = "estimate"'
+    for _ in ("founding", "restart"):
+        with running(file) as node:
+            warns_of(file, "cluster")
+            assert "bounds" not in node.admin.get("/export")
+            assert not any("effective_bounds_mode" in it for it in (node.admin.key(), *node.admin.items("/keys")))
+        (tmp_path / "node.log").unlink()
 
 
 def test_files_set_export_and_unset_modes(tmp_path):
@@ -199,7 +261,7 @@ def test_only_the_mode_waits_for_finalize(tmp_path):
     file = NodeFile(tmp_path, found=True)
     file.env, file.before = {**os.environ, "QUORATE_LEVELS": "1-4"}, FILE
     ended = file.refused()
-    assert ended.returncode == 78 and "needs level 5" in ended.stderr
+    assert ended.returncode == 78 and "needs level 5" in ended.stderr and "bounds.mode of " in ended.stderr
     file.env, file.before = None, ""
     writes = [
         ("POST", "/keys", {"budgets": [BUDGET], **ESTIMATE}),

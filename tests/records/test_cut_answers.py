@@ -26,7 +26,7 @@ def test_three_cuts_by_a_budget_fire_an_alert_also_before_finalize(tmp_path, req
         eventually(lambda: node.admin.items("/alerts"), what="an alert")
         (alert,) = node.admin.items("/alerts")
         assert (alert["kind"], alert["subject"], alert["state"]) == ("answers_cut", f"key:{key['id']}", "firing")
-        assert "often" in alert["message"]
+        assert "often" in alert["message"] and "those that it shares" in alert["message"]
         assert "quorate_answers_cut_by_budget_total 5\n" in httpx.get(f"{node.admin_url}/metrics").text
         # An older node would reject this receiver, and so diverge.
         with pytest.raises(Refused, match="level_too_low"):

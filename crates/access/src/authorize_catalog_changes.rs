@@ -2,7 +2,6 @@
 
 use crate::permission::Permission;
 use crate::rights::{Denied, Rights};
-use quorate_catalog::internal::Options;
 use quorate_catalog::{
     AccessChange, AllowedModels, ApiKey, Catalog, Change, Invitation, KeySpec, McpAccess, Owner,
     ReceiverSpec, Role, TeamSpec, UserSpec,
@@ -41,7 +40,8 @@ impl Rights {
                 };
                 let tags: BTreeSet<_> = key.spec.tags.iter().filter(counts).cloned().collect();
                 let tags = tags.try_into().expect("they are no more than the key has");
-                self.check_new_key(catalog, key.role, &KeySpec { tags, mcp, ..key.spec.clone() })
+                self.check_new_key(catalog, key.role, &KeySpec { tags, mcp, ..key.spec.clone() })?;
+                self.check_mode_of_rotated_key(catalog, &key)
             }
             Change::RevokeKey { id, .. } => self.managed_key(catalog, *id).map(drop),
             Change::PutTeam { spec, .. } => self.check_team(catalog, spec),
@@ -292,7 +292,7 @@ impl Rights {
         self.check_tenant(catalog, &team)?;
         // The caller could create it again, enabled and without its options.
         self.check_switch(catalog.teams().get(name).and_then(|it| it.spec.disabling_role()), None)?;
-        self.check_options(catalog, &team, &Options::default())
+        self.check_options_of_deleted_team(catalog, &team)
     }
 
     fn check_user(&self, catalog: &Catalog, user: &UserSpec) -> Result<(), Denied> {

@@ -4,8 +4,8 @@
 
 use crate::rights::{Denied, Rights};
 use quorate_catalog::internal::{BoundOptions, ExtraChanges, Options};
-use quorate_catalog::{BoundMode, Catalog, Owner, Role, UserSpec};
-use quorate_domain::{Name, Subject};
+use quorate_catalog::{ApiKey, BoundMode, Catalog, Owner, Role, UserSpec};
+use quorate_domain::Subject;
 
 impl Rights {
     /// Checks the extra changes of a command. [`Self::check_change`] must accept the write of each key and
@@ -18,12 +18,7 @@ impl Rights {
         options.iter().try_for_each(|(subject, new)| self.check_options(catalog, subject, new))
     }
 
-    pub(crate) fn check_options(
-        &self,
-        catalog: &Catalog,
-        subject: &Subject,
-        new: &Options,
-    ) -> Result<(), Denied> {
+    fn check_options(&self, catalog: &Catalog, subject: &Subject, new: &Options) -> Result<(), Denied> {
         if self.role == Role::Admin {
             return Ok(());
         }
@@ -35,6 +30,31 @@ impl Rights {
             looseness(*mode) <= looseness(old.bounds.mode),
             "may not set bounds.mode to estimate, or remove a strict one; ask an admin",
         )
+    }
+
+    /// Checks that the caller may unset the options of a team, as its deletion does.
+    pub(crate) fn check_options_of_deleted_team(
+        &self,
+        catalog: &Catalog,
+        team: &Subject,
+    ) -> Result<(), Denied> {
+        self.ensure(
+            self.check_options(catalog, team, &Options::default()).is_ok(),
+            "may not delete or offboard a team whose bounds.mode is strict; ask an admin",
+        )
+    }
+
+    /// Checks that the caller, who learns the new secret, could have created a key in this mode.
+    pub(crate) fn check_mode_of_rotated_key(&self, catalog: &Catalog, key: &ApiKey) -> Result<(), Denied> {
+        self.ensure(
+            !sets_estimate(catalog, key),
+            "may not rotate a key that sets bounds.mode to estimate; ask an admin",
+        )?;
+        if uses_estimates(catalog, key) {
+            self.check_mode_of_new_key(catalog, &key.spec.owner)
+        } else {
+            Ok(())
+        }
     }
 
     /// Checks that a new key does not spend a strict user's budgets through another team.
@@ -51,7 +71,7 @@ impl Rights {
         let (old, home) = (catalog.users().get(&user.name).map(|it| it.spec.parents()), user.parents());
         let loosens = match old {
             Some(old) if old.team == home.team => false,
-            _ if is_strict(catalog, &home) => home.team.is_some() && brings_estimates(catalog, &user.name),
+            _ if is_strict(catalog, &home) => brings_estimates(catalog, user),
             Some(old) => is_strict(catalog, &old),
             // Budgets outlast their user, whose earlier team is not known.
             None => {
@@ -85,8 +105,19 @@ fn is_strict(catalog: &Catalog, owner: &Owner) -> bool {
     catalog.options_above(owner).find_map(|it| it.bounds.mode).unwrap_or_default() == BoundMode::Strict
 }
 
-/// Returns whether a key that follows its user to another team sets `estimate` itself.
-fn brings_estimates(catalog: &Catalog, user: &Name) -> bool {
-    let mut following = catalog.keys_of_user(user).filter(|key| key.spec.owner.team.is_none());
-    following.any(|key| catalog.options_of(&Subject::Key(key.id)).bounds.mode == Some(BoundMode::Estimate))
+/// Returns whether a user who moves to a strict place brings estimates along. A key that names a team keeps
+/// its mode, and any other key brings the mode that it sets to the new team.
+fn brings_estimates(catalog: &Catalog, user: &UserSpec) -> bool {
+    catalog.keys_of_user(&user.name).any(|key| match key.spec.owner.team {
+        Some(_) => uses_estimates(catalog, key),
+        None => user.team.is_some() && sets_estimate(catalog, key),
+    })
+}
+
+fn sets_estimate(catalog: &Catalog, key: &ApiKey) -> bool {
+    catalog.options_of(&Subject::Key(key.id)).bounds.mode == Some(BoundMode::Estimate)
+}
+
+fn uses_estimates(catalog: &Catalog, key: &ApiKey) -> bool {
+    key.role == Role::Client && !key.is_revoked() && catalog.bound_mode(key) == BoundMode::Estimate
 }

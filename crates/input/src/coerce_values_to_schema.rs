@@ -58,6 +58,10 @@ impl<'a> Walk<'a> {
                 }
                 Ok(())
             }
+            // Deserialisation would read a list's items as the fields. Some encoders write an empty table as `[]`.
+            _ if field == "bounds" && allows(&schemas, "object") && *value != json!([]) => {
+                Err("expected a table, with a field such as `mode`".to_owned())
+            }
             Value::Array(items) => {
                 let schemas: Vec<_> = schemas.iter().filter_map(|schema| schema.get("items")).collect();
                 items

@@ -3,7 +3,7 @@
 use crate::error::CliError;
 use crate::output::{Output, tell};
 use clap::Subcommand;
-use quorate_node::Settings;
+use quorate_node::ConfigFile;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -27,8 +27,9 @@ impl ConfigCommand {
             output.sentence(&format!("{schema:#}"), &schema);
             return Ok(());
         };
+        let (settings, _) = ConfigFile::read(&file)?.settings_and_options()?;
         // Only a warning, because the node may run with another environment.
-        let warnings = Settings::load(&file)?.beginning.unresolved_credentials();
+        let warnings = settings.beginning.unresolved_credentials();
         warnings.iter().for_each(|warning| tell(&format!("warning: {warning}")));
         output.sentence(&format!("{} is valid", file.display()), &json!({ "file": file, "valid": true }));
         Ok(())

@@ -116,7 +116,10 @@ impl Admin {
             Incident {
                 kind: "answers_cut",
                 subject: subject.to_string(),
-                message: format!("a budget has cut the answers of {label} {how_often}: raise its limit"),
+                message: format!(
+                    "a budget has cut the answers of {label} {how_often}: check the budgets of the key \
+                     and those that it shares, such as its team's"
+                ),
             }
         };
         self.request_path.get().into_iter().flat_map(|it| it.keys_with_cut_answers()).map(incident).collect()

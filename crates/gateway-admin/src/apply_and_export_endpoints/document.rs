@@ -4,7 +4,9 @@ use super::key_entry::KeyEntry;
 use crate::budgets::parse_definition::{AmountInput, BudgetInput};
 use crate::error::AdminError;
 use crate::request::body::{JsonBody, deserialize};
-use quorate_catalog::internal::{ExtraChanges, ListedOptions, Options, add_options_to_schema, option_names};
+use quorate_catalog::internal::{
+    ExtraChanges, ListedOptions, OptionTable, Options, add_options_to_schema, option_names,
+};
 use quorate_catalog::{
     Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec,
     ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
@@ -50,6 +52,19 @@ pub struct Document {
 }
 
 impl Document {
+    /// Pairs the tenants of a document or a node's file with their options. This function is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn tenant_options(
+        organisations: &[OrganisationSpec],
+        teams: &[TeamSpec],
+        listed: &ListedOptions,
+    ) -> OptionTable {
+        let organisations = organisations.iter().map(|it| Subject::Organisation(it.name.clone()));
+        let teams = teams.iter().map(|it| Subject::Team(it.name.clone()));
+        organisations.zip(listed.organisations.clone()).chain(teams.zip(listed.teams.clone())).collect()
+    }
+
     /// Returns the changes that make the catalogue match the document. Objects that already match do not
     /// change.
     #[must_use]
@@ -118,10 +133,8 @@ impl ApplyRequest {
         let (limits, objects) =
             fields.into_iter().partition(|(name, _)| ["keys", "budgets", "spent"].contains(&name.as_str()));
         let objects: Document = deserialize(Value::Object(objects))?;
+        let tenants = Document::tenant_options(&objects.organisations, &objects.teams, &listed).into_iter();
         let limits = KeysAndBudgets { key_options: listed.keys, ..deserialize(Value::Object(limits))? };
-        let organisations = objects.organisations.iter().map(|it| Subject::Organisation(it.name.clone()));
-        let teams = objects.teams.iter().map(|it| Subject::Team(it.name.clone()));
-        let tenants = organisations.zip(listed.organisations).chain(teams.zip(listed.teams));
         let extra = tenants.chain(names_cluster.then_some((Subject::Cluster, cluster))).into();
         Ok(Self { objects, limits, extra, tables })
     }

@@ -12,6 +12,7 @@ use crate::error::AdminError;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
+use quorate_catalog::internal::LEVEL_OPTIONS;
 use quorate_catalog::{
     ApiKey, Catalog, GuardrailSpec, KeySpec, McpServerSpec, OrganisationSpec, PromptSpec, RouteSpec,
     TeamSpec, UserSpec, Weights,
@@ -56,6 +57,7 @@ fn document(replica: &dyn Replica) -> Value {
     let servers: Vec<_> =
         catalog.mcp_servers().values().map(|it| shortest(json!(it.spec.masked()), &read_server)).collect();
     let receivers: Vec<_> = catalog.receivers().values().map(|it| it.spec.masked()).collect();
+    let level = replica.membership().read().level();
     let objects = json!({
         "providers": catalog.providers().values().map(|it| shortest(json!(it.spec.masked()), &read_provider)).collect::<Value>(),
         "models": models.map(|it| shortest(it, &|value| quorate_prices::read_model(value).ok())).collect::<Value>(),
@@ -70,6 +72,8 @@ fn document(replica: &dyn Replica) -> Value {
         "receivers": Some(receivers).filter(|it| !it.is_empty()),
         "keys": keys.into_values().map(|(it, budgets)| key(&catalog, it, budgets)).collect::<Value>(),
         "budgets": budgets,
+        // The empty table unsets a mode that is set after the export. An older node would reject it.
+        "bounds": (level >= LEVEL_OPTIONS).then(Map::new),
     });
     catalog.options_of(&Subject::Cluster).added_to(objects)
 }

@@ -39,6 +39,7 @@ pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, filter }: Listing<KeyQuery>,
 ) -> Result<impl IntoResponse, AdminError> {
+    let level = admin.replica()?.membership().read().level();
     let (lock, now) = (admin.replica()?.catalog(), admin.clock.wall());
     let catalog = lock.read();
     let visible = catalog
@@ -49,7 +50,7 @@ pub(crate) async fn list(
     let visible: Vec<_> = visible.map(|(id, key)| (id.get(), Arc::clone(key))).collect();
     drop(catalog);
     let selected = page.select(Order::Ascending, visible, |key| search_text(key, &lock.read(), now))?;
-    Ok(selected.respond(|key| to_json(&key, &lock.read(), now)))
+    Ok(selected.respond(|key| to_json(&key, &lock.read(), level, now)))
 }
 
 pub(crate) async fn show(
@@ -169,6 +170,7 @@ async fn take_read_only_fields(
     }
     admin.catch_up().await?;
     caller.check_scope(admin, &Subject::Key(id))?;
+    let level = admin.replica()?.membership().read().level();
     let (catalog, object) = (admin.replica()?.catalog().read(), ObjectId::Key(id));
     let key = catalog.key(id).ok_or_else(|| AdminError::Missing(object.to_string()))?;
     let read_at =
@@ -176,7 +178,7 @@ async fn take_read_only_fields(
     if let Some(expected) = read_at.filter(|it| *it != key.revision) {
         return Err(AdminError::Catalog(Rejection::Changed { object, expected, actual: key.revision }));
     }
-    let stored = to_json(&key, &catalog, admin.clock.wall());
+    let stored = to_json(&key, &catalog, level, admin.clock.wall());
     match given.iter().find(|(name, value)| stored[*name] != *value) {
         Some((name, _)) => {
             Err(AdminError::Body(format!("{name}: is {}, which an update cannot change", stored[*name])))
@@ -314,9 +316,10 @@ fn respond(
     id: KeyId,
     extra: OneTimeFields<'_>,
 ) -> Result<Response, AdminError> {
+    let level = admin.replica()?.membership().read().level();
     let catalog = admin.replica()?.catalog().read();
     let key = catalog.key(id).ok_or_else(|| AdminError::Missing(ObjectId::Key(id).to_string()))?;
-    let mut body = to_json(&key, &catalog, admin.clock.wall());
+    let mut body = to_json(&key, &catalog, level, admin.clock.wall());
     if let Value::Object(fields) = &mut body {
         fields.extend(extra.secret.map(|text| ("secret".to_owned(), json!(text.expose()))));
         if let Some(scope) = extra.stopped_in.filter(|_| key.role.is_delegated()) {

@@ -2,6 +2,7 @@
 
 use crate::json_response;
 use quorate_access::Rights;
+use quorate_catalog::internal::LEVEL_OPTIONS;
 use quorate_catalog::{AllowedModels, ApiKey, Catalog, KeySpec, KeyState, Owner, Role};
 use quorate_domain::{LogTime, Name, Subject};
 use serde_json::{Map, Value, json};
@@ -39,10 +40,11 @@ pub(super) const READ_ONLY: [&str; 9] = [
 /// The field with the `bounds.mode` that a client key sets or inherits. An update ignores it.
 pub(super) const EFFECTIVE_MODE: &str = "effective_bounds_mode";
 
-pub(super) fn to_json(key: &ApiKey, catalog: &Catalog, now: LogTime) -> Value {
+pub(super) fn to_json(key: &ApiKey, catalog: &Catalog, level: u32, now: LogTime) -> Value {
     let (state, until, revoked_at) = state(key, catalog, now);
     let mut object = catalog.options_of(&Subject::Key(key.id)).added_to(settings(&key.spec));
-    if key.role == Role::Client && !key.is_revoked() {
+    // Below that level, the key may be written back to an older node, which rejects the field.
+    if level >= LEVEL_OPTIONS && key.role == Role::Client && !key.is_revoked() {
         object[EFFECTIVE_MODE] = json!(catalog.bound_mode(key));
     }
     let references = [

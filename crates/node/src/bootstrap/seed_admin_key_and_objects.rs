@@ -91,6 +91,9 @@ impl ClusterInit {
             Founder::Caller(caller) => drop(caller.send(self.found_for_caller().await)),
         }
         self.encrypt_new_cluster().await?;
+        if is_new {
+            self.seed_cluster_options().await?;
+        }
         create_missing_objects(
             &*self.replica,
             &self.initial_state,
@@ -98,7 +101,27 @@ impl ClusterInit {
             &self.keyring,
             self.clock.wall(),
         )
-        .await
+        .await?;
+        let differing = self.initial_options.differing_in(&self.replica.catalog().read());
+        for subject in differing {
+            tracing::warn!(
+                %subject,
+                "ignoring a bounds.mode in the configuration file that differs from the stored one: to change \
+                 it, run `quorate apply` with the file"
+            );
+        }
+        Ok(())
+    }
+
+    /// Writes the options of a new cluster, if its level can store them.
+    ///
+    /// A restart must not repeat this, because it cannot tell whether an operator has unset them.
+    async fn seed_cluster_options(&self) -> anyhow::Result<()> {
+        let (extra, level) = (self.initial_options.of_cluster(), self.replica.membership().read().level());
+        if extra.level() > level {
+            return Ok(());
+        }
+        apply_changes(&*self.replica, Vec::new(), extra, level).await
     }
 
     /// Returns the first admin key, which is in a file before it is committed. A key that is stored nowhere,
@@ -192,7 +215,7 @@ async fn create_missing_objects(
     let level = replica.membership().read().level();
     let mut changes = initial_state.missing_in(&replica.catalog().read(), level, now);
     keyring.encrypt_changes(&replica.catalog().read(), &mut changes)?;
-    let extra = initial_options.missing_in(&replica.catalog().read(), &changes);
+    let extra = initial_options.of_created(&replica.catalog().read(), &changes);
     check_level(&changes, &extra, level)?;
     // The file was read for the newest level, at which a self-hosted model needs no price.
     quorate_prices::prepare(&replica.catalog().read(), &changes, level)
@@ -232,11 +255,12 @@ async fn apply_changes(
 
 /// Rejects a file that uses a setting which the cluster cannot store before `upgrade finalize`.
 fn check_level(changes: &[Change], extra: &ExtraChanges, level: u32) -> Result<(), InitialStateRejected> {
-    let released = changes.iter().map(|change| (change.to_string(), change.level()));
-    let mut all = released.chain(extra.descriptions().map(|change| (change, extra.level())));
-    let Some((change, needs)) = all.find(|(_, needs)| *needs > level) else { return Ok(()) };
+    let released = changes.iter().map(|change| (format!("`{change}` uses a setting that"), change.level()));
+    let options = extra.options.keys().map(|subject| (format!("bounds.mode of {subject}"), extra.level()));
+    let mut all = released.chain(options);
+    let Some((setting, needs)) = all.find(|(_, needs)| *needs > level) else { return Ok(()) };
     Err(InitialStateRejected(format!(
-        "`{change}` uses a setting that needs level {needs}, and the cluster is at level {level}; leave the setting out \
+        "{setting} needs level {needs}, and the cluster is at level {level}; leave the setting out \
          until all nodes run this release and you have run `quorate upgrade finalize`"
     )))
 }

@@ -5,7 +5,7 @@ use crate::config::secret_reference;
 use quorate_catalog::internal::{ExtraChanges, ListedOptions, OptionTable, Options, options_subject};
 use quorate_catalog::{Catalog, Change};
 use quorate_domain::Subject;
-use quorate_gateway::admin::KeyEntry;
+use quorate_gateway::admin::{Document, KeyEntry};
 
 /// The options that the founding node gives to the cluster, and to the objects that it creates.
 #[derive(Clone, Debug, Default)]
@@ -18,9 +18,7 @@ pub struct InitialOptions {
 impl InitialOptions {
     /// Pairs the options that are set with their objects.
     pub(crate) fn new(config: &Config, cluster: Options, listed: ListedOptions) -> Self {
-        let organisations = config.organisations.iter().map(|it| Subject::Organisation(it.name.clone()));
-        let teams = config.teams.iter().map(|it| Subject::Team(it.name.clone()));
-        let named = organisations.zip(listed.organisations).chain(teams.zip(listed.teams));
+        let named = Document::tenant_options(&config.organisations, &config.teams, &listed).into_iter();
         let named = named.chain([(Subject::Cluster, cluster)]).filter(|(_, it)| !it.is_empty()).collect();
         let mut keys: Vec<_> =
             config.keys.iter().cloned().zip(listed.keys).filter(|(_, it)| !it.is_empty()).collect();
@@ -37,14 +35,28 @@ impl InitialOptions {
         self.named.is_empty() && self.keys.is_empty()
     }
 
-    /// Returns the options of the objects that `creations` create, and the cluster's if it has none.
-    pub(crate) fn missing_in(&self, catalog: &Catalog, creations: &[Change]) -> ExtraChanges {
-        let mut declared = self.named.clone();
-        for (entry, options) in &self.keys {
-            declared.extend(entry.resolve(catalog).map(|key| (Subject::Key(key.id), options.clone())));
-        }
-        let cluster = Some(Subject::Cluster).filter(|it| catalog.options_of(it).is_empty());
-        let subjects = creations.iter().filter_map(options_subject).chain(cluster);
-        subjects.filter_map(|subject| declared.remove_entry(&subject)).into()
+    /// Returns the options of the objects that `creations` create.
+    pub(crate) fn of_created(&self, catalog: &Catalog, creations: &[Change]) -> ExtraChanges {
+        let mut declared = self.declared(catalog);
+        creations.iter().filter_map(|it| declared.remove_entry(&options_subject(it)?)).into()
+    }
+
+    /// Returns the options of the cluster, if the file sets any.
+    pub(crate) fn of_cluster(&self) -> ExtraChanges {
+        self.named.get(&Subject::Cluster).map(|it| (Subject::Cluster, it.clone())).into()
+    }
+
+    /// Returns the subjects whose stored options differ from those that the file sets.
+    pub(crate) fn differing_in(&self, catalog: &Catalog) -> Vec<Subject> {
+        catalog.effective_changes(&self.declared(catalog).into()).options.into_keys().collect()
+    }
+
+    /// Returns the options by subject, except those of revoked keys.
+    fn declared(&self, catalog: &Catalog) -> OptionTable {
+        let keys = self.keys.iter().filter_map(|(entry, options)| {
+            let id = entry.resolve(catalog).ok()?.id;
+            catalog.key(id).is_none_or(|key| !key.is_revoked()).then(|| (Subject::Key(id), options.clone()))
+        });
+        keys.chain(self.named.clone()).collect()
     }
 }

@@ -25,6 +25,8 @@ pub const OBJECT_TABLES: [&str; 12] = [
     "budgets",
 ];
 const PROBLEMS_MAX: usize = 100;
+const OPTIONS_WOULD_BE_LOST: &str = "bounds.mode cannot be kept in `Settings`; use `ConfigFile::settings_and_options` \
+    and `quorate_node::internal::serve_with_options`, or set the mode through the admin API";
 
 /// Returns whether a table holds objects or options of the cluster. All others hold settings of one node.
 #[must_use]
@@ -49,7 +51,7 @@ impl Settings {
     /// Reads and validates a configuration file.
     ///
     /// # Errors
-    /// Every problem in the file.
+    /// Every problem in the file. A `bounds.mode` is one, as [`ConfigFile::settings`] explains.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         ConfigFile::read(path)?.settings()
     }
@@ -76,11 +78,14 @@ impl ConfigFile {
         if value.get("model_list").is_some() {
             return Err(failed("this is LiteLLM's YAML: convert it with `quorate import litellm FILE`"));
         }
+        if let Value::Object(tables) = &mut value {
+            tables.retain(|name, table| name != "$schema" && !table.is_null());
+        }
         let problems = normalize(&mut value, schemars::schema_for!(Config).as_value());
         let Value::Object(written) = value else { return Err(failed("it must be a table of settings")) };
         let (tables, file_paths, lacks_objects) = Default::default();
         let mut file = Self { path: path.to_owned(), document, tables, file_paths, lacks_objects, problems };
-        for (name, value) in written.iter().filter(|(name, value)| *name != "$schema" && !value.is_null()) {
+        for (name, value) in &written {
             match value.as_array().filter(|_| OBJECT_TABLES.contains(&name.as_str())) {
                 Some(items) if name == "routes" => {
                     let routes =
@@ -135,13 +140,17 @@ impl ConfigFile {
         &self.tables
     }
 
-    /// Validates the file as a node's configuration. [`Settings`] has no place for `bounds.mode`, so a program
-    /// that calls [`serve`](crate::serve) must set that through the admin API or `[apply]`.
+    /// Validates the file as a node's configuration.
     ///
     /// # Errors
-    /// Every problem in the file.
+    /// Every problem in the file. A `bounds.mode` is one, because [`Settings`] has no place for it. Use
+    /// [`Self::settings_and_options`] for such a file.
     pub fn settings(&self) -> Result<Settings, ConfigError> {
-        self.settings_and_options().map(|(settings, _)| settings)
+        let (settings, options) = self.settings_and_options()?;
+        if options.is_empty() {
+            return Ok(settings);
+        }
+        Err(ConfigError { path: self.path.clone(), problems: vec![OPTIONS_WOULD_BE_LOST.to_owned()] })
     }
 
     /// Validates the file like [`Self::settings`], and also returns its options.

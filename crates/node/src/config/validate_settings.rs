@@ -364,6 +364,15 @@ mod tests {
         check("", &expect!["Found"]);
     }
 
+    #[test]
+    fn the_released_loader_rejects_a_mode_that_it_would_lose() {
+        let expected = expect![
+            "bounds.mode cannot be kept in `Settings`; use `ConfigFile::settings_and_options` and `quorate_node::internal::serve_with_options`, or set the mode through the admin API"
+        ];
+        check("bounds.mode = 'estimate'", &expected);
+        check("teams = [{ name = 'a', bounds.mode = 'strict' }]", &expected);
+    }
+
     /// Returns the manual's examples, with each secret replaced by a reference to the file `secret`.
     fn examples(secret: &Path) -> Vec<String> {
         let document = include_str!("../../../../docs/configuration.md");
@@ -392,7 +401,11 @@ mod tests {
         for text in [node.clone(), objects.clone(), format!("{node}\n{objects}"), far_apart] {
             let file = dir.path().join("node.toml");
             std::fs::write(&file, &text).unwrap();
-            assert_eq!(Settings::load(&file).map(|_| ()), Ok(()), "{text}");
+            assert_eq!(
+                crate::ConfigFile::read(&file).unwrap().settings_and_options().map(|_| ()),
+                Ok(()),
+                "{text}"
+            );
         }
     }
 

@@ -174,7 +174,7 @@ pub(super) fn write_atomically(path: &Path, text: &str) -> Result<(), CliError> 
 /// Reads and validates the user's configuration file.
 pub(super) fn read_config(path: &Path) -> Result<Table, CliError> {
     let file = quorate_node::ConfigFile::read(path)?;
-    file.settings()?;
+    file.settings_and_options()?;
     Ok(file.tables().iter().filter_map(|(name, it)| Some((name.clone(), to_toml(it)?))).collect())
 }
 

@@ -2,7 +2,7 @@
 
 use super::findings::{Findings, Severity, severity_of};
 use quorate_domain::Clock;
-use quorate_node::{FirstStart, Settings, SystemClock};
+use quorate_node::{ConfigFile, FirstStart, Settings, SystemClock};
 use rustix::fs::statvfs;
 use rustix::process::{Resource, getrlimit};
 use std::io::{self, Write as _};
@@ -21,8 +21,8 @@ const FILES_MIN: u64 = 4_096;
 
 /// Checks the configuration file and the machine.
 pub(super) fn examine(config: &Path, findings: &mut Findings) {
-    let settings = match Settings::load(config) {
-        Ok(settings) => settings,
+    let settings = match ConfigFile::read(config).and_then(|file| file.settings_and_options()) {
+        Ok((settings, _)) => settings,
         Err(error) => {
             let next = "correct the file; `quorate config validate FILE` checks it again";
             findings.add("file", (Severity::Fail, error.to_string().replace('\n', " ")), next);

@@ -45,9 +45,10 @@ pub(super) fn translate(
     }
     let servers = config["mcp_servers"].as_array().into_iter().flatten();
     servers.filter_map(|server| server["url"].as_str()).for_each(warn_of_secret_in_url);
-    let checked = ConfigFile::new(file, Document::parse(&text, Format::Toml)).and_then(|it| it.settings());
-    for problem in
-        checked.map_or_else(|error| error.problems, |settings| settings.beginning.unresolved_credentials())
+    let checked =
+        ConfigFile::new(file, Document::parse(&text, Format::Toml)).and_then(|it| it.settings_and_options());
+    for problem in checked
+        .map_or_else(|error| error.problems, |(settings, _)| settings.beginning.unresolved_credentials())
     {
         tell(&format!("warning: before you use the result: {problem}"));
     }
