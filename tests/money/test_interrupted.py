@@ -93,6 +93,21 @@ def test_a_vendor_that_keeps_billing_is_read_to_its_usage_for_longer_than_ten_se
         assert charge(model) == Decimal("0.029579")
 
 
+def test_a_timeout_ends_the_clients_stream_but_not_the_reading_of_a_vendor_that_keeps_billing(cluster):
+    has_timed_out = threading.Event()
+
+    def events():
+        yield WORD
+        if has_timed_out.wait(30):
+            yield from END
+
+    with listed_model(cluster, "groq/llama-3.3-70b-versatile", lambda _: (200, events())) as model:
+        response = model.post("chat/completions", {"x-quorate-timeout-ms": "3000"}, messages=LONG, stream=True)
+        assert "deadline_exceeded" in response.text
+        has_timed_out.set()
+        assert charge(model) == Decimal("0.029579")
+
+
 @pytest.mark.parametrize("end", [{}, {"candidates": "unreadable"}, {"error": {"message": "busy", "status": "UNAVAILABLE"}}])
 def test_a_vendor_that_keeps_billing_has_stopped_only_if_it_reports_the_failure(cluster, end):
     word = {"candidates": [{"content": {"role": "model", "parts": [{"text": " word"}]}}]}

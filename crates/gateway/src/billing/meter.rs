@@ -30,6 +30,9 @@ const TOP_SPEEDS: &[(&str, u64)] = &[
 /// The top speed of small and unknown models, and of the dearer service tiers.
 const FASTEST: u64 = 2_000;
 
+/// The tokens a second of an ordinary model. No bound relies on it.
+const USUAL_SPEED: u64 = 100;
+
 /// The progress of one attempt.
 #[derive(Clone, Debug)]
 pub(crate) struct Meter {
@@ -94,11 +97,11 @@ impl Meter {
 
     /// Returns how long it pays to wait for the usage of a prompt that the provider has not reported.
     ///
-    /// A cached prompt can cost a fortieth of its bound. The wait ends when the further output may cost as much as
-    /// that bound, so waiting in vain at most doubles the charge.
+    /// A cached prompt can cost a fortieth of its bound. The wait ends when the further output, at the usual speed,
+    /// has cost as much as that bound.
     pub(crate) fn worthwhile_wait(&self, model: &ModelSpec) -> Duration {
         let money = |output| self.bound(model, Tokens::new(output)).money.get();
-        let (prompt, per_second) = (money(0), money(self.top_speed(model)) - money(0));
+        let (prompt, per_second) = (money(0), money(USUAL_SPEED * self.choices) - money(0));
         Duration::from_millis(prompt.saturating_mul(1_000) / per_second.max(1))
     }
 

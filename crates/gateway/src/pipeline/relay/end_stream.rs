@@ -5,6 +5,7 @@
 use super::services::RelayServices;
 use crate::billing::WithoutUsage;
 use crate::error::RequestError;
+use crate::node_context::NodeContext;
 use crate::pipeline::deduplicate::IdempotencyRecord;
 use crate::pipeline::provider_response::EventStream;
 use crate::request::{CLIENT_CLOSED, Exchange, PROVIDER_ERROR, StreamSender};
@@ -48,8 +49,8 @@ pub(super) async fn end(
     services: &RelayServices<'_>,
     exchange: &mut Exchange,
     (mut stream, stop): (Box<EventStream>, Stop),
-    record: Option<Box<IdempotencyRecord>>,
-    mut sender: StreamSender,
+    mut record: Option<Box<IdempotencyRecord>>,
+    sender: StreamSender,
 ) {
     // The client's last event depends on what it has received, so it is chosen before the backlog is read.
     let mut last = last_events(&mut stream, &stop);
@@ -62,6 +63,11 @@ pub(super) async fn end(
         }
         Stop::Interrupted(_) | Stop::ClientGone | Stop::LimitIgnored => true,
     };
+    if is_stopped_by_us && record.is_none() && is_billed_past_deadline(&stream) {
+        send_last(last, sender).await;
+        Box::pin(read_to_usage(&mut stream, services.node)).await;
+        return settle(services, exchange, stream, true).await;
+    }
     if is_stopped_by_us {
         read_backlog(&mut stream, &*services.node.clock).await;
     }
@@ -70,22 +76,52 @@ pub(super) async fn end(
     if matches!(stop, Stop::ByProvider(_)) && is_incomplete && !sender.is_connected() {
         last = LastEvents::None;
     }
+    if let LastEvents::Normal(events) = &last
+        && let Some(mut record) = record.take()
+    {
+        events.iter().for_each(|event| record.capture_chunk(event));
+        Box::pin(record.store()).await;
+    }
+    send_last(last, sender).await;
+    if let Some(record) = record {
+        Box::pin(record.abandon(exchange.charged)).await;
+    }
+}
+
+async fn send_last(last: LastEvents, mut sender: StreamSender) {
     match last {
         LastEvents::Normal(events) => {
-            if let Some(mut record) = record {
-                events.iter().for_each(|event| record.capture_chunk(event));
-                Box::pin(record.store()).await;
-            }
             for event in events {
                 sender.send(event).await;
             }
-            return;
         }
         LastEvents::Urgent(event) => sender.end_now(event),
         LastEvents::None => {}
     }
-    if let Some(record) = record {
-        Box::pin(record.abandon(exchange.charged)).await;
+}
+
+/// Checks whether an unfinished stream is out of time, at a vendor that would finish it and bill it anyway.
+fn is_billed_past_deadline(stream: &EventStream) -> bool {
+    stream.attempt.target.vendor().is_some()
+        && !stream.attempt.reserved.stops_when_closed
+        && matches!(stream.reader.end(), StreamEnd::Cut)
+        && stream.body.time_left().0.is_zero()
+}
+
+/// Reads on for the usage, within the same limits as after a disconnect.
+async fn read_to_usage(stream: &mut EventStream, node: &NodeContext) {
+    stream.body.lift_deadlines();
+    while !stream.reader.progress().done
+        && !stream.extent.is_ignored_by(stream.reader.progress().min_tokens())
+    {
+        let read = tokio::select! {
+            biased;
+            () = stream.attempt.disconnect.grace_over(node) => return,
+            read = stream.body.next_chunk() => read,
+        };
+        if !matches!(read, Ok(Some(chunk)) if stream.feed(&chunk, &*node.clock).is_ok()) {
+            return;
+        }
     }
 }
 
