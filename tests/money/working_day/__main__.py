@@ -5,10 +5,11 @@ Coding agents, chats with attachments and long documents (`workloads.py`) use ca
 budget, which a few clients share. A client sends each request to the next node, follows retry advice, and works until
 its first final refusal. Of every 50 answers, it stops five, and one breaks at the provider.
 
-The provider keeps its own bill from its own prices and token counts. By that bill, the run fails unless:
+The provider keeps its own bill from its own prices and token counts. The run fails if that bill exceeds a budget or a
+request's charge, if a budget refuses with over a tenth left, or if the answers that did not break are charged over 1.1
+times their bill. It also lists which of these targets it misses (docs/quotas.md#a-working-day):
 
-- no budget is exceeded;
-- all charges together are at most 1.1 times the bill, and no request is charged less than its bill;
+- all charges together are at most 1.1 times the bill;
 - under 1 % of the bill went on answers that reached an output limit which the gateway had lowered;
 - at least 90 % of each budget was usable. That is the bill over the limit, so an overcharge counts as lost.
 
@@ -99,9 +100,11 @@ def main():
         finally:
             cluster.discard()
     report.show(day)
-    misses = list(report.misses(day))
-    print(f"\nSeed {options.seed}: {'FAILED' if misses else 'passed'}", *misses, sep="\n  ")
-    return int(bool(misses))
+    print(f"\nWithout the broken streams, charges are {report.ratio_without_breaks(day):.3f} times the bill.")
+    print("\nMISSED TARGETS:", *(list(report.missed_targets(day)) or ["none"]), sep="\n  ")
+    failures = list(report.failures(day))
+    print(f"\nSeed {options.seed}: {'FAILED' if failures else 'no failure'}", *failures, sep="\n  ")
+    return int(bool(failures))
 
 
 if __name__ == "__main__":

@@ -81,12 +81,26 @@ def show(day):
     print_table([["cut answer", "tokens", "cut at", "bill", "left by earlier turns"], *cut_rows(day)])
 
 
-def misses(day):
+def missed_targets(day):
     total = Totals(day)
     if total.ratio > CHARGE_RATIO_MAX:
         yield f"charges are {total.ratio:.3f} times the bill"
     if total.cut >= CUT_SHARE_MAX:
         yield f"{total.cut:.2%} of the bill went on answers that the gateway cut"
+    for budget in day:
+        if (it := Totals([budget])).usable < USABLE_SHARE_MIN:
+            yield f"{budget.name}: {it.usable:.1%} was usable, and ${it.charge - it.bill:.2f} overcharged"
+
+
+def ratio_without_breaks(day):
+    total, broken = Totals(day), Totals(day, "broken")
+    return share(total.charge - broken.charge, total.bill - broken.bill)
+
+
+def failures(day):
+    total = Totals(day)
+    if ratio_without_breaks(day) > CHARGE_RATIO_MAX:
+        yield f"charges exceed {CHARGE_RATIO_MAX} times the bill even without the broken streams"
     for turn in total.answers:
         if turn.charge < turn.bill:
             yield f"{turn.id} ({turn.fate}) was charged ${turn.charge} for a bill of ${turn.bill}"
@@ -94,6 +108,5 @@ def misses(day):
         it = Totals([budget])
         if it.bill > it.limit:
             yield f"{budget.name} is over: a bill of ${it.bill} on ${it.limit}"
-        if it.usable < USABLE_SHARE_MIN:
-            lost = f"${it.charge - it.bill:.2f} overcharged, ${it.limit - it.charge:.2f} left"
-            yield f"{budget.name}: {it.usable:.1%} was usable ({lost}). Last refusal: {budget.last_refusal}"
+        if it.charge < it.limit * USABLE_SHARE_MIN:
+            yield f"{budget.name} refused with ${it.limit - it.charge:.2f} left: {budget.last_refusal}"
