@@ -15,6 +15,7 @@ from scripted_provider import PRICE
 from slow_provider import TOKENS_PER_S, WORD, SlowProvider
 from test_agents import CLAUDE_CODE, CODEX, declare
 
+from support.metrics import metric
 from support.wait import eventually
 
 pytestmark = pytest.mark.timeout(2 * agent_programs.RUN_S)
@@ -40,10 +41,15 @@ def interrupt(process, provider):
         process.kill()
 
 
+def recognised_turns(cluster):
+    return sum(metric(node, "quorate_prompts_bounded_by_last_turn_total") for node in cluster.nodes)
+
+
 def interrupt_and_resume(cluster, workspace, agent, resumed, tokens_left):
     """Returns the whole task's overcharge, and the usage and the seconds of its interrupted turn."""
     admin, (first, second, _) = cluster.admin, cluster.nodes
     key = admin.key(budgets=[{"unit": "usd", "limit": "5"}])
+    recognised_before = recognised_turns(cluster)
     with SlowProvider(workspace) as provider:
         declare(admin, agent, provider)
         interrupt(agent_programs.start(agent.command, first.client_url, key, workspace), provider)
@@ -52,6 +58,7 @@ def interrupt_and_resume(cluster, workspace, agent, resumed, tokens_left):
         code, printed = agent_programs.run(resumed, second.client_url, key, workspace, "Go on.")
 
     assert code == 0 and "I saw the picture, and the note says heron" in printed, printed
+    assert recognised_turns(cluster) > recognised_before
     assert provider.files_read == ["note.txt", "picture.png"]
 
     def settled():

@@ -45,6 +45,7 @@ def test_work_without_an_allowance_is_still_refused(cluster, more):
     with listed_model(cluster, "azure/gpt-5", answer, bounds=ESTIMATE) as model:
         error = model.post("responses", **CODE | more).json()["error"]
         assert (error["code"], error["param"].split("[type=novel]")[0]) == ("unbounded_cost", *more)
+        assert "bounds.mode" not in error["message"]
 
 
 @pytest.mark.parametrize(("team_usd", "at_once"), [("0.8", 1), ("100", 6)])

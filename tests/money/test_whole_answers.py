@@ -89,7 +89,7 @@ def test_the_last_of_a_budget_is_still_usable(cluster):
 @pytest.mark.parametrize(
     ("fields", "headers", "part", "advice"),
     [
-        ({}, {"x-quorate-min-tokens": "100000"}, "$1 for the output", "ask for fewer output tokens"),
+        ({}, {"x-quorate-min-tokens": "100000"}, "$1 for the shortest output", "accept fewer output tokens"),
         ({"input": "1 " * 110_000}, None, "for the prompt", "shorten the prompt"),
         ({"input": [{"type": "unheard_of"}]}, None, "files or stored context", "media_tokens_max"),
         ({"tools": [{"type": "mcp", "server_label": "a"}]}, None, "hosted tools", "hosted_tool_result_tokens"),

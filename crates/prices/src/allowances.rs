@@ -1,6 +1,6 @@
 //! What hosted tools and documents ordinarily add to a prompt. `bounds.mode = "estimate"` reserves that.
 //!
-//! The figures are above the median of recorded responses, and five times their total is above the largest.
+//! The figures are above the median of recorded responses, and six times their total is above the largest.
 
 use quorate_catalog::ModelSpec;
 use quorate_domain::{HostedTool, Tokens};

@@ -11,8 +11,9 @@ use quorate_dialect::internal::OpenWork;
 use quorate_domain::{HostedTool, Tokens};
 use quorate_prices::internal::{PAGE_TOKENS, ToolAllowance};
 
-/// The multiple of its allowances that a request holds while there is room for it.
-const MARGIN: u32 = 5;
+/// The multiple of its allowances that a request holds while there is room for it. It covers eight searches of
+/// ordinary size, which is the default call limit.
+const MARGIN: u32 = 6;
 
 /// The catalogue's allowances for one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -20,6 +20,9 @@ use std::time::Duration;
 /// How often a request starts over because a budget has less left than this node knew.
 const CORRECTIONS_MAX: usize = 4;
 
+/// How often a request asks again for its turn.
+const RETRY_INTERVAL: Duration = Duration::from_millis(400);
+
 /// What an attempt holds beyond its estimate.
 pub(super) struct Margin {
     /// The budgets on which it does.
@@ -82,6 +85,11 @@ impl MarginQueue<'_> {
                     if corrections < CORRECTIONS_MAX && correct(&mut balances, &refusal) =>
                 {
                     corrections += 1;
+                }
+                Err(NotReserved::Refused(Refusal::Denied { cause: Cause::Held, .. }))
+                    if self.deadline.since(self.node.now()) > RETRY_INTERVAL =>
+                {
+                    tokio::time::sleep(RETRY_INTERVAL).await;
                 }
                 queued => return queued.map(|_may_overspend| None),
             }

@@ -80,7 +80,9 @@ impl BoundPart {
                     "leave these out (the model's media_tokens_max can bound media and files)"
                 },
             ),
-            Self::Output => ("the output", "ask for fewer output tokens"),
+            Self::Output => {
+                ("the shortest output that it accepts", "accept fewer output tokens in x-quorate-min-tokens")
+            }
             Self::Reasoning => {
                 ("reasoning, which this model does not count towards the output limit", "use another model")
             }
@@ -167,7 +169,11 @@ impl Denial {
     pub(crate) fn message(&self, details: DenialDetails) -> String {
         let (kind, subject, limit) = (self.kind_text(), &self.subject, self.limit_text());
         let (state, need) = (self.state_text(details.left), self.amount_text(self.need));
-        let verb = if self.unit == Unit::Permits { "needs" } else { "may cost" };
+        let verb = match (self.unit, details.largest_part) {
+            (Unit::Permits, _) => "needs",
+            (_, Some((BoundPart::Estimate, _))) => "would hold",
+            (_, _) => "may cost",
+        };
         let left = match (self.cause, details.left.map(|left| self.amount_text(left))) {
             (Cause::TooBig, _) => String::new(),
             (Cause::Held, Some(left)) => {

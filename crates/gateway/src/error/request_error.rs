@@ -104,7 +104,7 @@ pub enum RequestError {
     /// A field of the request asks for something without a bound, and its key has no allowance.
     #[error(
         "a hard budget needs an upper bound of the cost, and '{field}' has none: {reason}; {}, or have an operator set {}bounds.allowance on the key, in each unit of its budgets",
-        remedy(*.reason, .field), estimate_hint(*.reason)
+        remedy(*.reason, .field), estimate_hint(*.reason, .field)
     )]
     UnboundedField {
         /// The reason why there is no bound.
@@ -250,9 +250,9 @@ fn remedy(reason: Unbounded, field: &str) -> &'static str {
     }
 }
 
-const fn estimate_hint(reason: Unbounded) -> &'static str {
-    if matches!(reason, Unbounded::UnknownPart | Unbounded::PaidExtras | Unbounded::UnlimitedCalls) {
-        "bounds.mode to estimate, which admits searches, code and image tools, or else "
+fn estimate_hint(reason: Unbounded, field: &str) -> &'static str {
+    if quorate_dialect::internal::has_allowance(reason, field) {
+        "bounds.mode to estimate, or else "
     } else {
         ""
     }

@@ -10,7 +10,7 @@ mod messages;
 mod scan_state;
 pub(crate) mod top_level_options;
 
-pub(crate) use scan_state::Features;
+pub(crate) use scan_state::{Features, open_tool_named};
 
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::wire::JsonBody;

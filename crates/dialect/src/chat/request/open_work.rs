@@ -2,6 +2,7 @@
 
 use super::ChatRequest;
 use super::billable_features::hosted_tool_types::HostedTool as LimitedTool;
+use super::billable_features::open_tool_named;
 use super::inline_media::{MediaContent, PAGES_ASSUMED};
 use super::prompt_token_bound::ModelBounds;
 use super::unbounded_cost_reason::Unbounded;
@@ -66,4 +67,12 @@ impl OpenWork<'_> {
             .chain((features.has_opaque_content || self.0.has_stored_context()).then_some(PAGES_ASSUMED))
             .sum()
     }
+}
+
+/// Checks whether the catalogue has an allowance for the field that a refusal names.
+#[must_use]
+pub fn has_allowance(reason: Unbounded, field: &str) -> bool {
+    let name = field.strip_prefix("tools[type=").or_else(|| field.strip_prefix("tools.")).unwrap_or(field);
+    open_tool_named(name.trim_end_matches(']')).is_some()
+        || (reason, field) == (Unbounded::PaidExtras, "model")
 }

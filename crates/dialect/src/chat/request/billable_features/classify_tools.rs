@@ -59,7 +59,7 @@ impl Scan<'_> {
                     self.hosted(hosted, tool, named());
                 }
                 Kind::Unbounded if types.len() == 1 => {
-                    self.open_tool(without_version(&name), Unbounded::UnknownPart, &named());
+                    self.open_tool(&name, Unbounded::UnknownPart, &named());
                 }
                 Kind::Unbounded => self.no_bound(Unbounded::UnknownPart, &named()),
             }

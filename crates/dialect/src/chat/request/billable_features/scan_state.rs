@@ -148,13 +148,11 @@ impl<'a> Scan<'a> {
 
     /// Records a tool without a bound. It has an allowance if its name is a known one.
     pub(super) fn open_tool(&mut self, name: &str, reason: Unbounded, field: &str) {
-        let name = name.rsplit(':').next().unwrap_or(name);
-        let is_named = |names: &str| names.split(' ').any(|known| is_google_name(name, known));
-        let Some((tool, _)) = OPEN_TOOLS.iter().find(|(_, names)| is_named(names)) else {
+        let Some(tool) = open_tool_named(name) else {
             return self.no_bound(reason, field);
         };
         self.found.unbounded.get_or_insert_with(|| (reason, field.to_owned()));
-        self.found.open_calls = self.found.open_calls.max(ToolCalls::NONE.plus(*tool, u32::MAX));
+        self.found.open_calls = self.found.open_calls.max(ToolCalls::NONE.plus(tool, u32::MAX));
         if field.starts_with("input") {
             // The provider may keep it for later turns, whose requests do not show it.
             self.no_bound(reason, field);
@@ -175,6 +173,13 @@ impl<'a> Scan<'a> {
         self.found.repeated_bytes = repeats.saturating_mul(self.tool_bytes_max);
         self.found
     }
+}
+
+pub(crate) fn open_tool_named(name: &str) -> Option<HostedTool> {
+    // A type may have a reseller's prefix and a date.
+    let name = name.rsplit(':').next()?.split("_20").next()?;
+    let is_named = |names: &str| names.split(' ').any(|known| is_google_name(name, known));
+    OPEN_TOOLS.iter().find(|(_, names)| is_named(names)).map(|(tool, _)| *tool)
 }
 
 pub(super) fn shortened(name: &str) -> String {
