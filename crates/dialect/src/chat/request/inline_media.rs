@@ -6,8 +6,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
 
-/// The fields of a media part that do not supply its content.
-const LABELS: &str = "cache_control citations context detail filename format media_type mimeType prompt_cache_breakpoint title type";
+/// The fields of a media part that do not supply its content. Snake case matches too.
+const LABELS: &str = "cacheControl citations context detail filename format mediaType mimeType promptCacheBreakpoint title type";
 
 /// The lengths of base64 in which an image's header is looked for. A camera puts its metadata first.
 const HEAD_LENGTHS: [usize; 2] = [1 << 10, 1 << 18];
