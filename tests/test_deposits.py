@@ -88,9 +88,10 @@ def test_earlier_turns_are_paid_for_and_never_beyond_a_hard_budget(cluster, mode
     billed = cluster.provider.billed_tokens("short")
     assert billed == first.usage.total_tokens + second.usage.total_tokens
     eventually(lambda: cluster.admin.explain(budget)["used"] == billed, what="what was billed")
-    # The provider adds what nobody here can measure: as much as the model takes is reserved for it, and that is not left.
+    # The last turn's usage bounds the next. With other settings the context window does, and that much is not left.
+    assert sdk.responses.create(model="short", input="and then?", previous_response_id=second.id).output_text
     with pytest.raises(openai.RateLimitError):
-        sdk.responses.create(model="short", input="and then?", previous_response_id=second.id)
+        sdk.responses.create(model="short", input="and then?", previous_response_id=second.id, truncation="auto")
     assert sdk.responses.create(model="short", input="hello").output_text
 
 

@@ -32,7 +32,7 @@ RUN_ELSEWHERE = {
 # Neither the gate nor the campaign runs these: a release build, and hours of faults.
 RUN_BY_HAND = {"make run", "make jepsen-soak"}
 # Fragments of imaginary changes to the source, by page. Nothing compiles them.
-RUST_FRAGMENTS = {"docs/CONTRIBUTING.md": 5, "docs/STYLE.md": 1}
+RUST_FRAGMENTS = {"docs/CONTRIBUTING.md": 4, "docs/STYLE.md": 1}
 
 
 def build_lines():

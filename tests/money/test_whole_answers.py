@@ -91,8 +91,8 @@ def test_the_last_of_a_budget_is_still_usable(cluster):
     [
         ({}, {"x-quorate-min-tokens": "100000"}, "$1 for the shortest output", "accept fewer output tokens"),
         ({"input": "1 " * 110_000}, None, "for the prompt", "shorten the prompt"),
-        ({"input": [{"type": "unheard_of"}]}, None, "files or stored context", "media_tokens_max"),
-        ({"tools": [{"type": "mcp", "server_label": "a"}]}, None, "hosted tools", "hosted_tool_result_tokens"),
+        ({"input": [{"type": "unheard_of"}]}, None, "files or stored context", "bounds.mode"),
+        ({"tools": [{"type": "mcp", "server_label": "a"}]}, None, "hosted tools", "bounds.mode"),
     ],
 )
 def test_a_refusal_names_what_is_left_the_largest_part_and_what_to_change(cluster, fields, headers, part, advice):

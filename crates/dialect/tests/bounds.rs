@@ -416,7 +416,9 @@ fn a_count_request_has_the_whole_prompt_and_nothing_that_the_endpoint_rejects() 
         count(ClientApi::OpenAi, chat.clone(), Dialect::Anthropic, "").unwrap().0,
         "messages/count_tokens"
     );
-    assert_eq!(count(ClientApi::OpenAi, chat, Dialect::OpenAi, "openai"), None);
+    assert_eq!(count(ClientApi::OpenAi, chat.clone(), Dialect::OpenAi, "azure"), None);
+    let (path, translated) = count(ClientApi::OpenAi, chat, Dialect::OpenAi, "openai").unwrap();
+    assert_eq!((&*path, &translated["input"][0]["content"]), ("responses/input_tokens", &json!("hi")));
     assert_eq!(
         count(ClientApi::Responses, json!({}), Dialect::OpenAi, "openai").unwrap().0,
         "responses/input_tokens"
