@@ -74,8 +74,17 @@ class Release:
         return {node["name"]: node["id"] for node in self.quorate("node", "list")}
 
     def delete_pod(self, name, *options):
-        self.kubectl("delete", "pod", name, *options)
-        eventually(lambda: self.get("pod", name), WAIT_S, "a new pod")
+        self.delete_pods([name], *options)
+
+    def delete_pods(self, names, *options):
+        """Waits for their replacements. kubectl's own wait can hang on a pod that returns under the same name."""
+
+        def uids():
+            return {self.get("pod", name)["metadata"]["uid"] for name in names}
+
+        old = uids()
+        self.kubectl("delete", "pod", *names, "--wait=false", *options)
+        eventually(lambda: uids().isdisjoint(old), WAIT_S, "new pods")
 
     @contextlib.contextmanager
     def traffic(self, key):

@@ -166,7 +166,7 @@ def test_each_loss_is_repaired_without_an_operator_and_no_budget_is_overspent(re
             release.delete_pod(name, "--grace-period=1")
             old, ids = ids, release.healthy(3)
             assert [node for node in ids if ids[node] != old[node]] == [name]
-        release.kubectl("delete", "pods", "-l", "app.kubernetes.io/component=node")
+        release.delete_pods(sorted(ids))
         assert release.healthy(3) == ids
 
     # The cluster returns with fewer pods than it has voters.
