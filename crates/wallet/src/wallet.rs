@@ -9,6 +9,7 @@ mod next_window_grants;
 mod open_job;
 mod reserve;
 mod serve_queue;
+mod standing_reserves;
 
 pub use direct_grants::DirectMessage;
 pub use journal_batch::JournalBatch;
@@ -21,7 +22,7 @@ use crate::session_lifecycle_state::SessionState;
 use crate::{Account, Overdrafts};
 use crossbeam::queue::SegQueue;
 use parking_lot::{Mutex, RwLock};
-use quorate_domain::{Amount, BudgetId, LogTime, SessionId, Window, WindowId};
+use quorate_domain::{Amount, BudgetId, LogTime, SessionId, Span, Window, WindowId};
 use quorate_ledger::{Holding, Ledger};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -85,6 +86,7 @@ pub struct Wallet {
     next_job: AtomicU64,
     has_direct_grants: AtomicBool,
     recent: Mutex<RecentBudgets>,
+    reserves: Mutex<BTreeMap<BudgetId, Span>>,
 }
 
 /// An account whose records the tally and the journal may drop.
@@ -148,6 +150,7 @@ impl Wallet {
             next_job: AtomicU64::new(0),
             has_direct_grants: AtomicBool::new(false),
             recent: Mutex::default(),
+            reserves: Mutex::default(),
         }
     }
 
