@@ -138,7 +138,7 @@ fn tighten(marks: &mut [Watermark], tally: Option<&FinalTally>, ledger: &Ledger)
                 "the previous session's tally is outdated: budgets are charged up to its watermarks"
             );
         }
-        Some(tally) => tally.tighten(marks),
+        Some(tally) => tally.lower_watermarks(marks, ledger),
         None if marks.iter().any(|mark| mark.spent_bound > mark.settled) => {
             tracing::warn!("the previous session left no tally: budgets are charged up to its watermarks");
         }

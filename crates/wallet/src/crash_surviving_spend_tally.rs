@@ -155,7 +155,18 @@ impl FinalTally {
         })
     }
 
-    /// Lowers the session's watermarks to the amounts that it had actually reserved and settled (G4).
+    /// Lowers the session's watermarks to the amounts that it had actually reserved and settled (G4), but not
+    /// below those of its direct grants. Nothing would reveal a tally that is older than such a grant (G1).
+    pub fn lower_watermarks(&self, marks: &mut [Watermark], ledger: &Ledger) {
+        self.tighten(marks);
+        for mark in marks {
+            if let Some(logged) = ledger.direct_grants().watermark(mark.session, mark.budget, mark.window) {
+                mark.spent_bound = mark.spent_bound.max(logged.spent_bound);
+            }
+        }
+    }
+
+    /// Like [`FinalTally::lower_watermarks`], for a session without direct grants.
     pub fn tighten(&self, marks: &mut [Watermark]) {
         for mark in marks.iter_mut().filter(|mark| mark.session == self.session) {
             let totals = self.lines.get(&(mark.budget, mark.window)).copied().unwrap_or_default();
