@@ -40,7 +40,7 @@
 //!    It makes the node a voter when the node table says so (M3).
 //! 5. The running node renews its lease (`replica/lease/renewal.rs`) and its certificate
 //!    (`replica/members/sync_roots_renew_and_sign_certs.rs`). It gives up leadership if its disk or clock is
-//!    unhealthy (`replica/leadership/poll_health_and_step_down_if_unfit.rs`).
+//!    unhealthy (`replica/leadership/candidacy.rs`).
 //! 6. When its owner cancels it, [`Runner::run`] transfers leadership, stops Raft and closes the log. It
 //!    stops by itself with a [`RunError`] if, for example, its disk fails, it was removed or its state
 //!    diverged.

@@ -1,10 +1,18 @@
-//! openraft's async runtime: Tokio, but with this crate's random numbers, which a simulation can seed.
+//! openraft's async runtime: Tokio, but with this crate's random numbers, which a simulation can seed,
+//! and with longer timeouts for requests.
 
 use crate::randomness::RaftRng;
 use openraft::AsyncRuntime;
 use openraft::impls::TokioRuntime;
 use std::future::Future;
 use std::time::Duration;
+
+/// The least time that a peer has to respond to one of Raft's requests.
+///
+/// openraft abandons a heartbeat after the heartbeat interval, and a vote after the shortest election timeout.
+/// A distant peer or a slow disk would never respond in time, and openraft has no setting for either limit. Its
+/// only other use of [`AsyncRuntime::timeout`] is to wait for the error of a core that has stopped.
+pub(crate) const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(3);
 
 /// Tokio with [`RaftRng`] as its random number generator.
 #[derive(Debug)]
@@ -40,7 +48,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn timeout<R, F: Future<Output = R> + Send>(duration: Duration, future: F) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration, future)
+        TokioRuntime::timeout(duration.max(REQUEST_TIMEOUT_MIN), future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + Send>(

@@ -14,6 +14,7 @@ use quorate_domain::Clock;
 use quorate_gateway_funds::Funds;
 use quorate_gateway_replica::Replica;
 use quorate_identity::{Issuer, SsoError};
+use quorate_membership::internal::Readiness;
 use quorate_records::ClusterRecords;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -51,12 +52,11 @@ pub struct Security {
 }
 
 impl Admin {
-    /// Returns whether this node admits requests: it has a session and a lease, and is not draining.
+    /// Returns whether this node takes requests, as `/readyz` reports it.
     #[must_use]
     pub fn is_serving(&self) -> bool {
-        let has_lease =
-            self.replica().is_ok_and(|replica| !replica.lease().left(self.clock.mono()).is_zero());
-        has_lease && self.request_path.get().is_some_and(|path| path.is_open() && !path.is_draining())
+        let is_ready = self.replica().is_ok_and(|it| it.readiness(self.clock.mono()) == Readiness::Ready);
+        is_ready && self.request_path.get().is_some_and(|path| path.is_open() && !path.is_draining())
     }
 
     /// Returns the id of the key with this secret, or with this hash of LiteLLM's. It grants no access to that key.

@@ -13,6 +13,7 @@ use quorate_domain::{BootId, Clock, LogTime, MonoTime, NodeId, Span};
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationStatus};
 use quorate_ledger::Ledger;
+use quorate_membership::internal::{Latency, Readiness};
 use quorate_membership::{ImportedRoot, JoinToken, LeaderView, Membership};
 use std::time::Duration;
 use tokio::sync::{broadcast, watch};
@@ -159,6 +160,18 @@ pub trait Replica: Send + Sync + 'static {
     /// Returns this node's view of the cluster, for display to operators.
     fn status(&self) -> ClusterStatus;
 
+    /// Returns whether this node's lease and disk let it take requests. The default knows no peers. Unstable.
+    #[doc(hidden)]
+    fn readiness(&self, now: MonoTime) -> Readiness {
+        if self.lease().is_fresh(now) { Readiness::Ready } else { Readiness::NoQuorum }
+    }
+
+    /// Returns the round trips to this node's peers. The default has none. Unstable.
+    #[doc(hidden)]
+    fn latency(&self) -> Latency {
+        Latency::default()
+    }
+
     /// Fetches the leader's view of the members.
     fn sight(&self, timeout: Duration) -> BoxFuture<'_, Result<LeaderView, Unavailable>>;
 
@@ -188,7 +201,7 @@ pub trait Replica: Send + Sync + 'static {
     fn transfer_leadership(&self, to: Option<NodeId>) -> BoxFuture<'_, Result<NodeId, TransferError>>;
 }
 
-/// Returns the log time against which key expiry is checked. Once the lease has expired, it advances by the
+/// Returns the log time against which key expiry is checked. Without a working log, it advances by the
 /// node's monotonic clock.
 #[must_use]
 pub fn log_time(replica: &dyn Replica, clock: &dyn Clock) -> LogTime {

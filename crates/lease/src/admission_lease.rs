@@ -1,4 +1,4 @@
-//! The lease that every admission checks, and the estimate of log time after the lease has ended.
+//! The lease that every admission checks, and the estimate of log time while the log is stalled.
 
 use quorate_domain::{LogTime, MonoTime, Span};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,6 +14,8 @@ const NEVER_RENEWED: u64 = u64::MAX;
 #[derive(Debug)]
 pub struct Lease {
     end: AtomicU64,
+    /// The end of the latest renewal that also showed a working log. It is never after `end`.
+    log_end: AtomicU64,
     /// Log time minus the node's monotonic time at the last renewal, in microseconds.
     ahead: AtomicU64,
 }
@@ -35,7 +37,12 @@ impl Lease {
     /// Returns a lease that never ends, for a setup in which no other node can revoke a key.
     #[must_use]
     pub const fn unlimited() -> Self {
-        Self { end: AtomicU64::new(MonoTime::NEVER.micros()), ahead: AtomicU64::new(NEVER_RENEWED) }
+        let never = MonoTime::NEVER.micros();
+        Self {
+            end: AtomicU64::new(never),
+            log_end: AtomicU64::new(never),
+            ahead: AtomicU64::new(NEVER_RENEWED),
+        }
     }
 
     /// Takes a snapshot, to check later that the lease has lasted throughout. This costs one atomic load.
@@ -62,15 +69,34 @@ impl Lease {
         MonoTime::from_micros(self.end.load(Ordering::Acquire))
     }
 
+    /// Returns whether the lease is fresh and the log has recently committed its entries. A lease alone does
+    /// not show that, because it lasts while the disks of a majority are stalled.
+    #[must_use]
+    pub fn has_working_log(&self, now: MonoTime) -> bool {
+        now < self.working_log_end()
+    }
+
+    /// Returns the time until which [`Self::has_working_log`] holds without another renewal.
+    #[must_use]
+    pub fn working_log_end(&self) -> MonoTime {
+        MonoTime::from_micros(self.log_end.load(Ordering::Acquire))
+    }
+
+    /// Extends the lease to `end`, and counts the log as working until then.
+    pub(crate) fn extend_with_log(&self, end: MonoTime) {
+        self.extend(end);
+        self.log_end.fetch_max(end.micros(), Ordering::AcqRel);
+    }
+
     /// Extends the lease to `end`. It never shortens it, because responses may arrive in any order.
     pub(crate) fn extend(&self, end: MonoTime) {
         self.end.fetch_max(end.micros(), Ordering::AcqRel);
     }
 
-    /// Records the log time at a renewal. `log` must have been read before `now`. The call is ignored once
-    /// the lease has ended, because the log may have stalled on this node.
+    /// Records the log time at a renewal. `log` must have been read before `now`. The call is ignored unless
+    /// the node [has a working log](Self::has_working_log).
     pub fn record_log_time(&self, log: LogTime, now: MonoTime) {
-        if self.is_fresh(now) {
+        if self.has_working_log(now) {
             let ahead = log.millis().saturating_mul(MICROS_PER_MILLI).wrapping_sub(now.micros());
             self.ahead.store(ahead, Ordering::Release);
         }
@@ -78,13 +104,12 @@ impl Lease {
 
     /// Returns this node's estimate of log time, given the time of the last `applied` entry.
     ///
-    /// While the lease lasts, that is `applied`. Afterwards the log may have stalled on this node, so time
-    /// advances by its monotonic clock, and expiry times pass on a partitioned node too. The wall clock is
-    /// never used.
+    /// While the node [has a working log](Self::has_working_log), that is `applied`. Otherwise time advances by
+    /// its monotonic clock, so expiry times also pass in a partition or a stall. The wall clock is never used.
     #[must_use]
     pub fn log_time(&self, applied: LogTime, now: MonoTime) -> LogTime {
         let ahead = self.ahead.load(Ordering::Acquire);
-        if ahead == NEVER_RENEWED || self.is_fresh(now) {
+        if ahead == NEVER_RENEWED || self.has_working_log(now) {
             return applied;
         }
         let passed = Span::from_millis(ahead.wrapping_add(now.micros()) / MICROS_PER_MILLI);
@@ -95,7 +120,11 @@ impl Lease {
 impl Default for Lease {
     /// Returns an expired lease, for a node that has not renewed yet.
     fn default() -> Self {
-        Self { end: AtomicU64::default(), ahead: AtomicU64::new(NEVER_RENEWED) }
+        Self {
+            end: AtomicU64::default(),
+            log_end: AtomicU64::default(),
+            ahead: AtomicU64::new(NEVER_RENEWED),
+        }
     }
 }
 
@@ -106,7 +135,7 @@ mod tests {
 
     fn renewed_at(millis: u64, log: LogTime) -> Lease {
         let lease = Lease::default();
-        lease.extend(at(millis + 2_000));
+        lease.extend_with_log(at(millis + 2_000));
         lease.record_log_time(log, at(millis));
         lease
     }
@@ -128,7 +157,7 @@ mod tests {
     fn each_renewal_resets_the_offset_and_an_expired_lease_does_not() {
         let lease = renewed_at(0, LogTime::from_millis(9_000_000));
         let ahead = LogTime::from_millis(1_000_000);
-        lease.extend(at(4_000));
+        lease.extend_with_log(at(4_000));
         lease.record_log_time(ahead, at(2_000));
         assert_eq!(lease.log_time(ahead, at(5_000)).millis(), 1_003_000, "the offset is reset");
         lease.record_log_time(ahead, at(70_000));

@@ -36,7 +36,19 @@ pub struct Renewals {
 #[derive(Clone, Copy, Debug)]
 struct Awaited {
     index: u64,
+    /// Whether applying `index` also shows that the log works.
+    shows_log: bool,
     end: MonoTime,
+}
+
+impl Awaited {
+    fn extend(self, lease: &Lease) {
+        if self.shows_log {
+            lease.extend_with_log(self.end);
+        } else {
+            lease.extend(self.end);
+        }
+    }
 }
 
 impl Renewals {
@@ -59,11 +71,32 @@ impl Renewals {
     /// If the leader has another bound, the shorter one applies. A response with a bound below
     /// [`RevocationBound::MIN`] is ignored.
     pub fn on_response(&mut self, request: RenewalRequest, response: RenewalResponse) {
+        self.on_response_with_log(request, response, response.index);
+    }
+
+    /// Handles a response like [`Self::on_response`]. `last_index` ends this node's log, committed or not. The
+    /// renewal counts for [`Lease::has_working_log`] only once that entry is applied too.
+    pub fn on_response_with_log(
+        &mut self,
+        request: RenewalRequest,
+        response: RenewalResponse,
+        last_index: u64,
+    ) {
         let bound = RevocationBound::new(response.bound.min(self.bound.span()));
         let Some(bound) = bound else { return };
-        let awaited = Awaited { index: response.index, end: bound.lease_end(request.0) };
+        // A new lease presumes a working log, so that entries in flight do not look like a stall.
+        let shows_log = last_index <= response.index || !self.lease.is_fresh(request.0);
+        let awaited = Awaited { index: response.index, shows_log, end: bound.lease_end(request.0) };
+        self.awaited.retain(|earlier| earlier.end > request.0);
+        self.extend_once_applied(awaited);
+        if !shows_log {
+            self.extend_once_applied(Awaited { index: last_index, shows_log: true, ..awaited });
+        }
+    }
+
+    fn extend_once_applied(&mut self, awaited: Awaited) {
         if awaited.index <= self.applied {
-            self.lease.extend(awaited.end);
+            awaited.extend(&self.lease);
         } else if self.awaited.len() < AWAITED_MAX {
             self.awaited.push_back(awaited);
         }
@@ -77,7 +110,7 @@ impl Renewals {
         self.awaited.retain(|awaited| {
             let is_reached = awaited.index <= applied;
             if is_reached {
-                lease.extend(awaited.end);
+                awaited.extend(lease);
             }
             !is_reached
         });
@@ -94,6 +127,7 @@ impl Renewals {
 mod tests {
     use super::*;
     use crate::test_fixtures::at;
+    use quorate_domain::LogTime;
     use std::time::Duration;
 
     fn response(index: u64) -> RenewalResponse {
@@ -117,6 +151,20 @@ mod tests {
         assert!(lease.is_fresh(at(100 + 1_997)));
         assert!(!lease.is_fresh(at(100 + 1_998)), "the lease counts from the request");
         assert_eq!(lease.left(at(2_097)), Duration::from_millis(1));
+    }
+
+    #[test]
+    fn a_lease_outlasts_a_stalled_log_and_keys_still_expire() {
+        let ((mut renewals, lease), applied) = (renewals(), LogTime::from_millis(1_000_000));
+        renewals.on_response_with_log(renewals.begin(at(0)), response(0), 1);
+        lease.record_log_time(applied, at(0));
+        for sent in (500..=60_000).step_by(500) {
+            renewals.on_response_with_log(renewals.begin(at(sent)), response(0), 1);
+            assert_eq!((lease.is_fresh(at(sent)), lease.has_working_log(at(sent))), (true, sent < 2_000));
+        }
+        assert_eq!(lease.log_time(applied, at(60_000)).millis(), 1_060_000);
+        renewals.applied(1);
+        assert_eq!(lease.working_log_end(), lease.end());
     }
 
     #[test]

@@ -18,6 +18,8 @@
 
 mod data_types;
 mod deprecated_rust_aliases;
+#[doc(hidden)]
+pub mod internal;
 mod membership_table;
 mod policy;
 

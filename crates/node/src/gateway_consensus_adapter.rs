@@ -13,6 +13,7 @@ use quorate_gateway::replica::{
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationStatus};
 use quorate_ledger::{Ledger, TimeMark, Watermark};
+use quorate_membership::internal::{Latency, Readiness};
 use quorate_membership::{ImportedRoot, JoinToken, LeaderView, Membership};
 use std::time::Duration;
 use tokio::sync::{broadcast, watch};
@@ -254,6 +255,14 @@ impl replica::Replica for ReplicaAdapter {
             clock_skew_ms: status.clock_skew_ms,
             members: status.peers.into_iter().map(member).collect(),
         }
+    }
+
+    fn readiness(&self, _now: MonoTime) -> Readiness {
+        self.0.readiness()
+    }
+
+    fn latency(&self) -> Latency {
+        self.0.latency()
     }
 
     fn sight(&self, timeout: Duration) -> Eventually<'_, Result<LeaderView, Unavailable>> {

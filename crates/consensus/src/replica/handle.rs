@@ -4,7 +4,7 @@ use super::application_rpc;
 use super::components::Components;
 use super::error::{ChangeError, ProposeError, ReadError};
 use super::health::cluster_status::Status;
-use super::health::disk_space;
+use super::health::{disk_space, poll};
 use super::lease::revocation_barrier;
 use crate::command::{self, Outcome};
 use crate::host::write_stall_timer::WriteTimer;
@@ -16,6 +16,7 @@ use crate::{host, trust};
 use openraft::ReadPolicy;
 use quorate_domain::{BootId, ClusterId, MonoTime, NodeId, Secret, Span};
 use quorate_lease::{Lease, RevocationStatus};
+use quorate_membership::internal::{Latency, Readiness};
 use quorate_membership::{
     self as membership, ImportedRoot, JoinToken, LeaderView, NewToken, Rejection, Root, TokenId,
 };
@@ -208,6 +209,31 @@ impl Replica {
         self.0.health.stats.lock().record_stall(self.0.local.clock.mono());
     }
 
+    /// Records how long the slowest recent write to this node's databases took, or has taken so far.
+    pub fn note_write_delay(&self, delay: Duration) {
+        self.0.health.stats.lock().write_delay = Span::of(delay);
+    }
+
+    /// Makes leadership move to this node from a leader that is not preferred and reaches no more nodes.
+    pub fn prefer_as_leader(&self) {
+        self.0.health.stats.lock().is_preferred = true;
+    }
+
+    /// Returns whether this node's lease and disk let it take requests. Unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        poll::own_readiness(&self.0.health, &self.0.leases)
+    }
+
+    /// Returns the round trips to this node's peers. Unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn latency(&self) -> Latency {
+        let limit = Span::of(self.0.local.timings.round_trip_max());
+        Latency { round_trips: self.0.health.polls.lock().round_trips(), limit }
+    }
+
     /// Returns this node's view of the cluster.
     #[must_use]
     pub fn status(&self) -> Status {
@@ -367,7 +393,11 @@ impl Replica {
         let mut leader = self.0.local.leader.subscribe();
         let index = loop {
             leader.mark_unchanged();
-            if let Some(index) = self.read_index().await {
+            let index = tokio::select! {
+                index = self.read_index() => index,
+                Ok(()) = leader.changed() => continue,
+            };
+            if let Some(index) = index {
                 break index;
             }
             if self.0.proposer.is_stopped() {

@@ -5,3 +5,4 @@ pub(super) mod disk_and_clock_health_of_nodes;
 pub(super) mod disk_space;
 pub(super) mod divergence_check;
 pub(super) mod peer_digest_agreement;
+pub(super) mod poll;

@@ -2,15 +2,16 @@
 
 use super::components::Components;
 use super::error::ChangeError;
+use super::health::poll;
+use super::lease::heartbeat;
 use super::lease::revocation_barrier::APPLY_TIMEOUT;
 use super::propose::batcher::NotWritten;
 use super::{application_rpc, copied_data_dir_quarantine};
 use crate::command::{Command, Outcome, Proposal};
 use crate::host::Stream;
-use crate::transport::{AppendV1, Joined, Request, RequestHandler, Response};
+use crate::transport::{Joined, Request, RequestHandler, Response};
 use crate::trust::PublicKey;
 use crate::{codec, discovery, raft_types};
-use futures_util::StreamExt as _;
 use openraft::ReadPolicy;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::raft::TransferLeaderRequest;
@@ -37,6 +38,7 @@ impl RequestHandler for PeerHandler {
                 Err(error) => failed(&error),
             },
             Request::PreVote(ballot) => match self.0.local.raft.pre_vote(ballot.into()).await {
+                Ok(_) if self.0.storage.log.awaits_election() => failed(&"an election may still be running"),
                 Ok(voted) => Response::Vote((&voted).into()),
                 Err(error) => failed(&error),
             },
@@ -59,13 +61,16 @@ impl RequestHandler for PeerHandler {
             Request::Pulse => {
                 Response::Pulse(self.0.health.own_status(), self.0.local.registry.peer_addresses())
             }
+            Request::Poll => poll::respond(&self.0.health, &self.0.leases),
             Request::Call(message) => {
                 application_rpc::serve(self.0.call_handler.get(), peer, message.0.into()).await
             }
             Request::Tell(message) => self.deliver_gossip(message),
             Request::Applied { index } => self.applied(index).await,
             Request::History { version, index } => self.log_digest(version, index).await,
-            Request::Append { append, .. } => self.heartbeat(append).await,
+            Request::Append { append, .. } => {
+                heartbeat::respond(&self.0.local, &self.0.storage.log, append).await
+            }
             Request::SnapshotBegin { .. } | Request::SnapshotChunk { .. } | Request::SnapshotEnd { .. } => {
                 failed(&"snapshot chunks must be sent in order")
             }
@@ -149,19 +154,6 @@ impl PeerHandler {
     /// Redirects the peer to the leader.
     fn not_leader(&self) -> Response {
         Response::NotLeader(self.0.local.leader_hint())
-    }
-
-    async fn heartbeat(&self, append: AppendV1) -> Response {
-        let Ok(request) = append.try_into() else {
-            return Response::Failed("an entry cannot be read".to_owned());
-        };
-        let single = futures_util::stream::once(std::future::ready(request));
-        let mut results = std::pin::pin!(self.0.local.raft.stream_append(single));
-        match results.next().await {
-            Some(Ok(result)) => Response::Append(result.into()),
-            Some(Err(fatal)) => Response::Failed(fatal.to_string()),
-            None => Response::Failed("raft has stopped".to_owned()),
-        }
     }
 
     /// Writes a peer's proposals, if this node is the leader.

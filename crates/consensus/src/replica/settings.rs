@@ -53,6 +53,14 @@ pub struct Timings {
     pub election_max: Duration,
 }
 
+impl Timings {
+    /// Returns the longest round trip at which Raft's leader lease never lapses. The lease counts from when a
+    /// heartbeat was due, and must last until the next one is acknowledged. Each waits for the one before it.
+    pub(super) fn round_trip_max(self) -> Duration {
+        self.election_max.saturating_sub(self.heartbeat) / 2
+    }
+}
+
 impl Default for Timings {
     fn default() -> Self {
         Self {

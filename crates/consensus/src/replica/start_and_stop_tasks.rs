@@ -2,9 +2,9 @@
 
 use super::components::Components;
 use super::error::RunError;
-use super::health::{disk_space, divergence_check};
+use super::health::{disk_space, divergence_check, poll};
+use super::leadership::candidacy;
 use super::leadership::follower_progress::Leadership;
-use super::leadership::poll_health_and_step_down_if_unfit;
 use super::lease::read_index::{self, IndexReply};
 use super::lease::renewal;
 use super::members::reconciler::Reconciler;
@@ -69,13 +69,10 @@ impl Runner {
         tasks.spawn(certificates.clone().run());
         tasks.spawn(stop_nodes_left_behind_by_recovery::run(local.clone()));
         tasks.spawn(read_index::run(local.clone(), leases.bound, self.queues.read_index));
-        tasks.spawn(renewal::run(local.clone(), leases.clone()));
+        tasks.spawn(renewal::run(local.clone(), leases.clone(), storage.log.clone()));
         tasks.spawn(best_effort_messages::run(local.clone(), gossip.clone()));
-        tasks.spawn(poll_health_and_step_down_if_unfit::run(
-            leadership.clone(),
-            quarantine.clone(),
-            leases.lease.clone(),
-        ));
+        tasks.spawn(candidacy::run(leadership.clone(), quarantine.clone(), leases.clone()));
+        tasks.spawn(poll::run(health.clone(), leases.clone()));
         tasks.spawn(rediscover_through_seeds::run(
             health.clone(),
             quarantine.clone(),

@@ -14,7 +14,7 @@ use crate::store_error::StoreError;
 use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use parking_lot::RwLock;
-use quorate_domain::NodeId;
+use quorate_domain::{MonoTime, NodeId, Span};
 use quorate_membership::StorageId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -24,6 +24,7 @@ use std::ops::{Bound, ControlFlow, Range, RangeBounds};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 const PURPOSE: &str = "raft log";
 
@@ -33,6 +34,12 @@ pub(super) const PURGED: u8 = 3;
 
 /// The size at which one append to a follower is full, so that it meets its deadline on a slow link.
 const READ_BYTES: usize = 1 << 20;
+
+/// The time that an election may take after a vote, in syncs. The voters, the winner and its followers sync in
+/// turn, and openraft then holds back the heartbeats of a leader that was so slow to start.
+const ELECTION_SYNCS: u32 = 6;
+/// The limit on that time, so that one stalled sync does not delay the next election for long.
+const ELECTION_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A cheap handle on the log.
 #[derive(Clone, Debug)]
@@ -44,6 +51,7 @@ struct Shared {
     database: RwLock<Option<Arc<Database>>>,
     keys: Keyspace,
     writer: Writer,
+    metrics: SyncMetrics,
     /// The index of the last entry known to be durable.
     durable: Arc<AtomicU64>,
     cached: RwLock<Cached>,
@@ -52,7 +60,10 @@ struct Shared {
 /// Frequently read data, as it will be on disk after the queued writes.
 #[derive(Debug, Default)]
 struct Cached {
+    /// Changes only once the vote is durable, and before openraft acts on it.
     vote: Option<raft_types::Vote>,
+    /// When the election of that vote should be over.
+    election_end: MonoTime,
     committed: Option<raft_types::LogId>,
     purged: Option<raft_types::LogId>,
     tail: LogCache,
@@ -73,9 +84,9 @@ impl LogStore {
         let keys = Keyspace::default();
         let cached = Cached::load(&database, keys)?;
         let durable = Arc::new(AtomicU64::new(cached.tail.last().map_or(0, |last| last.index)));
-        let writer = Writer::start(disk, "raft-log", &database, metrics)?;
+        let writer = Writer::start(disk, "raft-log", &database, metrics.clone())?;
         let (database, cached) = (RwLock::new(Some(database)), RwLock::new(cached));
-        Ok(Self(Arc::new(Shared { database, keys, writer, durable, cached })))
+        Ok(Self(Arc::new(Shared { database, keys, writer, metrics, durable, cached })))
     }
 
     /// Flushes queued writes and closes the files. Blocks. Reads from the disk fail afterwards.
@@ -93,6 +104,18 @@ impl LogStore {
     pub(crate) fn last_index(&self) -> u64 {
         let cached = self.0.cached.read();
         cached.tail.last().or(cached.purged).map_or(0, |last| last.index)
+    }
+
+    /// Returns whether the stored vote is for `leader`. If so, this node has neither voted for a later leader nor
+    /// acknowledged its entries (G3). This never waits for the disk.
+    pub(crate) fn has_voted_for(&self, leader: raft_types::LeaderId) -> bool {
+        self.0.cached.read().vote.is_some_and(|vote| vote.leader_id == leader)
+    }
+
+    /// Returns whether the last vote was synced so slowly that its election may still be running. The node then
+    /// neither requests nor grants a pre-vote, or each election would be overtaken by the next.
+    pub(crate) fn awaits_election(&self) -> bool {
+        self.0.metrics.start() < self.0.cached.read().election_end
     }
 
     /// Returns the latest start of `node` in the log, committed or not, that follows the `known` storage id
@@ -214,6 +237,7 @@ impl Cached {
         let purged: Option<LogIdV1> = read_meta(database, keys, PURGED, Kind::LogId)?;
         let mut cached = Self {
             vote: vote.map(Into::into),
+            election_end: MonoTime::default(),
             committed: committed.map(Into::into),
             purged: purged.map(Into::into),
             tail: LogCache::default(),
@@ -304,8 +328,12 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &raft_types::Vote) -> Result<(), io::Error> {
+        let started = self.0.metrics.start();
         self.0.writer.write(vec![self.put_meta(VOTE, Kind::Vote, &VoteV1::from(vote))]).await?;
-        self.0.cached.write().vote = Some(*vote);
+        let (now, mut cached) = (self.0.metrics.start(), self.0.cached.write());
+        cached.vote = Some(*vote);
+        cached.election_end =
+            now.plus(Span::of((now.since(started) * ELECTION_SYNCS).min(ELECTION_WAIT_MAX)));
         Ok(())
     }
 

@@ -7,14 +7,14 @@ use super::handshake_rejections::Rejections;
 use super::message::{Request, Response};
 use crate::codec::{self, Kind};
 use crate::host::{self, Stream};
-use crate::trust::PeerBoot;
+use crate::trust::{PeerBoot, PeerRegistry};
 use futures_util::StreamExt as _;
 use parking_lot::Mutex;
 use quorate_domain::NodeId;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufWriter};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -24,8 +24,9 @@ use tokio_util::codec::FramedRead;
 /// The capacity of each lane. At most a few dozen appends are in flight, so a longer queue means a dead peer.
 const LANE_MAX: usize = 256;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// A peer that owes a response and is silent this long counts as gone, even if TCP reports no error.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// A peer that owes a response and is silent this long counts as gone, even if TCP reports no error. After a
+/// longer cut, a new connection is seconds faster than TCP's next retransmission.
+const SILENCE_MAX: Duration = Duration::from_secs(4);
 /// The age at which a connection is replaced, so that no peer keeps using an expired certificate.
 const CONNECTION_MAX: Duration = Duration::from_secs(60 * 60);
 
@@ -85,6 +86,7 @@ pub(crate) struct Link {
     node: NodeId,
     address: Mutex<String>,
     ids: AtomicU64,
+    peer_level: AtomicU32,
     control: mpsc::Sender<Outgoing>,
     bulk: mpsc::Sender<Outgoing>,
     snapshot: mpsc::Sender<Outgoing>,
@@ -122,6 +124,12 @@ impl Links {
         link.clone()
     }
 
+    /// Returns the registry with which a member dials.
+    pub(crate) fn registry(&self) -> Option<&PeerRegistry> {
+        let Credentials::Member(_, registry) = &self.dialer.credentials else { return None };
+        Some(registry)
+    }
+
     /// Updates the address of the link to `node`, if there is one.
     pub(crate) fn readdress(&self, node: NodeId, address: &str) {
         if let Some(link) = self.links.lock().get(&node) {
@@ -145,7 +153,8 @@ impl Links {
         let (bulk, bulk_queue) = mpsc::channel(LANE_MAX);
         let (snapshot, snapshot_queue) = mpsc::channel(LANE_MAX);
         let (address, ids) = (Mutex::new(address.to_owned()), AtomicU64::new(1));
-        let link = Arc::new(Link { node, address, ids, control, bulk, snapshot });
+        let link =
+            Arc::new(Link { node, address, ids, peer_level: AtomicU32::new(0), control, bulk, snapshot });
         let queues = Queues { control: control_queue, bulk: bulk_queue, snapshot: snapshot_queue };
         // If the runner has stopped, the task is dropped. No caller waits for a response by then.
         let (dialer, shared) = (self.dialer.clone(), link.clone());
@@ -188,6 +197,11 @@ impl Link {
     /// Returns an id that no other request or stream on this link has.
     pub(crate) fn next_id(&self) -> u64 {
         self.ids.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Returns the highest format level that the peer supported at the last handshake, or 0 before the first.
+    pub(crate) fn peer_level(&self) -> u32 {
+        self.peer_level.load(Ordering::Relaxed)
     }
 
     /// Returns the peer's id.
@@ -279,6 +293,7 @@ impl LinkTask {
             match connect(&address, &self.dialer, Some(self.link.node)).await {
                 Ok((stream, peer_boot)) => {
                     (self.failures, self.warned) = (0, false);
+                    self.link.peer_level.store(peer_boot.map_or(0, |peer| peer.level), Ordering::Relaxed);
                     self.run_connection(stream, peer_boot, first).await;
                 }
                 Err(error) => self.fail_queued(first, &address, &error),

@@ -11,6 +11,7 @@ use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,
 };
 use quorate_domain::{LogTime, NodeId, Secret, Span};
+use quorate_membership::internal::Condition;
 use quorate_membership::{DiskUse, LeaderView, NodeStarted, Profile, Rejection, StorageId, TokenId, Unfit};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -60,6 +61,9 @@ pub(crate) enum Request {
     /// Carries a message for the handler that the peer's owner has set. Only releases that know level 3 can
     /// decode it.
     Call(Chunk),
+    /// Asks for the same as [`Self::Pulse`], and for the peer's condition. Only releases that know level 5 can
+    /// decode it.
+    Poll,
 }
 
 impl Request {
@@ -83,6 +87,7 @@ impl Request {
             | Self::Sight
             | Self::HandOver { .. }
             | Self::Pulse
+            | Self::Poll
             | Self::Tell(_)
             | Self::Recognise(_)
             | Self::Call(_) => false,
@@ -128,6 +133,7 @@ pub(crate) enum Response {
     Pulse(Pulse, Vec<PeerAddress>),
     Told,
     Called(Chunk),
+    Polled(Pulse, Vec<PeerAddress>, Box<Condition>),
 }
 
 /// The status that a node reports to a polling peer.

@@ -2,6 +2,7 @@
 
 use super::client::{Lane, Link, LinkError, Links};
 use super::message::{Chunk, Request, Response};
+use crate::raft_runtime::REQUEST_TIMEOUT_MIN;
 use crate::raft_types::{self, Types};
 use crate::store::SnapshotFile;
 use futures_util::stream::BoxStream;
@@ -25,7 +26,7 @@ use tokio::sync::watch;
 const APPENDS_MAX: usize = 32;
 /// An append also waits for the follower's disk, so openraft's own limit of one heartbeat is too short. Each
 /// follower has its own replication task, so the wait blocks nothing else.
-const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time limit for one snapshot chunk. The final request gets openraft's limit for the whole snapshot.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// The size of a snapshot chunk. A heartbeat waits behind at most one chunk.
@@ -43,7 +44,7 @@ pub(crate) struct Network {
 pub(crate) struct PeerLane {
     link: Arc<Link>,
     lane: Lane,
-    takes_part: watch::Receiver<bool>,
+    network: Network,
 }
 
 type Failure = RPCError<Types>;
@@ -57,7 +58,7 @@ impl Network {
 
     fn peer_lane(&self, target: u64, peer: &raft_types::Peer, lane: Lane) -> PeerLane {
         let link = self.links.to(NodeId::new(target), &peer.address);
-        PeerLane { link, lane, takes_part: self.takes_part.clone() }
+        PeerLane { link, lane, network: self.clone() }
     }
 }
 
@@ -98,8 +99,8 @@ fn appended(response: Result<Response, LinkError>) -> Result<StreamAppendResult<
 
 impl PeerLane {
     async fn request_vote(&self, request: Request, within: Duration) -> Result<VoteResponse<Types>, Failure> {
-        let response = self.link.request(Lane::Control, &request, within).await?;
-        if !*self.takes_part.borrow() {
+        let response = self.link.request(Lane::Control, &request, within.max(REQUEST_TIMEOUT_MIN)).await?;
+        if !*self.network.takes_part.borrow() {
             return Err(Failure::Network(NetworkError::from_string("this node does not vote yet")));
         }
         let Response::Vote(voted) = response else { return Err(unexpected(&response)) };
@@ -206,6 +207,9 @@ impl RaftNetworkV2<Types> for PeerLane {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, Failure> {
+        if self.network.links.registry().is_some_and(|registry| registry.log().awaits_election()) {
+            return Err(Failure::Network(NetworkError::from_string("an election may still be running")));
+        }
         self.request_vote(Request::PreVote((&request).into()), option.soft_ttl()).await
     }
 
@@ -230,7 +234,8 @@ impl RaftNetworkV2<Types> for PeerLane {
         let from = *request.from_leader();
         let last = request.last_log_id().map(Into::into);
         let transfer = Request::TransferLeader { from: (&from).into(), to: *request.to_node_id(), last };
-        let response = self.link.request(Lane::Control, &transfer, option.soft_ttl()).await?;
+        let response =
+            self.link.request(Lane::Control, &transfer, option.soft_ttl().max(REQUEST_TIMEOUT_MIN)).await?;
         let Response::TransferLeader { accepted } = response else { return Err(unexpected(&response)) };
         let refused = TransferLeaderError::VoteChanged { expected: from, actual: from };
         Ok(if accepted { Ok(()) } else { Err(refused) })

@@ -214,6 +214,7 @@ impl<H: RequestHandler> Connection<H> {
             | Request::Sight
             | Request::HandOver { .. }
             | Request::Pulse
+            | Request::Poll
             | Request::Tell(_)
             | Request::Recognise(_)
             | Request::Call(_) => self.respond_concurrently(id, request).await,

@@ -32,13 +32,21 @@ pub(crate) struct PeerBoot {
     pub(crate) node: NodeId,
     starts: u64,
     pub(crate) boot: BootId,
+    /// The highest format level that its binary supports.
+    pub(crate) level: u32,
     /// The leader id under which the peer has sent appends on this connection.
     pub(crate) leader_id: Option<LeaderId>,
 }
 
 impl From<&PeerIdentity> for PeerBoot {
     fn from(card: &PeerIdentity) -> Self {
-        Self { node: card.node, starts: card.starts, boot: card.boot, leader_id: None }
+        Self {
+            node: card.node,
+            starts: card.starts,
+            boot: card.boot,
+            level: card.levels.max,
+            leader_id: None,
+        }
     }
 }
 
@@ -75,7 +83,6 @@ impl PeerRegistry {
         let _ = self.raft.set(raft);
     }
 
-    #[cfg(test)]
     pub(crate) const fn log(&self) -> &LogStore {
         &self.log
     }

@@ -17,7 +17,7 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
     let providers: Vec<_> = replica.catalog().read().providers().keys().cloned().collect();
     let provider_problems: Vec<_> =
         providers.iter().filter_map(|name| admin.request_path.get()?.provider_problem(name)).collect();
-    let status = replica.status();
+    let (status, latency) = (replica.status(), replica.latency());
     let removed_sessions = super::removed_sessions::to_json(&**replica);
     let encryption = crate::catalog::encryption::summary(&replica.catalog().read());
     let members = replica.membership().read();
@@ -30,6 +30,7 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
             });
             fields.insert("name".to_owned(), json!(record.name));
             fields.insert("zone".to_owned(), json!(profile.zone));
+            fields.insert("round_trip_ms".to_owned(), json!(latency.round_trips.get(&member.node)));
             fields.insert("standing".to_owned(), json!(record.standing.as_str()));
             fields.insert("release".to_owned(), json!(profile.release));
             fields.insert("admin_address".to_owned(), json!(profile.admin_address));
@@ -52,6 +53,7 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
         "unfit": status.unfit,
         "disk": status.disk,
         "clock_skew_ms": status.clock_skew_ms,
+        "round_trip_limit_ms": latency.limit,
         "time_ms": admin.clock.wall().millis(),
         "sessions_in_doubt": in_doubt,
         "removed_sessions": removed_sessions,

@@ -18,7 +18,8 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
     let mut body = json_response::to_json(&status);
     if let Value::Object(fields) = &mut body {
         let left = replica.lease().left(admin.clock.mono());
-        let quorum = Quorum::new(&status, status.strength(&replica.membership().read()), left);
+        let has_working_log = replica.lease().has_working_log(admin.clock.mono());
+        let quorum = Quorum::new(&status, status.strength(&replica.membership().read()), has_working_log);
         fields.insert("verdict".to_owned(), json!(quorum.verdict));
         fields.insert("removed_sessions".to_owned(), super::removed_sessions::to_json(&**replica));
         fields.insert("tolerance".to_owned(), json!(quorum.tolerance));

@@ -1,6 +1,7 @@
 //! The health checks behind the probes, as pure functions of a [`NodeHealth`].
 
 use quorate_gateway_replica::ClusterStatus;
+use quorate_membership::internal::Readiness;
 use quorate_membership::{DiskPressure, Unfit, VoterCount};
 use serde::Serialize;
 use std::time::Duration;
@@ -14,6 +15,9 @@ pub(crate) struct NodeHealth {
     pub(crate) lease_left: Duration,
     /// The time since the lease expired. `None` if it is valid, or if the node never had one.
     pub(crate) lease_expired_for: Option<Duration>,
+    /// Whether the lease is valid and the log commits its entries.
+    pub(crate) has_working_log: bool,
+    pub(crate) readiness: Readiness,
     pub(crate) session: Session,
     pub(crate) is_draining: bool,
 }
@@ -93,13 +97,13 @@ impl Check {
 }
 
 impl Quorum {
-    /// Computes the verdict. `lease_left` is the time left on this node's lease.
-    pub(crate) fn new(status: &ClusterStatus, strength: VoterCount, lease_left: Duration) -> Self {
+    /// Computes the verdict.
+    pub(crate) fn new(status: &ClusterStatus, strength: VoterCount, has_working_log: bool) -> Self {
         let VoterCount { voters, reachable: voters_heard, .. } = strength;
         let tolerance = strength.tolerance();
         let verdict = match status.leader {
             None => "no_quorum",
-            Some(_) if lease_left.is_zero() => "no_quorum",
+            Some(_) if !has_working_log => "no_quorum",
             Some(_) if !status.differs_from.is_empty() => "replicas_differ",
             Some(_) if tolerance < 1 => "no_tolerance",
             Some(_) if voters_heard < voters => "degraded",
@@ -154,7 +158,7 @@ impl NodeHealth {
 
     /// Checks whether a load balancer should send requests here.
     ///
-    /// Fails once the lease has expired, because other nodes may still reach a majority
+    /// An expired lease or a stalled disk fails it only if a peer may do better, or if the lease stays away
     /// (docs/adr/0029-what-ready-means.md).
     pub(crate) fn ready(&self) -> Report {
         let draining = if self.is_draining {
@@ -166,13 +170,13 @@ impl NodeHealth {
             Session::Open => Check::new("session", CheckState::Ok, "open"),
             Session::Missing => Check::new("session", CheckState::Failed, "no ledger session yet"),
         };
-        let lease = self.lease_check("lease");
+        let lease = self.lease();
         Report(vec![draining, session, lease, self.leader(CheckState::Degraded), self.clock(), self.stall()])
     }
 
     /// Checks whether admin changes would be accepted.
     pub(crate) fn admin(&self) -> Report {
-        let confirmed = self.lease_check("confirmed");
+        let confirmed = self.quorum_check("confirmed");
         let disk = match self.status.disk {
             None => Check::new("disk", CheckState::Ok, "not checked yet"),
             Some(disk) => {
@@ -195,9 +199,9 @@ impl NodeHealth {
 
     /// Checks that the cluster has a quorum and would keep it if one more voter failed.
     pub(crate) fn cluster(&self) -> (Quorum, Report) {
-        let quorum = Quorum::new(&self.status, self.strength, self.lease_left);
+        let quorum = Quorum::new(&self.status, self.strength, self.has_working_log);
         let leader = self.leader(CheckState::Failed);
-        let confirmed = self.lease_check("quorum");
+        let confirmed = self.quorum_check("quorum");
         let state = if quorum.tolerance > 0 { CheckState::Ok } else { CheckState::Failed };
         let replicas = match self.status.differs_from.as_slice() {
             [] => Check::new("replicas", CheckState::Ok, "no divergence found"),
@@ -226,8 +230,27 @@ impl NodeHealth {
         }
     }
 
-    fn lease_check(&self, name: &'static str) -> Check {
+    fn lease(&self) -> Check {
+        let (state, detail) = match (self.describe_lease(), self.readiness) {
+            (Ok(detail), _) => (CheckState::Ok, detail),
+            (Err(detail), Readiness::NoQuorum) => (CheckState::Failed, detail),
+            (Err(detail), Readiness::NoLease(peer)) => {
+                (CheckState::Failed, format!("{detail}; node {peer} has a lease"))
+            }
+            (Err(_), Readiness::Ready | Readiness::StalledDisk(_)) => {
+                (CheckState::Degraded, "expired, but no peer does better: requests wait".to_owned())
+            }
+        };
+        Check::new("lease", state, detail)
+    }
+
+    fn quorum_check(&self, name: &'static str) -> Check {
         match self.describe_lease() {
+            Ok(_) if !self.has_working_log => Check::new(
+                name,
+                CheckState::Failed,
+                "the log is stalled: a majority responds, but stores no entries",
+            ),
             Ok(detail) => Check::new(name, CheckState::Ok, detail),
             Err(detail) => Check::new(name, CheckState::Failed, detail),
         }
@@ -261,6 +284,13 @@ impl NodeHealth {
     }
 
     fn stall(&self) -> Check {
+        if let Readiness::StalledDisk(peer) = self.readiness {
+            return Check::new(
+                "writes",
+                CheckState::Failed,
+                format!("its disk is stalled, and that of node {peer} is not"),
+            );
+        }
         match self.status.unfit {
             Some(unfit @ Unfit::Stall) => Check::new("writes", CheckState::Degraded, unfit.to_string()),
             Some(Unfit::Disk | Unfit::Clock) | None => Check::new("writes", CheckState::Ok, "not stalled"),
@@ -315,6 +345,8 @@ mod tests {
             strength: [Staying].into_iter().chain(others).collect(),
             lease_left: Duration::from_secs(1),
             lease_expired_for: None,
+            has_working_log: true,
+            readiness: Readiness::Ready,
             session: Session::Open,
             is_draining: false,
         }
@@ -324,6 +356,7 @@ mod tests {
         let mut health = health([Missing, Missing]);
         health.status.leader = None;
         health.lease_left = Duration::ZERO;
+        (health.has_working_log, health.readiness) = (false, Readiness::NoQuorum);
         health.lease_expired_for = Some(Duration::from_secs(3));
         health
     }
@@ -375,6 +408,19 @@ mod tests {
             (health.ready().state(), health.ready().lines(false)),
             (CheckState::Degraded, String::new())
         );
+    }
+
+    #[test]
+    fn a_stall_of_all_nodes_fails_admin_readiness_but_not_client_readiness() {
+        let without_lease = NodeHealth { readiness: Readiness::Ready, ..partitioned() };
+        let without_log = NodeHealth { has_working_log: false, ..health([Staying, Staying]) };
+        for health in [without_lease, without_log] {
+            assert_ne!(health.ready().state(), CheckState::Failed);
+            assert_eq!(
+                (health.admin().state(), health.cluster().0.verdict),
+                (CheckState::Failed, "no_quorum")
+            );
+        }
     }
 
     #[test]

@@ -86,6 +86,8 @@ impl Probes {
             status,
             lease_left: lease.left(now),
             lease_expired_for: has_expired.then(|| now.since(lease.end())),
+            has_working_log: lease.has_working_log(now),
+            readiness: replica.readiness(now),
             session: if request_path.is_some_and(|request_path| request_path.is_open()) {
                 Session::Open
             } else {
@@ -110,8 +112,7 @@ async fn startup(State(probes): State<Arc<Probes>>, query: Parameters) -> Respon
     respond(query, &probes.report(NodeHealth::startup), None)
 }
 
-/// Reports whether a load balancer should send requests here. Without a quorum, a node serves from its grants
-/// and its copy of the keys until its lease expires.
+/// Reports whether a load balancer should send requests here.
 async fn ready(State(probes): State<Arc<Probes>>, query: Parameters) -> Response {
     respond(query, &probes.report(NodeHealth::ready), None)
 }

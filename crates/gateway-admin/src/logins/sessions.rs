@@ -118,7 +118,7 @@ pub(crate) async fn show_caller(
         "expires_at": caller.login.as_ref().map(|(_, login)| login.expires_at).or(rights.ceiling.expires_at).map(json_response::time),
         "csrf_token": LOGIN.read(&admin, &parts).map(csrf_token),
         "node": replica.node(),
-        "has_quorum": !replica.lease().left(admin.clock.mono()).is_zero(),
+        "has_quorum": replica.lease().has_working_log(admin.clock.mono()),
     })))
 }
 

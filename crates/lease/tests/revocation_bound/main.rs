@@ -5,6 +5,7 @@
 //! commit and the return of the revocation. It must detect every mistake that the arithmetic exists to
 //! prevent.
 
+mod heartbeat_round;
 mod simulated_cluster;
 
 use simulated_cluster::{Cluster, Findings, Mistake};

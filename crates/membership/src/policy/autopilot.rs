@@ -5,18 +5,21 @@
 //! (M3).
 
 use crate::data_types::event_log::ids;
-use crate::policy::voter_selection::{Voters, best_learner, make_odd, may_vote, shrunk};
+use crate::policy::voter_selection::{Voters, best_learner, make_odd, may_vote, shrunk, voters_in_zone};
 use crate::{
     Change, DRAIN_WITHIN, Eligibility, LeaderView, Membership, Mode, NodeRecord, NodeState, NodeView,
     VoterCount,
 };
 use quorate_domain::{LogTime, NodeId, Span};
+use std::collections::BTreeSet;
 
 /// How long a learner must have been caught up if the cluster has a single voter.
 const SINGLE_VOTER_STABLE: Span = Span::from_millis(1_000);
 /// How long a node that is being replaced may be silent before it is removed without a drain. A restart or a
 /// network hiccup is over by then.
 const REMOVE_UNDRAINED_AFTER: Span = Span::from_millis(15_000);
+/// With fewer zones, one of them always holds a majority of the voters.
+const ZONES_MIN: usize = 3;
 
 /// A change that the autopilot wants to make, with its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +43,8 @@ pub fn autopilot_action(table: &Membership, view: &LeaderView, now: LogTime) -> 
         Mode::Paused => None,
         Mode::Active => replace_dead_voter(table, view)
             .or_else(|| resize(table, view))
-            .or_else(|| remove_dead_learner(table, view)),
+            .or_else(|| remove_dead_learner(table, view))
+            .or_else(|| spread_over_zones(table, view)),
     })?;
     let after = view.count_voters(table, action.change.voters().unwrap_or(table.voters()));
     is_safe(count, after).then_some(action)
@@ -136,6 +140,24 @@ fn grown(table: &Membership, view: &LeaderView, before: Voters, goal: usize) -> 
         after.insert(next);
     }
     after
+}
+
+/// Moves a vote out of a zone whose loss would cost the quorum. That happens when nodes join zone by zone.
+fn spread_over_zones(table: &Membership, view: &LeaderView) -> Option<AutopilotAction> {
+    let zones: BTreeSet<_> = table.iter().filter_map(|(_, record)| record.profile.zone.as_ref()).collect();
+    if zones.len() < ZONES_MIN {
+        return None;
+    }
+    let mut voters = table.voters().clone();
+    let zone_size = |node| table.get(node).map_or(0, |record| voters_in_zone(table, table.voters(), record));
+    let is_crowded = |voter: &NodeId| *voter != view.leader && 2 * zone_size(*voter) > voters.len();
+    let demoted = voters.iter().copied().filter(is_crowded).max_by_key(|it| (!view.reaches(*it), *it))?;
+    let zone = table.get(demoted)?.profile.zone.as_ref()?;
+    let promoted = best_learner(table, &voters, candidates(table, view))
+        .filter(|learner| zone_size(*learner) + 1 < zone_size(demoted))?;
+    voters.remove(&demoted);
+    voters.insert(promoted);
+    Some(AutopilotAction { change: Change::Seat { voters }, why: format!("zone {zone} held most voters") })
 }
 
 /// Removes the longest-silent dead learner from the table.

@@ -27,7 +27,7 @@ pub(crate) fn best_learner(
 }
 
 /// Counts the voters in this node's zone. Nodes without a zone count as one zone.
-fn voters_in_zone(table: &Membership, voters: &Voters, record: &NodeRecord) -> usize {
+pub(crate) fn voters_in_zone(table: &Membership, voters: &Voters, record: &NodeRecord) -> usize {
     let zones = voters.iter().filter_map(|voter| table.get(*voter)).map(|voter| &voter.profile.zone);
     zones.filter(|zone| **zone == record.profile.zone).count()
 }

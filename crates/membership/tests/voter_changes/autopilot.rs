@@ -58,6 +58,17 @@ fn voters_are_spread_over_zones() {
 }
 
 #[test]
+fn no_zone_keeps_a_majority_once_there_are_three() {
+    let mut cluster = Cluster::new();
+    ["a", "a", "a", "b"].into_iter().for_each(|zone| cluster.admit(Some(zone)));
+    cluster.run_autopilot();
+    cluster.admit(Some("b"));
+    assert_eq!(cluster.action(), None);
+    cluster.admit(Some("c"));
+    assert_eq!(cluster.run_autopilot(), [set([1, 2, 3, 5, 7])]);
+}
+
+#[test]
 fn a_dead_voter_is_replaced_only_if_there_is_a_learner() {
     let mut cluster = Cluster::of(3, 3);
     cluster.silence(3, 1);

@@ -7,7 +7,11 @@ mod change_previews;
 #[cfg(test)]
 mod cluster_fixture;
 #[cfg(test)]
+mod leader_placement;
+#[cfg(test)]
 mod leadership_transfer_target;
+#[cfg(test)]
+mod readiness;
 #[cfg(test)]
 mod replace_lost_node;
 #[cfg(test)]

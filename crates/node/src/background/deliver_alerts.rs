@@ -114,7 +114,7 @@ impl<'a> Delivery<'a> {
             if clock.mono().since(attempted_at) < self.backoff {
                 continue;
             }
-            let has_quorum = replica.lease().is_fresh(clock.mono());
+            let has_quorum = replica.lease().has_working_log(clock.mono());
             let delivered =
                 if has_quorum { self.deliver_fired().await } else { self.report_no_quorum().await };
             if let Err(error) = &delivered {

@@ -1,9 +1,10 @@
 //! Detects stalled writes to the node's databases (`docs/adr/0027-machine-faults.md`).
 //!
-//! A write that takes seconds makes the node give up leadership, and one that hangs aborts the process. The
-//! watchdog has its own thread, because a thread that waits for the disk can do nothing else.
+//! A write that takes seconds makes the node leave requests and leadership to healthy peers, and one that hangs
+//! aborts the process. The watchdog has its own thread, because a thread that waits for the disk can do nothing
+//! else.
 
-use quorate_consensus::WriteTimer;
+use quorate_consensus::{Replica, WriteTimer};
 use quorate_domain::{Clock, MonoTime};
 use std::io;
 use std::sync::Arc;
@@ -16,6 +17,8 @@ const STALL_AFTER: Duration = Duration::from_secs(2);
 /// is blocked in the kernel.
 const ABORT_AFTER: Duration = Duration::from_secs(20);
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// A slow write is reported for this many checks after its end, so that a series of them looks like one stall.
+const RECENT_CHECKS: usize = 8;
 /// The time allowed for the final log line, which may be going to the lost disk.
 const FINAL_LOG_DELAY: Duration = Duration::from_millis(500);
 
@@ -59,18 +62,22 @@ struct CurrentWrite {
 }
 
 impl Watchdog {
-    /// Starts the watchdog's thread. It calls `stalled` once for each write that takes too long.
+    /// Starts the watchdog's thread. It tells `replica` how long writes take.
     pub(crate) fn start(
         clock: Arc<dyn Clock>,
         watched: Vec<WatchedDatabase>,
-        stalled: impl Fn() + Send + 'static,
+        replica: Replica,
     ) -> io::Result<Self> {
         let (handle, stop) = mpsc::channel();
         let mut monitors: Vec<_> =
             watched.into_iter().map(|watched| Monitor { watched, write: CurrentWrite::default() }).collect();
         std::thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
+            let mut recent = [Duration::ZERO; RECENT_CHECKS];
             while stop.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                monitors.iter_mut().for_each(|monitor| monitor.check(clock.mono(), &stalled));
+                monitors.iter_mut().for_each(|monitor| monitor.check(clock.mono(), &replica));
+                recent.rotate_right(1);
+                recent[0] = monitors.iter().map(|monitor| monitor.write.observed).max().unwrap_or_default();
+                replica.note_write_delay(recent.into_iter().max().unwrap_or_default());
             }
         })?;
         Ok(Self(handle))
@@ -78,14 +85,14 @@ impl Watchdog {
 }
 
 impl Monitor {
-    fn check(&mut self, now: MonoTime, stalled: &impl Fn()) {
+    fn check(&mut self, now: MonoTime, replica: &Replica) {
         let what = self.watched.what;
         let action = self.write.next_action(self.watched.underway.started_at(), now);
         let seconds = self.write.observed.as_secs_f64();
         match action {
             Action::Nothing => {}
             Action::ReportStall => {
-                stalled();
+                replica.note_stall();
                 log_in_background(move || tracing::warn!(what, seconds, "a write to the disk is slow"));
             }
             Action::Abort => {

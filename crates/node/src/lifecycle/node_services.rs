@@ -187,9 +187,7 @@ impl Node {
     pub(super) fn start_watchdog(&self, replica: &Replica, journal: &Journal) -> Result<Watchdog> {
         let log = WatchedDatabase { what: "log", underway: replica.write_timer() };
         let marks = WatchedDatabase { what: "journal", underway: journal.write_timer() };
-        let replica = replica.clone();
-        let watchdog =
-            Watchdog::start(Arc::clone(&self.clock), vec![log, marks], move || replica.note_stall());
+        let watchdog = Watchdog::start(Arc::clone(&self.clock), vec![log, marks], replica.clone());
         watchdog.context("cannot start the disk watchdog")
     }
 

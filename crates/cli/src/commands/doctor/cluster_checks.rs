@@ -13,6 +13,8 @@ const SKEW_FAIL_MS: u64 = 2_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Two snapshots' worth of entries.
 const UNCOVERED_MAX: u64 = 100_000;
+/// The share of the longest suitable round trip from which the doctor warns.
+const ROUND_TRIP_WARN_PERCENT: u64 = 80;
 
 /// The responses by node id, without the nodes that did not respond.
 type Responses = BTreeMap<u64, Value>;
@@ -57,6 +59,8 @@ fn check_responses(first: &Value, responses: &Responses, silent: &[String], find
     );
     quorum(first, responses, findings);
     connectivity(responses, findings);
+    latency(responses, findings);
+    zones(first, findings);
     releases(first, findings);
     replicas(responses, findings);
     ledger(responses, findings);
@@ -144,6 +148,40 @@ fn connectivity(responses: &Responses, findings: &mut Findings) {
         "peers",
         (worse_if(!unreachable.is_empty(), Severity::Fail), message),
         "check the network between their peer addresses",
+    );
+}
+
+/// Checks the round trip that is nearest to its node's limit. An older release reports none.
+fn latency(responses: &Responses, findings: &mut Findings) {
+    let measured = responses.iter().flat_map(|(node, response)| {
+        members(response).filter_map(move |peer| {
+            let (ms, limit) = (peer["round_trip_ms"].as_u64()?, response["round_trip_limit_ms"].as_u64()?);
+            Some((ms.saturating_mul(100).checked_div(limit)?, ms, limit, node, number(&peer["node"])))
+        })
+    });
+    let Some((percent, ms, limit, node, peer)) = measured.max() else { return };
+    let message = format!(
+        "a round trip from node {node} to node {peer} takes {ms} ms; the timeouts suit up to {limit} ms"
+    );
+    findings.add(
+        "latency",
+        (severity_of(percent, ROUND_TRIP_WARN_PERCENT, 100), message),
+        "raise cluster.election_ms on all nodes (docs/cluster.md#run-in-three-regions)",
+    );
+}
+
+/// Checks that a cluster in several zones survives the loss of any one.
+fn zones(first: &Value, findings: &mut Findings) {
+    let zones: BTreeSet<&str> = members(first).filter_map(|member| member["zone"].as_str()).collect();
+    let voters: Vec<_> = members(first).filter(|member| member["is_voter"] == true).collect();
+    let sizes = zones.iter().map(|zone| (voters.iter().filter(|it| it["zone"] == *zone).count(), zone));
+    let Some((most, zone)) = sizes.max().filter(|_| zones.len() > 1) else { return };
+    let message =
+        format!("losing zone {zone} would leave {} of {} voters", voters.len() - most, voters.len());
+    findings.add(
+        "zones",
+        (worse_if(2 * most >= voters.len(), Severity::Warn), message),
+        "add nodes in other zones: only three or more zones survive the loss of any one",
     );
 }
 
@@ -330,6 +368,29 @@ mod tests {
     #[test]
     fn a_healthy_cluster_has_no_findings() {
         assert_eq!(found(&[1, 2, 3].map(|node| response(node, 400)), &[]), (Severity::Ok, String::new()));
+    }
+
+    #[test]
+    fn a_round_trip_is_a_warning_before_it_reaches_the_limit() {
+        let worst = |ms: u64| {
+            let mut responses = [1, 2, 3].map(|node| response(node, 400));
+            responses[1]["round_trip_limit_ms"] = json!(200);
+            responses[1]["members"][2]["round_trip_ms"] = json!(ms);
+            found(&responses, &[]).0
+        };
+        assert_eq!([159, 160, 200].map(worst), [Severity::Ok, Severity::Warn, Severity::Fail]);
+    }
+
+    #[test]
+    fn one_of_several_zones_with_most_voters_is_a_warning() {
+        let worst = |zones: &str| {
+            let mut responses = [1, 2, 3].map(|node| response(node, 400));
+            for (index, zone) in zones.chars().enumerate() {
+                responses[0]["members"][index]["zone"] = json!(zone);
+            }
+            found(&responses, &[]).0
+        };
+        assert_eq!(["aaa", "aab", "abc"].map(worst), [Severity::Ok, Severity::Warn, Severity::Ok]);
     }
 
     #[test]

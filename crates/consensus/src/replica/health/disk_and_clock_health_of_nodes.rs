@@ -7,6 +7,7 @@ use crate::replica::shared_raft_handles::LocalNode;
 use crate::transport::Pulse;
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, NodeId, Span};
+use quorate_membership::internal::PeerPolls;
 use quorate_membership::{DiskPressure, DiskUse, UNREACHABLE_AFTER, Unfit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,6 +35,10 @@ type RequestCounter = Box<dyn Fn() -> usize + Send + Sync>;
 pub(crate) struct HealthStats {
     pub(crate) disk: Option<DiskUse>,
     stalled_at: Option<MonoTime>,
+    /// The duration of the slowest recent write.
+    pub(crate) write_delay: Span,
+    /// Whether this node is a preferred leader.
+    pub(crate) is_preferred: bool,
     /// How far this node's clock is ahead of the median. `None` without a majority of at least three clocks.
     pub(crate) skew_ms: Option<i64>,
     peers: BTreeMap<NodeId, PeerSample>,
@@ -46,13 +51,21 @@ pub(crate) struct Health {
     pub(crate) local: Arc<LocalNode>,
     pub(crate) limits: MachineLimits,
     pub(crate) stats: Mutex<HealthStats>,
+    /// No other lock is taken while this one is held.
+    pub(crate) polls: Mutex<PeerPolls>,
     /// The result of comparing each voter's applied-log digest with this node's.
     pub(crate) digests: watch::Sender<PeerDigests>,
 }
 
 impl Health {
     pub(crate) fn new(local: Arc<LocalNode>, limits: MachineLimits) -> Self {
-        Self { local, limits, stats: Mutex::default(), digests: watch::Sender::default() }
+        Self {
+            local,
+            limits,
+            stats: Mutex::default(),
+            polls: Mutex::default(),
+            digests: watch::Sender::default(),
+        }
     }
 
     /// Returns the status that this node reports to a polling peer.

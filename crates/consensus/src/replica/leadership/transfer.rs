@@ -38,7 +38,7 @@ impl Leadership {
 
     /// Transfers leadership to `node`, and waits for a new leader. Returns that leader, which may be a
     /// different node.
-    async fn transfer_to(&self, node: NodeId) -> Result<NodeId, ChangeError> {
+    pub(super) async fn transfer_to(&self, node: NodeId) -> Result<NodeId, ChangeError> {
         let _guard = self.transfer_lock.lock().await;
         if !self.local.is_leader() {
             return Err(ChangeError::NotLeader(self.local.leader()));

@@ -1,12 +1,12 @@
 //! Confirms leadership with a majority, once for all lease renewals that are waiting (G3).
 //!
 //! A round starts after the requests that it serves, so its index covers everything committed before they
-//! arrived. Only one round runs at a time. With two-second leases, the cluster needs at most ten rounds a
-//! second, however many nodes it has.
+//! arrived. Rounds overlap, so a slow one delays no other. With two-second leases, the cluster needs at most
+//! ten rounds a second, however many nodes it has.
 
 use crate::replica::shared_raft_handles::LocalNode;
+use futures_util::StreamExt as _;
 use openraft::ReadPolicy;
-use quorate_domain::MonoTime;
 use quorate_lease::RevocationBound;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,32 +19,25 @@ pub(crate) type IndexReply = oneshot::Sender<u64>;
 pub(crate) const REQUESTS_MAX: usize = 1_024;
 
 /// Runs until the replica stops.
-pub(crate) async fn run(
-    local: Arc<LocalNode>,
-    bound: RevocationBound,
-    mut queue: mpsc::Receiver<IndexReply>,
-) {
-    let pace = Duration::from(bound.round_interval());
-    let mut started: Option<MonoTime> = None;
-    while let Some(first) = queue.recv().await {
-        if let Some(started) = started {
-            tokio::time::sleep(pace.saturating_sub(local.clock.mono().since(started))).await;
-        }
-        started = Some(local.clock.mono());
-        let mut waiting = vec![first];
-        while let Ok(reply) = queue.try_recv() {
-            waiting.push(reply);
-        }
-        let Some(index) = confirm(&local).await else { continue };
-        for reply in waiting {
-            // A requester that has timed out asks again.
-            let _ = reply.send(index);
-        }
+pub(crate) async fn run(local: Arc<LocalNode>, bound: RevocationBound, queue: mpsc::Receiver<IndexReply>) {
+    let batches = futures_util::stream::unfold((queue, Duration::ZERO), |(mut queue, pause)| async move {
+        tokio::time::sleep(pause).await;
+        let mut waiting = Vec::new();
+        let is_open = queue.recv_many(&mut waiting, REQUESTS_MAX).await > 0;
+        is_open.then(|| (waiting, (queue, bound.round_interval().into())))
+    });
+    batches.for_each_concurrent(None, |waiting| serve(&local, waiting)).await;
+}
+
+async fn serve(local: &LocalNode, waiting: Vec<IndexReply>) {
+    let Some(index) = confirm(local).await else { return };
+    for reply in waiting {
+        // A requester that has timed out asks again.
+        let _ = reply.send(index);
     }
 }
 
-/// Runs one round. It has a timeout, because a leader without a majority would wait forever and block later
-/// requests.
+/// Runs one round. It has a timeout, which limits the number of rounds in flight.
 async fn confirm(local: &LocalNode) -> Option<u64> {
     let round = local.raft.get_read_linearizer(ReadPolicy::ReadIndex);
     let confirmed = tokio::time::timeout(local.timings.election_max, round).await.ok()?.ok()?;

@@ -3,45 +3,48 @@
 use super::own_lease_and_peer_lease_bounds::LeaseState;
 use super::revocation_barrier;
 use crate::replica::shared_raft_handles::LocalNode;
+use crate::store::LogStore;
 use crate::transport::{Lane, Request, Response};
-use quorate_domain::NodeId;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use quorate_domain::Span;
 use quorate_lease::{RenewalResponse, Renewals};
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::watch;
 
 /// The pause after a failed renewal. A change of leader ends it early.
-const RETRY_DELAY: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Span = Span::from_millis(50);
 
-/// Runs until the replica stops.
-pub(crate) async fn run(local: Arc<LocalNode>, leases: Arc<LeaseState>) {
-    let beat = Duration::from(leases.bound.renewal_interval());
+/// Runs until the replica stops. Renewals overlap, so a slow response still counts and a lost one delays no other.
+pub(crate) async fn run(local: Arc<LocalNode>, leases: Arc<LeaseState>, log: LogStore) {
     let mut renewals = Renewals::new(leases.bound, Arc::clone(&leases.lease));
-    let mut leader = local.leader.subscribe();
+    let (mut leader, mut applied) = (local.leader.subscribe(), local.applied.clone());
+    let (mut in_flight, mut due) = (FuturesUnordered::new(), local.clock.mono());
     loop {
-        revocation_barrier::record_departures(&local, &leases);
-        leader.mark_unchanged();
-        let started = local.clock.mono();
-        let renewal = renewals.begin(started);
-        let confirmed = tokio::select! {
-            confirmed = request_renewal(&local, &leases) => confirmed,
-            () = tokio::time::sleep(beat) => None,
-            // Stop waiting for a paused leader as soon as another is elected.
-            _ = leader.changed() => None,
-        };
-        let pause = match confirmed {
-            Some(confirmed) => {
+        let log_end = leases.lease.working_log_end();
+        tokio::select! {
+            () = tokio::time::sleep(due.since(local.clock.mono())) => {}
+            Ok(()) = leader.changed() => due = local.clock.mono(),
+            Ok(()) = applied.changed(), if renewals.awaits_entries() => {}
+            Some((renewal, response)) = in_flight.next() => if let Some(response) = response {
                 local.metrics.lease.renewed.inc();
-                renewals.on_response(renewal, confirmed);
-                record_log_time(&local, &leases);
-                beat.saturating_sub(local.clock.mono().since(started))
-            }
-            None => {
+                renewals.on_response_with_log(renewal, response, log.last_index());
+            } else {
                 local.metrics.lease.failed.inc();
-                RETRY_DELAY
-            }
-        };
-        track_applied(&local, &leases, &mut renewals, (&mut leader, pause)).await;
+                due = due.min(local.clock.mono().plus(RETRY_DELAY));
+            },
+        }
+        renewals.applied(*applied.borrow_and_update());
+        if leases.lease.working_log_end() > log_end {
+            // If the log stalls from now on, the node extrapolates log time from here with its own clock.
+            leases.lease.record_log_time(local.state.time(), local.clock.mono());
+        }
+        let now = local.clock.mono();
+        if now >= due {
+            revocation_barrier::record_departures(&local, &leases);
+            let renewal = renewals.begin(now);
+            in_flight.push(request_renewal(&local, &leases).map(move |response| (renewal, response)));
+            due = now.plus(leases.bound.renewal_interval());
+        }
     }
 }
 
@@ -52,39 +55,8 @@ async fn request_renewal(local: &LocalNode, leases: &LeaseState) -> Option<Renew
         return Some(RenewalResponse { index: leases.confirmed_index().await?, bound });
     }
     let request = Request::Renew { node: local.id, bound };
-    let within = Duration::from(leases.bound.renewal_interval());
-    let response = local.link(leader)?.request(Lane::Control, &request, within).await.ok()?;
+    let response = local.link(leader)?.request(Lane::Control, &request, bound.into()).await.ok()?;
     let Response::Renewed { index, bound } = response else { return None };
     leases.record_bound(leader, bound);
     Some(RenewalResponse { index, bound })
-}
-
-/// Reports applied entries to `renewals` until the next renewal is due or the leader changes.
-async fn track_applied(
-    local: &LocalNode,
-    leases: &LeaseState,
-    renewals: &mut Renewals,
-    (leader, pause): (&mut watch::Receiver<Option<NodeId>>, Duration),
-) {
-    let mut applied = local.applied.clone();
-    // Entries that were applied before this call count too.
-    applied.mark_changed();
-    let mut due = std::pin::pin!(tokio::time::sleep(pause));
-    loop {
-        tokio::select! {
-            () = &mut due => return,
-            _ = leader.changed() => return,
-            Ok(()) = applied.changed(), if renewals.awaits_entries() => {
-                renewals.applied(*applied.borrow_and_update());
-                record_log_time(local, leases);
-            }
-        }
-    }
-}
-
-/// Records the log time of a renewal. If no further renewal succeeds, the node extrapolates log time from it
-/// with its own clock.
-fn record_log_time(local: &LocalNode, leases: &LeaseState) {
-    let log = local.state.time();
-    leases.lease.record_log_time(log, local.clock.mono());
 }

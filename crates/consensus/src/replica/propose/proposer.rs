@@ -14,7 +14,7 @@ use quorate_domain::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 /// The capacity of this node's queue of proposals. Each has a waiting caller.
 pub(crate) const PENDING_MAX: usize = 16_384;
@@ -23,9 +23,11 @@ pub(crate) const PENDING_MAX: usize = 16_384;
 const OPERATIONS_MAX: usize = 512;
 /// The largest command. It must fit into one append together with others.
 const COMMAND_BYTES: usize = 1 << 20;
-/// The time limit of one attempt. A leader that is silent this long has lost its majority, and another may
-/// have been elected.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time limit of one attempt. It is long, because a retry only adds to the work of a slow leader. A change of
+/// leader ends the attempt early.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time limit if another node named the leader. This node may never notice that such a leader is replaced.
+const HINTED_TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause between attempts. A change of leader ends it early.
 const RETRY_DELAY: Duration = Duration::from_millis(25);
 
@@ -129,15 +131,21 @@ impl Proposer {
     /// Sends a group to the leader, and retries until it has outcomes or no caller is waiting.
     async fn deliver(&self, mut group: Vec<Pending>) {
         let mut leader = self.local.leader.subscribe();
-        let mut hint = None;
+        let mut hint: Option<LeaderHint> = None;
         loop {
             group.retain(|pending| !pending.reply.is_closed());
             if group.is_empty() {
                 return;
             }
-            leader.mark_unchanged();
+            let known = *leader.borrow_and_update();
             let written_before: Vec<bool> = group.iter().map(Pending::mark_sent).collect();
-            match self.attempt(&group, hint.take()).await {
+            let target = hint.as_ref().map(|hint| hint.node).or(known);
+            let result = tokio::select! {
+                biased;
+                result = self.attempt(&group, target, hint.take()) => result,
+                () = replaced(&mut leader, target) => Err(NotWritten::Unknown),
+            };
+            match result {
                 Ok(outcomes) => return reply_to(group, outcomes),
                 Err(NotWritten::NotLeader(next)) => {
                     for (pending, before) in group.iter().zip(written_before) {
@@ -148,17 +156,21 @@ impl Proposer {
                 Err(NotWritten::Unknown) => {}
             }
             self.local.metrics.proposals.retried.inc();
-            if hint.is_none() {
+            if hint.is_none() && self.local.leader() == known {
                 let _ = tokio::time::timeout(RETRY_DELAY, leader.changed()).await;
             }
         }
     }
 
-    async fn attempt(&self, group: &[Pending], hint: Option<LeaderHint>) -> Result<Vec<Outcome>, NotWritten> {
+    async fn attempt(
+        &self,
+        group: &[Pending],
+        leader: Option<NodeId>,
+        hint: Option<LeaderHint>,
+    ) -> Result<Vec<Outcome>, NotWritten> {
         let proposals: Vec<Proposal> = group.iter().map(|pending| pending.proposal.clone()).collect();
         let bytes = group.iter().map(|pending| pending.bytes).sum();
         let count = proposals.len();
-        let leader = hint.as_ref().map(|hint| hint.node).or_else(|| self.local.leader());
         let outcomes = match leader {
             None => return Err(NotWritten::NotLeader(None)),
             Some(leader) if leader == self.local.id => self.write_locally(proposals, bytes).await?,
@@ -189,18 +201,23 @@ impl Proposer {
         hint: Option<LeaderHint>,
         proposals: Vec<Proposal>,
     ) -> Result<Vec<Outcome>, NotWritten> {
-        let link = match hint {
-            Some(hint) => Some(self.local.links.to(leader, &hint.address)),
-            None => self.local.link(leader),
+        let (link, within) = match hint {
+            Some(hint) => (Some(self.local.links.to(leader, &hint.address)), HINTED_TIMEOUT),
+            None => (self.local.link(leader), ATTEMPT_TIMEOUT),
         };
         let link = link.ok_or(NotWritten::NotLeader(None))?;
-        match link.request(Lane::Bulk, &Request::Propose(proposals), ATTEMPT_TIMEOUT).await {
+        match link.request(Lane::Bulk, &Request::Propose(proposals), within).await {
             Ok(Response::Proposed(outcomes)) => Ok(outcomes),
             Ok(Response::NotLeader(hint)) => Err(NotWritten::NotLeader(hint)),
             Err(LinkError::Unreachable { .. }) => Err(NotWritten::NotLeader(None)),
             Ok(_) | Err(LinkError::Broken { .. } | LinkError::TimedOut { .. }) => Err(NotWritten::Unknown),
         }
     }
+}
+
+/// Waits until the known leader changes to anything but `target`.
+async fn replaced(leader: &mut watch::Receiver<Option<NodeId>>, target: Option<NodeId>) {
+    while leader.changed().await.is_ok() && *leader.borrow() == target {}
 }
 
 fn fill(first: Pending, queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
