@@ -158,7 +158,12 @@ impl Budget {
 
     /// Applies the refill up to `at`. Call it before any other change, because the spending that an entry
     /// reports refills only from then on (I12).
-    pub(crate) fn apply_refill(&mut self, at: LogTime, is_live: &dyn Fn(SessionId) -> bool) {
+    pub(crate) fn apply_refill(
+        &mut self,
+        at: LogTime,
+        is_live: &dyn Fn(SessionId) -> bool,
+        has_level_5: bool,
+    ) {
         let Some(state) = self.leak else { return };
         let before = self.limit();
         self.leak = Some(state.at(at, self.level()));
@@ -166,7 +171,7 @@ impl Budget {
         if limit > before
             && let Some(current) = self.accounts.values_mut().next_back()
         {
-            current.limit_changed(before, &Terms { limit, is_live });
+            current.limit_changed(before, &Terms { limit, is_live, has_level_5 });
         }
     }
 
@@ -226,10 +231,16 @@ impl Budget {
     }
 
     /// Updates the mutable settings. If the grants exceed the new limit, they are recalled.
-    pub(crate) fn set(&mut self, spec: &BudgetSpec, revision: Revision, is_live: &dyn Fn(SessionId) -> bool) {
+    pub(crate) fn set(
+        &mut self,
+        spec: &BudgetSpec,
+        revision: Revision,
+        is_live: &dyn Fn(SessionId) -> bool,
+        has_level_5: bool,
+    ) {
         let old = self.limit();
         self.set_settings(spec, revision);
-        let terms = Terms { limit: self.limit(), is_live };
+        let terms = Terms { limit: self.limit(), is_live, has_level_5 };
         if let Some(current) = self.accounts.values_mut().next_back() {
             current.limit_changed(old, &terms);
         }

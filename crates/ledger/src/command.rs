@@ -197,7 +197,8 @@ pub struct Resolve {
     pub budget: BudgetId,
     /// The window.
     pub window: WindowId,
-    /// The session's total spending. It must lie between the reported spending and the unreturned grant.
+    /// The session's total spending, within the range of its [`crate::Doubt`]. A figure from the provider's bill
+    /// must come through [`crate::Ledger::spent_by_bill`].
     pub spent: Amount,
     /// The operator or rule that decided.
     pub actor: String,

@@ -1,10 +1,12 @@
 //! The ledger's state, and the dispatch of commands to the modules that change it.
 
 mod apply_sync_message;
+mod bills;
 mod crash_settlement;
 mod grant_directly;
 mod hold_and_refund_jobs;
 mod import_budgets;
+mod lapsed_grants;
 mod open_and_end_sessions;
 mod provision_end_users;
 mod raise_limit_temporarily;
@@ -15,6 +17,7 @@ mod write_budgets;
 use crate::budget::definitions_version::{DefinitionsVersion, LocalVersion};
 use crate::budget::lookup_table::BudgetTable;
 use crate::budget::time_zones::TimeZones;
+use crate::session_tables::SessionTables;
 use crate::window_account::Terms;
 use crate::{
     Account, Budget, Command, DirectGrants, EndUserShares, Increases, Jobs, NodeRecord, Outcome, PutTemplate,
@@ -52,6 +55,9 @@ pub struct Ledger {
     /// Nor is this.
     #[serde(skip)]
     direct_grants: DirectGrants,
+    /// Nor is this. It is `None` below cluster level 5.
+    #[serde(skip)]
+    session_tables: Option<SessionTables>,
     /// Never stored.
     #[serde(skip)]
     definitions_version: LocalVersion,
@@ -76,6 +82,7 @@ impl Ledger {
         self.time = self.time.max(at);
         self.end_expired_increases();
         self.sweep_copies();
+        self.count_silences();
         let outcome = match command {
             // Windows roll lazily, at their next use, so that midnight does not touch every budget at once.
             Command::Tick => Ok(Outcome::Done),
@@ -105,6 +112,34 @@ impl Ledger {
             Command::SyncDirectly(sync) => self.sync_directly(*sync),
         };
         outcome.unwrap_or_else(Outcome::Rejected)
+    }
+
+    /// Applies later commands by the rules of cluster level 5. Every replica must first call it at the same
+    /// log index (I9).
+    pub fn begin_level_5(&mut self) {
+        if !self.has_level_5() {
+            self.session_tables = Some(self.tables_with_earlier_refunds());
+        }
+    }
+
+    /// Returns whether the rules of cluster level 5 apply.
+    #[must_use]
+    pub const fn has_level_5(&self) -> bool {
+        self.session_tables.is_some()
+    }
+
+    /// Returns the state of level 5, if a snapshot has any to store.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn session_tables(&self) -> Option<&SessionTables> {
+        self.session_tables.as_ref().filter(|tables| **tables != SessionTables::default())
+    }
+
+    /// Completes a ledger that was read from a snapshot of level 5.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_session_tables(self, tables: SessionTables) -> Self {
+        Self { session_tables: Some(tables), ..self }
     }
 
     /// Returns the log time of the latest command.
@@ -250,9 +285,9 @@ impl Ledger {
     /// Applies a rate limit's refill up to now. Call it before recording more spending, which must refill
     /// only from now on (I12).
     fn apply_refill(&mut self, id: BudgetId) {
-        let sessions = &self.sessions;
+        let (sessions, has_level_5) = (&self.sessions, self.has_level_5());
         if let Some(budget) = self.budgets.get_mut(&id) {
-            budget.apply_refill(self.time, &|session| is_live(sessions, session));
+            budget.apply_refill(self.time, &|session| is_live(sessions, session), has_level_5);
         }
     }
 
@@ -263,11 +298,11 @@ impl Ledger {
         window: WindowId,
         change: impl FnOnce(&mut Account, &Terms<'_>) -> T,
     ) -> Option<T> {
-        let sessions = &self.sessions;
+        let (sessions, has_level_5) = (&self.sessions, self.has_level_5());
         let is_live = |session| is_live(sessions, session);
         let budget = self.budgets.get_mut(&id)?;
         let limit = budget.limit().saturating_sub(self.increases.gone_by(id, window));
-        let changed = change(budget.account_mut(window)?, &Terms { limit, is_live: &is_live });
+        let changed = change(budget.account_mut(window)?, &Terms { limit, is_live: &is_live, has_level_5 });
         self.update_central_index(id);
         Some(changed)
     }

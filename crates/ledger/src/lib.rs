@@ -64,7 +64,8 @@
 //! A grant counts against the limit from the moment when it is made, not from the moment when it is reported
 //! (I1). A node that crashes with unreported spending has therefore spent only an amount that no other node
 //! can be granted. Silence never returns that amount to the pool, because a silent node may still be
-//! spending. Only the node's own report or evidence does, or a resolution of the doubt.
+//! spending. Only the node's own report or evidence does, or a resolution of the doubt. A silent
+//! node's grant of a rate limit lapses, so `ledger/lapsed_grants.rs` counts it as spent, and it refills.
 //!
 //! A node spends only below a watermark that is already durable (I2): in its journal, or in the log for a
 //! direct grant. The journal alone is therefore not safe evidence. A restarted node first waits for a read
@@ -89,10 +90,13 @@ mod command;
 mod command_outcome;
 mod deprecated_rust_aliases;
 mod direct_grant;
+#[doc(hidden)]
+pub mod internal;
 mod job_table;
 mod ledger;
 mod node_session;
 mod queued_request_wait_or_deny;
+mod session_tables;
 mod sync_message;
 mod vec_map;
 mod window_account;

@@ -4,7 +4,7 @@
 //! - I1: `Σ(granted − returned) + closed − refunded + overrun + overspend + free = L`. `free ≥ 0` unless the
 //!   limit was lowered, a provider overran or a node overspent. Each holding keeps
 //!   `used + returned ≤ granted`.
-//! - I4: the granted, used and returned amounts of a holding never decrease.
+//! - I4: the granted, used and returned amounts of a holding never decrease, except by a write-off.
 
 mod grant_and_recall;
 mod job_holds_and_refunds;
@@ -12,6 +12,7 @@ pub(crate) mod per_session_grant_totals;
 pub(crate) mod queue_at_recall_start;
 pub(crate) mod recall_rounds;
 pub(crate) mod request_queue;
+mod write_offs;
 
 use crate::vec_map::VecMap;
 use crate::window_account::request_queue::RequestQueue;
@@ -44,7 +45,7 @@ pub struct Account {
     holdings: VecMap<SessionId, Holding>,
     /// `Σ(granted − returned)` over the holdings, plus `closed_used`: the amount that has left the pool.
     committed: Amount,
-    /// The spending of closed sessions.
+    /// The spending of closed sessions, and the grants that were written off.
     closed_used: Amount,
     /// The part of `closed_used` that was charged for a crash, without proof that it was spent (I6).
     crash_charged: Amount,
@@ -60,11 +61,12 @@ pub struct Account {
     refunded: Amount,
 }
 
-/// The facts that an account needs from the ledger: the limit in force, and which sessions are live.
+/// The facts that an account needs from the ledger: the limit in force, the live sessions and the level.
 #[derive(Clone, Copy)]
 pub(crate) struct Terms<'a> {
     pub(crate) limit: Amount,
     pub(crate) is_live: &'a dyn Fn(SessionId) -> bool,
+    pub(crate) has_level_5: bool,
 }
 
 /// Evidence of a dead session's spending in one window. The default says that it spent nothing.

@@ -7,6 +7,7 @@
     reason = "a test that finds something else has failed"
 )]
 
+mod bills;
 mod central_mode_start_end_and_queue;
 mod direct_grants;
 mod end_user_budgets;
@@ -14,6 +15,7 @@ mod grants_and_reports;
 mod grants_in_doubt;
 mod imported_spend;
 mod job_holds_and_refunds;
+mod lapsed_grants;
 mod ledger_fixture;
 mod new_session_after_node_restart;
 mod next_window_grants;

@@ -136,7 +136,7 @@ impl SnapshotState {
         };
         let mut sections = Sections::decode(kind, bytes)?;
         let (time, applied, history, leads) = sections.require("progress")?;
-        let frozen = Self {
+        let mut frozen = Self {
             time,
             applied,
             history,
@@ -170,6 +170,10 @@ impl SnapshotState {
                 sections.take("soft_budget_zones")?.unwrap_or_default(),
             ),
         };
+        if frozen.members.level() >= LEVEL_OPTIONS {
+            let tables = sections.take("session_tables")?.unwrap_or_default();
+            frozen.ledger = frozen.ledger.with_session_tables(tables);
+        }
         sections.finish()?;
         Ok(frozen)
     }
@@ -185,6 +189,9 @@ fn put_ledger<'a>(sections: &mut SectionWriter<'a>, ledger: &'a Ledger) {
     }
     if let Some(jobs) = ledger.stored_jobs() {
         sections.put("jobs", jobs);
+    }
+    if let Some(tables) = ledger.session_tables() {
+        sections.put("session_tables", tables);
     }
     if ledger.direct_grants().n_applied() > 0 {
         sections.put("direct_grants", ledger.direct_grants());

@@ -14,7 +14,7 @@ use parking_lot::{Mutex, RwLock};
 use quorate_alerts::Alerts;
 use quorate_audit::{AuditLog, Note};
 use quorate_catalog::Catalog;
-use quorate_catalog::internal::ExtraChanges;
+use quorate_catalog::internal::{ExtraChanges, LEVEL_OPTIONS};
 use quorate_catalog::stored::LEVEL_TENANCY;
 use quorate_domain::LogTime;
 use quorate_idempotency::Records;
@@ -253,6 +253,9 @@ impl State {
             Command::Membership(command) => {
                 let outcome = self.membership.write().apply(at, command);
                 self.begin_tenancy_at_its_level(at);
+                if self.membership.read().level() >= LEVEL_OPTIONS {
+                    self.ledger.write().begin_level_5();
+                }
                 Outcome::Membership(outcome)
             }
             Command::Idempotency(command) => {

@@ -30,6 +30,8 @@ struct Explanation {
     /// This node's session and its reservations by window.
     own_reservations: Option<(SessionId, BTreeMap<WindowId, Amount>)>,
     removed_nodes: Vec<NodeId>,
+    /// The part of each holding's spending that jobs hold or were refunded.
+    unbilled: BTreeMap<(WindowId, SessionId), Amount>,
 }
 
 pub(crate) async fn explain(
@@ -61,12 +63,18 @@ impl Explanation {
             let windows = std::iter::once(&current).chain(&earlier).map(|report| report.window.id);
             (wallet.session(), windows.map(|window| (window, wallet.reserved(id, window))).collect())
         });
+        let unbilled = std::iter::once(&current)
+            .chain(&earlier)
+            .flat_map(|report| report.holdings.iter().map(|holding| (report.window.id, holding.session)))
+            .map(|(window, session)| ((window, session), ledger.unbilled(session, id, window)))
+            .collect();
         Some(Self {
             current,
             earlier,
             resolutions: ledger.resolutions(id),
             own_reservations,
             removed_nodes: Vec::new(),
+            unbilled,
         })
     }
 
@@ -92,6 +100,8 @@ impl Explanation {
             .iter()
             .map(|holding| {
                 let mut object = holding_json(report, holding, self.reserved(report, holding));
+                let unbilled = self.unbilled.get(&(report.window.id, holding.session)).copied();
+                object["spent_at_least"] = amount(holding.used.saturating_sub(unbilled.unwrap_or_default()));
                 // The ledger does not know of membership, and keeps the session until an operator expires it.
                 let is_open = matches!(holding.state, HolderState::Live | HolderState::Silent);
                 if is_open && self.removed_nodes.contains(&holding.node) {

@@ -53,11 +53,12 @@ pub(crate) async fn resolve(
             serde_json::json!({ "session": session, "spent": enum_names::describe_amount(spec.unit, spent) });
         let change = crate::audit_entries::action("resolve", super::report_json::audit_name(&spec), &details);
         let (actor, reason) = (caller.principal.to_string(), reason.clone());
+        let added = admin.replica()?.ledger().read().spent_by_bill(session, budget, window, Amount::ZERO);
         let command = Command::Resolve(Resolve { session, budget, window, spent, actor, reason });
         admin
             .commit_ledger(&caller, (description, Some(change)), command)
             .await
-            .map_err(|error| with_display_unit(error, spec.unit))?;
+            .map_err(|error| with_display_unit(error, spec.unit, added))?;
     }
     explain_balance::respond(&admin, &caller, budget)
 }
@@ -77,8 +78,9 @@ fn requested_spending(
     let report = ledger.report(id).ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
     let spendings = match input {
         ResolveRequest { session: Some(session), spent: Some(spent), all: None } => {
-            let spent = spent.amount(report.spec.unit, "spent").map_err(AdminError::Body)?;
-            vec![(id, report.spec, SessionId::new(*session), report.window.id, spent)]
+            let bill = spent.amount(report.spec.unit, "spent").map_err(AdminError::Body)?;
+            let (session, window) = (SessionId::new(*session), report.window.id);
+            vec![(id, report.spec, session, window, ledger.spent_by_bill(session, id, window, bill))]
         }
         ResolveRequest { session: None, spent: None, all: Some(all) } => {
             let spending = |doubt: Doubt| {
@@ -108,8 +110,11 @@ impl ResolveAll {
 }
 
 /// Restates an out-of-range rejection in the budget's display unit. The ledger counts nanodollars.
-fn with_display_unit(error: AdminError, unit: Unit) -> AdminError {
+///
+/// `added` is the amount that this node adds to a bill for the session's jobs.
+fn with_display_unit(error: AdminError, unit: Unit, added: Amount) -> AdminError {
     let AdminError::Ledger(Rejection::SpentOutOfRange { session, least, most }) = error else { return error };
-    let [least, most] = [least, most].map(|amount| enum_names::format_amount(unit, amount));
+    let [least, most] =
+        [least.saturating_sub(added), most].map(|amount| enum_names::format_amount(unit, amount));
     AdminError::ImpossibleSpending { session, least, most, unit: enum_names::unit_name(unit) }
 }

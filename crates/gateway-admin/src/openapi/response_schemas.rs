@@ -113,7 +113,7 @@ objects! {
         explanation: String, earlier_windows: Vec<Explanation>, resolutions: Vec<Resolution>
     }
     Holding {
-        node session: u64, state since: String, granted used returned outstanding spent_at_most: Amount,
+        node session: u64, state since: String, granted used returned outstanding spent_at_least spent_at_most: Amount,
         reserved: Option<Amount>, doubt_ends: Text
     }
     Resolution { at actor reason: String, session node: u64, spent released: Amount }

@@ -19,6 +19,7 @@ impl Ledger {
         if let Some(record) = self.nodes.get_mut(&node) {
             record.generation = record.generation.max(sync.generation);
         }
+        let granted_again = self.end_silence(sync.session);
         sync.overspent.iter().for_each(|total| self.overspend(node, *total));
         if is_new {
             // Dequeue first. The reports may complete a round or return budget, and requests that have left
@@ -29,6 +30,9 @@ impl Ledger {
             // Ignore the acknowledgement in an old message, because more may have been granted since.
             let ack = report.heard.filter(|_| is_new);
             self.record_report(sync.session, &SpendingReport { heard: ack, ..*report })?;
+        }
+        for budget in granted_again {
+            self.with_account(budget, WindowId::LIFETIME, Account::recall_uncovered);
         }
         let answers = sync.asks.iter().map(|request| self.respond(sync.session, request, is_new)).collect();
         Ok(Outcome::Synced { answers })

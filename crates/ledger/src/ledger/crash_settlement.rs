@@ -3,7 +3,7 @@
 use super::Ledger;
 use crate::node_session::Uploaded;
 use crate::window_account::Proof;
-use crate::{Doubt, Evidence, NodeRecord, OpenSession, Outcome, SessionState, UploadWatermarks, Watermark};
+use crate::{Evidence, NodeRecord, OpenSession, Outcome, SessionState, UploadWatermarks, Watermark};
 use quorate_domain::{Amount, BootId, BudgetId, NodeId, SessionId, Unit, WindowId};
 use std::collections::BTreeMap;
 
@@ -33,9 +33,9 @@ impl Ledger {
         unproven.map(|(_, _, session)| *session)
     }
 
-    /// Remembers the known overrun of a doubt that is about to be resolved without the journal.
-    pub(super) fn remember_unproven(&mut self, doubt: &Doubt) {
-        let Doubt { node, session, budget, window, .. } = *doubt;
+    /// Remembers the known overrun of a holding that is about to be closed without the journal.
+    pub(super) fn remember_unproven(&mut self, session: SessionId, budget: BudgetId, window: WindowId) {
+        let Some(node) = self.session(session).map(|info| info.node) else { return };
         let account = self.budget(budget).and_then(|budget| budget.account(window));
         let known = account.and_then(|account| account.holding(session)).map(|held| held.overrun);
         if let (Some(record), Some(known)) = (self.nodes.get_mut(&node), known) {

@@ -82,10 +82,12 @@ impl Ledger {
         if self.budget(id)?.current().window().has_ended_at(self.time) {
             self.roll_window(id);
         }
+        let has_level_5 = self.has_level_5();
         let (budget, sessions) = (self.budgets.get_mut(&id)?, &self.sessions);
         let is_live = |session| is_live(sessions, session);
-        budget.apply_refill(self.time, &is_live);
-        let (window, terms) = (budget.current().window(), Terms { limit: budget.limit(), is_live: &is_live });
+        budget.apply_refill(self.time, &is_live, has_level_5);
+        let (window, terms) =
+            (budget.current().window(), Terms { limit: budget.limit(), is_live: &is_live, has_level_5 });
         let key = (session, id, window.id);
         if let Some(watermark) = budget.account_mut(window.id)?.grant_directly(session, amount, &terms) {
             self.direct_grants.watermarks.insert(key, watermark);

@@ -74,7 +74,11 @@ impl Ledger {
         let spent: BTreeMap<_, _> = settle.spent.into_iter().collect();
         for Hold { budget, window, amount } in std::mem::take(&mut job.holds) {
             let spent = spent.get(&budget).copied().unwrap_or_default();
-            self.with_account(budget, window, |account, terms| account.settle_hold(amount, spent, terms));
+            let settled =
+                self.with_account(budget, window, |account, terms| account.settle_hold(amount, spent, terms));
+            if let (Some(()), Some(tables)) = (settled, &mut self.session_tables) {
+                tables.add_refund(settle.job.session, (budget, window), amount.saturating_sub(spent));
+            }
         }
         if let Some(details) = settle.summary {
             self.jobs.remember(settle.job, Job { details, ends_at: self.time, ..job });
@@ -98,7 +102,7 @@ impl Ledger {
         Ok(())
     }
 
-    fn accounts(&self) -> impl Iterator<Item = (BudgetId, &Account)> {
+    pub(super) fn accounts(&self) -> impl Iterator<Item = (BudgetId, &Account)> {
         self.unpacked_budgets()
             .flat_map(|(id, budget)| budget.accounts().chain(budget.next()).map(move |account| (id, account)))
     }

@@ -59,6 +59,7 @@ impl Ledger {
         if holds.iter().any(outstanding) {
             return Err(Rejection::StillHolding(session));
         }
+        self.close_lapsed_grants(session);
         for (budget, window) in holds {
             self.with_account(budget, window, |account, terms| {
                 account.fold(session);
@@ -77,6 +78,7 @@ impl Ledger {
 
     pub(super) fn put_in_doubt(&mut self, session: SessionId) {
         self.end_session(session, SessionState::InDoubt);
+        self.close_lapsed_grants(session);
         self.release_settled_holdings(session);
         self.forget_if_empty(session);
     }
@@ -122,6 +124,9 @@ impl Ledger {
         for (session, info) in &mut self.sessions {
             self.direct_grants.watermarks.remove(&(*session, budget, window));
             info.holds.remove(&(budget, window));
+        }
+        for refunds in self.session_tables.iter_mut().flat_map(|tables| tables.refunds.values_mut()) {
+            refunds.remove(&(budget, window));
         }
         self.forget_unproven(budget, window);
     }

@@ -49,9 +49,15 @@ impl Ledger {
         let is_in_doubt = info.state != SessionState::Live && !account.window().has_ended_at(self.time);
         let (node, state, since) = (info.node, info.state, info.since);
         is_in_doubt.then(|| {
-            let (least, most) = (held.used, held.kept());
+            let (least, most) =
+                (held.used.saturating_sub(self.added_to_bill(session, budget, window)), held.kept());
             Doubt { budget, window, session, node, state, since, least, most }
         })
+    }
+
+    /// Returns the amount that a resolution charges on top of [`Resolve::spent`].
+    fn added_to_bill(&self, session: SessionId, budget: BudgetId, window: WindowId) -> Amount {
+        if self.has_level_5() { self.unbilled(session, budget, window) } else { Amount::ZERO }
     }
 
     pub(super) fn resolve(&mut self, resolve: &Resolve) -> Result<Outcome, Rejection> {
@@ -76,9 +82,10 @@ impl Ledger {
             return Err(Rejection::SpentOutOfRange { session, least, most });
         }
         let is_permits = found.spec().unit == Unit::Permits;
-        let taken = if is_permits { Amount::ZERO } else { spent };
+        let with_jobs = spent.saturating_add(self.added_to_bill(session, budget, window)).min(doubt.most);
+        let taken = if is_permits { Amount::ZERO } else { with_jobs };
         if !is_permits {
-            self.remember_unproven(&doubt);
+            self.remember_unproven(session, budget, window);
         }
         self.close_holding(
             session,

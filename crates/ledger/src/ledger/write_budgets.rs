@@ -50,14 +50,14 @@ impl Ledger {
 
     pub(super) fn apply_spec(&mut self, id: BudgetId, spec: &BudgetSpec, revision: Revision) {
         self.apply_refill(id);
-        let sessions = &self.sessions;
+        let (sessions, has_level_5) = (&self.sessions, self.has_level_5());
         let is_live = |session| is_live(sessions, session);
         if let Some(budget) = self.budgets.get_mut(&id) {
             if budget.spec().limit != spec.limit {
                 // The new limit is permanent.
                 self.increases.remove(id);
             }
-            budget.set(spec, revision, &is_live);
+            budget.set(spec, revision, &is_live, has_level_5);
             self.definitions_version.record_change(&budget.spec().subject);
         }
         self.update_central_index(id);

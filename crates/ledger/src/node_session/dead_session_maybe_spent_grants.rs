@@ -66,7 +66,7 @@ pub struct Doubt {
     pub state: SessionState,
     /// The log time at which the session died.
     pub since: LogTime,
-    /// The least that it spent: its reported spending.
+    /// The least that it spent: its reported spending. From level 5, without [`crate::Ledger::unbilled`].
     pub least: Amount,
     /// The most that it can have spent: its unreturned grant.
     pub most: Amount,

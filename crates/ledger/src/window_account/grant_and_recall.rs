@@ -26,6 +26,9 @@ impl Account {
         self.forget_served(session, request);
         let new = self.unserved(session, request);
         self.choose_mode(session, &new, terms);
+        if self.is_recall_needless(session, request, terms) {
+            self.end_recall();
+        }
         match &self.mode {
             Mode::Grant => self.grant(session, &new, request.want, terms),
             // Recompute the list, because a recall voids the grants to requests that were served in grant
@@ -144,12 +147,27 @@ impl Account {
                     && !largest.is_zero()
                     && fair >= largest.saturating_mul(GRANT_FROM_REQUESTS) =>
             {
-                self.mode = Mode::Grant;
-                self.line = RequestQueue::default();
-                self.forget_all_served();
+                self.end_recall();
             }
             Mode::Grant | Mode::Central(_) => {}
         }
+    }
+
+    /// Returns whether no request waits, and the session's fair share covers what it asks for in advance.
+    /// Without this rule, a quiet budget would stay in central mode, and have no standing reserves.
+    fn is_recall_needless(&self, session: SessionId, request: &GrantRequest, terms: &Terms<'_>) -> bool {
+        if !terms.has_level_5 || !self.is_central() || !request.places.is_empty() || self.queue_len() > 0 {
+            return false;
+        }
+        let extra =
+            request.want.saturating_sub(self.holding(session).map(|it| it.granted).unwrap_or_default());
+        !extra.is_zero() && extra <= self.fair_share(session, terms)
+    }
+
+    fn end_recall(&mut self) {
+        self.mode = Mode::Grant;
+        self.line = RequestQueue::default();
+        self.forget_all_served();
     }
 
     /// Forgets which requests were served, when the mode changes. In grant mode their amounts are part of a
@@ -171,8 +189,8 @@ impl Account {
         let Mode::Central(central) = &mut self.mode else { return };
         let call = match urgency {
             Urgency::CanWait => return,
-            Urgency::Proof => central.request_round(None),
-            Urgency::Overdue(round) => central.request_round(Some(round)),
+            Urgency::Proof => central.request_round(None, terms.has_level_5),
+            Urgency::Overdue(round) => central.request_round(Some(round), terms.has_level_5),
         };
         if call == RoundStart::BeginNow {
             self.begin_round(terms);

@@ -180,11 +180,10 @@ impl RecallState {
 
     /// Records the requests that the ending round denies.
     ///
-    /// If no holder is unproven, only the missing acknowledgements are unknown. Otherwise the round denies no
+    /// The round is conclusive if only the missing acknowledgements are unknown. Otherwise it denies no
     /// request. It also clears earlier denials, because its total replaces the evidence from which their
     /// nodes would learn of them.
-    fn record_denials(&mut self) {
-        let is_conclusive = self.unproven.is_empty();
+    fn record_denials(&mut self, is_conclusive: bool) {
         self.denied = if is_conclusive { self.turns.denied(self.arrived).collect() } else { BTreeMap::new() };
     }
 
@@ -250,13 +249,15 @@ impl RecallState {
 
     /// Requests a round that begins after now. If `overdue` is the current round, gives up on it and marks
     /// the holders that it awaits as silent (L2).
-    pub(crate) fn request_round(&mut self, overdue: Option<Round>) -> RoundStart {
+    pub(crate) fn request_round(&mut self, overdue: Option<Round>, has_level_5: bool) -> RoundStart {
         if self.is_complete() {
             return RoundStart::BeginNow;
         }
         if overdue == Some(self.round) {
             self.silent.extend(self.unanswered.keys());
-            self.record_denials();
+            // Below level 5, a silent holder that never knew of the recall keeps every round inconclusive.
+            let is_excused = |session| has_level_5 && self.unanswered.contains_key(session);
+            self.record_denials(self.unproven.keys().all(is_excused));
             return RoundStart::BeginNow;
         }
         self.is_called = true;
@@ -271,7 +272,7 @@ impl RecallState {
         if self.tally.as_ref().is_none_or(|total| total.round < self.round) {
             let doubtful = self.unproven.clone();
             let (snapshot, at_most) = (self.turns.clone(), self.arrived);
-            self.record_denials();
+            self.record_denials(self.unproven.is_empty());
             self.tally = Some(Box::new(RoundTotal { round: self.round, at_most, doubtful, turns: snapshot }));
         }
         std::mem::take(&mut self.is_called)

@@ -370,8 +370,15 @@ fn an_abandoned_last_call_is_skipped_if_the_silent_holder_knew_of_the_recall() {
     assert!(is_served_behind_an_abandoned_last_call(three_aware_holders()));
 }
 
-/// This is the known gap in L2. Replicas of all releases must agree (I9), so a fix needs a new format level.
+/// This gap in L2 stays below level 5, because replicas of all releases must agree (I9).
 #[test]
 fn an_abandoned_last_call_blocks_the_queue_if_the_silent_holder_never_knew_of_the_recall() {
     assert!(!is_served_behind_an_abandoned_last_call(three_holders()));
+}
+
+#[test]
+fn at_level_5_an_abandoned_last_call_is_skipped_whatever_the_silent_holder_knew() {
+    let (mut fixture, sessions) = three_holders();
+    fixture.ledger.begin_level_5();
+    assert!(is_served_behind_an_abandoned_last_call((fixture, sessions)));
 }

@@ -26,6 +26,7 @@ const HOLDINGS: &[Column] = &[
     ("RETURNED", "/returned"),
     ("OUTSTANDING", "/outstanding"),
     ("RESERVED", "/reserved"),
+    ("SPENT AT LEAST", "/spent_at_least"),
     ("SPENT AT MOST", "/spent_at_most"),
     ("DOUBT ENDS", "/doubt_ends"),
 ];

@@ -19,7 +19,7 @@ pub(crate) struct Resolution {
     /// Give its spending with --spent.
     #[arg(long, requires = "spent", required_unless_present_any = ["all_as_spent", "all_as_reported"])]
     session: Option<u64>,
-    /// The total that the session spent, in the budget's unit.
+    /// The session's total on the provider's bill, without its open jobs, in the budget's unit.
     ///
     /// Write it like a limit, as in '$1.20'.
     #[arg(long, value_parser = Limit::parse, requires = "session")]

@@ -80,7 +80,7 @@ pub(super) fn outcomes() -> Vec<(&'static str, Vec<command::Outcome>)> {
 }
 
 /// Returns a state with one settled job and one open job, whose number leaves a gap.
-fn with_jobs() -> State {
+fn with_jobs(level: u32) -> State {
     let spec = BudgetSpec {
         subject: Subject::Team(name("search")),
         unit: Unit::Tokens,
@@ -96,13 +96,27 @@ fn with_jobs() -> State {
     let granted = [put, Ledger::Sync(sync(1, vec![], vec![ask]))].map(Command::Ledger);
     let own = commands().into_iter().map(|(_, command)| command);
     snapshot_state_samples::after(
-        tenancy_samples::founding().chain(granted).chain(own).chain([open(2, 2 * HOLD)]),
+        tenancy_samples::founding_at(level).chain(granted).chain(own).chain([open(2, 2 * HOLD)]),
     )
 }
 
-pub(super) fn check(samples: &mut Samples) {
+fn check_session_tables(samples: &mut Samples) {
     let sections: BTreeMap<String, Bytes> =
-        samples.read("v4_state_with_jobs", Kind::StateV3, || with_jobs().freeze().1.encode());
+        samples.read("v5_state_with_jobs", Kind::StateV4, || with_jobs(5).freeze().1.encode());
+    let stored = encode(Kind::StateV4, &sections);
+    let frozen = SnapshotState::decode(&stored).unwrap();
+    assert_eq!(frozen.encode(), stored);
+
+    let state = snapshot_state_samples::restored(1, &frozen);
+    let ledger = state.ledger.read();
+    assert!(ledger.has_level_5());
+    assert_eq!(ledger.unbilled(SESSION, BUDGET, WindowId::LIFETIME).get(), 2 * HOLD - 40);
+}
+
+pub(super) fn check(samples: &mut Samples) {
+    check_session_tables(samples);
+    let sections: BTreeMap<String, Bytes> =
+        samples.read("v4_state_with_jobs", Kind::StateV3, || with_jobs(4).freeze().1.encode());
     let stored = encode(Kind::StateV3, &sections);
     let frozen = SnapshotState::decode(&stored).unwrap();
     assert_eq!(frozen.encode(), stored);

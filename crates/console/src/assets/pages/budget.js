@@ -123,6 +123,7 @@ async function grants(id) {
       ["State", (row) => badge(row.state)],
       ["Granted so far", (row) => show(row.granted), "right"],
       ["Spent", (row) => show(row.used), "right"],
+      ["Billed at least", (row) => show(row.spent_at_least), "right"],
       ["Returned", (row) => show(row.returned), "right"],
       ["Still holds", (row) => show(row.outstanding), "right"],
     ],
@@ -145,6 +146,7 @@ async function grants(id) {
     doubt > 0 &&
       card("Resolve what is in doubt", [
         h("p", budget.explanation),
+        h("p", "AMOUNT is the session's total on the provider's bill, without its open jobs."),
         copyable(`${cli(["budget", "resolve", id])} --session SESSION --spent AMOUNT -m REASON`),
       ]),
   ];
