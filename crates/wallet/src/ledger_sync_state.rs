@@ -13,7 +13,10 @@ const UPKEEP_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) struct SyncState {
     pub(crate) sequence: u64,
     pub(crate) last_report: MonoTime,
+    /// The time of the last message, or of the last finding that the ledger needs none.
+    pub(crate) last_heartbeat: MonoTime,
     last_upkeep: MonoTime,
+    pub(crate) reserves: ReserveScan,
     /// The holdings to release with the next direct message. The scan finds them again if that is lost.
     pub(crate) releases: BTreeMap<(BudgetId, WindowId), Release>,
     pub(crate) scan: LostGrantScan,
@@ -61,6 +64,27 @@ pub(crate) struct LostGrantScan {
     pub(crate) is_due: bool,
     /// The number of passes begun.
     pub(crate) passes: usize,
+}
+
+/// The progress of the scan of standing reserves.
+#[derive(Debug, Default)]
+pub(crate) struct ReserveScan {
+    last: Option<MonoTime>,
+    /// The budget with which the next batch begins.
+    pub(crate) from: BudgetId,
+    /// The version of each recalled budget's account, and the time at which the scan first saw it.
+    pub(crate) recalled: BTreeMap<BudgetId, (u64, MonoTime)>,
+}
+
+impl ReserveScan {
+    /// Returns whether a batch is due, and if so restarts its interval.
+    pub(crate) fn begin_batch(&mut self, now: MonoTime) -> bool {
+        let is_due = self.last.is_none_or(|last| now.since(last) >= UPKEEP_INTERVAL);
+        if is_due {
+            self.last = Some(now);
+        }
+        is_due
+    }
 }
 
 /// The times of the latest prefetch scans and requests.

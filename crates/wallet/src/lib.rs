@@ -33,15 +33,16 @@
 //!    [`Reservation::settle`] charges the actual cost and releases the rest.
 //! 3. **Reported.** [`Wallet::next_sync`] sends each changed account's [`Statement`]. The totals are
 //!    cumulative, so the next message makes up for a lost one. A grant that is idle for a minute is returned
-//!    in the same way.
+//!    in the same way, and one of a rate limit or concurrency limit within a second.
+//!    [`Wallet::keep_reserves`] names the exceptions.
 //! 4. **Recalled.** When a budget runs low, the ledger recalls its unused grants. [`Wallet::follow`] sees the
 //!    recall in the local replica. `Account::follow` in `window_account.rs` then stops local reservations and
 //!    returns the unused amount, and the next sync message acknowledges the round. From then on the ledger
 //!    grants request by request, and [`Wallet::reject_queued`] denies a request only with proof (G2).
 //! 5. **Lost in a crash.** The wallet is in memory and dies with its process. The next session sends the
 //!    journal's watermarks to the ledger, which charges the grant up to them and frees the rest. If the
-//!    *tally* survived, [`FinalTally::tighten`] first lowers them to the exact amounts reserved and settled
-//!    (G4).
+//!    *tally* survived, [`FinalTally::lower_watermarks`] first lowers them to the exact amounts reserved and
+//!    settled (G4).
 //!
 //! # Direct grants
 //!
@@ -68,7 +69,7 @@
 //! The tally may lower a watermark, because each reservation is in the tally before its request is sent. That
 //! does not hold for an old copy, such as one from a snapshot of the machine's memory.
 //! [`FinalTally::is_outdated`] recognises a copy only by spending that the journal or the ledger knows of. An
-//! unreported direct grant leaves no such trace, so an old tally frees it.
+//! unreported direct grant leaves no such trace, so no tally lowers its watermark.
 //!
 //! Two kinds of spending lie outside watermarks, and both are journalled too. An [`Overrun`] is on disk
 //! before the client sees the end of its response. Overspend ([`Wallet::overdraw`]) is on disk before the
@@ -76,7 +77,9 @@
 
 mod background_queue;
 mod crash_surviving_spend_tally;
+mod demand_meter;
 mod deprecated_rust_aliases;
+mod grant_policy;
 mod ledger_sync_state;
 mod limit_load;
 mod per_request_charge_receipt;

@@ -48,7 +48,7 @@ const SHARDS: usize = 16;
 /// 6. `retired`
 /// 7. `finished`
 ///
-/// The other locks are leaves, and no lock is taken while one is held: `recalled`, `recent`,
+/// The other locks are leaves, and no lock is taken while one is held: `recalled`, `recent`, `reserves`,
 /// `next_windows.upcoming`, an account's `balances`, and the locks of the tally, [`Overdrafts`] and a [`Receipt`](crate::Receipt). The
 /// one exception is `Account::following`, which locks a new account that is not yet shared and then its
 /// predecessor. The tally calls its [`TallyStore`](crate::TallyStore) under its lock, so a store must not
@@ -86,6 +86,7 @@ pub struct Wallet {
     next_job: AtomicU64,
     has_direct_grants: AtomicBool,
     recent: Mutex<RecentBudgets>,
+    /// The budgets with a standing reserve, and the time for which each should last.
     reserves: Mutex<BTreeMap<BudgetId, Span>>,
 }
 

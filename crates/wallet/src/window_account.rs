@@ -12,10 +12,13 @@
 mod adaptive_grant_size;
 mod charges_above_reservation;
 mod direct_and_restored;
+mod grant_targets;
 pub(crate) mod journaled_spend_watermark;
 pub(crate) mod usual_request_size;
 
 use crate::crash_surviving_spend_tally::Totals;
+use crate::demand_meter::DemandMeter;
+use crate::grant_policy::GrantPolicy;
 use crate::session_lifecycle_state::SessionState;
 use crate::window_account::adaptive_grant_size::SliceSizer;
 use crate::window_account::usual_request_size::UsualSize;
@@ -40,8 +43,6 @@ const GRANT_LONG: Duration = Duration::from_secs(20);
 pub(crate) const GRANT_REQUESTS_MIN: u64 = 64;
 /// The minimum number of requests that a watermark step covers, beyond those in flight.
 const WATERMARK_REQUESTS_MIN: u64 = 4;
-/// The wallet prefetches when less than the latest grant divided by this is left.
-const LOW_WATER_PARTS: u64 = 4;
 
 /// The idle time after which an account returns its unused grant.
 const IDLE: Duration = Duration::from_secs(60);
@@ -78,6 +79,7 @@ pub struct Account {
     /// Whether the ledger sync is tracking the account.
     is_active: AtomicBool,
     is_direct: AtomicBool,
+    has_reserve: AtomicBool,
     balances: Mutex<Balances>,
 }
 
@@ -104,6 +106,8 @@ struct Balances {
     acknowledged: Option<RecallAck>,
     watermark_sizer: SliceSizer,
     grant_sizer: SliceSizer,
+    /// Sizes the grants in place of `grant_sizer`, if it is present.
+    demand: Option<Box<(GrantPolicy, DemandMeter)>>,
 }
 
 /// The state that replaces the headroom while an account is recalled.
@@ -163,6 +167,7 @@ impl Account {
             is_flush_claimed: AtomicBool::default(),
             is_active: AtomicBool::default(),
             is_direct: AtomicBool::default(),
+            has_reserve: AtomicBool::default(),
             balances: Mutex::new(Balances {
                 watermark_sizer: SliceSizer::new(WATERMARK_SHORT, WATERMARK_LONG),
                 grant_sizer: SliceSizer::new(GRANT_SHORT, GRANT_LONG),
@@ -178,6 +183,8 @@ impl Account {
         {
             let (mut balances, known) = (account.balances.lock(), earlier.balances.lock());
             (balances.watermark_sizer, balances.grant_sizer) = (known.watermark_sizer, known.grant_sizer);
+            balances.demand.clone_from(&known.demand);
+            account.has_reserve.store(earlier.has_reserve(), Ordering::Relaxed);
         }
         account
     }
@@ -355,8 +362,10 @@ impl Account {
         let gained = view.granted.saturating_sub(balances.granted);
         if !gained.is_zero() {
             balances.granted = view.granted;
-            let usual = self.usual.cap(gained, 2 * GRANT_REQUESTS_MIN);
-            balances.grant_sizer.took_usual(now, gained, usual);
+            if balances.demand.is_none() {
+                let usual = self.usual.cap(gained, 2 * GRANT_REQUESTS_MIN);
+                balances.grant_sizer.took_usual(now, gained, usual);
+            }
         }
         let before = balances.recall.as_ref().map(|recall| recall.round_view.since);
         match view.central {
@@ -407,8 +416,12 @@ impl Account {
     /// Returns whether the account has long been unused. An idle account returns its grant and requests no
     /// more.
     pub(crate) fn is_idle_at(&self, now: MonoTime) -> bool {
-        let touched = MonoTime::from_micros(self.touched.load(Ordering::Relaxed));
-        self.in_flight().is_zero() && now.since(touched) >= if self.is_direct() { IDLE_DIRECT } else { IDLE }
+        let idle_after = if self.is_direct() { IDLE_DIRECT } else { IDLE };
+        self.in_flight().is_zero() && now.since(self.touched()) >= idle_after && !self.has_reserve()
+    }
+
+    fn touched(&self) -> MonoTime {
+        MonoTime::from_micros(self.touched.load(Ordering::Relaxed))
     }
 
     /// Reserves for a queued request, and returns the amount. That is `most` from the headroom, or during a
@@ -466,28 +479,6 @@ impl Account {
         balances.watermark = balances.watermark.saturating_sub(below);
         balances.returned = balances.returned.saturating_add(above).saturating_add(below);
         above.saturating_add(below)
-    }
-
-    /// Returns the total to request: the part of the grants that is no longer free, the `waiting` amount, and
-    /// a slice for later requests.
-    pub(crate) fn grant_target(&self, waiting: Amount, now: MonoTime) -> Amount {
-        let balances = self.balances.lock();
-        let gone = balances.granted.saturating_sub(self.free_in(&balances));
-        let extra = balances.grant_sizer.next(now, self.requests(GRANT_REQUESTS_MIN));
-        gone.saturating_add(waiting).saturating_add(extra)
-    }
-
-    /// Returns the amount to request for the next window: the size of the latest grant, but at least the
-    /// minimum.
-    pub(crate) fn next_window_target(&self) -> Amount {
-        self.balances.lock().grant_sizer.size().max(self.requests(GRANT_REQUESTS_MIN))
-    }
-
-    /// Returns whether so little of the grant is left that more should be prefetched.
-    pub(crate) fn is_low(&self) -> bool {
-        let balances = self.balances.lock();
-        balances.recall.is_none()
-            && self.free_in(&balances) < balances.grant_sizer.size().split(LOW_WATER_PARTS)
     }
 
     /// Returns whether the whole grant is spent or returned, so that the account can no longer change. The

@@ -12,6 +12,7 @@ mod direct_grants;
 mod estimated_reservations;
 mod excess_charges_after_session_end;
 mod grants_and_watermarks;
+mod grants_by_demand;
 mod lost_grant_responses;
 mod mass_window_rollover;
 mod next_window_grants;

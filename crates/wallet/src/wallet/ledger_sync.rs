@@ -25,6 +25,8 @@ use std::time::Duration;
 const SCAN_INTERVAL: Duration = Duration::from_secs(5);
 /// The number of holdings per batch of the scan. A session with more holdings runs more batches per interval.
 const SCAN_BATCH: usize = 1_000;
+/// The longest silence of a wallet that holds part of a rate limit.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 
 type Key = (BudgetId, WindowId);
 
@@ -133,7 +135,7 @@ impl Wallet {
                     let stored = found.current().window();
                     let is_open = stored.id == *window && !self.has_rolled_past(*budget, stored);
                     if is_open && self.restore_account(ledger, *budget, stored) {
-                        self.apply_grant(*budget, &view, None, now);
+                        self.apply_grant(ledger, *budget, &view, None, now);
                         self.sync_state.lock().resend_queue(*budget);
                     } else {
                         self.return_late_grant(*budget, &view, holding, now);
@@ -200,7 +202,11 @@ impl Wallet {
         let reports =
             if is_report { self.reports(now) } else { self.reports_of(asks.iter().map(|ask| ask.budget)) };
         let overspent = if is_report { self.overdrafts().unreported() } else { Vec::new() };
-        if reports.is_empty() && asks.is_empty() && overspent.is_empty() {
+        if reports.is_empty()
+            && asks.is_empty()
+            && overspent.is_empty()
+            && !self.needs_heartbeat(&mut state, ledger, now)
+        {
             if is_report && !self.has_few_accounts() {
                 // Otherwise each log entry would cause another scan.
                 state.last_report = now;
@@ -213,6 +219,7 @@ impl Wallet {
             state.sent_entries.insert(ask.budget, Some(ask.places.clone()));
         }
         state.sequence += 1;
+        state.last_heartbeat = now;
         let sync = Sync {
             session: self.session(),
             sequence: state.sequence,
@@ -223,6 +230,19 @@ impl Wallet {
             overspent,
         };
         Some(SyncMessage { sync, reports, is_report })
+    }
+
+    /// Returns whether an empty message is due, without which the ledger would write off a rate limit's grant.
+    fn needs_heartbeat(&self, state: &mut SyncState, ledger: &Ledger, now: MonoTime) -> bool {
+        if !ledger.has_level_5() || now.since(state.last_heartbeat) < HEARTBEAT_INTERVAL {
+            return false;
+        }
+        state.last_heartbeat = now;
+        let is_rate_limit =
+            |id: &BudgetId| ledger.budget(*id).is_some_and(|it| it.spec().kind.refill().is_some());
+        let is_awaited = self.queue.lock().budgets().iter().any(is_rate_limit);
+        is_awaited
+            || self.active.lock().iter().any(|(id, account)| !account.is_settled() && is_rate_limit(id))
     }
 
     /// Returns whether `every` has passed since the last full report.
@@ -265,10 +285,12 @@ impl Wallet {
                     self.sync_state.lock().resend_queue(*budget);
                 }
                 GrantResponse::Holds { budget, view, valid_for, proves_from } => {
-                    let usual = message.sync.asks.get(index).and_then(|ask| {
-                        grant_requests::assumed_size(ask, self.evicted_total(ledger, *budget))
-                    });
-                    let account = self.apply_grant(*budget, view, usual, now);
+                    let usual = message
+                        .sync
+                        .asks
+                        .get(index)
+                        .and_then(|ask| grant_requests::assumed_size(ask, ledger));
+                    let account = self.apply_grant(ledger, *budget, view, usual, now);
                     account.set_valid_until(Account::end_of(*valid_for, sent));
                     self.set_proof_round(*budget, (sent, now), (view.window.id, *proves_from));
                 }
@@ -292,6 +314,7 @@ impl Wallet {
 
     fn apply_grant(
         &self,
+        ledger: &Ledger,
         budget: BudgetId,
         view: &View,
         usual: Option<Amount>,
@@ -300,6 +323,7 @@ impl Wallet {
         let account = self.account_of(budget, view.window.id);
         let account = account.unwrap_or_else(|| self.open(budget, view.window, usual));
         account.make_ordinary();
+        account.set_policy(self.policy(budget, ledger));
         // A restored account knows no size.
         usual.filter(|_| account.usual.get().is_zero()).inspect(|usual| account.usual.set(*usual));
         let _change = self.follow_view(&account, view, now);
@@ -324,11 +348,15 @@ impl Wallet {
     }
 
     fn asks(&self, state: &mut SyncState, ledger: &Ledger, now: MonoTime) -> Vec<GrantRequest> {
-        let (mut asks, awaited) = {
+        let (mut asks, mut awaited) = {
             let queue = self.queue.lock();
             (QueueRequester { wallet: self, ledger, queue: &queue, now }.asks(state), queue.budgets())
         };
         asks.extend(Prefetcher { wallet: self, ledger, awaited: &awaited, now }.asks(&mut state.prefetch));
+        if state.reserves.begin_batch(now) {
+            awaited.extend(asks.iter().map(|ask| ask.budget));
+            asks.extend(self.reserve_asks(&mut state.reserves, &awaited, ledger, now));
+        }
         asks
     }
 }

@@ -42,6 +42,7 @@ impl Account {
         }
         let slice = balances.watermark_sizer.next(now, self.requests(WATERMARK_REQUESTS_MIN));
         let headroom = Amount::new(self.headroom.load(Ordering::Acquire));
+        // A slice is one unit until the first request, so an untouched reserve gets no watermark (G4).
         if waiting.is_zero() && headroom >= slice.split(2) {
             return None;
         }

@@ -90,7 +90,9 @@ impl QueueRequester<'_> {
     fn first_grant(&self, budget: BudgetId, waiting: Amount) -> Amount {
         let each_max = self.ledger.budget(budget).map_or(waiting, |it| UsualSize::first_max(it.spec()));
         let usual = waiting.min(each_max.saturating_mul(self.queue.count_at(budget).into()));
-        waiting.saturating_add(usual.saturating_mul(GRANT_REQUESTS_MIN - 1))
+        let extra = usual.saturating_mul(GRANT_REQUESTS_MIN - 1);
+        let most = self.wallet.policy(budget, self.ledger).map_or(extra, |policy| policy.slack.max(usual));
+        waiting.saturating_add(extra.min(most))
     }
 
     /// Returns whether the first entry's shortfall should have refilled by now.
@@ -204,9 +206,10 @@ impl QueueRequester<'_> {
     }
 }
 
-/// Returns the request size that a first grant request assumed, or `None` for any other grant request.
-pub(super) fn assumed_size(ask: &GrantRequest, evicted: Amount) -> Option<Amount> {
-    let waiting = ask.places.iter().fold(evicted, |sum, entry| sum.saturating_add(entry.most));
-    let count = (GRANT_REQUESTS_MIN - 1) * ask.places.len() as u64;
-    (ask.window.is_none() && count > 0).then(|| ask.want.saturating_sub(waiting).split(count))
+/// Returns the usual request size that a first grant request suggests, or `None` for any other.
+pub(super) fn assumed_size(ask: &GrantRequest, ledger: &Ledger) -> Option<Amount> {
+    let waiting = ask.places.iter().fold(Amount::ZERO, |sum, entry| sum.saturating_add(entry.most));
+    let each_max = ledger.budget(ask.budget).map_or(waiting, |it| UsualSize::first_max(it.spec()));
+    (ask.window.is_none() && !ask.places.is_empty())
+        .then(|| waiting.split(ask.places.len() as u64).min(each_max))
 }

@@ -4,6 +4,7 @@
 //! A hundred thousand accounts may be active. They are scanned a few times a second, off the request path.
 
 use crate::Wallet;
+use crate::grant_policy::fair_share;
 use crate::ledger_sync_state::PrefetchState;
 use crate::window_account::Account;
 use quorate_domain::{Amount, BudgetId, MonoTime};
@@ -50,18 +51,20 @@ impl Prefetcher<'_> {
         }
         prefetch.low = self.now;
         prefetch.asked.retain(|_, asked| self.now.since(*asked) < PREFETCH_INTERVAL);
-        let has_more = |budget: BudgetId| {
-            self.ledger.budget(budget).is_some_and(|budget| !budget.free_at(self.ledger.time()).is_zero())
+        let has_more = |account: &Account| {
+            self.ledger.budget(account.budget()).is_some_and(|budget| match account.policy() {
+                Some(_) => !fair_share(budget, self.ledger).is_zero(),
+                None => !budget.free_at(self.ledger.time()).is_zero(),
+            })
         };
         let runs_low = |account: &&Arc<Account>| {
             !account.is_direct()
                 && !account.has_ended_at(self.now)
                 && !account.is_idle_at(self.now)
-                && account.is_low()
+                && ((account.is_low(self.now) && has_more(account)) || account.needs_renewal(self.now))
                 && !self.awaited.contains(&account.budget())
                 && self.wallet.is_current(account)
                 && !prefetch.asked.contains_key(&account.budget())
-                && has_more(account.budget())
         };
         let ask = |account: &Arc<Account>| GrantRequest {
             budget: account.budget(),
@@ -97,7 +100,7 @@ impl Prefetcher<'_> {
                 budget: account.budget(),
                 window: Some(next.id),
                 places: Vec::new(),
-                want: account.next_window_target(),
+                want: account.next_window_target(self.now),
                 urgency: Urgency::CanWait,
             })
         };

@@ -27,6 +27,8 @@ impl Wallet {
             let is_kept = awaited.contains(&account.budget()) || !(account.is_idle_at(now) || has_lapsed);
             if !is_kept {
                 account.give_back();
+            } else if !awaited.contains(&account.budget()) {
+                account.give_back_surplus(now);
             }
             if account.wants_mark() {
                 self.low.push(Arc::clone(account));
