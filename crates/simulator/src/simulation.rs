@@ -9,6 +9,7 @@ pub(crate) mod job_lifecycle;
 pub(crate) mod node_crash_and_restart;
 pub(crate) mod node_funds_worker;
 pub(crate) mod node_ledger_calls;
+mod operator;
 pub(crate) mod overspend_without_quorum;
 pub(crate) mod record_coverage;
 mod request_direct_grants;

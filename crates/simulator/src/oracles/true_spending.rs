@@ -5,7 +5,7 @@
 
 use crate::harness::seed_campaign::Violation;
 use crate::oracles::overspend_reported_to_ledger::OverspendOracle;
-use quorate_domain::{BudgetId, LogTime, NodeId, SessionId, WindowId};
+use quorate_domain::{Amount, BudgetId, LogTime, NodeId, SessionId, WindowId};
 use quorate_ledger::{Budget, Ledger, SessionState, Watermark};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +17,8 @@ pub(crate) type HoldingKey = (BudgetId, WindowId, SessionId);
 pub(crate) struct TrueSpending {
     /// Billed within reservations.
     pub(crate) used: u64,
+    /// The part of a session's `used` that its settled jobs held and were not billed.
+    pub(crate) refunded: u64,
     /// Reserved for requests in flight.
     pub(crate) in_flight: u64,
     /// Billed beyond reservations.
@@ -48,6 +50,10 @@ pub(crate) struct SpendingOracle {
     assumed: BTreeMap<(BudgetId, WindowId), u64>,
     /// The amounts that jobs held and their providers did not bill.
     refunded: BTreeMap<(BudgetId, WindowId), u64>,
+    /// The grants of silent sessions that are written off.
+    lapsed: BTreeSet<(SessionId, BudgetId)>,
+    /// The amount charged or granted when each rate limit last granted a write-off again.
+    granted_again: BTreeMap<BudgetId, u64>,
     /// The log time at which each session's node crashed.
     died: BTreeMap<SessionId, LogTime>,
     /// Nodes whose disk was lost or rolled back.
@@ -103,7 +109,8 @@ impl SpendingOracle {
     }
 
     /// Records that a job that was charged `held` is settled at `spent`. Its session's spending stays the same.
-    pub(crate) fn job_settled(&mut self, (budget, window, _): HoldingKey, held: u64, spent: u64) {
+    pub(crate) fn job_settled(&mut self, key @ (budget, window, _): HoldingKey, held: u64, spent: u64) {
+        self.by_holding.entry(key).or_default().refunded += held.saturating_sub(spent);
         self.changes += 1;
         let spending = self.by_window.entry((budget, window)).or_default();
         spending.used -= held.saturating_sub(spent);
@@ -149,6 +156,25 @@ impl SpendingOracle {
 
     pub(crate) fn resolved_as_spent(&mut self, (budget, window, _): HoldingKey, amount: u64) {
         *self.assumed.entry((budget, window)).or_default() += amount;
+    }
+
+    /// Records the write-offs that preceded an entry's command, and those that the command granted again. Such
+    /// a grant may exceed the pool, but true spending may not. A run without faults gets no allowance (I6).
+    pub(crate) fn follow_write_offs(&mut self, before: &[(SessionId, BudgetId, Amount)], ledger: &Ledger) {
+        let after: BTreeSet<_> =
+            ledger.lapsed_grants().map(|(session, budget, _)| (session, budget)).collect();
+        for &(session, budget, amount) in before {
+            if !self.lapsed.contains(&(session, budget)) {
+                self.resolved_as_spent((budget, WindowId::LIFETIME, session), amount.get());
+            }
+            if !after.contains(&(session, budget))
+                && let Some(account) = ledger.budget(budget).map(Budget::current)
+            {
+                self.granted_again.insert(budget, account.used().get() + account.outstanding().get());
+                self.committed.remove(&(budget, WindowId::LIFETIME));
+            }
+        }
+        self.lapsed = after;
     }
 
     /// Records that a session's node crashed.
@@ -280,7 +306,7 @@ impl SpendingOracle {
                 let window = account.window().id;
                 let allowed = self.allowed(budget, window, found);
                 let committed = account.used().get() + account.outstanding().get();
-                if committed > allowed {
+                if committed > allowed.max(self.granted_again.get(&budget).copied().unwrap_or(0)) {
                     let what = format!("budget {budget}, window {window}: {committed} counted of {allowed}");
                     return Err(Violation { id: "I1".to_owned(), what });
                 }

@@ -1,10 +1,10 @@
 //! Scripted plans in which a crash or a partition hits one critical moment.
 //!
-//! They cover a message from a dead process, a crash between a response and the journal write, and a
-//! partitioned node that keeps spending its share of a rate limit.
+//! They cover a message from a dead process, a crash between a response and the journal write, a lost
+//! node with jobs, and a partitioned node that keeps spending its share of a rate limit.
 
 use crate::plans::plan_format::{Direction, DiskFate, Fault, FaultKind, KindPlan, Plan, RequestPlan, Timing};
-use crate::plans::shared_parts_of_scripted_plans::{plan, small, timing};
+use crate::plans::shared_parts_of_scripted_plans::{SMALL, plan, small, timing};
 use quorate_domain::Refill;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -18,10 +18,12 @@ const MOMENT_US: u64 = 1_000_000;
 /// The capacity of the rate limit.
 const CAPACITY: u64 = 1_000;
 
-/// Returns a scripted plan for 4 of every 64 seeds.
+/// Returns a scripted plan for 6 of every 64 seeds.
 pub(crate) fn of(seed: u64) -> Option<Plan> {
     match seed % 64 {
         3 => Some(stale_opening(seed)),
+        9 => Some(lose_node_with_jobs(seed)),
+        25 => Some(renew_lapsed_grant(seed)),
         19 => Some(crash_after_overrun(seed)),
         35 => Some(spend_expired_grant(seed)),
         51 => Some(spend_grant_in_doubt(seed)),
@@ -80,6 +82,32 @@ fn spend_grant_in_doubt(seed: u64) -> Plan {
     cut_off(seed, Refill::Minute, declared, 18_000_000 + rng.random_range(0..8_000_000))
 }
 
+/// Partitions a node without declaring it dead, so that its grant is written off. It is back just when another
+/// node has spent the refill, and asks to renew the grant.
+fn renew_lapsed_grant(seed: u64) -> Plan {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let refill = if rng.random_bool(0.7) { Refill::Second } else { Refill::Minute };
+    let for_us = rng.random_range(9_000_000..25_000_000);
+    let spends_at = MOMENT_US + for_us + rng.random_range(0..30_000);
+    let what = FaultKind::CutOff { node: VICTIM, for_us, which: Direction::Both };
+    Plan { faults: vec![Fault { at_us: MOMENT_US, what }], ..cut_off(seed, refill, MOMENT_US, spends_at) }
+}
+
+/// Loses the disk of a node with requests in flight. Its jobs are settled before or after the operator resolves
+/// its session, and another node then spends the rest.
+fn lose_node_with_jobs(seed: u64) -> Plan {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let mut job = |node| {
+        let takes_us = if rng.random_bool(0.5) { 1_000 } else { 3_000_000 };
+        RequestPlan { is_job: true, ..small(100_000, node, rng.random_range(0..SMALL), takes_us) }
+    };
+    let mut requests = vec![job(VICTIM), job(VICTIM), job(SURVIVOR)];
+    requests.extend((0..4).map(|number| small(MOMENT_US - 100_000 + number, VICTIM, SMALL, 300_000)));
+    requests.extend((0..40).map(|number| small(4_000_000 + number * 20_000, SURVIVOR, SMALL, 1_000)));
+    let what = FaultKind::Crash { node: VICTIM, for_us: 80_000, disk: DiskFate::Lost };
+    plan(seed, 400, timing(1_000, 0), requests, vec![Fault { at_us: MOMENT_US, what }])
+}
+
 /// Partitions a node that holds part of a rate limit, and declares it dead. Later that node and another both
 /// spend as much as they can.
 fn cut_off(seed: u64, refill: Refill, declared: u64, spends_at: u64) -> Plan {
@@ -89,7 +117,12 @@ fn cut_off(seed: u64, refill: Refill, declared: u64, spends_at: u64) -> Plan {
         patience_us: 300_000,
         ..small(at_us + number, node, 0, 2_000)
     };
-    let first = part(0, declared - 400_000, VICTIM, 4);
+    // A node holds only what it uses, so this request runs into the partition, and then frees its bound.
+    let first = RequestPlan {
+        actual: Some(0),
+        takes_us: spends_at - declared + 399_000,
+        ..part(0, declared - 400_000, VICTIM, CAPACITY / 5)
+    };
     let held = (0..130).map(|number| part(number * 100, spends_at, VICTIM, 4));
     let rest = (0..24).map(|number| part(number * 100, spends_at - 50_000, SURVIVOR, CAPACITY / 25));
     let requests = std::iter::once(first).chain(held).chain(rest).collect();

@@ -133,6 +133,8 @@ impl World {
             Event::Tick => {
                 self.append(Command::Tick);
                 self.resolve_due_doubt();
+                self.resolve_lost_sessions();
+                self.set_reserves();
                 self.after(TICK_US, Event::Tick);
             }
             Event::WorkerWakes(node) => {

@@ -10,7 +10,7 @@ use crate::plans::plan_format::{BudgetOrigin, KindPlan, budget_id};
 use crate::simulation::create_end_user_budget_on_first_use;
 use crate::simulation::world_state::World;
 use crate::states_a_campaign_must_reach::Reached;
-use quorate_domain::{Amount, BudgetId, LogTime};
+use quorate_domain::{Amount, BudgetId, LogTime, SessionId};
 use quorate_ledger::{Budget, BudgetSpec, Command, Expected, Kind, Outcome, PutBudget, QueueEntry};
 
 impl World {
@@ -31,11 +31,16 @@ impl World {
         if !self.log.has_leader {
             return None;
         }
+        if self.log.entries.len() as u64 == self.plan.level_5_from() {
+            self.log.ledger.begin_level_5();
+        }
         let at = self.log_time();
+        let lapsed = self.lapsed_at(at);
         let central = self.log.ledger.central().clone();
         let queued_rate_limits = self.queued_rate_limits();
         let allowed = AllowedEffects::of(&self.log.ledger, at, &command);
         let outcome = self.log.ledger.apply(at, command.clone());
+        self.oracle.follow_write_offs(&lapsed, &self.log.ledger);
         let effects_check = allowed.check(&self.log.ledger, &outcome);
         let mut fairness = std::mem::take(&mut self.fairness);
         let is_unsatisfiable =
@@ -58,6 +63,19 @@ impl World {
         Some(outcome)
     }
 
+    /// Returns the grants that are written off at `at`, before an entry's command can grant them again.
+    fn lapsed_at(&self, at: LogTime) -> Vec<(SessionId, BudgetId, Amount)> {
+        let ledger = &self.log.ledger;
+        let is_held =
+            |(id, it): (_, &Budget)| self.rates.is_rate_limit(id) && !it.current().outstanding().is_zero();
+        if self.is_fault_free || !ledger.budgets().any(is_held) {
+            return ledger.lapsed_grants().collect();
+        }
+        let mut later = ledger.clone();
+        later.apply(at, Command::Tick);
+        later.lapsed_grants().collect()
+    }
+
     /// Resolves the dead sessions' shares of rate limits that are due, as the leader does.
     pub(crate) fn resolve_due_doubt(&mut self) {
         let due: Vec<_> = self.log.ledger.due_resolutions().collect();
@@ -72,7 +90,7 @@ impl World {
     }
 
     /// Returns the amount that the ledger counts as used in a holding's window.
-    fn charged_in(&self, (budget, window, _): HoldingKey) -> u64 {
+    pub(crate) fn charged_in(&self, (budget, window, _): HoldingKey) -> u64 {
         let account = self.log.ledger.budget(budget).and_then(|found| found.account(window));
         account.map_or(0, |account| account.used().get())
     }

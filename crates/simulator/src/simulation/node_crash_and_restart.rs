@@ -4,12 +4,12 @@
 
 use crate::harness::seed_campaign::Violation;
 use crate::node_and_request_state::request_state::State;
-use crate::plans::plan_format::{DiskFate, budget_index, node_id};
+use crate::plans::plan_format::{DiskFate, boot_id, budget_index, node_id};
 use crate::simulation::world_state::World;
 use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::Unit;
 use quorate_ledger::{Evidence, Watermark};
-use quorate_wallet::{FinalTally, TallyStore};
+use quorate_wallet::{FinalTally, TallyStore, Wallet};
 use rand::RngExt;
 
 impl World {
@@ -119,9 +119,24 @@ impl World {
         if let (Evidence::Intact { marks, .. }, Some(tally)) = (&mut evidence, tally)
             && !tally.is_outdated(marks, &self.log.ledger)
         {
-            tally.tighten(marks);
+            tally.lower_watermarks(marks, &self.log.ledger);
         }
         evidence
+    }
+
+    /// Puts back the tally from the start of the session, as a snapshot of the machine's memory would. Returns
+    /// `false` if a journalled grant has unreported spending, for which G1 assumes a current tally.
+    fn restore_old_tally(&self, index: usize) -> bool {
+        let (node, ledger) = (&self.nodes[index], &self.log.ledger);
+        let is_reported = |&Watermark { session, budget, window, .. }: &Watermark| {
+            let holding = ledger.budget(budget).and_then(|it| it.account(window)?.holding(session));
+            holding.is_none_or(|it| self.oracle.spending((budget, window, session)).taken() <= it.used.get())
+        };
+        let Some(session) = node.session().filter(|_| node.disk.written().all(is_reported)) else {
+            return false;
+        };
+        Wallet::new(session).start_tally(node.memory.clone(), boot_id(index, node.boot));
+        true
     }
 
     /// Decides whether the machine dies with its process, and checks what a surviving tally would charge.
@@ -131,6 +146,9 @@ impl World {
             self.log.ledger.add_logged_watermarks(node_id(index), &mut logged);
             self.coverage.reach_if(!logged.is_empty(), Reached::CrashWithDirectGrant);
             return self.nodes[index].memory.remove();
+        }
+        if self.log.entries.len() % 4 == 1 && self.restore_old_tally(index) {
+            return;
         }
         let (Some(wallet), Evidence::Intact { marks, .. }) =
             (&self.nodes[index].wallet, self.evidence(index))
@@ -142,7 +160,8 @@ impl World {
         for mark in marks.iter().filter(is_spendable).filter(|mark| mark.session == wallet.session()) {
             let unproven = mark.spent_bound.saturating_sub(mark.settled);
             let in_flight = wallet.reserved(mark.budget, mark.window);
-            if unproven > in_flight {
+            let logged = self.log.ledger.direct_grants().watermark(mark.session, mark.budget, mark.window);
+            if unproven > in_flight && logged.is_none_or(|it| mark.spent_bound > it.spent_bound) {
                 let what = format!(
                     "budget {}: a process crash costs {unproven}, with {in_flight} in flight",
                     mark.budget

@@ -257,6 +257,9 @@ impl World {
         let node = &mut self.nodes[index];
         while node.applied < upto {
             let (at, command) = self.log.entries[node.applied].clone();
+            if node.applied as u64 == self.plan.level_5_from() {
+                node.replica.begin_level_5();
+            }
             node.replica.apply(at, command);
             node.applied += 1;
         }

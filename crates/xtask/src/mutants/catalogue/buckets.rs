@@ -124,4 +124,34 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         }],
         breaks: &["L2"],
     },
+    Mutation {
+        name: "written-off-while-valid",
+        why: "a silent session may spend its grant until that lapses",
+        edits: &[Edit {
+            file: "crates/ledger/src/ledger/lapsed_grants.rs",
+            right: "refill.span().max(SILENCE_MIN)",
+            wrong: "SILENCE_MIN",
+        }],
+        breaks: &["I12", "G1", "I3"],
+    },
+    Mutation {
+        name: "written-off-grant-is-renewed",
+        why: "other nodes may have spent the refill of a grant that was written off",
+        edits: &[Edit {
+            file: "crates/ledger/src/window_account/write_offs.rs",
+            right: "if !self.excess(terms.limit).is_zero() {",
+            wrong: "if !self.excess(terms.limit).is_zero() && self.is_central() {",
+        }],
+        breaks: &["I12", "G1"],
+    },
+    Mutation {
+        name: "written-off-while-alive",
+        why: "a live node's long request then counts twice",
+        edits: &[Edit {
+            file: "crates/ledger/src/ledger/lapsed_grants.rs",
+            right: "tables.silences.remove(&session);",
+            wrong: "",
+        }],
+        breaks: &["I6", "I12", "I1"],
+    },
 ];

@@ -46,6 +46,36 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         }],
         breaks: &["I17"],
     },
+    Mutation {
+        name: "bill-refunds-settled-jobs-again",
+        why: "a bill is already net of the refunds that the account subtracts",
+        edits: &[Edit {
+            file: "crates/ledger/src/ledger/bills.rs",
+            right: "here.fold(refunded,",
+            wrong: "here.fold(refunded.min(Amount::ZERO),",
+        }],
+        breaks: &["G1", "I3", "I6"],
+    },
+    Mutation {
+        name: "bill-refunds-open-jobs-again",
+        why: "a bill lacks the hold that an open job will refund",
+        edits: &[Edit {
+            file: "crates/ledger/src/ledger/bills.rs",
+            right: "sum.saturating_add(hold.amount)",
+            wrong: "sum.saturating_add(hold.amount.min(Amount::ZERO))",
+        }],
+        breaks: &["G1", "I3", "I6"],
+    },
+    Mutation {
+        name: "bill-unchanged-below-level-5",
+        why: "a ledger below level 5 adds nothing for jobs itself",
+        edits: &[Edit {
+            file: "crates/ledger/src/ledger/bills.rs",
+            right: "raised().unwrap_or(bill)",
+            wrong: "raised().unwrap_or(bill).min(bill)",
+        }],
+        breaks: &["G1", "I3", "I6"],
+    },
 ];
 
 /// A mutation of the code that the protocol simulator only imitates.

@@ -63,4 +63,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         }],
         breaks: &["G4"],
     },
+    Mutation {
+        name: "old-tally-frees-a-direct-grant",
+        why: "nothing reveals a tally that is older than a direct grant",
+        edits: &[Edit {
+            file: CRASH_TALLY,
+            right: "mark.spent_bound.max(logged.spent_bound)",
+            wrong: "mark.spent_bound.max(logged.settled)",
+        }],
+        breaks: OVERSPENT,
+    },
 ];
