@@ -18,15 +18,17 @@ const MOMENT_US: u64 = 1_000_000;
 /// The capacity of the rate limit.
 const CAPACITY: u64 = 1_000;
 
-/// Returns a scripted plan for 6 of every 64 seeds.
+/// Returns a scripted plan for 8 of every 64 seeds.
 pub(crate) fn of(seed: u64) -> Option<Plan> {
     match seed % 64 {
         3 => Some(stale_opening(seed)),
         9 => Some(lose_node_with_jobs(seed)),
-        25 => Some(renew_lapsed_grant(seed)),
         19 => Some(crash_after_overrun(seed)),
+        25 => Some(renew_lapsed_grant(seed)),
         35 => Some(spend_expired_grant(seed)),
+        41 => Some(lower_while_refilling(seed)),
         51 => Some(spend_grant_in_doubt(seed)),
+        57 => Some(spend_while_silent(seed)),
         _ => None,
     }
 }
@@ -82,15 +84,38 @@ fn spend_grant_in_doubt(seed: u64) -> Plan {
     cut_off(seed, Refill::Minute, declared, 18_000_000 + rng.random_range(0..8_000_000))
 }
 
-/// Partitions a node without declaring it dead, so that its grant is written off. It is back just when another
-/// node has spent the refill, and asks to renew the grant.
+/// Partitions a node without declaring it dead. It spends while its grant is still valid, so the ledger must not
+/// have written that off yet.
+fn spend_while_silent(seed: u64) -> Plan {
+    let mut plan = spend_grant_in_doubt(seed);
+    plan.faults.retain(|fault| !matches!(fault.what, FaultKind::Expire { .. }));
+    plan
+}
+
+/// Partitions a node until its grant is written off, and another node has spent the refill. The node then renews
+/// the grant, and a long request frees all of it.
 fn renew_lapsed_grant(seed: u64) -> Plan {
-    let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let refill = if rng.random_bool(0.7) { Refill::Second } else { Refill::Minute };
-    let for_us = rng.random_range(9_000_000..25_000_000);
-    let spends_at = MOMENT_US + for_us + rng.random_range(0..30_000);
-    let what = FaultKind::CutOff { node: VICTIM, for_us, which: Direction::Both };
-    Plan { faults: vec![Fault { at_us: MOMENT_US, what }], ..cut_off(seed, refill, MOMENT_US, spends_at) }
+    let back_at = 100_000_000;
+    let long = RequestPlan { bound: CAPACITY / 4, ..small(100_000, VICTIM, 0, back_at + 350_000) };
+    // The second request leaves a grant request that the node repeats.
+    let mut requests = vec![long, small(back_at - 3_000_000, VICTIM, 0, 1_000)];
+    requests.extend((1..85).map(|number| small(back_at - number * 5_000, SURVIVOR, SMALL, 1_000)));
+    requests.extend((0..25).map(|number| small(back_at + 500_000 + number * 500, VICTIM, SMALL, 1_000)));
+    let what = FaultKind::CutOff { node: VICTIM, for_us: back_at - MOMENT_US, which: Direction::Both };
+    let mut plan = plan(seed, CAPACITY, timing(1_000, 0), requests, vec![Fault { at_us: MOMENT_US, what }]);
+    plan.budgets[0].kind = KindPlan::Bucket(Refill::Minute);
+    plan
+}
+
+/// Lowers a rate limit while requests wait for its refill, so that one entry refills, grants and lowers.
+fn lower_while_refilling(seed: u64) -> Plan {
+    let waiting =
+        |number| RequestPlan { patience_us: 3_000_000, ..small(MOMENT_US + number, VICTIM, SMALL, 1_000) };
+    let at_us = MOMENT_US + ChaCha8Rng::seed_from_u64(seed).random_range(100_000..400_000);
+    let lower = Fault { at_us, what: FaultKind::SetLimit { budget: 0, limit: 180 } };
+    let mut plan = plan(seed, 200, timing(1_000, 0), (0..30).map(waiting).collect(), vec![lower]);
+    plan.budgets[0].kind = KindPlan::Bucket(Refill::Second);
+    plan
 }
 
 /// Loses the disk of a node with requests in flight. Its jobs are settled before or after the operator resolves

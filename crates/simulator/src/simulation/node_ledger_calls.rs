@@ -8,7 +8,9 @@ use crate::plans::plan_format::{boot_id, node_id};
 use crate::simulation::world_state::World;
 use crate::states_a_campaign_must_reach::Reached;
 use quorate_domain::Span;
-use quorate_ledger::{Command, Evidence, GrantResponse, OpenSession, Outcome, Sync, UploadWatermarks};
+use quorate_ledger::{
+    Command, Evidence, GrantResponse, OpenSession, Outcome, Rejection, Sync, UploadWatermarks,
+};
 use quorate_wallet::Wallet;
 use rand::RngExt;
 use std::sync::Arc;
@@ -151,7 +153,9 @@ impl World {
                     self.coverage.reach(Reached::LapsesByAWrongClock);
                 }
             }
-            (Some(LedgerCall::Close), Outcome::Done) => return self.finish_drain(index),
+            (Some(LedgerCall::Close), Outcome::Done | Outcome::Rejected(Rejection::UnknownSession(_))) => {
+                return self.finish_drain(index);
+            }
             (Some(LedgerCall::Sync(..)), Outcome::Fenced | Outcome::Rejected(_)) => {
                 node.wallet.iter().for_each(|wallet| wallet.fence());
                 self.coverage.reach(Reached::Fenced);

@@ -140,7 +140,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         edits: &[Edit {
             file: "crates/ledger/src/window_account/write_offs.rs",
             right: "if !self.excess(terms.limit).is_zero() {",
-            wrong: "if !self.excess(terms.limit).is_zero() && self.is_central() {",
+            wrong: "if !self.excess(terms.limit).is_zero() && false {",
         }],
         breaks: &["I12", "G1"],
     },
