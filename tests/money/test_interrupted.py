@@ -108,6 +108,26 @@ def test_a_timeout_ends_the_clients_stream_but_not_the_reading_of_a_vendor_that_
         assert charge(model) == Decimal("0.029579")
 
 
+@pytest.mark.parametrize(("late", "timeout"), [("head", "client"), ("body", "provider")])
+def test_a_buffered_response_that_comes_after_its_timeout_is_charged_its_usage(cluster, late, timeout):
+    has_timed_out = threading.Event()
+
+    def body():
+        has_timed_out.wait(30)
+        return {"choices": [{"index": 0, "message": {"content": "late"}, "finish_reason": "stop"}], "usage": USAGE}
+
+    with listed_model(cluster, "groq/llama-3.3-70b-versatile", lambda _: (200, body() if late == "head" else body)) as model:
+        if timeout == "provider":
+            spec = {"name": model.name, "vendor": "groq", "base_url": f"{model.provider.url}/v1", "credential": "sk-test"}
+            cluster.admin.call("PUT", f"/providers/{model.name}", {**spec, "timeouts": {"total_ms": 2000}})
+        headers = {"x-quorate-timeout-ms": "3000"} if timeout == "client" else {}
+        response = model.post("chat/completions", headers, messages=LONG)
+        assert (response.status_code, response.headers["x-should-retry"]) == (504, "false")
+        has_timed_out.set()
+        model.assert_used(str(Decimal("0.029579") * len(model.provider.received)))
+        assert model.provider.received
+
+
 @pytest.mark.parametrize("end", [{}, {"candidates": "unreadable"}, {"error": {"message": "busy", "status": "UNAVAILABLE"}}])
 def test_a_vendor_that_keeps_billing_has_stopped_only_if_it_reports_the_failure(cluster, end):
     word = {"candidates": [{"content": {"role": "model", "parts": [{"text": " word"}]}}]}

@@ -23,7 +23,7 @@ class Received:
 
 
 # Returns the status and a JSON object, or a list of objects that are sent as server-sent events. The events of
-# an iterator are sent one by one.
+# an iterator are sent one by one. A function gives the object after the head has been sent.
 Script = Callable[[Received], tuple[int, Any]]
 
 
@@ -47,6 +47,11 @@ class ScriptedProvider:
                     self.send_header(name, value)
                 if isinstance(reply, Iterator):
                     self.send_events(reply)
+                    return
+                if callable(reply):
+                    self.send_header("content-type", "application/json")
+                    self.end_headers()
+                    self.wfile.write(json.dumps(reply()).encode())
                     return
                 is_stream = isinstance(reply, list)
                 text = "".join(f"data: {json.dumps(event)}\n\n" for event in reply) if is_stream else json.dumps(reply)

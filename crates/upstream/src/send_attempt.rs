@@ -10,13 +10,16 @@ use crate::share_request_body::share;
 use crate::url_cache::Address;
 use crate::{AddressRefused, AttemptError, PreSendCheck, Provider};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
 use quorate_dialect::{Dialect, Heading, Operation, Seal, Translated, Translation, Untranslatable, Wording};
 use quorate_domain::MonoTime;
 use std::borrow::Cow;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
@@ -86,8 +89,36 @@ impl Provider {
         translation: Option<Arc<Translation>>,
         original: Option<&Bytes>,
     ) -> Result<impl Future<Output = Result<UpstreamResponse, AttemptError>> + use<'p>, AttemptError> {
-        let Translated { path, body, ignored } = self.encode(&attempt)?;
-        let info = RequestInfo::new(&attempt, self.dialect, ignored, translation);
+        let (path, info) = self.encode_in_place(&mut attempt, translation, original)?;
+        Ok(self.send_encoded(path, attempt, info, None))
+    }
+
+    /// Works like [`Provider::prepare_sharing`], and returns a future that can move to another task.
+    ///
+    /// With `on_timeout`, a timeout while waiting for the head goes to that channel, and the future waits on.
+    /// The caller must then apply its own time limit.
+    ///
+    /// # Errors
+    /// As [`Provider::translate`].
+    pub fn prepare_owned(
+        self: Arc<Self>,
+        mut attempt: Attempt,
+        (translation, original): (Option<Arc<Translation>>, Option<&Bytes>),
+        on_timeout: Option<oneshot::Sender<AttemptError>>,
+    ) -> Result<BoxFuture<'static, Result<UpstreamResponse, AttemptError>>, AttemptError> {
+        let (path, info) = self.encode_in_place(&mut attempt, translation, original)?;
+        Ok(Box::pin(async move { self.send_encoded(path, attempt, info, on_timeout).await }))
+    }
+
+    /// Puts the attempt's body into the provider's format. Returns its path, and what decodes its response.
+    fn encode_in_place(
+        &self,
+        attempt: &mut Attempt,
+        translation: Option<Arc<Translation>>,
+        original: Option<&Bytes>,
+    ) -> Result<(Cow<'static, str>, RequestInfo), AttemptError> {
+        let Translated { path, body, ignored } = self.encode(attempt)?;
+        let info = RequestInfo::new(attempt, self.dialect, ignored, translation);
         attempt.wording.body = match original.and_then(|original| share(&body, original)) {
             Some([head, shared, tail]) => {
                 attempt.wording.rest.splice(..0, [shared, tail]);
@@ -95,7 +126,7 @@ impl Provider {
             }
             None => body,
         };
-        Ok(self.send_encoded(path, attempt, info))
+        Ok((path, info))
     }
 
     /// Sends the attempt's body without further translation.
@@ -104,6 +135,7 @@ impl Provider {
         path: Cow<'static, str>,
         attempt: Attempt,
         info: RequestInfo,
+        on_timeout: Option<oneshot::Sender<AttemptError>>,
     ) -> Result<UpstreamResponse, AttemptError> {
         let deadlines = Deadlines::new(self.timeouts, self.clock.mono(), attempt.deadline);
         let temporary = self.temporary_credential(attempt.credential, &deadlines).await?;
@@ -115,12 +147,17 @@ impl Provider {
         let (wait, deadline) = deadlines.left(Awaited::FirstByte, now);
         let address =
             self.urls.get(&path).map_err(|error| self.attempt_error(SendError::Unsent(error.into())))?;
-        let sending = self.pool.send(|| self.request(&address, &attempt, temporary.as_ref()), now);
-        match tokio::time::timeout(wait, sending).await {
-            Ok(Ok(response)) => Ok(UpstreamResponse::new(self, response, deadlines, &info)),
-            Ok(Err(error)) => Err(self.attempt_error(error)),
-            Err(_elapsed) => Err(deadlines.error_for(deadline, Awaited::FirstByte, &self.name)),
-        }
+        let mut sending = pin!(self.pool.send(|| self.request(&address, &attempt, temporary.as_ref()), now));
+        let (result, deadlines) = if let Ok(result) = tokio::time::timeout(wait, &mut sending).await {
+            (result, deadlines)
+        } else {
+            let error = deadlines.error_for(deadline, Awaited::FirstByte, &self.name);
+            let Some(on_timeout) = on_timeout else { return Err(error) };
+            on_timeout.send(error)?;
+            (sending.await, deadlines.lifted())
+        };
+        let response = result.map_err(|error| self.attempt_error(error))?;
+        Ok(UpstreamResponse::new(self, response, deadlines, &info))
     }
 
     /// Waits for the temporary credential, or returns `None` if the provider takes a static header.

@@ -9,6 +9,7 @@ mod failover;
 mod fetch_media;
 mod hedge;
 mod hedge_leg_coordination;
+mod late_response;
 pub(crate) mod no_target_error;
 mod open_background_job;
 mod read_response;

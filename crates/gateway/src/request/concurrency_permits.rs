@@ -35,6 +35,10 @@ impl Permits {
         Cow::Owned(budgets.iter().filter(|charge| !self.holds(charge.budget)).copied().collect())
     }
 
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     fn holds(&self, budget: BudgetId) -> bool {
         let taken = self.0.iter().filter_map(|held| held.reservation.as_ref()).flat_map(Reservation::taken);
         taken.into_iter().any(|(of, ..)| of == budget)

@@ -1,5 +1,6 @@
 //! Reads enough of a provider's response to know whether the attempt succeeded.
 
+use super::late_response;
 use super::settle_failure;
 use super::state::DispatchState;
 use crate::billing::WithoutUsage;
@@ -10,31 +11,45 @@ use crate::pipeline::provider_response::{
 use crate::pipeline::services::Services;
 use crate::request::{Charged, FailedAttempt, Inference, is_event_stream, response_from};
 use crate::telemetry::Phase;
+use futures_util::future::{BoxFuture, OptionFuture};
 use http::HeaderValue;
 use http::header::CONTENT_TYPE;
 use quorate_dialect::chat::{Generation, check_response, error_event_to_body};
 use quorate_routing::Cause;
 use quorate_upstream::{AttemptError, ResponseKind, UpstreamResponse};
+use tokio::sync::oneshot;
 
 /// The largest buffered response. It holds the embeddings of thousands of texts.
 pub(super) const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// Processes the result of sending. `response` is `None` if the attempt was abandoned before the response
-/// began.
+/// Sends an attempt, and returns the provider's status and the result. `timed_out` gets the timeout of an attempt
+/// whose late response is awaited.
 ///
-/// A failed attempt is settled on return. Wherever the provider's connection is still open, it is closed
+/// Any other failed attempt is settled on return. Wherever the provider's connection is still open, it is closed
 /// before the attempt's permits are released (I11).
-pub(super) async fn receive(
+pub(super) async fn await_response(
     state: &mut DispatchState<'_>,
-    sent: SentAttempt,
-    response: Option<Result<UpstreamResponse, AttemptError>>,
-) -> Result<ProviderResponse, FailedAttempt> {
+    mut sent: SentAttempt,
+    mut sending: BoxFuture<'static, Result<UpstreamResponse, AttemptError>>,
+    timed_out: Option<oneshot::Receiver<AttemptError>>,
+) -> (Option<u16>, Result<ProviderResponse, FailedAttempt>) {
     let services = state.services;
-    let Some(Ok(response)) = response else {
-        // Boxed, as are the other rare paths, so that they do not enlarge the future of every request.
-        return Err(Box::pin(not_received(services, sent, response.and_then(Result::err))).await);
+    // The rare paths are boxed, so that they do not enlarge the future of every request.
+    let response = tokio::select! {
+        biased;
+        response = &mut sending => Some(response),
+        Some(Ok(timeout)) = OptionFuture::from(timed_out) => {
+            let body = Box::pin(async { sending.await?.body.read_to_end(RESPONSE_BYTES_MAX).await });
+            return (None, Err(Box::pin(late_response::settle_later(state, sent, timeout, body)).await));
+        }
+        () = sent.disconnect.expired(state.client, &services.node) => None,
     };
-    match response.kind() {
+    drop(sending);
+    let Some(Ok(response)) = response else {
+        return (None, Err(Box::pin(not_received(state, sent, response.and_then(Result::err))).await));
+    };
+    let status = response.status.as_u16();
+    let result = match response.kind() {
         // An idempotency record needs the whole audio.
         ResponseKind::Answer if is_audio(&response) && state.request.idempotency_key.is_none() => {
             Box::pin(begin_audio(state, sent, response)).await
@@ -47,16 +62,18 @@ pub(super) async fn receive(
             Err(Box::pin(settle_failure::error_response(services, &sent.target, sent.reserved, response))
                 .await)
         }
-    }
+    };
+    (Some(status), result)
 }
 
 /// Settles an attempt without a response. If the guard has not let it through by now, it is never sent and is
 /// free.
 async fn not_received(
-    services: &Services,
+    state: &mut DispatchState<'_>,
     mut sent: SentAttempt,
     error: Option<AttemptError>,
 ) -> FailedAttempt {
+    let services = state.services;
     sent.note_closed(None, services.node.now());
     let SentAttempt { target, guard, reserved, .. } = sent;
     match error {
@@ -84,16 +101,31 @@ fn is_audio(response: &UpstreamResponse) -> bool {
 /// Reads a whole response, and settles it.
 async fn read_buffered(
     state: &mut DispatchState<'_>,
-    sent: SentAttempt,
+    mut sent: SentAttempt,
     response: UpstreamResponse,
 ) -> Result<ProviderResponse, FailedAttempt> {
-    let (services, SentAttempt { target, mut reserved, mut disconnect, .. }) = (state.services, sent);
-    let UpstreamResponse { status, mut headers, body, .. } = response;
+    let (services, UpstreamResponse { status, mut headers, mut body, .. }) = (state.services, response);
+    // Some vendors send the head at once, and the body when it is complete.
+    let time_left = late_response::is_awaited(state.request, &sent.target).then(|| body.time_left());
+    if time_left.is_some() {
+        body.lift_deadlines();
+    }
+    let timed_out = async {
+        let (left, timeout) = time_left?;
+        tokio::time::sleep(left).await;
+        Some(timeout)
+    };
+    let mut reading = Box::pin(body.read_to_end(RESPONSE_BYTES_MAX));
     let read = tokio::select! {
         biased;
-        read = body.read_to_end(RESPONSE_BYTES_MAX) => Some(read),
-        () = disconnect.expired(state.client, &services.node) => None,
+        read = &mut reading => Some(read),
+        Some(timeout) = timed_out => {
+            return Err(Box::pin(late_response::settle_later(state, sent, timeout, reading)).await);
+        }
+        () = sent.disconnect.expired(state.client, &services.node) => None,
     };
+    drop(reading);
+    let SentAttempt { target, mut reserved, .. } = sent;
     let mut body = match read {
         Some(Ok(body)) => body,
         Some(Err(error)) => {

@@ -1,8 +1,9 @@
 //! Sends one request to a chosen target: reserves, calls the provider, and records the result.
 
 use super::apply_parameters;
+use super::late_response;
 use super::open_background_job;
-use super::read_response::receive;
+use super::read_response::await_response;
 use super::reserve_with_any_credential::reserve_with_any_credential;
 use super::settle_failure;
 use super::state::DispatchState;
@@ -27,6 +28,7 @@ use quorate_routing::Cause;
 use quorate_upstream::{Attempt, AttemptError};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 /// Sends the request. Queues at most `capacity_wait` for the target's own budgets.
@@ -58,10 +60,12 @@ pub(super) async fn send(
 
     let guard = SendGuard::new(&services.admission.keys, &state.request.payer);
     let (provider, lowered_limit) = (Arc::clone(&target.provider), reserved.lowered_limit);
+    let (on_timeout, timed_out) =
+        late_response::is_awaited(state.request, &target).then(oneshot::channel).unzip();
     let prepared =
         upstream_call(state, &target, (lowered_limit, job), &guard).and_then(|(call, translation)| {
             let original = translation.is_none().then(|| state.request.client_body());
-            provider.prepare_sharing(call, translation, original).map(Box::pin)
+            provider.prepare_owned(call, (translation, original), on_timeout)
         });
     let sending = match prepared {
         Ok(sending) => sending,
@@ -74,17 +78,11 @@ pub(super) async fn send(
     state.request.was_sent = true;
     state.exchange.lowered_limit = lowered_limit;
     reserved.job.iter_mut().for_each(|job| job.mark_sent());
-    state.exchange.credential_number = provider.credential_number(target.credential.index);
+    state.exchange.credential_number = target.provider.credential_number(target.credential.index);
     state.exchange.start_attempt(&target.config, Some(&target.model), sent_to.at);
-    let mut disconnect = disconnect_policy(state, (&target, &reserved), cut_off);
-    let response = tokio::select! {
-        biased;
-        response = sending => Some(response),
-        () = disconnect.expired(state.client, &services.node) => None,
-    };
+    let disconnect = disconnect_policy(state, (&target, &reserved), cut_off);
     let sent = SentAttempt { target, sent_to: sent_to.clone(), guard, reserved, disconnect };
-    let status = response.as_ref().and_then(|response| Some(response.as_ref().ok()?.status.as_u16()));
-    let mut result = receive(state, sent, response).await;
+    let (status, mut result) = await_response(state, sent, sending, timed_out).await;
     state.exchange.end_routed_attempt(status, result.as_ref().err());
     if let Ok(response) = &mut result {
         let headers = response.headers_mut();

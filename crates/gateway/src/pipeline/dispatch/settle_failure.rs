@@ -45,6 +45,11 @@ pub(crate) async fn no_response(
         services.settler.cancel(reserved);
         Charged::NOTHING
     };
+    failed_with(target, error, charged)
+}
+
+/// Logs an attempt that got no response, and returns its failure.
+pub(super) fn failed_with(target: &Target, error: &AttemptError, charged: Charged) -> FailedAttempt {
     let label = &target.label;
     tracing::warn!(request = label.request(), key = label.key(), route = label.route(), %error, "attempt failed");
     FailedAttempt::target(classify_failure::cause_of_attempt_error(error), attempt_error(error), charged)
