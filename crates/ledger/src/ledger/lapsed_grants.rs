@@ -74,7 +74,7 @@ impl Ledger {
         for (budget, amount) in &lapsed {
             self.apply_refill(*budget);
             self.with_account(*budget, WindowId::LIFETIME, |account, _| {
-                account.grant_again(session, *amount)
+                account.grant_again(session, *amount);
             });
         }
         lapsed.into_keys().collect()

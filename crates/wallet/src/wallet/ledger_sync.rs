@@ -135,7 +135,7 @@ impl Wallet {
                     let stored = found.current().window();
                     let is_open = stored.id == *window && !self.has_rolled_past(*budget, stored);
                     if is_open && self.restore_account(ledger, *budget, stored) {
-                        self.apply_grant(ledger, *budget, &view, None, now);
+                        self.apply_grant(ledger, (*budget, &view), None, now);
                         self.sync_state.lock().resend_queue(*budget);
                     } else {
                         self.return_late_grant(*budget, &view, holding, now);
@@ -290,7 +290,7 @@ impl Wallet {
                         .asks
                         .get(index)
                         .and_then(|ask| grant_requests::assumed_size(ask, ledger));
-                    let account = self.apply_grant(ledger, *budget, view, usual, now);
+                    let account = self.apply_grant(ledger, (*budget, view), usual, now);
                     account.set_valid_until(Account::end_of(*valid_for, sent));
                     self.set_proof_round(*budget, (sent, now), (view.window.id, *proves_from));
                 }
@@ -315,8 +315,7 @@ impl Wallet {
     fn apply_grant(
         &self,
         ledger: &Ledger,
-        budget: BudgetId,
-        view: &View,
+        (budget, view): (BudgetId, &View),
         usual: Option<Amount>,
         now: MonoTime,
     ) -> Arc<Account> {
