@@ -9,6 +9,7 @@ import pytest
 from fake_jobs import FakeJobs
 from job_clients import BATCHES, SDK_ERRORS, Anthropic, Gemini
 
+from support.command import done
 from support.processes import kill_and_wait
 from support.wait import eventually
 
@@ -24,6 +25,28 @@ def test_a_job_is_settled_after_its_node_and_then_the_whole_cluster_crashed(own_
     assert own.books("held") == held
     own.url = cluster.followers()[0].client_url
     assert all(own.results(id)) and own.books() == own.bill(jobs)
+
+
+def test_resolving_a_lost_node_by_the_bill_refunds_its_settled_and_open_jobs_once(own_cluster):
+    cluster, jobs, lost = own_cluster, FakeJobs(own_cluster.provider), own_cluster.nodes[2]
+    cluster.provider.behave(job_finish_after_ms=None)
+    own = Anthropic(cluster.admin, cluster.provider.url, lost.client_url)
+    settled = own.create()
+    jobs.finish()
+    assert all(own.results(settled))
+    bill, running = own.bill(jobs)[1], own.create()
+    eventually(lambda: own.open_jobs()[0]["provider_id"], what="the provider's id in the ledger")
+    lost.kill()
+    (held,) = cluster.admin.explain(own.tokens)["holdings"]
+    assert held["spent_at_least"] == bill < held["used"]
+    done(cluster, "cluster", "expire", held["session"], "-m", "disk lost")
+    unreported = 500
+    resolve = ["budget", "resolve", own.tokens["id"], "--session", held["session"], "--spent", bill + unreported]
+    done(cluster, *resolve, "-m", "from the bill")
+    jobs.finish()
+    own.url = cluster.nodes[0].client_url
+    assert all(own.results(running))
+    assert own.books()[1] == own.bill(jobs)[1] + unreported, "I17: each job is refunded once"
 
 
 def are_settled(site, own, jobs):
