@@ -14,6 +14,7 @@ pub(crate) mod json_schema;
 pub(crate) mod load_file;
 pub(crate) mod load_security_settings;
 pub(crate) mod memory_and_connection_limits;
+pub(crate) mod node_options;
 pub(crate) mod receiver_addresses;
 pub(crate) mod records_and_exporters_sections;
 pub(crate) mod secret_reference;

@@ -8,6 +8,7 @@ use crate::config::alerts_section::AlertsTable;
 use crate::config::bills_section::BillTable;
 use crate::config::cache_section::CacheTable;
 use crate::config::egress_proxy_section::EgressTable;
+use crate::config::node_options::add_node_options;
 use crate::config::records_and_exporters_sections::{ExporterTable, RecordsTable};
 use crate::config::tls_secrets_sso_sections::{SecretsTable, SsoTable, TlsTable};
 use quorate_catalog::internal::add_options_to_schema;
@@ -175,6 +176,7 @@ impl Default for Node {
 /// other node can join.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(transform = add_node_options("cluster"))]
 pub struct Cluster {
     /// The address that accepts connections from other nodes. Keep it private.
     pub peer_listen: SocketAddr,

@@ -1,15 +1,17 @@
 //! The options that the configuration file declares, which the released [`crate::InitialState`] lacks.
 
 use crate::config::file_format::Config;
+use crate::config::node_options::NodeOptions;
 use crate::config::secret_reference;
 use quorate_catalog::internal::{ExtraChanges, ListedOptions, OptionTable, Options, options_subject};
 use quorate_catalog::{Catalog, Change};
 use quorate_domain::Subject;
 use quorate_gateway::admin::{Document, KeyEntry};
 
-/// The options that the founding node gives to the cluster, and to the objects that it creates.
+/// A node's own options, and those that it gives to a cluster that it founds and to the objects that it creates.
 #[derive(Clone, Debug, Default)]
 pub struct InitialOptions {
+    pub(crate) node: NodeOptions,
     named: OptionTable,
     /// The keys, with their secrets resolved. The id of an imported key depends on the cluster.
     keys: Vec<(KeyEntry, Options)>,
@@ -17,7 +19,7 @@ pub struct InitialOptions {
 
 impl InitialOptions {
     /// Pairs the options that are set with their objects.
-    pub(crate) fn new(config: &Config, cluster: Options, listed: ListedOptions) -> Self {
+    pub(crate) fn new(config: &Config, node: NodeOptions, cluster: Options, listed: ListedOptions) -> Self {
         let named = Document::tenant_options(&config.organisations, &config.teams, &listed).into_iter();
         let named = named.chain([(Subject::Cluster, cluster)]).filter(|(_, it)| !it.is_empty()).collect();
         let mut keys: Vec<_> =
@@ -28,9 +30,10 @@ impl InitialOptions {
                 entry.secret.clone_from(secret.expose());
             }
         }
-        Self { named, keys }
+        Self { node, named, keys }
     }
 
+    /// Returns whether neither the cluster nor any object has options.
     pub(crate) fn is_empty(&self) -> bool {
         self.named.is_empty() && self.keys.is_empty()
     }

@@ -1,6 +1,7 @@
 //! Reads a configuration file, and reports all its mistakes with their lines.
 
 use crate::config::initial_options::InitialOptions;
+use crate::config::node_options::NodeOptions;
 use crate::config::{expand_route_patterns, secret_reference};
 use crate::{Config, ConfigError, Settings};
 use quorate_catalog::internal::{ListedOptions, Options, option_names};
@@ -27,6 +28,8 @@ pub const OBJECT_TABLES: [&str; 12] = [
 const PROBLEMS_MAX: usize = 100;
 const OPTIONS_WOULD_BE_LOST: &str = "bounds.mode cannot be kept in `Settings`; use `ConfigFile::settings_and_options` \
     and `quorate_node::internal::serve_with_options`, or set the mode through the admin API";
+const NODE_OPTIONS_WOULD_BE_LOST: &str = "keys that are newer than 0.3.0 cannot be kept in `Settings`; use \
+    `ConfigFile::settings_and_options` and `quorate_node::internal::serve_with_options`";
 
 /// Returns whether a table holds objects or options of the cluster. All others hold settings of one node.
 #[must_use]
@@ -121,6 +124,7 @@ impl ConfigFile {
     fn accepts(&mut self, mut config: Value, alone: &str, file_path: &str) -> bool {
         let mut found = find_problems::<Options>(Options::take(&mut config));
         found.extend(find_problems::<ListedOptions>(ListedOptions::take(&mut config)));
+        found.extend(find_problems::<NodeOptions>(NodeOptions::take(&mut config)));
         found.extend(find_problems::<Config>(config));
         for Problem { path, message } in &found {
             let path = path.replacen(alone, file_path, 1);
@@ -143,14 +147,16 @@ impl ConfigFile {
     /// Validates the file as a node's configuration.
     ///
     /// # Errors
-    /// Every problem in the file. A `bounds.mode` is one, because [`Settings`] has no place for it. Use
-    /// [`Self::settings_and_options`] for such a file.
+    /// Every problem in the file. An option such as `bounds.mode` is one, because [`Settings`] has no place
+    /// for it. Use [`Self::settings_and_options`] for such a file.
     pub fn settings(&self) -> Result<Settings, ConfigError> {
         let (settings, options) = self.settings_and_options()?;
-        if options.is_empty() {
-            return Ok(settings);
-        }
-        Err(ConfigError { path: self.path.clone(), problems: vec![OPTIONS_WOULD_BE_LOST.to_owned()] })
+        let problem = match options.is_empty() {
+            true if options.node == NodeOptions::default() => return Ok(settings),
+            true => NODE_OPTIONS_WOULD_BE_LOST,
+            false => OPTIONS_WOULD_BE_LOST,
+        };
+        Err(ConfigError { path: self.path.clone(), problems: vec![problem.to_owned()] })
     }
 
     /// Validates the file like [`Self::settings`], and also returns its options.
@@ -177,8 +183,9 @@ impl ConfigFile {
         let mut tables = Value::from(self.tables.clone());
         let cluster = serde_json::from_value(Options::take(&mut tables))?;
         let listed = serde_json::from_value(ListedOptions::take(&mut tables))?;
+        let node = serde_json::from_value(NodeOptions::take(&mut tables))?;
         let config = serde_json::from_value(tables)?;
-        let options = InitialOptions::new(&config, cluster, listed);
+        let options = InitialOptions::new(&config, node, cluster, listed);
         Ok((config, options))
     }
 

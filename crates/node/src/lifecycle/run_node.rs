@@ -153,6 +153,9 @@ impl Node {
     ) -> Result<()> {
         let mut raft = start_raft(member.runner, member.new_location, member.replica.clone());
         let _watchdog = self.start_watchdog(&member.replica, &journal)?;
+        if self.initial_options.node.cluster.preferred_leader {
+            member.replica.prefer_as_leader();
+        }
         let (cluster, peers) = (member.replica.cluster(), member.replica.clone());
         logging::set_node_id(member.replica.node());
         let replica: Arc<dyn GatewayReplica> = Arc::new(ReplicaAdapter(member.replica));
