@@ -468,9 +468,9 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: admin, scheme: HTTPS}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 1
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 3
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
             - {name: config, mountPath: /etc/quorate, readOnly: true}

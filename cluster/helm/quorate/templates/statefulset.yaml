@@ -104,9 +104,9 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 1
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 3
           {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
