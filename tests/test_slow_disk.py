@@ -36,11 +36,12 @@ def test_a_leader_whose_disk_takes_seconds_leaves_the_lead_and_takes_it_back_to_
     changes_are_made(others, machines)
     assert slow.metric("quorate_disk_stalls_total") >= 1
     eventually(lambda: slow.metric("quorate_unfit_to_lead") == 1, what="a node that knows that it should not lead")
-    assert slow.probe("/readyz").status_code == 200
-    assert "[!] writes its disk is slow: a write took seconds" in slow.probe("/readyz?verbose").text
+    eventually(lambda: "[-] writes its disk is stalled" in slow.probe("/readyz").text, what="an unready node")
     told = lambda: [m["unfit"] for m in others[0].status()["members"] if m["node"] == slow.status()["node"]]  # noqa: E731
     eventually(lambda: told() == ["stall"], what="peers that know of it")
     slow.machine.recovers()
+    eventually(lambda: "[!] writes its disk is slow: a write took seconds" in slow.probe("/readyz?verbose").text)
+    eventually(slow.admin.is_ready, what="a ready node")
     eventually(lambda: not slow.leads(), what="a node that has noted who leads")
     eventually(lambda: slow.metric("quorate_unfit_to_lead") == 0, 60, "a node that may lead again")
 

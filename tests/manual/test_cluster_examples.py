@@ -130,13 +130,14 @@ def fleet(reader):
 
 @runs("docs/operations/README.md", 1)
 @runs("docs/operations/lost-node.md", 1)
-@runs("docs/cluster.md", 9)
+@runs("docs/cluster.md", 10)
 @runs("docs/upgrade.md", 2)
 def test_a_cluster_is_founded_drained_upgraded_and_repaired(reader, fleet):
     # The nodes begin as the previous release, which knows two levels.
     _, second, third = fleet.found("gw", QUORATE_LEVELS="1-2")
     assert (reader.home / "admin-token").stat().st_mode & 0o077 == 0
 
+    reader.validate(reader.take("preferred_leader"))
     reader.run("quorate node drain", typing=YES)
     assert not is_ready(third.admin_url)
     reader.run("quorate node undrain", typing=YES)
