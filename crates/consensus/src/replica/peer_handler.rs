@@ -61,7 +61,7 @@ impl RequestHandler for PeerHandler {
             Request::Pulse => {
                 Response::Pulse(self.0.health.own_status(), self.0.local.registry.peer_addresses())
             }
-            Request::Poll => poll::respond(&self.0.health, &self.0.leases),
+            Request::Poll => poll::respond(&self.0.health, &self.0.leases, self.takes_part()),
             Request::Call(message) => {
                 application_rpc::serve(self.0.call_handler.get(), peer, message.0.into()).await
             }

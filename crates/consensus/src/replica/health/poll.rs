@@ -28,8 +28,13 @@ pub(crate) async fn run(health: Arc<Health>, leases: Arc<LeaseState>) {
 }
 
 /// Responds to a peer's poll.
-pub(crate) fn respond(health: &Health, leases: &LeaseState) -> Response {
-    let condition = Box::new(own_condition(health, leases));
+pub(crate) fn respond(health: &Health, leases: &LeaseState, takes_part: bool) -> Response {
+    let mut condition = Box::new(own_condition(health, leases));
+    if !takes_part {
+        // No link to a quarantined node counts, or leadership would move away from a leader that rejects it (M2).
+        condition.unanswered.values_mut().for_each(|polls| *polls = u32::MAX);
+        condition.linked.clear();
+    }
     Response::Polled(health.own_status(), health.local.registry.peer_addresses(), condition)
 }
 
