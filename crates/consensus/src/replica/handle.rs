@@ -394,7 +394,8 @@ impl Replica {
         let index = loop {
             leader.mark_unchanged();
             let index = tokio::select! {
-                index = self.read_index() => index,
+                // Unboxed, this nests deeply enough to take callers past the compiler's recursion limit.
+                index = Box::pin(self.read_index()) => index,
                 Ok(()) = leader.changed() => continue,
             };
             if let Some(index) = index {
