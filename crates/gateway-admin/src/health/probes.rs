@@ -81,8 +81,10 @@ impl Probes {
         let (now, lease, request_path) = (self.clock.mono(), replica.lease(), self.request_path.get());
         let has_expired = lease.end() > MonoTime::default() && !lease.is_fresh(now);
         let status = replica.status();
+        // The lock is released here, because `readiness` takes it again and would deadlock behind a writer.
+        let strength = status.strength(&replica.membership().read());
         Some(NodeHealth {
-            strength: status.strength(&replica.membership().read()),
+            strength,
             status,
             lease_left: lease.left(now),
             lease_expired_for: has_expired.then(|| now.since(lease.end())),

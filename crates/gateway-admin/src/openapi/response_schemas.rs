@@ -182,13 +182,14 @@ objects! {
         takes_part: bool, verdict sentence: String, tolerance: i64, members: Vec<Member>
     }
     Machines: NodeView {
-        time_ms sessions_in_doubt: u64, authority_until_ms: Number, encryption: EncryptionSummary, provider_problems: Vec<String>, members: Vec<Machine>
+        time_ms sessions_in_doubt: u64, authority_until_ms round_trip_limit_ms: Number, encryption: EncryptionSummary,
+        provider_problems: Vec<String>, members: Vec<Machine>
     }
     Member {
         node: u64, peer_address: String, is_voter: bool, lag equal_at silent_ms requests: Number,
         clock_ahead_ms: Option<i64>, unfit: Text, disk: Option<Disk>
     }
-    Machine: Member { ; name standing release admin_address: String, zone: Text, certificate: Option<Validity> }
+    Machine: Member { ; name standing release admin_address: String, zone: Text, round_trip_ms: Number, certificate: Option<Validity> }
     Validity { since until: u64 }
     Disk { fill: String, used_permille: u64 }
     History { applied: u64, sha256: String }
