@@ -30,6 +30,8 @@ pub struct Renewals {
     bound: RevocationBound,
     lease: Arc<Lease>,
     applied: u64,
+    /// The end of this node's log at the previous response.
+    last_index: u64,
     awaited: VecDeque<Awaited>,
 }
 
@@ -55,7 +57,7 @@ impl Renewals {
     /// Creates the state for a node that has not renewed `lease` yet.
     #[must_use]
     pub const fn new(bound: RevocationBound, lease: Arc<Lease>) -> Self {
-        Self { bound, lease, applied: 0, awaited: VecDeque::new() }
+        Self { bound, lease, applied: 0, last_index: 0, awaited: VecDeque::new() }
     }
 
     /// Begins a renewal. Call this before sending the request, because the lease counts from `now`. Any
@@ -84,8 +86,10 @@ impl Renewals {
     ) {
         let bound = RevocationBound::new(response.bound.min(self.bound.span()));
         let Some(bound) = bound else { return };
-        // A new lease presumes a working log, so that entries in flight do not look like a stall.
-        let shows_log = last_index <= response.index || !self.lease.is_fresh(request.0);
+        // A new lease presumes a working log, so that entries in flight do not look like a stall. It does not
+        // if earlier entries are still uncommitted, because expired keys would then work again.
+        let has_advanced = std::mem::replace(&mut self.last_index, last_index) <= response.index;
+        let shows_log = last_index <= response.index || (has_advanced && !self.lease.is_fresh(request.0));
         let awaited = Awaited { index: response.index, shows_log, end: bound.lease_end(request.0) };
         self.awaited.retain(|earlier| earlier.end > request.0);
         self.extend_once_applied(awaited);
@@ -163,6 +167,8 @@ mod tests {
             assert_eq!((lease.is_fresh(at(sent)), lease.has_working_log(at(sent))), (true, sent < 2_000));
         }
         assert_eq!(lease.log_time(applied, at(60_000)).millis(), 1_060_000);
+        renewals.on_response_with_log(renewals.begin(at(70_000)), response(0), 1);
+        assert_eq!(lease.log_time(applied, at(70_000)).millis(), 1_070_000, "also after a gap in the lease");
         renewals.applied(1);
         assert_eq!(lease.working_log_end(), lease.end());
     }
