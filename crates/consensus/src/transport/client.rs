@@ -295,6 +295,8 @@ impl LinkTask {
                     (self.failures, self.warned) = (0, false);
                     self.link.peer_level.store(peer_boot.map_or(0, |peer| peer.level), Ordering::Relaxed);
                     self.run_connection(stream, peer_boot, first).await;
+                    // The peer may come back as an earlier release.
+                    self.link.peer_level.store(0, Ordering::Relaxed);
                 }
                 Err(error) => self.fail_queued(first, &address, &error),
             }
