@@ -16,13 +16,14 @@ from support.metrics import metric
 from support.wait import eventually
 
 STALE = "503 not_fresh"
+SHORT_WAIT = {"x-quorate-max-wait-ms": "1000"}
 NO_SESSION = "503 not_ready"
 BOUND_S = 2.0
 
 
 def ask(node, key, n=1, **fields):
     async def story():
-        async with node.async_sdk(key) as sdk:
+        async with node.async_sdk(key, default_headers=SHORT_WAIT) as sdk:
             return [await one(sdk, "chat", max_tokens=16, **fields) for _ in range(n)]
 
     return asyncio.run(story())

@@ -25,6 +25,7 @@ BOUND_S = 2.0
 ALLOWED_S = BOUND_S * 1.002
 REFUSED = "401 invalid_api_key"
 STALE = "503 not_fresh"
+SHORT_WAIT = {"x-quorate-max-wait-ms": "1000"}
 MESSAGES = [{"role": "user", "content": "still there?"}]
 # A machine that is busy takes its time for a call that waits for nothing.
 AT_ONCE_S = 0.1
@@ -38,7 +39,7 @@ def revoke(admin, key):
 
 
 def ask(node, key, model="chat", **fields):
-    return asyncio.run(one(node.async_sdk(key), model, max_tokens=1, **fields))
+    return asyncio.run(one(node.async_sdk(key, default_headers=SHORT_WAIT), model, max_tokens=1, **fields))
 
 
 def test_on_a_healthy_cluster_a_revocation_returns_at_once_and_nobody_admits_the_key_any_more(cluster):
@@ -150,7 +151,7 @@ def test_a_node_that_is_cut_off_admits_a_revoked_key_for_no_longer_than_the_boun
     async def story():
         done = asyncio.Event()
         sdks = [
-            openai.AsyncOpenAI(base_url=f"{partitioned.urls[2]}/v1", api_key=each["secret"], max_retries=0)
+            openai.AsyncOpenAI(base_url=f"{partitioned.urls[2]}/v1", api_key=each["secret"], max_retries=0, default_headers=SHORT_WAIT)
             for each in (key, bare)
         ]
         for sdk in sdks:

@@ -10,7 +10,6 @@ import openai
 from google import genai
 from google.genai import errors, types
 
-from support.load import LATE_RETRIES
 from support.scripted import ScriptedProvider
 from support.wait import eventually
 
@@ -73,12 +72,7 @@ def ask(api, node, key, route, text, stream=False, body=None):
 
 def post(node, key, path, body, headers=None):
     headers = {"authorization": f"Bearer {key['secret']}", **(headers or {})}
-    # Like an SDK, it retries when the ledger of a slow machine is late.
-    for _ in range(LATE_RETRIES):
-        response = HTTP.post(node.client_url + path, json=body, headers=headers)
-        if response.status_code != 503 or "quota_unavailable" not in response.text:
-            break
-    return response
+    return HTTP.post(node.client_url + path, json=body, headers=headers)
 
 
 def chat(node, key, route, text="Hello", headers=None, **fields):

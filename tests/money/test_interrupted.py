@@ -128,6 +128,21 @@ def test_a_buffered_response_that_comes_after_its_timeout_is_charged_its_usage(c
         assert model.provider.received
 
 
+def test_an_error_that_comes_after_its_timeout_is_free(cluster):
+    has_timed_out = threading.Event()
+
+    def script(_):
+        has_timed_out.wait(30)
+        return 503, {"error": {"message": "busy"}}
+
+    with listed_model(cluster, "groq/llama-3.3-70b-versatile", script) as model:
+        assert model.post("chat/completions", {"x-quorate-timeout-ms": "2000"}, messages=SHORT).status_code == 504
+        has_timed_out.set()
+        query = f"/requests?key={model.key['id']}"
+        eventually(lambda: len(cluster.admin.get(query)["items"]) == 2, 30, "the record of the late response")
+        assert {Decimal(it["cost_usd"]) for it in cluster.admin.get(query)["items"]} == {0}
+
+
 @pytest.mark.parametrize("end", [{}, {"candidates": "unreadable"}, {"error": {"message": "busy", "status": "UNAVAILABLE"}}])
 def test_a_vendor_that_keeps_billing_has_stopped_only_if_it_reports_the_failure(cluster, end):
     word = {"candidates": [{"content": {"role": "model", "parts": [{"text": " word"}]}}]}

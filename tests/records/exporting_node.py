@@ -85,13 +85,7 @@ class ExportingNode:
         """Returns the request's id."""
         own = {"authorization": f"Bearer {(key or self.key)['secret']}", "x-request-id": str(uuid.uuid4())}
         encoded = {name: value.encode() for name, value in {**own, **(headers or {})}.items()}
-
-        def send():
-            # On a slow machine a budget's first grant can be late. Each refusal leaves a record too.
-            response = self.client.post(path, json=body, headers=encoded)
-            return None if response.status_code == 503 and "quota_unavailable" in response.text else response
-
-        response = eventually(send, 60, "a response that is not `quota_unavailable`")
+        response = self.client.post(path, json=body, headers=encoded)
         assert response.status_code == status, response.text
         return response.headers["x-request-id"]
 
@@ -127,7 +121,7 @@ class ExportingNode:
         ]
 
         def all_records():
-            records = [each for each in self.records() if each.get("error") != "quota_unavailable"]
+            records = self.records()
             # The shadow has a record of its own.
             return len(records) == len(ids) + 1
 

@@ -28,7 +28,14 @@ impl FundsWorker {
             stop: CancellationToken,
             grace: Duration,
         ) -> BoxFuture<'static, Result<(), JournalFailure>> {
-            Box::pin(worker.run_loops(stop, grace))
+            Box::pin(async move {
+                let shared = Arc::clone(&worker.shared);
+                tokio::select! {
+                    biased;
+                    never = shared.outage.run(shared.replica.lease(), &*shared.clock) => match never {},
+                    result = worker.run_loops(stop, grace) => result,
+                }
+            })
         }
         boxed(self, stop, grace).await
     }

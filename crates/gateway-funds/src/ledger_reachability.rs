@@ -34,7 +34,7 @@ pub(crate) struct FailureStreak {
 impl FailureStreak {
     /// Returns whether the streak is recent and the node has held no lease since it began.
     pub(crate) fn is_current(&self, now: MonoTime, lease: &Lease) -> bool {
-        !lease.is_fresh(self.since) && now.since(self.until) < FAILURE_STREAK_TTL
+        !lease.has_working_log(self.since) && now.since(self.until) < FAILURE_STREAK_TTL
     }
 
     /// Returns whether the streak shows that the ledger is unreachable. One failure is not enough, because a

@@ -8,7 +8,7 @@ use crate::session_open;
 use crate::shared_state::Shared;
 use quorate_domain::MonoTime;
 use quorate_ledger::{Command, Outcome, Sync};
-use quorate_wallet::{SyncMessage, Wallet};
+use quorate_wallet::{Refusal, SyncMessage, Wallet};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 /// The interval at which the queue is checked when nothing wakes the loop.
 const QUEUE_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// The timeout of the read barrier that confirms that this replica is up to date.
-const BARRIER_TIMEOUT: Duration = Duration::from_millis(500);
+/// The timeout of the read barrier that tests whether the ledger is reachable.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Reports spending and requests grants until the node stops. Opens a new session if the current one is
 /// fenced.
@@ -55,7 +55,7 @@ fn next_check_in(shared: &Shared, wallet: &Wallet) -> Duration {
 /// wallet's sync message, if any, and applies the response.
 async fn sync_once(shared: &Shared, wallet: &Wallet) {
     let is_urgent = follow(shared, wallet);
-    reject_queued(shared, wallet, None);
+    let has_overdue = reject_queued(shared, wallet, None);
     let now = shared.clock.mono();
     let is_due = is_urgent || wallet.is_report_due(now, REPORT_INTERVAL);
     let message = wallet.next_sync(&shared.replica.ledger().read(), is_due, now);
@@ -63,7 +63,7 @@ async fn sync_once(shared: &Shared, wallet: &Wallet) {
         let call = async {
             let (result, ()) = tokio::join!(
                 send_if_any(shared, wallet, message.as_ref()),
-                read_barrier_if_needed(shared, wallet)
+                read_barrier_if_needed(shared, wallet, has_overdue)
             );
             result
         };
@@ -81,8 +81,8 @@ async fn with_queue_checks<T>(shared: &Shared, wallet: &Wallet, call: impl Futur
     loop {
         let check = async {
             tokio::time::sleep(next_check_in(shared, wallet)).await;
-            reject_queued(shared, wallet, None);
-            read_barrier_if_needed(shared, wallet).await;
+            let has_overdue = reject_queued(shared, wallet, None);
+            read_barrier_if_needed(shared, wallet, has_overdue).await;
         };
         tokio::select! {
             result = &mut call => return result,
@@ -104,36 +104,51 @@ pub(crate) fn follow(shared: &Shared, wallet: &Wallet) -> bool {
     is_urgent
 }
 
-/// Rejects the queued requests that the wallet has decided against (G2, L2).
+/// Rejects the queued requests that the wallet has decided against (G2, L2). Returns whether any request stays
+/// queued only to wait for the ledger.
 ///
 /// If `as_of` is given, the replica contains everything that was committed before that instant.
-fn reject_queued(shared: &Shared, wallet: &Wallet, as_of: Option<MonoTime>) {
+fn reject_queued(shared: &Shared, wallet: &Wallet, as_of: Option<MonoTime>) -> bool {
     if !wallet.has_queued() {
-        return;
+        return false;
     }
-    let rejected = wallet.reject_queued(&shared.replica.ledger().read(), as_of, shared.clock.mono());
+    let (now, mut has_overdue) = (shared.clock.mono(), false);
+    let rejected = wallet.reject_queued(&shared.replica.ledger().read(), as_of, now);
     for (id, refusal) in rejected {
-        shared.waiters.reject(wallet, id, refusal);
+        if refusal == Refusal::Unavailable && shared.waiters.waits_for_ledger(wallet, id, now) {
+            has_overdue = true;
+        } else {
+            shared.waiters.reject(wallet, id, refusal);
+        }
     }
+    has_overdue
 }
 
 /// Runs a read barrier if a queued request depends on one.
 ///
 /// If a budget looks spent, the barrier confirms that this replica is up to date. If the lease has expired,
 /// it tests whether the ledger is reachable. It adds no log entry, and one barrier serves the whole queue.
-async fn read_barrier_if_needed(shared: &Shared, wallet: &Wallet) {
+async fn read_barrier_if_needed(shared: &Shared, wallet: &Wallet, has_overdue: bool) {
     let since = shared.clock.mono();
-    let may_be_cut_off = wallet.has_queued() && !shared.replica.lease().is_fresh(since);
-    if !may_be_cut_off && !wallet.needs_barrier(&shared.replica.ledger().read(), since) {
+    let may_be_cut_off = wallet.has_queued() && !shared.replica.lease().has_working_log(since);
+    if !may_be_cut_off && !has_overdue && !wallet.needs_barrier(&shared.replica.ledger().read(), since) {
         return;
     }
-    match shared.replica.read_barrier(BARRIER_TIMEOUT).await {
+    let timeout = if may_be_cut_off { PROBE_TIMEOUT } else { SYNC_TIMEOUT };
+    let mut barrier = shared.replica.read_barrier(timeout);
+    let result = loop {
+        match tokio::time::timeout(next_check_in(shared, wallet), &mut barrier).await {
+            Ok(result) => break result,
+            Err(_elapsed) => _ = reject_queued(shared, wallet, None),
+        }
+    };
+    match result {
         Ok(()) => {
             shared.record_ledger_response();
             reject_queued(shared, wallet, Some(since));
         }
         Err(unavailable) => {
-            shared.record_ledger_failure(since, BARRIER_TIMEOUT);
+            shared.record_ledger_failure(since, timeout);
             tracing::debug!(%unavailable, "read barrier failed");
         }
     }
@@ -159,6 +174,7 @@ async fn send(shared: &Shared, wallet: &Wallet, message: &SyncMessage) -> SyncRe
     let sent = shared.clock.mono();
     let sync = Sync { generation: shared.journal.generation(), ..message.sync.clone() };
     let response = shared.replica.propose_ledger(Command::Sync(sync), SYNC_TIMEOUT).await;
+    shared.outage.record_call(sent, shared.clock.mono());
     match &response {
         Ok(_) => shared.record_ledger_response(),
         Err(_) => shared.record_ledger_failure(sent, SYNC_TIMEOUT),

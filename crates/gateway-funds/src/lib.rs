@@ -20,6 +20,8 @@ mod ledger_reachability;
 mod ledger_sync;
 mod ledger_timeouts;
 mod open_job;
+mod outage;
+mod queue;
 mod reserve_and_settle;
 mod session_close;
 mod session_open;

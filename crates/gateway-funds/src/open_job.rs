@@ -3,7 +3,7 @@
 use crate::Funds;
 use crate::ledger_timeouts::SESSION_CALL_TIMEOUT;
 use crate::shared_state::Shared;
-use quorate_domain::Span;
+use quorate_domain::{MonoTime, Span};
 use quorate_ledger::{Command, JobId, OpenJob, Outcome, SettleJob};
 use quorate_wallet::{Refusal, Reservation};
 use std::sync::Arc;
@@ -31,8 +31,23 @@ impl Funds {
         owner_and_details: (String, String),
         lifetime: Span,
     ) -> Result<HeldJob, Refusal> {
+        self.open_job_through_outage(reservation, owner_and_details, lifetime, MonoTime::default()).await
+    }
+
+    /// Works like [`Funds::open_job`], but waits for the commit until `outage_deadline`.
+    ///
+    /// # Errors
+    /// The same as [`Funds::open_job`].
+    pub async fn open_job_through_outage(
+        &self,
+        reservation: &mut Reservation,
+        owner_and_details: (String, String),
+        lifetime: Span,
+        outage_deadline: MonoTime,
+    ) -> Result<HeldJob, Refusal> {
         let shared = &self.shared;
         let has_lease = shared.replica.lease().is_fresh(shared.clock.mono());
+        let timeout = outage_deadline.since(shared.clock.mono()).max(SESSION_CALL_TIMEOUT);
         let wallet = shared.wallet.load_full().filter(|_| has_lease && !reservation.overspends());
         let wallet = wallet.ok_or(Refusal::Unavailable)?;
         let held = {
@@ -46,7 +61,7 @@ impl Funds {
         open.report.generation = shared.journal.generation();
         let (id, unconfirmed) = (open.id(), Some(open.clone()));
         let mut job = HeldJob { id, shared: Arc::clone(shared), unconfirmed, is_sent: false };
-        let outcome = shared.replica.propose_ledger(Command::OpenJob(open), SESSION_CALL_TIMEOUT).await;
+        let outcome = shared.replica.propose_ledger(Command::OpenJob(open), timeout).await;
         if outcome != Ok(Outcome::Done) {
             return Err(Refusal::Unavailable);
         }

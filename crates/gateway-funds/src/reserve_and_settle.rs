@@ -6,13 +6,13 @@ use crate::direct_grant_queue::DirectGrantQueue;
 use crate::job_command_queue::JobCommands;
 use crate::journal_and_sync_task::FundsWorker;
 use crate::ledger_timeouts;
+use crate::outage::OutageWatch;
 use crate::shared_state::Shared;
-use crate::wake_queued_requests::{QueuedRequest, Waiters};
+use crate::wake_queued_requests::Waiters;
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
-use quorate_domain::{Amount, BudgetId, Clock, Span, Subject, Tokens, Unit};
+use quorate_domain::{Clock, Subject};
 use quorate_gateway_replica::{Journal, Replica};
-use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost, Need, Overrun, Refusal, Reservation, ReserveError, TallyStore, Wallet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -54,6 +54,7 @@ impl Funds {
             wake_ledger_sync: Notify::new(),
             overdrafts: Mutex::new(None),
             reachability: Mutex::default(),
+            outage: OutageWatch::default(),
             is_overspending: AtomicBool::new(false),
             job_commands: JobCommands::default(),
             direct_grants: DirectGrantQueue::default(),
@@ -116,67 +117,6 @@ impl Funds {
             self.shared.wake_journal_writer.notify_one();
         }
         reservation
-    }
-
-    /// Reserves `need`, queueing for grants if necessary.
-    ///
-    /// Waits for up to `wait_timeout`, plus the short time needed to serve the request or to reject it with
-    /// proof (G2). Takes the maximum of `need`. If that cannot be obtained, takes what is available, but no
-    /// less than the minimum.
-    ///
-    /// # Errors
-    /// [`Refusal`] says whether a budget is spent, held by other requests or too small for this one, or
-    /// whether the ledger is unavailable.
-    pub async fn reserve(
-        &self,
-        budgets: &[Charge],
-        need: &Need,
-        wait_timeout: Duration,
-    ) -> Result<Reservation, Refusal> {
-        match self.try_reserve(budgets, need) {
-            Ok(reservation) => Ok(reservation),
-            Err(ReserveError::Short(_)) => self.reserve_queued(budgets, need, wait_timeout).await,
-            Err(ReserveError::Fenced) => Err(Refusal::Unavailable),
-        }
-    }
-
-    /// Reserves exactly `amount` of one budget, in that budget's unit, for a batch of requests.
-    ///
-    /// The caller must charge the reservation in full, cancel it or open a job with it. It must not settle it
-    /// with a [`Cost`].
-    ///
-    /// # Errors
-    /// The same as [`Funds::reserve`].
-    pub async fn reserve_amount(
-        &self,
-        budget: BudgetId,
-        amount: Amount,
-        wait_timeout: Duration,
-    ) -> Result<Reservation, Refusal> {
-        // Accounts hold unitless amounts. A charge's unit only selects which field of the cost is read.
-        let charge = Charge { budget, unit: Unit::Tokens, reserve: Reserve::Bound };
-        let cost = Cost { tokens: Tokens::new(amount.get()), ..Cost::NOTHING };
-        self.reserve(&[charge], &cost.into(), wait_timeout).await
-    }
-
-    async fn reserve_queued(
-        &self,
-        budgets: &[Charge],
-        need: &Need,
-        wait_timeout: Duration,
-    ) -> Result<Reservation, Refusal> {
-        let shared = &self.shared;
-        let wallet = shared.wallet.load_full().ok_or(Refusal::Unavailable)?;
-        let now = shared.clock.mono();
-        let request = QueuedRequest { budgets, need, now, deadline: now.plus(Span::of(wait_timeout)) };
-        let waiter = shared
-            .waiters
-            .queue(&wallet, &request, &shared.wake_journal_writer)
-            .ok_or(Refusal::Unavailable)?;
-        shared.request_queued.notify_waiters();
-        shared.wake_journal_writer.notify_one();
-        shared.wake_ledger_sync.notify_one();
-        waiter.wait().await
     }
 
     /// Returns whether calls to the ledger have kept failing for long enough, and until recently. Only calls

@@ -4,6 +4,7 @@ use crate::budget_lists::BudgetLists;
 use crate::direct_grant_queue::DirectGrantQueue;
 use crate::job_command_queue::JobCommands;
 use crate::ledger_reachability::{FailureStreak, Reachability, STALL_THRESHOLD};
+use crate::outage::OutageWatch;
 use crate::wake_queued_requests::Waiters;
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
@@ -36,6 +37,7 @@ pub(crate) struct Shared {
     /// This node's overspend, which outlives sessions. `None` before the first session opens.
     pub(crate) overdrafts: Mutex<Option<Arc<Overdrafts>>>,
     pub(crate) reachability: Mutex<Reachability>,
+    pub(crate) outage: OutageWatch,
     /// Whether a request has overspent since the ledger last responded.
     pub(crate) is_overspending: AtomicBool,
     pub(crate) job_commands: JobCommands,
@@ -65,12 +67,12 @@ impl Shared {
 
     /// Records that a call sent at `sent` got no response within `timeout`.
     ///
-    /// The failure is ignored if the node had a lease at `sent`, if another call has succeeded since, or if
+    /// The failure is ignored if the node had a working log at `sent`, if another call has succeeded since, or if
     /// the timeout was noticed late because the process was stalled.
     pub(crate) fn record_ledger_failure(&self, sent: MonoTime, timeout: Duration) {
         let (now, lease) = (self.clock.mono(), self.replica.lease());
         let mut reachability = self.reachability.lock();
-        if lease.is_fresh(sent)
+        if lease.has_working_log(sent)
             || sent <= reachability.last_response
             || now.since(sent) > timeout + STALL_THRESHOLD
         {

@@ -11,8 +11,13 @@ use tokio::sync::{Notify, oneshot};
 pub(crate) struct Waiters {
     /// Keyed by session too, because each wallet numbers its own queue. The map is ordered so that waiters
     /// are woken in a deterministic order.
-    senders: Mutex<BTreeMap<WaiterKey, oneshot::Sender<WaitResult>>>,
+    senders: Mutex<BTreeMap<WaiterKey, Sender>>,
     capacity: usize,
+}
+
+struct Sender {
+    channel: oneshot::Sender<WaitResult>,
+    outage_deadline: MonoTime,
 }
 
 type WaiterKey = (SessionId, PlaceId);
@@ -56,10 +61,10 @@ impl Waiters {
         if senders.len() >= self.capacity || !wallet.is_open() {
             return None;
         }
-        let (sender, receiver) = oneshot::channel();
+        let (channel, receiver) = oneshot::channel();
         // Queue under the lock, so that the request cannot be woken before its sender is registered.
         let id = wallet.queue(request.budgets.into(), *request.need, request.now, request.deadline);
-        senders.insert((wallet.session(), id), sender);
+        senders.insert((wallet.session(), id), Sender { channel, outage_deadline: request.outage_deadline });
         Some(Waiter { waiters: self, wake_journal_writer, wallet: Arc::clone(wallet), id, receiver })
     }
 
@@ -68,6 +73,11 @@ impl Waiters {
         for (id, reservation) in wallet.serve(now) {
             self.wake((wallet.session(), id), Ok(ReservationGuard(Some(reservation))));
         }
+    }
+
+    /// Returns whether a request keeps its place although the ledger has not decided in time.
+    pub(crate) fn waits_for_ledger(&self, wallet: &Wallet, id: PlaceId, now: MonoTime) -> bool {
+        self.senders.lock().get(&(wallet.session(), id)).is_some_and(|sender| now < sender.outage_deadline)
     }
 
     /// Removes a request from the queue and wakes it with `refusal`.
@@ -89,7 +99,7 @@ impl Waiters {
     fn wake(&self, key: WaiterKey, result: WaitResult) {
         if let Some(sender) = self.senders.lock().remove(&key) {
             // If the request has gone away, dropping the guard cancels its reservation.
-            drop(sender.send(result));
+            drop(sender.channel.send(result));
         }
     }
 }
@@ -102,6 +112,8 @@ pub(crate) struct QueuedRequest<'a> {
     pub(crate) now: MonoTime,
     /// When its wait times out.
     pub(crate) deadline: MonoTime,
+    /// Until when it waits for an unavailable ledger.
+    pub(crate) outage_deadline: MonoTime,
 }
 
 impl Waiter<'_> {

@@ -25,6 +25,7 @@ mod reserve_provider_budgets;
 mod settle_attempt;
 mod share;
 mod sizer;
+pub(crate) mod standing_reserves;
 mod token_counter;
 mod unit_cost_bounds;
 mod usage_to_cost;

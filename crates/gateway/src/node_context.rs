@@ -16,6 +16,11 @@ use quorate_records::Store;
 use serde::Serialize;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// Anyone can send an unknown key, so these requests must not take the connections and memory of the others.
+const UNKNOWN_KEY_PLACES: usize = 32;
 
 /// The node's replica, funds, clock, metrics and drain state.
 pub struct NodeContext {
@@ -33,6 +38,10 @@ pub struct NodeContext {
     pub(crate) client_tokens: OnceLock<ClientTokens>,
     /// Until it is set, every request bypasses the cache.
     pub(crate) cache: OnceLock<Arc<Cache>>,
+    /// The longest wait for the end of an outage, if it is not the default.
+    pub(crate) outage_wait: OnceLock<Duration>,
+    /// The places for requests that wait to learn whether their key exists.
+    pub(crate) unknown_key_places: Semaphore,
     next_request: AtomicU64,
 }
 
@@ -64,6 +73,8 @@ impl NodeContext {
             recording: OnceLock::new(),
             client_tokens: OnceLock::new(),
             cache: OnceLock::new(),
+            outage_wait: OnceLock::new(),
+            unknown_key_places: Semaphore::new(UNKNOWN_KEY_PLACES),
             next_request: AtomicU64::new(0),
         })
     }

@@ -1,6 +1,7 @@
 //! The request path as its node sees it: construction, the router, background tasks and draining.
 
 use crate::billing::jobs::JobPoller;
+use crate::billing::standing_reserves;
 use crate::mcp_servers::{Connection, McpSettings};
 use crate::node_context::{NodeContext, Recording};
 use crate::pipeline::Services;
@@ -83,6 +84,12 @@ impl Proxy {
         self.services.background_waits.get_or_init(|| (wait, places));
     }
 
+    /// Sets how long a request waits for a lease, a leader or the journal. Only the first call has an effect.
+    pub fn limit_outage_wait(&self, wait: Duration) {
+        let Services { node, limits, .. } = &*self.services;
+        node.outage_wait.get_or_init(|| limits.request_time.map_or(wait, |timeout| timeout.min(wait)));
+    }
+
     /// Replaces the default timing of jobs. Only a call before the first job has an effect.
     pub fn limit_jobs(&self, limits: JobLimits) {
         self.services.jobs.set_limits(limits);
@@ -95,6 +102,11 @@ impl Proxy {
             Box::pin(async move { JobPoller { node, providers: &targets.providers, jobs }.run().await })
         }
         boxed(&self.services).await;
+    }
+
+    /// Keeps grants for `grant_only` keys that last this long without a quorum, until the future is dropped.
+    pub async fn keep_reserves(self: Arc<Self>, span: quorate_domain::Span) {
+        standing_reserves::keep(&self.services.node, span).await;
     }
 
     /// Accepts JWTs in place of keys from now on. Only the first call has an effect.

@@ -26,6 +26,11 @@ pub struct Limits {
     pub idempotency: IdempotencyLimits,
 }
 
+impl Limits {
+    /// The default of how long a request waits for a lease, a leader or the journal.
+    pub const OUTAGE_WAIT: Duration = Duration::from_secs(10);
+}
+
 /// The timeouts of a realtime session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RealtimeLimits {

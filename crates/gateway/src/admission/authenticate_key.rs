@@ -5,18 +5,20 @@
 //! lease.
 
 use super::authenticate_token;
+use super::outage_wait::{outage_deadline, through_outage};
 use crate::error::{RequestError, excerpt};
 use crate::node_context::NodeContext;
 use crate::request::caller_credential::{SDK_KEY_HEADERS, X_KEY, bearer_token};
 use http::header::AUTHORIZATION;
 use http::{Extensions, HeaderMap, HeaderValue};
 use quorate_catalog::{ApiKey, Role, Route, WithoutQuorum};
-use quorate_domain::Unit;
+use quorate_domain::{KeyId, Unit};
 use quorate_gateway_admin::ClientAddress;
 use quorate_gateway_replica::log_time;
 use quorate_identity::is_jwt;
 use quorate_lease::LeaseSnapshot;
 use quorate_wallet::Charge;
+use std::future::ready;
 use std::sync::Arc;
 
 /// Whether grants limit what a request can spend.
@@ -69,23 +71,95 @@ impl Keys {
         }
     }
 
-    /// Authenticates a new request. A node without a ledger session admits none.
-    pub(crate) async fn authenticate_new(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
-        if self.node.funds.is_open() {
-            self.authenticate_first(headers).await
-        } else {
-            Err(RequestError::NotReady)
+    /// Finds the key of a new request, whose body is still unread. [`Self::admit`] must follow.
+    ///
+    /// During a short outage a known key passes, so that its request waits with its body read. The server
+    /// would otherwise not notice that the client leaves.
+    pub(crate) async fn identify(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+        let error = match self.check_session().and_then(|()| self.authenticate(headers)) {
+            Ok(key) => return Ok(key),
+            Err(error) => error,
+        };
+        if error.may_be_outage() {
+            if outage_deadline(&self.node, headers) <= self.node.now() {
+                return Err(error);
+            }
+            if let Some(key) = self.last_known(headers) {
+                return Ok(key);
+            }
+        }
+        Box::pin(self.authenticate_after(error, headers)).await
+    }
+
+    /// Checks a key that [`Self::identify`] found. Waits for a lease and a ledger session.
+    pub(crate) fn admit(
+        &self,
+        known: &ApiKey,
+        headers: &HeaderMap,
+        coverage: Coverage,
+    ) -> impl Future<Output = Result<Arc<ApiKey>, RequestError>> {
+        through_outage(&self.node, headers, move || {
+            ready(self.check_session().and_then(|()| self.recheck(known, headers, coverage)))
+        })
+    }
+
+    /// Like [`Self::authenticate`], but waits for a lease, and for what a JWT needs at its first use.
+    pub(crate) async fn authenticate_first(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+        match self.authenticate(headers) {
+            Ok(key) => Ok(key),
+            Err(error) => Box::pin(self.authenticate_after(error, headers)).await,
         }
     }
 
-    /// Like [`Self::authenticate`], but waits for what a JWT needs at its first use.
-    pub(crate) async fn authenticate_first(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+    /// Authenticates again, if a wait can end the error of the first check.
+    async fn authenticate_after(
+        &self,
+        error: RequestError,
+        headers: &HeaderMap,
+    ) -> Result<Arc<ApiKey>, RequestError> {
+        let node = &self.node;
+        let _held = if error.may_be_outage() {
+            let known = self.last_known(headers).map(|key| key.id);
+            let place = known.is_none().then(|| node.unknown_key_places.try_acquire());
+            let place = place.transpose().map_err(|_full| error)?;
+            let mut memory = node.memory.claim(known.unwrap_or(KeyId::new(0)));
+            memory.cover(0)?;
+            Some((place, memory))
+        } else if matches!(error, RequestError::TokenNotChecked(_)) {
+            return self.authenticate_with_new_token(headers).await;
+        } else {
+            return Err(error);
+        };
+        through_outage(node, headers, || self.authenticate_with_new_token(headers)).await
+    }
+
+    /// Returns the client key that the headers carry, by a replica that may be stale.
+    fn last_known(&self, headers: &HeaderMap) -> Option<Arc<ApiKey>> {
+        let (node, text) = (&self.node, key_text(headers).ok()?);
+        let now = log_time(&*node.replica, &*node.clock);
+        match node.client_tokens.get().filter(|_| is_jwt(text)) {
+            Some(tokens) => authenticate_token::key(node, tokens, text, now).ok(),
+            None => node.catalog().authenticate(text, now).ok().filter(|key| key.role == Role::Client),
+        }
+    }
+
+    fn check_session(&self) -> Result<(), RequestError> {
+        if self.node.funds.is_open() { Ok(()) } else { Err(RequestError::NotReady) }
+    }
+
+    async fn authenticate_with_new_token(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
         let tokens = match (self.authenticate(headers), self.node.client_tokens.get()) {
             (Err(RequestError::TokenNotChecked(_)), Some(tokens)) => tokens,
             (result, _) => return result,
         };
-        Box::pin(authenticate_token::prepare(&self.node, tokens, key_text(headers)?)).await?;
-        self.authenticate(headers)
+        let deadline = outage_deadline(&self.node, headers);
+        authenticate_token::prepare(&self.node, tokens, key_text(headers)?, deadline).await?;
+        self.authenticate_again(headers).await
+    }
+
+    /// Like [`Self::authenticate`], for a request that was admitted before. Waits for a lease.
+    pub(crate) async fn authenticate_again(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+        through_outage(&self.node, headers, || ready(self.authenticate(headers))).await
     }
 
     /// Rechecks a key that these headers authenticated. The secret is hashed only if the key may have changed.

@@ -4,7 +4,7 @@ use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_catalog::{Actor, ApiKey, Apply, Command, Outcome, Rejection};
-use quorate_domain::LogTime;
+use quorate_domain::{LogTime, MonoTime};
 use quorate_gateway_admin::audit_note;
 use quorate_gateway_replica::{Unavailable, log_time};
 use quorate_identity::{ClientTokens, SsoError, TokenKey};
@@ -35,6 +35,7 @@ pub(super) async fn prepare(
     node: &NodeContext,
     tokens: &ClientTokens,
     token: &str,
+    outage_deadline: MonoTime,
 ) -> Result<(), RequestError> {
     tokens.fetch_keys(token).await.map_err(|error| reject(node, &error))?;
     let (replica, unavailable) =
@@ -48,10 +49,11 @@ pub(super) async fn prepare(
     }
     let note = audit_note(&node.catalog(), format!("node:{}", replica.node()), &changes);
     let command = Command::Apply(Apply { actor: Actor::Node(replica.node()), reason: None, changes });
-    match replica.propose_audited_catalog(command, note, TIMEOUT).await.map_err(unavailable)? {
+    let timeout = || outage_deadline.since(node.now()).max(TIMEOUT);
+    match replica.propose_audited_catalog(command, note, timeout()).await.map_err(unavailable)? {
         // Another request of the user may have been first.
         Outcome::Applied { .. } | Outcome::Rejected(Rejection::AlreadyExists { .. }) => {
-            replica.read_barrier(TIMEOUT).await.map_err(unavailable)
+            replica.read_barrier(timeout()).await.map_err(unavailable)
         }
         Outcome::Rejected(rejection) => Err(reject(node, &SsoError::Refused(rejection.to_string()))),
     }

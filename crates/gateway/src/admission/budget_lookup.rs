@@ -1,10 +1,12 @@
 //! Finds the budgets that a request is charged to, and checks that its key allows its attribution.
 
 use super::authenticate_key::{Coverage, Keys};
+use super::outage_wait::{OutageWait, through_outage};
 use super::provision_end_user::EndUsers;
 use crate::error::{McpError, RequestError, excerpt};
 use crate::node_context::NodeContext;
 use crate::request::{Payer, ToolCall};
+use http::HeaderMap;
 use quorate_catalog::{ApiKey, Attribution, Catalog, EndUser, EndUserPolicy, WithoutQuorum};
 use quorate_domain::{MonoTime, Name, Subject, Unit};
 use quorate_wallet::{Charge, Need};
@@ -27,7 +29,7 @@ pub struct Admission {
 pub enum BudgetSet {
     /// A reservation that was made before still covers them.
     Unchanged,
-    /// The request must reserve again.
+    /// The request must reserve again: they have changed, or it has waited for the end of an outage.
     Changed,
 }
 
@@ -104,7 +106,15 @@ impl Admission {
     ) -> Result<BudgetSet, RequestError> {
         let has_templates = self.has_templates(payer);
         if takes_direct_grants(&payer.key) {
-            EndUsers::grant_directly(&self.node, payer, need, deadline).await?;
+            let mut wait = OutageWait::default();
+            while let Err(error) = EndUsers::grant_directly(&self.node, payer, need, deadline).await {
+                wait.before_retry(&self.node, payer.headers.expose(), error).await?;
+                // The proposal may have been committed after its timeout.
+                let subjects = self.node.catalog().subjects_of(&payer.key, &payer.attribution);
+                if self.node.funds.budgets_of(&subjects).is_ok() {
+                    break;
+                }
+            }
         }
         Ok(if has_templates { BudgetSet::Changed } else { BudgetSet::Unchanged })
     }
@@ -144,11 +154,43 @@ impl Admission {
         (!own.is_empty()).then(|| own.into_iter().chain(dollars).collect())
     }
 
-    /// Repeats admission after a wait, and updates the payer to the current key and budgets.
+    /// Repeats admission after a wait, and updates the payer to the current key and budgets. Waits for the
+    /// end of a short outage.
     ///
     /// # Errors
     /// A new request for `model` would be rejected now.
     pub async fn readmit(&self, payer: &mut Payer, model: &str) -> Result<BudgetSet, RequestError> {
+        let mut wait = OutageWait::default();
+        let (key, budgets) = loop {
+            match self.key_and_budgets(payer, model).await {
+                Ok(current) => break current,
+                // No client waits for a sample or a shadow.
+                Err(error) if payer.is_shadow => return Err(error),
+                Err(error) => Box::pin(wait.before_retry(&self.node, payer.headers.expose(), error)).await?,
+            }
+        };
+        // A rate limit's grant may have lapsed during the wait (I12).
+        let is_unchanged = budgets == payer.budgets && !wait.has_begun();
+        (payer.key, payer.budgets) = (key, budgets);
+        payer.outage_waits += u32::from(wait.has_begun());
+        Ok(if is_unchanged { BudgetSet::Unchanged } else { BudgetSet::Changed })
+    }
+
+    /// Like [`Self::budgets`], by the key that the headers carry now. Waits for the end of a short outage.
+    pub(crate) async fn current_budgets(
+        &self,
+        headers: &HeaderMap,
+        attribution: &Attribution,
+    ) -> Result<Vec<Charge>, RequestError> {
+        let find = || async { self.budgets(&*self.keys.authenticate(headers)?, attribution).await };
+        through_outage(&self.node, headers, find).await
+    }
+
+    async fn key_and_budgets(
+        &self,
+        payer: &Payer,
+        model: &str,
+    ) -> Result<(Arc<ApiKey>, Vec<Charge>), RequestError> {
         let key = self.keys.authenticate(payer.headers.expose())?;
         let budgets = if let Some(call) = &payer.tool_call {
             Box::pin(self.tool_budgets(&key, &payer.attribution, call)).await?
@@ -160,9 +202,7 @@ impl Admission {
                 None => self.payer_budgets(&key, &payer.attribution).await?,
             }
         };
-        let change = if budgets == payer.budgets { BudgetSet::Unchanged } else { BudgetSet::Changed };
-        (payer.key, payer.budgets) = (key, budgets);
-        Ok(change)
+        Ok((key, budgets))
     }
 
     /// Checks the request's tags and end user against its key.

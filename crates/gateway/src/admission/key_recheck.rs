@@ -1,6 +1,7 @@
 //! Rechecks a request's key just before its first byte goes to a provider, and while its stream is open.
 
 use super::authenticate_key::{Coverage, Keys};
+use super::outage_wait::{through_outage, wait_with_reservation};
 use crate::error::RequestError;
 use crate::request::Payer;
 use http::HeaderMap;
@@ -9,7 +10,8 @@ use quorate_catalog::{ApiKey, OnRevocation};
 use quorate_domain::Secret;
 use quorate_upstream::PreSendCheck;
 use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::future::ready;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How often an open stream rechecks a key that works without a lease.
@@ -24,7 +26,7 @@ pub struct SendGuard {
     key: Arc<ApiKey>,
     coverage: Coverage,
     /// The first reason for which the attempt was blocked.
-    rejection: OnceLock<RequestError>,
+    rejection: Mutex<Option<RequestError>>,
     state: Mutex<SendState>,
 }
 
@@ -55,7 +57,7 @@ impl SendGuard {
             headers: Arc::clone(headers),
             key: Arc::clone(key),
             coverage,
-            rejection: OnceLock::new(),
+            rejection: Mutex::new(None),
             state: Mutex::new(SendState::NotSent),
         })
     }
@@ -68,9 +70,29 @@ impl SendGuard {
         self.keys.recheck(&self.key, self.headers.expose(), self.coverage).map(drop)
     }
 
+    /// Like [`Self::check`], but waits for a lease.
+    pub(crate) async fn check_through_outage(&self) -> Result<(), RequestError> {
+        through_outage(&self.keys.node, self.headers.expose(), || ready(self.check())).await
+    }
+
+    /// Does the same for a call that has reserved already: see [`wait_with_reservation`].
+    pub(crate) async fn check_with_reservation(&self) -> Result<(), RequestError> {
+        wait_with_reservation(&self.keys.node, self.headers.expose(), || self.check()).await
+    }
+
+    /// Returns whether the attempt was blocked only for lack of a lease, and may be sent after a wait.
+    pub(crate) async fn may_resend(&self) -> bool {
+        if self.rejection() != Some(RequestError::NotFresh) {
+            return false;
+        }
+        let checked = self.check_with_reservation().await;
+        *self.rejection.lock() = checked.clone().err();
+        checked.is_ok()
+    }
+
     /// Returns why the guard blocked the attempt, if it did.
     pub(crate) fn rejection(&self) -> Option<RequestError> {
-        self.rejection.get().cloned()
+        self.rejection.lock().clone()
     }
 
     /// Prevents the attempt from being sent. Returns `false` if the provider may already have it.
@@ -118,7 +140,7 @@ impl PreSendCheck for SendGuard {
                 true
             }
             Err(reason) => {
-                self.rejection.get_or_init(|| reason);
+                self.rejection.lock().get_or_insert(reason);
                 false
             }
         }

@@ -3,7 +3,7 @@
 //! A request may queue for seconds. Its key, permissions and budgets are those that apply when it leaves the
 //! queue.
 
-use crate::admission::{Admission, BudgetSet};
+use crate::admission::{Admission, BudgetSet, outage_deadline};
 use crate::error::{Denial, RequestError};
 use crate::node_context::NodeContext;
 use crate::request::{Client, Payer};
@@ -77,12 +77,13 @@ impl BudgetQueue {
         &self,
         (payer, model): (&mut Payer, &str),
         need: &Need,
-        deadline: MonoTime,
+        mut deadline: MonoTime,
         client_gone: impl Future<Output = ()>,
     ) -> Result<Queued, NotReserved> {
         let (node, stop_waiting, mut client_gone) =
             (&self.node, self.node.drain.stop_waiting(), pin!(client_gone));
         let (mut changes, mut decided_by) = (0, None);
+        let timeout = Span::of(deadline.since(node.now()));
         while !self.may_overspend(payer) {
             if changes == BUDGET_CHANGES_MAX {
                 return Err(RequestError::QuotaUnavailable.into());
@@ -92,7 +93,7 @@ impl BudgetQueue {
                 Ok::<_, RequestError>(match self.admission.grant_directly(payer, need, deadline).await? {
                     BudgetSet::Changed => None,
                     BudgetSet::Unchanged => {
-                        Some(node.funds.reserve(&budgets, need, deadline.since(node.now())).await)
+                        Some(self.reserve(payer, &budgets, need, deadline.since(node.now())).await)
                     }
                 })
             };
@@ -101,11 +102,11 @@ impl BudgetQueue {
                 () = &mut client_gone => return Err(NotReserved::ClientGone),
                 () = stop_waiting.cancelled() => return Err(RequestError::NotReady.into()),
                 reserved = reserve => reserved?,
-                () = self.quorum_lost(), if allows_overspending(payer) => break,
             };
             let Some(reserved) = reserved else {
                 changes += 1;
                 self.admission.readmit(payer, model).await?;
+                deadline = node.now().plus(timeout);
                 match self.try_reserve(payer, need) {
                     Some(reservation) => return Ok(Queued::Reserved(reservation)),
                     None => continue,
@@ -113,6 +114,7 @@ impl BudgetQueue {
             };
             let reservation = match reserved {
                 Ok(reservation) => reservation,
+                Err(Refusal::Unavailable) if self.may_overspend(payer) => break,
                 Err(Refusal::Unavailable)
                     if allows_overspending(payer)
                         && node.funds.is_open()
@@ -131,9 +133,28 @@ impl BudgetQueue {
             }
             node.funds.cancel(reservation);
             readmitted?;
+            if payer.outage_waits > 0 {
+                deadline = node.now().plus(timeout);
+            }
         }
         self.admission.readmit(payer, model).await?;
         Ok(Queued::MayOverspend)
+    }
+
+    /// Queues at these budgets, for `timeout` and through a short outage. The caller must repeat admission.
+    pub(super) async fn reserve(
+        &self,
+        payer: &Payer,
+        budgets: &[Charge],
+        need: &Need,
+        timeout: Duration,
+    ) -> Result<Reservation, Refusal> {
+        let deadline = outage_deadline(&self.node, payer.headers.expose());
+        tokio::select! {
+            biased;
+            reserved = self.node.funds.reserve_through_outage(budgets, need, timeout, deadline) => reserved,
+            () = self.quorum_lost(), if allows_overspending(payer) => Err(Refusal::Unavailable),
+        }
     }
 
     /// Checks that no budget that `cost` needs is empty, and keeps only the permits. A new end user gets their budgets.
@@ -219,7 +240,7 @@ impl BudgetQueue {
     ///
     /// An ended lease alone proves nothing: the process may have paused, or may only be unable to receive.
     fn is_quorum_lost(&self) -> bool {
-        !self.node.replica.lease().is_fresh(self.node.now()) && self.node.funds.is_ledger_unreachable()
+        !self.node.replica.lease().has_working_log(self.node.now()) && self.node.funds.is_ledger_unreachable()
     }
 
     /// Returns the time by which an unreachable ledger has either responded or counts as lost.
@@ -228,7 +249,7 @@ impl BudgetQueue {
     }
 
     fn lease_left(&self) -> Duration {
-        self.node.replica.lease().left(self.node.now())
+        self.node.replica.lease().working_log_end().since(self.node.now())
     }
 }
 

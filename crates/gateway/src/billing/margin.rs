@@ -143,7 +143,7 @@ impl MarginQueue<'_> {
                 biased;
                 () = client.gone() => return Err(NotReserved::ClientGone),
                 () = stop_waiting.cancelled() => return Err(RequestError::NotReady.into()),
-                reserved = node.funds.reserve(&charge, &need, wait) => reserved,
+                reserved = self.queue.reserve(&request.payer, &charge, &need, wait) => reserved,
             };
             match reserved {
                 Ok(reservation) => held.join(reservation),

@@ -62,13 +62,21 @@ impl Reserver {
         capacity_wait: Duration,
         client: &mut Client,
     ) -> Result<AttemptReservation, FailedAttempt> {
-        match self.reserve_for_payer(request, target, client).await {
-            Ok(reserved) if reserved.lowered_limit.is_some() && request.has_cheaper_models() => {
-                self.node.funds.cancel(reserved.reservation);
-                Err(fall_back_to_cheaper(request, RequestError::NoUsableProvider))
+        loop {
+            let reserved = match self.reserve_for_payer(request, target, client).await {
+                Ok(reserved) if reserved.lowered_limit.is_some() && request.has_cheaper_models() => {
+                    self.node.funds.cancel(reserved.reservation);
+                    return Err(fall_back_to_cheaper(request, RequestError::NoUsableProvider));
+                }
+                Ok(reserved) => reserved,
+                Err(reason) => return Err(self.not_reserved(request, reason)),
+            };
+            let outage_waits = request.payer.outage_waits;
+            match self.capacity.reserve(request, target, (reserved, capacity_wait), client).await {
+                // The target had capacity, but the request then waited for a lease and gave it back.
+                Err(FailedAttempt::HeldBack(_)) if request.payer.outage_waits > outage_waits => {}
+                result => return result,
             }
-            Ok(reserved) => self.capacity.reserve(request, target, (reserved, capacity_wait), client).await,
-            Err(reason) => Err(self.not_reserved(request, reason)),
         }
     }
 

@@ -177,12 +177,12 @@ impl ProviderCapacity {
         client: &mut Client,
     ) -> Result<Reservation, FailedAttempt> {
         let (funds, stop_waiting) = (&self.node.funds, self.node.drain.stop_waiting());
-        let may_overspend = self.queue.may_overspend(&request.payer);
         let reserve = async {
-            if may_overspend {
-                funds.overspend(budgets, need).await
-            } else {
-                funds.reserve(budgets, need, wait).await
+            match self.queue.reserve(&request.payer, budgets, need, wait).await {
+                Err(Refusal::Unavailable) if self.queue.may_overspend(&request.payer) => {
+                    funds.overspend(budgets, need).await
+                }
+                reserved => reserved,
             }
         };
         let reserved = tokio::select! {

@@ -86,8 +86,9 @@ async fn is_key_limited(request: &DirectRequest, provider: &Name) -> Result<bool
     };
     for route in routes {
         let attribution = attribution::read(request.headers.expose(), None, route)?;
-        if Coverage::of(&request.services.admission.budgets(&request.key, &attribution).await?)
-            == Coverage::Grants
+        if Coverage::of(
+            &request.services.admission.current_budgets(request.headers.expose(), &attribution).await?,
+        ) == Coverage::Grants
         {
             return Ok(true);
         }

@@ -137,6 +137,9 @@ impl Denial {
             Cause::InDoubt => {
                 "had too little left, except for an amount in doubt after a node failure".to_owned()
             }
+            Cause::Held if self.is_held_by_silent_node() => {
+                "was held by a node that did not respond".to_owned()
+            }
             Cause::Spent | Cause::Held if self.is_bucket || self.unit == Unit::Permits => {
                 "was reached".to_owned()
             }
@@ -176,6 +179,7 @@ impl Denial {
         };
         let left = match (self.cause, details.left.map(|left| self.amount_text(left))) {
             (Cause::TooBig, _) => String::new(),
+            (Cause::Held, _) if self.is_held_by_silent_node() => String::new(),
             (Cause::Held, Some(left)) => {
                 format!(", and other requests hold too much of the remaining {left}")
             }
@@ -199,8 +203,13 @@ impl Denial {
         clauses.into_iter().flatten().collect::<Vec<_>>().join("; ")
     }
 
+    const fn is_held_by_silent_node(&self) -> bool {
+        self.in_doubt > 0 && self.in_doubt >= self.need
+    }
+
     fn state_text(&self, left: Option<u64>) -> &'static str {
         match self.cause {
+            Cause::Held if self.is_held_by_silent_node() => "is held by a node that does not respond",
             Cause::Spent | Cause::Held if self.is_bucket => "has too little left until it refills",
             // Less is left than the request needs.
             Cause::Spent

@@ -100,7 +100,16 @@ impl Link<'_> {
         let mut rejected = None;
         loop {
             let token = connection.authorize(self.caller, &mut headers, rejected.as_ref()).await?;
-            let responses = self.send_once(method, &headers, &body, delivery.or(own.as_ref())).await?;
+            let delivery = delivery.or(own.as_ref());
+            let responses = match (self.send_once(method, &headers, &body, delivery).await, delivery) {
+                (Err(RequestError::NotFresh), Some(Delivery { guard, .. })) => {
+                    if guard.may_resend().await {
+                        continue;
+                    }
+                    return Err(guard.rejection().unwrap_or(RequestError::NotFresh));
+                }
+                (responses, _) => responses?,
+            };
             match responses.status.as_u16() {
                 401 if token.is_some() && rejected.is_none() => rejected = token,
                 401 | 403 => return Err(connection.rejection(self.caller, responses.status)),

@@ -34,7 +34,7 @@ pub(crate) async fn authenticate(
     request: Request,
 ) -> Result<Authenticated, RequestError> {
     let (head, body) = request.into_parts();
-    let key = keys.authenticate_new(&head.headers).await.and_then(|key| {
+    let key = keys.identify(&head.headers).await.and_then(|key| {
         exchange.set_key(&key, &keys.node.catalog());
         check_address(&key, &head.extensions).map(|()| key)
     });
@@ -51,6 +51,7 @@ pub(crate) async fn authenticate(
     exchange.wait_for_turn(key.id).await;
     exchange.read_labels(&head.headers)?;
     // The upload may have been slow, and the key revoked meanwhile.
-    let key = keys.recheck(&key, &head.headers, Coverage::Grants)?;
+    let key = keys.admit(&key, &head.headers, Coverage::Grants).await?;
+    check_address(&key, &head.extensions)?;
     Ok(Authenticated { key, head, body })
 }

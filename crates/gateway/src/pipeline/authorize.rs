@@ -1,7 +1,7 @@
 //! The stage that finds a request's route, attribution and budgets, and checks that its key allows them.
 
 use super::parse::Parsed;
-use crate::admission::{Admission, Keys};
+use crate::admission::{Admission, Keys, check_address, outage_deadline};
 use crate::error::RequestError;
 use crate::request::{
     Admitted, Exchange, FetchedMedia, IdempotencyKey, Inference, Kind, Payer, Preferences, attribution,
@@ -15,7 +15,7 @@ use quorate_domain::Name;
 use quorate_routing::Sort;
 use std::sync::Arc;
 
-/// Authorizes a request. Waits only if the budgets of a new end user must be created.
+/// Authorizes a request. Waits only during an outage, or if the budgets of a new end user must be created.
 ///
 /// # Errors
 /// A model does not exist, the key does not allow the model, tags or end user, or a header is invalid.
@@ -45,11 +45,20 @@ pub(crate) async fn authorize(
         IdempotencyKey::read(&head.headers, key.id, (operation, head.uri.path(), body), digest)?
     };
     let budgets = match idempotency_key {
-        None => admission.payer_budgets(&key, &attribution).await?,
+        None => admission.payer_budgets(&key, &attribution).await,
         // A duplicate spends nothing. `deduplicate` finds the budgets once the request is to be executed.
-        Some(_) => admission.check_attribution(&key, &attribution).map(|()| Vec::new())?,
+        Some(_) => admission.check_attribution(&key, &attribution).map(|()| Vec::new()),
     };
-    Ok(Box::new(Admitted {
+    let (budgets, is_delayed) = match budgets {
+        Err(error)
+            if error.may_be_outage()
+                && outage_deadline(&admission.keys.node, &head.headers) > admission.keys.node.now() =>
+        {
+            (Vec::new(), true)
+        }
+        budgets => (budgets?, false),
+    };
+    let mut admitted = Box::new(Admitted {
         forwarded_headers: forwarded_headers(operation, &head.headers),
         payer: Payer::new(head.headers, key, attribution, budgets),
         route,
@@ -70,7 +79,13 @@ pub(crate) async fn authorize(
         has_left_route: false,
         learned_choice: None,
         refused_part: None,
-    }))
+    });
+    if is_delayed {
+        let (payer, model) = admitted.payer_and_model();
+        Box::pin(admission.readmit(payer, model)).await?;
+        check_address(&payer.key, &head.extensions)?;
+    }
+    Ok(admitted)
 }
 
 /// The route that a request starts on, and its preferences.

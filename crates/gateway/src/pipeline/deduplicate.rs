@@ -8,7 +8,7 @@ mod stored_response;
 
 pub(super) use record_response::IdempotencyRecord;
 
-use crate::admission::Admission;
+use crate::admission::{Admission, outage_deadline};
 use crate::error::{NotExecuted, RequestError};
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Client, Exchange, IdempotencyKey, Outcome};
@@ -21,8 +21,10 @@ use quorate_idempotency::{Begin, Command, Lookup, Outcome as Applied, Owner, Sto
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The timeout for creating a record, and for learning of a record that another node created.
+/// The shortest timeout for creating a record, and for learning of a record that another node created.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
+/// After a slower claim, the request and its client are checked again.
+const SLOW_CLAIM: Duration = Duration::from_millis(250);
 /// How often a request tries to claim its key while other requests claim and release it.
 const CLAIMS_MAX: usize = 8;
 
@@ -88,13 +90,16 @@ impl Deduplicator {
         for _ in 0..CLAIMS_MAX {
             if let Some(stored) = self.wait_for_original(key, deadline, client).await? {
                 // The wait may have been long, and the API key revoked meanwhile.
-                self.admission.keys.authenticate(request.payer.headers.expose())?;
+                self.admission.keys.authenticate_again(request.payer.headers.expose()).await?;
                 return Err(NotClaimed::Replayed(stored_response::to_response(stored)));
             }
             // Only a request that is about to be executed needs its budgets.
             let (payer, model) = request.payer_and_model();
             self.admission.readmit(payer, model).await?;
-            if let Some(record) = self.create_record(key, number).await? {
+            let started = self.node.now();
+            let timeout = outage_deadline(&self.node, payer.headers.expose()).since(started);
+            if let Some(record) = self.create_record(key, number, timeout.max(CLAIM_TIMEOUT)).await? {
+                payer.outage_waits += u32::from(self.node.now().since(started) > SLOW_CLAIM);
                 return Ok(record);
             }
         }
@@ -147,6 +152,7 @@ impl Deduplicator {
         &self,
         key: &IdempotencyKey,
         number: u64,
+        timeout: Duration,
     ) -> Result<Option<Box<IdempotencyRecord>>, RequestError> {
         let wallet = self.node.funds.wallet().ok_or(RequestError::NotReady)?;
         let (replica, limits) = (&self.node.replica, &self.limits);
@@ -154,9 +160,9 @@ impl Deduplicator {
         let IdempotencyKey { name, fingerprint } = *key;
         let begin = Begin { name, fingerprint, owner, keep: limits.kept, records_max: limits.records_max };
         let record = Box::new(IdempotencyRecord::new(&self.node, name, owner, limits));
-        match replica.propose_idempotency(Command::Begin(begin), CLAIM_TIMEOUT).await {
+        match replica.propose_idempotency(Command::Begin(begin), timeout).await {
             Ok(Applied::Begun) => Ok(Some(record)),
-            Ok(Applied::Found) => match replica.read_barrier(CLAIM_TIMEOUT).await {
+            Ok(Applied::Found) => match replica.read_barrier(timeout).await {
                 Ok(()) => Ok(None),
                 Err(_unreachable) => Err(NotExecuted::Unavailable.into()),
             },

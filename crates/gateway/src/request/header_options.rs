@@ -54,6 +54,11 @@ impl RequestOptions {
     pub(crate) fn shorten_wait(headers: &HeaderMap, wait: Duration) -> Duration {
         number(headers, &X_MAX_WAIT_MS).ok().flatten().map_or(wait, |ms| wait.min(Duration::from_millis(ms)))
     }
+
+    /// Returns the timeout that these headers set.
+    pub(crate) fn client_timeout(headers: &HeaderMap) -> Option<Duration> {
+        number(headers, &X_TIMEOUT_MS).ok().flatten().map(Duration::from_millis)
+    }
 }
 
 fn number(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, RequestError> {

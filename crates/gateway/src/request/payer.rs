@@ -36,6 +36,8 @@ pub struct Payer {
     pub(crate) tool_call: Option<Box<ToolCall>>,
     /// The budgets that need nothing more: they have counted an earlier part of the request, or it holds their margin.
     pub(crate) counted: Vec<BudgetId>,
+    /// How often admission has waited for the end of an outage.
+    pub(crate) outage_waits: u32,
     pays_only_requests: bool,
     background_wait: Option<Box<BackgroundWait>>,
 }
@@ -64,6 +66,7 @@ impl Payer {
             learning_route: None,
             tool_call: None,
             counted: Vec::new(),
+            outage_waits: 0,
             pays_only_requests: false,
             background_wait: None,
         }

@@ -64,6 +64,7 @@ pub struct Metrics {
     outputs_limited: Counter,
     answers_cut: Counter,
     overspending: Counter,
+    outage_waits: Counter,
     limits_ignored: Counter,
     usage_missing: IndexedFamily<UsageFaultLabel, Counter>,
     usage_unpriced: IndexedFamily<MissingRateLabel, Counter>,
@@ -123,6 +124,7 @@ impl Metrics {
             outputs_limited: Counter::default(),
             answers_cut: Counter::default(),
             overspending: Counter::default(),
+            outage_waits: Counter::default(),
             limits_ignored: Counter::default(),
             usage_missing: IndexedFamily::new(
                 UsageFault::ALL.map(|reason| UsageFaultLabel { reason }),
@@ -178,6 +180,7 @@ impl Metrics {
         registry.register("answers_cut_short", "Responses whose output limit was lowered to fit a budget", self.outputs_limited.clone());
         registry.register("answers_cut_by_budget", "Responses that ended at an output limit which a budget had lowered", self.answers_cut.clone());
         registry.register("requests_overspending", "Requests that spent without a grant because the quorum was lost and their key allows it", self.overspending.clone());
+        registry.register("outage_waits", "Times that a request began to wait for a lease, a session or a new end user's budgets", self.outage_waits.clone());
         registry.register("limits_ignored", "Streams that were ended because the provider ignored the output limit", self.limits_ignored.clone());
         registry.register("usage_missing", "Responses without valid usage, whose cost was assumed, by reason", self.usage_missing.family());
         registry.register("usage_unpriced", "Responses charged at an assumed rate, by the rate that their model lacks", self.usage_unpriced.family());
@@ -329,6 +332,10 @@ impl Metrics {
 
     pub(crate) fn answer_cut(&self) {
         self.answers_cut.inc();
+    }
+
+    pub(crate) fn outage_wait(&self) {
+        self.outage_waits.inc();
     }
 
     pub(crate) fn overspends(&self) {

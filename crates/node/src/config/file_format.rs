@@ -321,6 +321,7 @@ impl Default for Log {
 /// idempotency limits (`docs/idempotency.md`).
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schemars(transform = add_node_options("limits"))]
 pub struct Limits {
     /// The size of the largest request body, or of the largest event of a stream. The default is 32 MiB.
     pub body_bytes_max: usize,

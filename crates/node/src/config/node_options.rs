@@ -3,6 +3,8 @@
 //! People see them as keys of those tables. The names come from the schema of [`NodeOptions`], so a new option
 //! needs only its field, whose comment is written for users.
 
+use quorate_domain::Span;
+use quorate_gateway::Limits;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde::Deserialize;
@@ -19,6 +21,25 @@ static SCHEMA: LazyLock<Value> = LazyLock::new(|| {
 #[serde(default)]
 pub(crate) struct NodeOptions {
     pub(crate) cluster: ClusterOptions,
+    pub(crate) limits: LimitOptions,
+}
+
+/// The options under `[limits]`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct LimitOptions {
+    /// How long requests wait while the node lacks a lease, a leader or its disk. Once an outage is longer, they
+    /// are refused at once. A client may ask for less. See `docs/availability.md`.
+    pub(crate) outage_wait_ms: u64,
+    /// How long the node's grants should last without a quorum, for keys with `without_quorum = "grant_only"`.
+    /// 0 keeps no reserve. See `docs/quotas.md#standing-reserves`.
+    pub(crate) grant_reserve_ms: u64,
+}
+
+impl Default for LimitOptions {
+    fn default() -> Self {
+        Self { outage_wait_ms: Span::of(Limits::OUTAGE_WAIT).millis(), grant_reserve_ms: 60_000 }
+    }
 }
 
 /// The options under `[cluster]`.

@@ -116,6 +116,8 @@ impl Node {
         spawn_server(&mut client, "client server", server);
         client.spawn_until_stop("notices", Arc::clone(proxy).receive_gossip());
         client.spawn_until_stop("health checks", Arc::clone(proxy).check_providers());
+        let reserve = quorate_domain::Span::from_millis(self.initial_options.node.limits.grant_reserve_ms);
+        client.spawn_until_stop("standing reserves", Arc::clone(proxy).keep_reserves(reserve));
         client.spawn_until_stop("jobs", Arc::clone(proxy).settle_jobs());
         client.spawn_until_stop("learning reports", Arc::clone(proxy).share_learning());
         client.spawn_until_stop("cache", Arc::clone(&self.cache).run());
@@ -278,6 +280,7 @@ impl Node {
             metrics: Arc::clone(&self.metrics),
             answer_details: self.settings.answer_details,
         });
+        proxy.limit_outage_wait(Duration::from_millis(self.initial_options.node.limits.outage_wait_ms));
         proxy.limit_jobs(self.settings.jobs);
         if let (Some(records), Some(settings)) = (&self.records, &self.settings.records) {
             proxy.record_to(Arc::clone(records.cluster.store()), settings.sampled_share);

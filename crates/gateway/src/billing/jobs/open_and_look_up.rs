@@ -1,9 +1,11 @@
 //! The jobs as requests see them: opening one, finding an owner's, and asking for one to be settled now.
 
+use crate::admission::{outage_deadline, wait_with_reservation};
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request_caps_and_timeouts::JobLimits;
 use futures_util::future::join_all;
+use http::HeaderMap;
 use parking_lot::Mutex;
 use quorate_catalog::stored::LEVEL_TENANCY;
 use quorate_domain::Name;
@@ -71,6 +73,7 @@ impl Jobs {
         reservation: &mut Reservation,
         owner: String,
         details: &JobDetails,
+        headers: &HeaderMap,
     ) -> Result<HeldJob, RequestError> {
         let details = details.encode();
         if details.len() > DETAILS_BYTES_MAX {
@@ -81,7 +84,12 @@ impl Jobs {
         if !self.node.ledger().jobs().has_room(&owner, details.len()) {
             return Err(RequestError::TooManyJobs);
         }
-        let opened = self.node.funds.open_job(reservation, (owner, details), self.limits().deadline).await;
+        let has_lease = || self.node.replica.lease().is_fresh(self.node.now());
+        let check = || has_lease().then_some(()).ok_or(RequestError::QuotaUnavailable);
+        wait_with_reservation(&self.node, headers, check).await?;
+        let (lifetime, deadline) = (self.limits().deadline, outage_deadline(&self.node, headers));
+        let opened =
+            self.node.funds.open_job_through_outage(reservation, (owner, details), lifetime, deadline).await;
         opened.map_err(|_unavailable| RequestError::QuotaUnavailable)
     }
 

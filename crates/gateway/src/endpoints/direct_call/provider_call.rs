@@ -44,9 +44,14 @@ impl PreparedCall {
     pub(crate) async fn send(self) -> (Option<CallStatus>, Result<DirectResponse, RequestError>) {
         let Self { services, provider, attempt, guard, has_caller_credential } = self;
         let forwarded = has_caller_credential.then(|| attempt.headers.clone());
-        let response = match provider.send(attempt).await {
-            Ok(response) => response,
-            Err(error) => return (None, Err(guard.rejection().unwrap_or_else(|| attempt_error(&error)))),
+        let response = loop {
+            let error = match provider.send(attempt.clone()).await {
+                Ok(response) => break response,
+                Err(error) => attempt_error(&error),
+            };
+            if !guard.may_resend().await {
+                return (None, Err(guard.rejection().unwrap_or(error)));
+            }
         };
         let status = response.status;
         let (result, fault) = DirectResponse::classify(response, &provider, forwarded.as_ref()).await;

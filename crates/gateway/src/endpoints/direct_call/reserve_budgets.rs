@@ -2,12 +2,12 @@
 
 use super::authenticated_request::DirectRequest;
 use super::relay_response::DirectResponse;
-use crate::admission::SendGuard;
+use crate::admission::{SendGuard, outage_deadline};
 use crate::error::RequestError;
 use crate::pipeline::dispatch::classify_failure::is_proxy_timeout;
 use crate::request::RequestOptions;
-use quorate_domain::{Amount, BudgetId};
-use quorate_gateway_funds::Refusal;
+use quorate_domain::{Amount, BudgetId, Tokens, Unit};
+use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost, Reservation};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,7 +50,9 @@ impl<'a> DirectReservation<'a> {
         let started = node.now();
         for (budget, amount) in amounts {
             let left = timeout.saturating_sub(node.now().since(started));
-            self.add(node.funds.reserve_amount(*budget, *amount, left)).await?;
+            // A charge's unit only selects which field of the cost is read.
+            let charge = Charge { budget: *budget, unit: Unit::Tokens, reserve: Reserve::Bound };
+            self.add(&[charge], Cost { tokens: Tokens::new(amount.get()), ..Cost::NOTHING }, left).await?;
         }
         Ok(())
     }
@@ -60,15 +62,13 @@ impl<'a> DirectReservation<'a> {
     /// # Errors
     /// A budget does not cover it.
     pub(crate) async fn reserve(&mut self, budgets: &[Charge], cost: Cost) -> Result<(), RequestError> {
-        let (funds, timeout) = (&self.request.services.node.funds, self.wait_timeout()?);
-        self.add(funds.reserve(budgets, &cost.into(), timeout)).await
+        self.add(budgets, cost, self.wait_timeout()?).await
     }
 
-    async fn add(
-        &mut self,
-        reserving: impl Future<Output = Result<Reservation, Refusal>>,
-    ) -> Result<(), RequestError> {
-        let services = &self.request.services;
+    async fn add(&mut self, budgets: &[Charge], cost: Cost, timeout: Duration) -> Result<(), RequestError> {
+        let (services, need) = (&self.request.services, cost.into());
+        let deadline = outage_deadline(&services.node, self.request.headers.expose());
+        let reserving = services.node.funds.reserve_through_outage(budgets, &need, timeout, deadline);
         let reserved = services.node.drain.stop_waiting().run_until_cancelled(reserving).await;
         let reserved = reserved.ok_or(RequestError::NotReady)?;
         let reserved = reserved.map_err(|refusal| services.reserver.queue.reject(&refusal))?;

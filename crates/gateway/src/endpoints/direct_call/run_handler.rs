@@ -1,7 +1,7 @@
 //! Runs the handler of a direct call between the pipeline's `authenticate` and `finish` stages.
 
 use super::authenticated_request::DirectRequest;
-use crate::admission::Coverage;
+use crate::admission::{Coverage, check_address};
 use crate::error::RequestError;
 use crate::pipeline::{Accepted, Authenticated, Services, accept, authenticate, finish};
 use crate::request::{Kind, X_REQUEST_ID};
@@ -34,7 +34,8 @@ pub(crate) async fn serve_in(
         let Authenticated { key, head, body } =
             authenticate(&admission.keys, limits, &mut exchange, request?).await?;
         // No grant limits a direct call, so it needs a lease unless its key stays open without a quorum.
-        let key = admission.keys.recheck(&key, &head.headers, Coverage::Unlimited)?;
+        let key = admission.keys.admit(&key, &head.headers, Coverage::Unlimited).await?;
+        check_address(&key, &head.extensions)?;
         Ok::<_, RequestError>(Authenticated { key, head, body })
     };
     let Authenticated { key, head, body } = match authenticated.await {

@@ -34,10 +34,18 @@ impl ReservedCall {
         let cost = Cost { money: connection.spec().price_of(&tool), ..Cost::NOTHING };
         let call =
             ToolCall { server: connection.spec().name.clone(), tool, is_free: cost.money == NanoUsd::ZERO };
-        let budgets = services.admission.tool_budgets(&caller.key, &attribution, &call).await?;
+        let budgets = services.admission.tool_budgets(&caller.key, &attribution, &call).await;
         let mut payer =
-            Payer::sharing(Arc::clone(&caller.headers), Arc::clone(&caller.key), attribution, budgets);
+            Payer::sharing(Arc::clone(&caller.headers), Arc::clone(&caller.key), attribution, Vec::new());
         payer.tool_call = Some(Box::new(call));
+        match budgets {
+            Err(error) if error.may_be_outage() => tokio::select! {
+                biased;
+                () = client.gone() => return Ok(None),
+                readmitted = Box::pin(services.admission.readmit(&mut payer, "")) => { readmitted?; }
+            },
+            budgets => payer.budgets = budgets?,
+        }
         let reservation = match services.reserver.queue.try_reserve(&payer, &cost.into()) {
             Some(reservation) => reservation,
             None => match Box::pin(queue(context, &mut payer, cost, client)).await {

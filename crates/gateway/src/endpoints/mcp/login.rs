@@ -43,8 +43,12 @@ pub(super) async fn manage(State(services): State<Arc<Services>>, head: Parts, r
     let result = async {
         let mut context = Context::admit(&services, &mut exchange, request?, &base_url).await?;
         context.find_members()?;
-        let key =
-            services.admission.keys.recheck(&context.caller.key, context.headers(), Coverage::Unlimited)?.id;
+        let key = services
+            .admission
+            .keys
+            .admit(&context.caller.key, context.headers(), Coverage::Unlimited)
+            .await?
+            .id;
         let connection = &context
             .members
             .first()

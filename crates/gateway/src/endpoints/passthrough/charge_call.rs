@@ -119,10 +119,9 @@ impl<'a> PassedCall<'a> {
     async fn budgets(&self) -> Result<Vec<Charge>, RequestError> {
         let (services, headers, provider) =
             (&self.request.services, self.request.headers.expose(), &self.provider.spec.name);
-        let key = services.admission.keys.authenticate(headers)?;
         // The provider's name stands for "no route".
         let attribution = attribution::read(headers, None, provider.clone())?;
-        let mut budgets = services.admission.budgets(&key, &attribution).await?;
+        let mut budgets = services.admission.current_budgets(headers, &attribution).await?;
         self.request.exchange.lock().attribution = Some(attribution);
         let own =
             [Subject::Provider(provider.clone()), Subject::Credential(provider.clone(), NonZeroU8::MIN)];

@@ -73,11 +73,17 @@ pub(super) async fn must_close(session: &Session, guard: &SendGuard) -> CloseRea
 
 /// Resolves when the key is revoked. Unless the key cuts streams, the response in progress may finish first.
 async fn revoked(session: &Session, guard: &SendGuard) -> RequestError {
-    let reason = guard.revoked().await;
-    if !guard.cuts_streams() {
+    loop {
+        let reason = guard.revoked().await;
+        if guard.cuts_streams() {
+            return reason;
+        }
         no_active_response(session).await;
+        // The client's events are held back during this wait.
+        if let Err(reason) = guard.check_through_outage().await {
+            return reason;
+        }
     }
-    reason
 }
 
 /// Resolves when the node is shutting down and no response is in progress.

@@ -61,7 +61,7 @@ pub(super) async fn run(
         biased;
         reason = close::must_close(&session, &guard) => reason,
         reason = relay_provider(&session, &created, &mut receiver) => reason,
-        reason = relay_client(&session, &mut client, &mut outbound) => reason,
+        reason = relay_client(&session, &guard, &mut client, &mut outbound) => reason,
     };
     let error = if let CloseReason::Failed(error) = &reason { Some(error.clone()) } else { None };
     close::close(&session, reason, client, outbound.sender, receiver).await;
@@ -70,6 +70,7 @@ pub(super) async fn run(
 
 async fn relay_client(
     session: &Session,
+    guard: &SendGuard,
     client: &mut SplitStream<WebSocket>,
     outbound: &mut ClientToProvider,
 ) -> CloseReason {
@@ -77,7 +78,7 @@ async fn relay_client(
         let create = tokio::select! {
             () = session.speech_ended.notified() => Ok(Some(session.conversation.lock().response_to_speech())),
             message = client.next() => match message {
-                Some(Ok(message)) => handle_message(session, message, outbound).await,
+                Some(Ok(message)) => handle_message(session, guard, message, outbound).await,
                 Some(Err(_)) | None => Err(CloseReason::ClientGone),
             }
         };
@@ -95,6 +96,7 @@ async fn relay_client(
 /// Forwards a client's event to the provider. A `response.create` is returned instead.
 async fn handle_message(
     session: &Session,
+    guard: &SendGuard,
     message: Message,
     outbound: &mut ClientToProvider,
 ) -> Result<Option<ResponseRequest>, CloseReason> {
@@ -108,6 +110,9 @@ async fn handle_message(
             return Ok(None);
         }
     };
+    if session.active_response.lock().is_none() {
+        guard.check_through_outage().await.map_err(CloseReason::Failed)?;
+    }
     let decoded = session.conversation.lock().on_client_event(&text);
     match decoded {
         Ok(ClientEvent::Answer(create)) => return Ok(Some(create)),
@@ -289,7 +294,9 @@ async fn reserve_response(
     };
     services.reserver.capacity.charge_request(&mut reserved).await;
     // The key may have been revoked while the request was queued.
-    if let Err(error) = SendGuard::new(&services.admission.keys, &request.payer).check() {
+    if let Err(error) =
+        SendGuard::new(&services.admission.keys, &request.payer).check_with_reservation().await
+    {
         services.node.funds.cancel(reserved.reservation);
         return Err(error);
     }

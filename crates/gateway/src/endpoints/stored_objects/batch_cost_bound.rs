@@ -1,5 +1,6 @@
 //! Computes the maximum cost of a batch, the amount to reserve from each budget, and the details of its job.
 
+use crate::admission::through_outage;
 use crate::billing::provider_budget_lookup;
 use crate::endpoints::direct_call::{Amounts, DirectRequest};
 use crate::error::{RequestError, excerpt};
@@ -248,6 +249,10 @@ impl BatchBound {
     /// # Errors
     /// The key is no longer valid, a budget needs a bound that a request lacks, or there are too many budgets.
     pub(super) async fn budgets(&self, request: &DirectRequest) -> Result<BatchBudgets, RequestError> {
+        through_outage(&request.services.node, request.headers.expose(), || self.find_budgets(request)).await
+    }
+
+    async fn find_budgets(&self, request: &DirectRequest) -> Result<BatchBudgets, RequestError> {
         let key = request.services.admission.keys.authenticate(request.headers.expose())?;
         let (mut amounts, mut by_group) = (Amounts::new(), Vec::new());
         for (group, total) in &self.groups {

@@ -83,7 +83,7 @@ async fn reserve<'a>(
     }
     let (held, details) =
         (reservation.held.get_or_insert(Reservation::NONE), batch.details(request, budgets));
-    let job = jobs.open(held, owner_tag(request)?, &details).await?;
+    let job = jobs.open(held, owner_tag(request)?, &details, request.headers.expose()).await?;
     request.exchange.lock().job = Some(job.id());
     Ok((reservation, Some(job)))
 }

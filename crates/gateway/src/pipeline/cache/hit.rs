@@ -56,7 +56,7 @@ impl Hit {
             request.payer.budgets.iter().filter(|it| it.unit == Unit::Requests).copied().collect();
         let coverage = Coverage::of(&limits);
         // Last, because everything before it may have waited.
-        let key = keys.recheck(&request.payer.key, request.payer.headers.expose(), coverage)?;
+        let key = keys.admit(&request.payer.key, request.payer.headers.expose(), coverage).await?;
         if key.revision != request.payer.key.revision {
             keys.route(&key, request.model())?;
         }

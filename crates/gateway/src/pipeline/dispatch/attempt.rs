@@ -8,6 +8,7 @@ use super::reserve_and_send::send;
 use super::resolve_target::{begin_attempt, resolve_target};
 use super::settle_failure::{InvalidSignature, RejectedFormat};
 use super::state::DispatchState;
+use crate::error::RequestError;
 use crate::pipeline::provider_response::ProviderResponse;
 use crate::request::{Admitted, FailedAttempt, Inference};
 use axum::response::Response;
@@ -32,6 +33,13 @@ pub(super) async fn attempt(
                 // The credential was not at fault.
                 state.exchange.credentials.pop();
                 state.exchange.skip_wait();
+            }
+            // The lease ended just before the first byte. The next try waits for it, and repeats admission.
+            Err(FailedAttempt::Rejected(RequestError::NotFresh))
+                if std::mem::take(&mut state.was_withheld) && !state.request.payer.is_shadow =>
+            {
+                state.exchange.credentials.pop();
+                state.exchange.attempts.last_mut().into_iter().for_each(|last| last.is_continued = true);
             }
             result => return result,
         }

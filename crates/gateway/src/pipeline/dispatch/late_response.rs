@@ -3,6 +3,7 @@
 //! The request fails or moves to its next target at once. The attempt is charged its usage later, and is
 //! reported as a child of the request, like the losing leg of a hedge.
 
+use super::classify_failure::is_proxy_timeout;
 use super::settle_failure;
 use super::state::DispatchState;
 use crate::billing::WithoutUsage;
@@ -14,6 +15,7 @@ use crate::request::{Admitted, Charged, FailedAttempt};
 use crate::targets::Target;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use http::StatusCode;
 use quorate_catalog::WhenClientLeaves;
 use quorate_dialect::chat::check_response;
 use quorate_domain::Span;
@@ -40,7 +42,7 @@ pub(super) async fn settle_later(
     state: &mut DispatchState<'_>,
     sent: SentAttempt,
     timeout: AttemptError,
-    body: BoxFuture<'static, Result<Bytes, AttemptError>>,
+    body: BoxFuture<'static, Result<(StatusCode, Bytes), AttemptError>>,
 ) -> FailedAttempt {
     let SentAttempt { target, sent_to, guard, reserved, mut disconnect } = sent;
     let timeout = if guard.try_cancel() { timeout.unsent() } else { timeout };
@@ -65,10 +67,15 @@ pub(super) async fn settle_later(
             () = disconnect.grace_over(&services.node) => None,
         };
         exchange.end_attempt(None, Some(attempt_error(&timeout).classify().2.as_str()));
-        let charged = if let Some(mut body) = body {
-            let usage = check_response(&mut body, exchange.api, operation).0.usage;
-            exchange.usage = usage.found();
-            services.settler.settle(reserved, usage, &target, WithoutUsage::Assumed).await
+        let charged = if let Some((status, mut body)) = body {
+            let (summary, _) = check_response(&mut body, exchange.api, operation);
+            let did_work = match status.as_u16() {
+                400.. => is_proxy_timeout(status),
+                _ => summary.error.is_none() || summary.is_broken_off,
+            };
+            let without_usage = if did_work { WithoutUsage::Assumed } else { WithoutUsage::Nothing };
+            exchange.usage = summary.usage.found();
+            services.settler.settle(reserved, summary.usage, &target, without_usage).await
         } else {
             services.settler.charge_assumed(reserved).await
         };

@@ -55,7 +55,10 @@ pub(super) async fn open(
         ids: String::new(),
     });
     let owner = if payer.is_shadow { None } else { services.node.catalog().owner_tag(&payer.key) };
-    let job = services.jobs.open(&mut reserved.reservation, owner.unwrap_or_default(), &details).await?;
+    let job = services
+        .jobs
+        .open(&mut reserved.reservation, owner.unwrap_or_default(), &details, payer.headers.expose())
+        .await?;
     state.exchange.job = Some(job.id());
     reserved.job = Some(Box::new(job));
     Ok(state.exchange.job)

@@ -39,7 +39,10 @@ pub(super) async fn await_response(
         biased;
         response = &mut sending => Some(response),
         Some(Ok(timeout)) = OptionFuture::from(timed_out) => {
-            let body = Box::pin(async { sending.await?.body.read_to_end(RESPONSE_BYTES_MAX).await });
+            let body = Box::pin(async {
+                let response = sending.await?;
+                Ok((response.status, response.body.read_to_end(RESPONSE_BYTES_MAX).await?))
+            });
             return (None, Err(Box::pin(late_response::settle_later(state, sent, timeout, body)).await));
         }
         () = sent.disconnect.expired(state.client, &services.node) => None,
@@ -79,6 +82,7 @@ async fn not_received(
     match error {
         Some(AttemptError::Withheld { .. }) => {
             services.settler.cancel(reserved);
+            state.was_withheld = true;
             guard.rejection().unwrap_or(RequestError::NotFresh).into()
         }
         Some(error) => {
@@ -120,7 +124,8 @@ async fn read_buffered(
         biased;
         read = &mut reading => Some(read),
         Some(timeout) = timed_out => {
-            return Err(Box::pin(late_response::settle_later(state, sent, timeout, reading)).await);
+            let body = Box::pin(async move { Ok((status, reading.await?)) });
+            return Err(Box::pin(late_response::settle_later(state, sent, timeout, body)).await);
         }
         () = sent.disconnect.expired(state.client, &services.node) => None,
     };

@@ -14,7 +14,7 @@ use crate::error::{RequestError, attempt_error};
 use crate::pipeline::provider_response::{ProviderResponse, SentAttempt};
 use crate::pipeline::response_headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, serving_details};
 use crate::request::stored_id_mapping::OwnerIdSealer;
-use crate::request::{DisconnectPolicy, FailedAttempt};
+use crate::request::{Charged, DisconnectPolicy, FailedAttempt};
 use crate::targets::{SentTo, Target};
 use crate::telemetry::Phase;
 use http::Method;
@@ -56,6 +56,10 @@ pub(super) async fn send(
     } else {
         None
     };
+    if (state.request.payer.outage_waits > 0 || job.is_some()) && state.client.is_gone() {
+        services.settler.cancel(reserved);
+        return Err(FailedAttempt::Abandoned { charged: Charged::NOTHING });
+    }
     state.exchange.end_phase(Phase::Reserve);
 
     let guard = SendGuard::new(&services.admission.keys, &state.request.payer);

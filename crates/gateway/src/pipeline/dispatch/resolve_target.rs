@@ -18,8 +18,8 @@ pub(super) async fn resolve_target(
         return Err(RequestError::DeadlineExceeded.into());
     }
     request.options.budget_wait = request.options.budget_wait.min(time_left);
-    // The previous attempt took time, and the key may have been revoked meanwhile.
-    if request.was_sent {
+    // The previous attempt or an outage took time, and the key may have been revoked meanwhile.
+    if request.was_sent || request.payer.outage_waits > 0 {
         let (payer, model) = request.payer_and_model();
         services.admission.readmit(payer, model).await?;
     }

@@ -20,6 +20,8 @@ pub(crate) struct DispatchState<'a> {
     pub(super) embedding_parts: Option<Box<EmbeddingParts>>,
     /// The parameters that the current target lacks, and that the operator allows to be dropped.
     pub(super) unsupported_parameters: Vec<String>,
+    /// Whether the pre-send check has stopped the latest attempt.
+    pub(super) was_withheld: bool,
 }
 
 /// An embeddings request that is sent to one model in parts.
@@ -50,6 +52,7 @@ impl<'a> DispatchState<'a> {
             leg: None,
             embedding_parts: None,
             unsupported_parameters: Vec::new(),
+            was_withheld: false,
         }
     }
 
