@@ -9,6 +9,7 @@ mod poll_schedule;
 mod read_from_provider;
 
 pub(crate) use commit_settlement::settle_by_usage;
+pub use open_and_look_up::hold_job;
 pub(crate) use open_and_look_up::{Jobs, KnownJob, marker};
 pub(crate) use poll_schedule::JobPoller;
 pub(crate) use read_from_provider::PAGES_MAX;

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use http::HeaderMap;
 use parking_lot::Mutex;
 use quorate_catalog::stored::LEVEL_TENANCY;
-use quorate_domain::Name;
+use quorate_domain::{Name, Span};
 use quorate_gateway_funds::HeldJob;
 use quorate_jobs::JobDetails;
 use quorate_ledger::{Job, JobId};
@@ -43,6 +43,25 @@ pub(crate) struct KnownJob {
 /// Returns the text by which a job is found at its provider if the response to its creation is lost.
 pub(crate) fn marker(owner: &str, id: JobId) -> String {
     format!("{owner}.{id}")
+}
+
+/// Moves a reservation into a job in the ledger. Waits for the end of a short outage.
+///
+/// # Errors
+/// There is no quorum.
+pub async fn hold_job(
+    node: &NodeContext,
+    reservation: &mut Reservation,
+    owner_and_details: (String, String),
+    lifetime: Span,
+    headers: &HeaderMap,
+) -> Result<HeldJob, RequestError> {
+    let has_lease = || node.replica.lease().is_fresh(node.now());
+    let check = || has_lease().then_some(()).ok_or(RequestError::QuotaUnavailable);
+    wait_with_reservation(node, headers, check).await?;
+    let deadline = outage_deadline(node, headers);
+    let opened = node.funds.open_job_through_outage(reservation, owner_and_details, lifetime, deadline).await;
+    opened.map_err(|_unavailable| RequestError::QuotaUnavailable)
 }
 
 impl Jobs {
@@ -84,13 +103,7 @@ impl Jobs {
         if !self.node.ledger().jobs().has_room(&owner, details.len()) {
             return Err(RequestError::TooManyJobs);
         }
-        let has_lease = || self.node.replica.lease().is_fresh(self.node.now());
-        let check = || has_lease().then_some(()).ok_or(RequestError::QuotaUnavailable);
-        wait_with_reservation(&self.node, headers, check).await?;
-        let (lifetime, deadline) = (self.limits().deadline, outage_deadline(&self.node, headers));
-        let opened =
-            self.node.funds.open_job_through_outage(reservation, (owner, details), lifetime, deadline).await;
-        opened.map_err(|_unavailable| RequestError::QuotaUnavailable)
+        hold_job(&self.node, reservation, (owner, details), self.limits().deadline, headers).await
     }
 
     /// Returns the jobs of these owner tags at a provider, or only the one with `provider_id`.
