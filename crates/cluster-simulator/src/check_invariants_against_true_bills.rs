@@ -192,6 +192,13 @@ impl Checker {
         }
     }
 
+    /// Returns a holding's total on the bill. Returns `None` while a provider works for it, and for a rate
+    /// limit, which refills by itself.
+    pub(crate) fn final_bill(&self, key: HoldingKey) -> Option<u64> {
+        let spending = self.by_holding.get(&key).copied().unwrap_or_default();
+        (spending.in_flight == 0 && !self.rates.is_rate_limit(key.0)).then_some(spending.billed)
+    }
+
     /// Updates the lowest unreserved amounts of each waiting request (G2).
     pub(crate) fn sample_unreserved(
         &mut self,

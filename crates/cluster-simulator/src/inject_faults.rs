@@ -33,6 +33,7 @@ impl World {
             let due = start + Duration::from_millis(fault.at_ms);
             tokio::time::sleep(due.saturating_sub(self.at())).await;
             self.story.tell(|| format!("{:?} for {} ms", fault.what, fault.for_ms));
+            self.disturb();
             self.spawn(self.clone().inject(fault));
         }
     }
@@ -53,6 +54,8 @@ impl World {
                 self.partition(between(&self.indices(0..at), &self.indices(at..usize::MAX)), span).await;
             }
             FaultKind::Bridge(target) => self.partition(self.links_across(target), span).await,
+            FaultKind::CutAll => self.partition(self.all_links(), span).await,
+            FaultKind::StallDisks => self.machines.iter().for_each(|machine| machine.storage.stall(span)),
             FaultKind::Pause(target) => self.pause(target, span).await,
             FaultKind::Jump(target, by_ms) => self.jump(target, by_ms),
             FaultKind::Reset(one, other) => {
@@ -175,6 +178,7 @@ impl World {
         while self.at() < until && !self.is_healed() {
             tokio::time::sleep(self.rng.micros(20_000..400_000)).await;
             (0..self.machines.len()).for_each(|other| self.network.reset(index, other));
+            self.disturb();
         }
     }
 
@@ -230,6 +234,12 @@ impl World {
         links.extend(others().filter(|_| to).map(|other| (other, index)));
         links.extend(others().filter(|_| from).map(|other| (index, other)));
         links
+    }
+
+    fn all_links(&self) -> Links {
+        (0..self.machines.len())
+            .flat_map(|index| self.links_of(FaultTarget::Node(index), true, true))
+            .collect()
     }
 
     fn indices(&self, of: Range<usize>) -> Vec<usize> {

@@ -12,6 +12,7 @@
 //! | `inject_faults`, `workloads` | The faults, and the clients, providers and operators |
 //! | `cluster` | The machines, and the nodes that run on them |
 //! | `invariant_checker` | True spending, and the checks against it |
+//! | `outages` | The times at which faults excuse a failed request |
 //! | `random_plan` | The input of a run, and its generation from a seed |
 //! | `simulated_host` | Disks, network, clocks and processes |
 //! | `states_a_campaign_must_reach`, `event_log_and_determinism_digest` | Used by every layer |
@@ -22,6 +23,7 @@ mod cluster;
 mod end_user_copies;
 mod event_log_and_determinism_digest;
 mod inject_faults;
+mod outages;
 mod random_plan;
 mod random_streams;
 mod run_in_subprocess;

@@ -60,6 +60,9 @@ pub(crate) struct RequestPlan {
     /// Whether the ledger holds its bound as a job.
     #[serde(default)]
     pub(crate) is_job: bool,
+    /// Whether its client waits only `patience_ms` for the end of an outage too.
+    #[serde(default)]
+    pub(crate) is_impatient: bool,
     /// The number of its end user.
     #[serde(default)]
     pub(crate) end_user: Option<u64>,
@@ -113,6 +116,7 @@ impl RequestPlan {
             patience_ms: 2_000,
             provider: Provider::Tells,
             is_job: false,
+            is_impatient: false,
             end_user: None,
         }
     }
@@ -155,6 +159,10 @@ pub(crate) enum FaultKind {
     Split(usize),
     /// The cluster is split in two, but this node reaches both halves.
     Bridge(usize),
+    /// No node reaches any other.
+    CutAll,
+    /// No disk completes a sync.
+    StallDisks,
     /// The machine is paused.
     Pause(FaultTarget),
     /// The machine's wall clock jumps by this many milliseconds.
@@ -270,6 +278,12 @@ impl Plan {
         if seed % 4 == 3 {
             plan.draw_end_users(&rng);
         }
+        if seed % 3 == 2 {
+            plan.draw_stall(&rng);
+        }
+        if seed % 9 == 4 {
+            plan.draw_leader_loss(&rng);
+        }
         if seed % 16 == 15 {
             plan.insert_lull();
         }
@@ -303,6 +317,7 @@ impl Plan {
                 provider: Provider::draw(rng),
                 // No draw of its own, so that the other draws of a seed do not depend on it.
                 is_job: most.is_multiple_of(10),
+                is_impatient: most.is_multiple_of(3),
                 end_user: None,
             });
         }
@@ -399,6 +414,21 @@ impl Plan {
         ];
         self.faults.push(Fault { at_ms, for_ms, what: what[rng.index(4)] });
         self.revoke_ms = at_ms + rng.within(800..for_ms - 500);
+    }
+
+    /// Stalls the whole cluster for longer than a lease, and for less than requests wait (L4).
+    fn draw_stall(&mut self, rng: &SeededRng) {
+        let for_ms = rng.within(2_500..6_000);
+        let what = [FaultKind::CutAll, FaultKind::StallDisks][rng.index(2)];
+        self.faults.push(Fault { at_ms: rng.within(200..self.runs_ms - for_ms), for_ms, what });
+    }
+
+    /// Takes the leader away for longer than requests wait, so that the others must serve without it (L4).
+    fn draw_leader_loss(&mut self, rng: &SeededRng) {
+        let (at_ms, for_ms) = (rng.within(200..2_000), 14_000);
+        let kinds = [FaultKind::Vanish, FaultKind::CutOff, FaultKind::Mute, FaultKind::Deafen];
+        self.faults.push(Fault { at_ms, for_ms, what: kinds[rng.index(4)](FaultTarget::Leader) });
+        self.runs_ms = self.runs_ms.max(at_ms + for_ms);
     }
 
     fn draw_fault(&self, rng: &SeededRng) -> FaultKind {

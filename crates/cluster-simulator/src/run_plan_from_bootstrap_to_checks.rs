@@ -132,6 +132,7 @@ impl World {
         self.story.tell(|| "the cluster is ready".to_owned());
         let until = self.at() + Duration::from_millis(self.plan.runs_ms);
         self.spawn(self.clone().send_requests(setup.texts.clone()));
+        self.spawn(self.clone().watch_connectivity());
         self.spawn(self.clone().inject_faults());
         let shared = Subject::Organisation(organisation());
         self.spawn(self.clone().change_limits(setup.shared, shared));
@@ -405,9 +406,6 @@ impl World {
     }
 
     /// Checks that every node admits a request that fits its budget.
-    ///
-    /// The request is retried, because a node whose session was expired learns that only at its next sync. It
-    /// rejects the request that caused that sync.
     async fn probe(self: &Arc<Self>) {
         let (Some(alive), text) = (self.random_alive(), key_text(50)) else { return };
         let created =
@@ -421,14 +419,8 @@ impl World {
             if alive.bridged.read_barrier(WRITE_TIMEOUT).await.is_err() {
                 self.violate("live", "no read is confirmed after all is healed".to_owned());
             }
-            let served = async {
-                while self.serve(&alive, (1_000 + number, &request), text.expose()).await
-                    != RequestResult::Served
-                {
-                    tokio::time::sleep(POLL_INTERVAL).await;
-                }
-            };
-            if tokio::time::timeout(ADMITTED_WITHIN, served).await.is_err() {
+            let served = self.serve(&alive, (1_000 + number, &request), text.expose());
+            if tokio::time::timeout(ADMITTED_WITHIN, served).await != Ok(RequestResult::Served) {
                 self.violate("live", format!("node {} rejects a request that fits", alive.process.node + 1));
             }
         }
@@ -444,6 +436,9 @@ impl World {
         let closed = || all.iter().all(|alive| alive.funds_stopped.is_cancelled());
         if !self.wait_for(closed).await {
             return self.violate("live", "a session is never closed".to_owned());
+        }
+        if let Some(alive) = self.furthest() {
+            self.resolve_doubts(&alive).await;
         }
         let same = || {
             let histories: Vec<_> = all

@@ -2,5 +2,6 @@
 
 pub(crate) mod admin_limit_and_key_changes;
 pub(crate) mod client_requests;
+pub(crate) mod lost_nodes;
 pub(crate) mod open_and_settle_jobs;
 pub(crate) mod reserve_budget_with_or_without_quorum;

@@ -80,6 +80,7 @@ impl World {
             bridged,
             funds,
             queue: BudgetQueue::new(&context, &admission),
+            context,
             admission,
             journal,
             clock,

@@ -2,6 +2,7 @@
 
 use crate::check_invariants_against_true_bills::Checker;
 use crate::event_log_and_determinism_digest::Story;
+use crate::outages::Outages;
 use crate::random_plan::{FaultTarget, Plan};
 use crate::random_streams::SeededRng;
 use crate::simulated_host::crash_at_chosen_point::CrashTrigger;
@@ -15,7 +16,7 @@ use parking_lot::{Mutex, MutexGuard};
 use quorate_consensus::{Journal, Replica, Role};
 use quorate_domain::{BootId, BudgetId, Clock, LogTime, NodeId, WindowId};
 use quorate_gateway::Funds;
-use quorate_gateway::simulator_exports::{Admission, BudgetQueue};
+use quorate_gateway::simulator_exports::{Admission, BudgetQueue, NodeContext};
 use quorate_simulator::MachineMemory;
 use quorate_wallet::TallyStore;
 use std::collections::BTreeMap;
@@ -53,6 +54,7 @@ pub(crate) struct Machine {
     pub(crate) storage: Arc<Storage>,
     pub(crate) clock: Arc<MachineClock>,
     pub(crate) memory: Mutex<Arc<MachineMemory>>,
+    pub(crate) outages: Mutex<Outages>,
     pub(crate) state: Mutex<MachineState>,
 }
 
@@ -88,6 +90,7 @@ impl World {
             storage: Arc::new(storage(index)),
             clock: Arc::new(MachineClock::new(start, plan.ppm[index], plan.before_minute_ms)),
             memory: Mutex::default(),
+            outages: Mutex::default(),
             state: Mutex::new(MachineState { is_out: index >= plan.nodes, ..MachineState::default() }),
         };
         let machines = (0..=plan.nodes).map(machine).collect();
@@ -265,6 +268,7 @@ impl World {
             self.machines[index].memory.lock().replace(&bytes);
         }
         process.end(kind);
+        self.disturb();
         self.machines[index].storage.crash();
         let mut state = self.state(index);
         (state.alive, state.process, state.drains) = (None, None, false);
@@ -282,6 +286,7 @@ pub(crate) struct LiveNode {
     pub(crate) replica: Replica,
     pub(crate) bridged: Arc<dyn quorate_gateway::replica::Replica>,
     pub(crate) funds: Funds,
+    pub(crate) context: Arc<NodeContext>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) queue: BudgetQueue,
     pub(crate) journal: Journal,

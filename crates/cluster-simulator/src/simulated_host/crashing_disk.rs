@@ -3,6 +3,7 @@
 use crate::random_streams::SeededRng;
 use crate::simulated_host::crash_at_chosen_point::{CrashTrigger, Database};
 use crate::simulated_host::node_process::Process;
+use crate::true_time_of_run::now;
 use parking_lot::Mutex;
 use quorate_consensus::host::{
     BoxedFuture, Disk, DiskFile, DiskSpace, Durability, Job, RecordVisitor, Table, Tables, Write,
@@ -17,6 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 /// A machine's disk, which outlives its processes.
 #[derive(Debug)]
@@ -24,6 +26,8 @@ pub(crate) struct Storage {
     rng: SeededRng,
     /// The longest duration of a sync, in microseconds.
     pub(crate) max_sync_us: AtomicU64,
+    /// No sync that starts before this time ends before it.
+    stalled_until: Mutex<Option<Instant>>,
     content: Mutex<Image>,
     pub(crate) trigger: Arc<CrashTrigger>,
     /// The number of snapshots that were received and installed.
@@ -113,6 +117,7 @@ impl Storage {
             rng,
             trigger,
             max_sync_us: AtomicU64::new(max_sync_us),
+            stalled_until: Mutex::default(),
             content: Mutex::default(),
             installed: AtomicU64::new(0),
             lost: AtomicU64::new(0),
@@ -187,8 +192,22 @@ impl Storage {
         self.content.lock().databases.insert(database.into(), DatabaseState::new(copy));
     }
 
+    /// Holds up all syncs for `span`.
+    pub(crate) fn stall(&self, span: Duration) {
+        *self.stalled_until.lock() = Some(now() + span);
+    }
+
+    /// Returns whether a sync that starts now can take longer than `sync_us`.
+    pub(crate) fn is_slower_than(&self, sync_us: u64) -> bool {
+        self.max_sync_us.load(Ordering::Relaxed) > sync_us || !self.stall_left().is_zero()
+    }
+
+    fn stall_left(&self) -> Duration {
+        self.stalled_until.lock().map(|until| until.saturating_duration_since(now())).unwrap_or_default()
+    }
+
     fn delay(&self) -> Duration {
-        self.rng.micros(50..self.max_sync_us.load(Ordering::Relaxed).max(51))
+        self.stall_left() + self.rng.micros(50..self.max_sync_us.load(Ordering::Relaxed).max(51))
     }
 }
 

@@ -126,10 +126,13 @@ impl SimNetwork {
 
     /// Returns how many of the first `nodes` nodes have uncut links to and from `node`.
     pub(crate) fn reachable_peers(&self, node: usize, nodes: usize) -> usize {
+        (0..nodes).filter(|other| *other != node && self.is_linked(node, *other)).count()
+    }
+
+    /// Returns whether neither direction between two nodes is cut.
+    pub(crate) fn is_linked(&self, one: usize, other: usize) -> bool {
         let state = self.state.lock();
-        let is_open =
-            |other: &usize| !state.cut.contains(&(node, *other)) && !state.cut.contains(&(*other, node));
-        (0..nodes).filter(|other| *other != node).filter(is_open).count()
+        !state.cut.contains(&(one, other)) && !state.cut.contains(&(other, one))
     }
 
     pub(crate) fn on_crash(&self, node: usize, kind: CrashKind) {
@@ -189,7 +192,7 @@ impl SimNetwork {
         !self.state.lock().cut.is_empty()
     }
 
-    fn is_frozen(&self, node: usize) -> bool {
+    pub(crate) fn is_frozen(&self, node: usize) -> bool {
         self.state.lock().frozen.contains(&node)
     }
 

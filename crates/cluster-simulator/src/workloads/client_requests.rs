@@ -6,12 +6,13 @@ use crate::cluster::world_state_shared_by_tasks::{LiveNode, World};
 use crate::random_plan::{Provider, ROUTE, RequestPlan};
 use crate::states_a_campaign_must_reach::Reached;
 use crate::workloads::admin_limit_and_key_changes::organisation;
+use crate::workloads::open_and_settle_jobs::NotOpened;
 use crate::workloads::reserve_budget_with_or_without_quorum::PendingOverspend;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use quorate_catalog::{Attribution, EndUser, WithoutQuorum};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Subject, Tags, Tokens, Unit};
-use quorate_gateway::simulator_exports::{NotReserved, Payer, SendGuard, Settlement};
+use quorate_gateway::simulator_exports::{NotReserved, Payer, SendGuard, Settlement, admit};
 use quorate_gateway::{Cause, Refusal, RequestError};
 use quorate_simulator::ReservationStamp;
 use quorate_wallet::{Charge, Cost, Need, Reservation};
@@ -29,9 +30,21 @@ const PROVIDER_TIMEOUT: Duration = Duration::from_secs(4);
 pub(crate) enum RequestResult {
     Served,
     Denied,
-    Unavailable,
-    /// Admission rejected the request, for example because the key is invalid or the lease has expired.
+    /// The request failed for lack of a lease, a session or the ledger, as the text says.
+    Unavailable(String),
+    /// The request failed for a reason that no wait removes, such as an invalid key.
     Refused,
+    /// The lease ended just before the first byte, so admission must be repeated.
+    Withheld,
+}
+
+impl From<NotOpened> for RequestResult {
+    fn from(reason: NotOpened) -> Self {
+        match reason {
+            NotOpened::Unavailable => Self::Unavailable("its job was not opened".to_owned()),
+            NotOpened::Outdated => Self::Refused,
+        }
+    }
 }
 
 /// A guard that counts a request as in progress until it is dropped.
@@ -144,7 +157,7 @@ impl World {
         }
     }
 
-    /// Serves a request on a node: admits it, reserves, calls the provider and settles.
+    /// Serves a request on a node, and checks that no short outage fails it (L4).
     pub(crate) async fn serve(
         self: &Arc<Self>,
         alive: &Arc<LiveNode>,
@@ -153,10 +166,23 @@ impl World {
     ) -> RequestResult {
         alive.busy.fetch_add(1, Ordering::Relaxed);
         let _busy = Busy(alive);
-        let mut payer = match admit(alive, request, text).await {
-            Ok(payer) => payer,
-            Err(error) => return self.rejected(&error),
-        };
+        self.reach_if(!alive.bridged.lease().is_fresh(alive.clock.mono()), Reached::NotFresh);
+        let (headers, arrived) = (headers(request, text), self.at());
+        let mut result = RequestResult::Withheld;
+        while result == RequestResult::Withheld {
+            result = Box::pin(self.attempt(alive, (number, request), &headers)).await;
+        }
+        if let RequestResult::Unavailable(reason) = &result
+            && !request.is_impatient
+            && !is_revoked(alive, text)
+        {
+            self.check_failure(alive, number, arrived, reason);
+        }
+        result
+    }
+
+    /// Tells the checker that a request begins to wait for its budgets (G2).
+    fn record_wait(&self, alive: &LiveNode, (number, request): (usize, &RequestPlan), payer: &Payer) {
         let need_of = |charge: &Charge| (charge.budget, cost(request.least).to_reserve(charge.unit).get());
         let budgets = payer.budgets.iter().map(need_of).collect();
         let session = alive.funds.wallet().map(|wallet| wallet.session()).unwrap_or_default();
@@ -165,11 +191,26 @@ impl World {
             session,
             last_call_at: self.at() + timeout.mul_f64(0.999),
             budgets,
-            end_user: end_user_of(&payer),
+            end_user: end_user_of(payer),
             least: BTreeMap::new(),
         };
         self.checker.lock().waits.insert(number, wait);
         self.sample_unreserved();
+    }
+
+    /// Admits a request, reserves, calls the provider and settles.
+    async fn attempt(
+        self: &Arc<Self>,
+        alive: &Arc<LiveNode>,
+        (number, request): (usize, &RequestPlan),
+        headers: &HeaderMap,
+    ) -> RequestResult {
+        let mut payer = match admit(&alive.admission, headers.clone(), attribution(request), ROUTE).await {
+            Ok(payer) => payer,
+            Err(error) => return self.rejected(&error),
+        };
+        self.record_wait(alive, (number, request), &payer);
+        let timeout = Duration::from_millis(request.patience_ms);
         let (least, expected) = (cost(request.least), Tokens::new(request.expected));
         let (need, arrived) = (Need { most: cost(request.most), least, expected }, self.at());
         let reserved = self.reserve(alive, &mut payer, &need, timeout).await;
@@ -197,14 +238,18 @@ impl World {
         alive.process.runnable().await;
         if let Err(error) = SendGuard::new(&alive.admission.keys, &payer).check() {
             alive.funds.cancel(reservation);
-            return self.rejected(&error);
+            return if error == RequestError::NotFresh {
+                RequestResult::Withheld
+            } else {
+                self.rejected(&error)
+            };
         }
         self.checker.lock().key_admitted(payer.key.id, self.at(), revocation_limit());
         if request.is_job && held.overspend.is_empty() {
             let holds = self.checker.lock().take_refundable(&mut held.holdings.holdings);
-            if !self.run_job(alive, request, &mut reservation, holds).await {
+            if let Err(reason) = self.run_job(alive, (request, headers), &mut reservation, holds).await {
                 alive.funds.cancel(reservation);
-                return RequestResult::Unavailable;
+                return reason.into();
             }
         }
         self.send(alive, (number, request), (reservation, held)).await;
@@ -215,9 +260,12 @@ impl World {
     fn rejected(&self, error: &RequestError) -> RequestResult {
         if *error == RequestError::InvalidKey {
             self.reach(Reached::RevokedKeyRefused);
-        } else if *error == RequestError::NotFresh {
-            self.reach(Reached::NotFresh);
-        } else if *error != RequestError::QuotaUnavailable {
+        } else if matches!(
+            error,
+            RequestError::NotFresh | RequestError::NotReady | RequestError::QuotaUnavailable
+        ) {
+            return RequestResult::Unavailable(error.to_string());
+        } else {
             self.violate("live", format!("a request was rejected for an unexpected reason: {error}"));
         }
         RequestResult::Refused
@@ -228,7 +276,7 @@ impl World {
         let Refusal::Denied { budget, need, shortage, cause, doubtful } = refusal else {
             checker.waits.remove(&number);
             checker.reach(Reached::Unavailable);
-            return RequestResult::Unavailable;
+            return RequestResult::Unavailable("it got no grant".to_owned());
         };
         self.story.tell(|| format!("request {number} is denied {need} of budget {budget}: {cause:?}"));
         checker.denied += 1;
@@ -395,13 +443,6 @@ impl World {
         }
     }
 
-    /// Returns whether the session of any of these reservations has ended.
-    fn is_fenced(&self, holdings: &[(HoldingKey, u64)]) -> bool {
-        let Some(furthest) = self.furthest() else { return false };
-        let ledger = furthest.replica.state().ledger.read();
-        holdings.iter().any(|((_, _, session), _)| !ledger.is_live(*session))
-    }
-
     /// Records whether a bill arrives after its window has ended.
     fn cover_late_bill(&self, holdings: &[(HoldingKey, u64)]) {
         let Some(furthest) = self.furthest() else { return };
@@ -430,13 +471,20 @@ fn revocation_limit() -> Duration {
     Duration::from(quorate_lease::RevocationBound::DEFAULT.span()).mul_f64(1.002)
 }
 
-/// Authenticates a request with this key, and finds its budgets.
-async fn admit(alive: &LiveNode, request: &RequestPlan, key: &str) -> Result<Payer, RequestError> {
+/// Returns whether a node knows that a key is revoked. It lets only a few requests with such keys wait.
+fn is_revoked(alive: &LiveNode, key: &str) -> bool {
+    let catalog = alive.replica.state().catalog.read();
+    catalog.identify(key).is_some_and(|(id, _)| catalog.keys().get(&id).is_some_and(|key| key.is_revoked()))
+}
+
+/// Returns the headers of a request with this key.
+fn headers(request: &RequestPlan, key: &str) -> HeaderMap {
     let bearer = format!("Bearer {key}").parse().expect("a key is legal in a header");
-    let (headers, attribution) = (HeaderMap::from_iter([(AUTHORIZATION, bearer)]), attribution(request));
-    let key = alive.admission.keys.authenticate(&headers)?;
-    let budgets = alive.admission.payer_budgets(&key, &attribution).await?;
-    Ok(Payer::new(headers, key, attribution, budgets))
+    let mut headers = HeaderMap::from_iter([(AUTHORIZATION, bearer)]);
+    if request.is_impatient {
+        headers.insert("x-quorate-max-wait-ms", request.patience_ms.into());
+    }
+    headers
 }
 
 /// Returns the attribution of a request: the route, no tags, and any end user.

@@ -4,7 +4,9 @@ use crate::check_invariants_against_true_bills::HoldingKey;
 use crate::cluster::world_state_shared_by_tasks::{LiveNode, World};
 use crate::random_plan::RequestPlan;
 use crate::states_a_campaign_must_reach::Reached;
+use http::HeaderMap;
 use quorate_domain::{Amount, Span};
+use quorate_gateway::simulator_exports::hold_job;
 use quorate_ledger::{Command, JobId, Outcome, SettleJob};
 use quorate_wallet::Reservation;
 use std::sync::Arc;
@@ -15,6 +17,15 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_EVERY: Duration = Duration::from_millis(300);
 /// A job runs this many times as long as its request.
 const SLOWER: u64 = 3;
+
+/// Why a job was not opened.
+pub(crate) enum NotOpened {
+    /// The ledger did not respond in time.
+    Unavailable,
+    /// Its session was declared dead, or the configuration changed while it waited for a lease. A job cannot
+    /// repeat admission (docs/availability.md).
+    Outdated,
+}
 
 /// The holds of a job that is not sent yet. If it never is, they may or may not be refunded, because the node
 /// may die first.
@@ -37,23 +48,34 @@ struct Proposals {
 }
 
 impl World {
-    /// Moves `holds` out of a reservation into a job, and sends it. Returns `false` if it cannot be opened.
+    /// Moves `holds` out of a reservation into a job, and sends it.
     pub(crate) async fn run_job(
         self: &Arc<Self>,
         alive: &LiveNode,
-        request: &RequestPlan,
+        (request, headers): (&RequestPlan, &HeaderMap),
         reservation: &mut Reservation,
         holds: Vec<(HoldingKey, u64)>,
-    ) -> bool {
+    ) -> Result<(), NotOpened> {
         let mut unsent = UnsentJob { world: self, holds };
-        let Ok(mut job) = alive.funds.open_job(reservation, Default::default(), Span::FOREVER).await else {
+        let revision = || alive.replica.state().catalog.read().revision();
+        let waits_from = (!alive.bridged.lease().is_fresh(alive.clock.mono())).then(revision);
+        let opened = hold_job(&alive.context, reservation, Default::default(), Span::FOREVER, headers);
+        let Ok(mut job) = opened.await else {
             self.reach(Reached::JobUnsent);
-            return false;
+            let is_outdated = self.is_fenced(&unsent.holds) || waits_from.is_some_and(|it| it != revision());
+            return Err(if is_outdated { NotOpened::Outdated } else { NotOpened::Unavailable });
         };
         job.mark_sent();
         self.checker.lock().jobs_running += 1;
         self.spawn(self.clone().finish_job(job.id(), request.clone(), std::mem::take(&mut unsent.holds)));
-        true
+        Ok(())
+    }
+
+    /// Returns whether the session of any of these reservations has ended.
+    pub(crate) fn is_fenced(&self, holdings: &[(HoldingKey, u64)]) -> bool {
+        let Some(furthest) = self.furthest() else { return false };
+        let ledger = furthest.replica.state().ledger.read();
+        holdings.iter().any(|((_, _, session), _)| !ledger.is_live(*session))
     }
 
     async fn finish_job(self: Arc<Self>, job: JobId, request: RequestPlan, holds: Vec<(HoldingKey, u64)>) {
