@@ -27,6 +27,7 @@ mod linearizable_registers;
 mod never_over_budget;
 mod no_false_denial;
 mod no_unexpected_process_exit;
+mod outage_wait;
 mod possible_limits_over_time;
 mod request_joined_with_bill;
 mod required_checks_and_bounds;
@@ -42,7 +43,7 @@ use indexed_history::IndexedHistory;
 use required_checks_and_bounds::MILLISECOND;
 
 /// The checkers. Each returns `None` if the history has no data for it.
-const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 18] = [
+const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 19] = [
     run_completed_its_plan::check,
     never_over_budget::check,
     no_false_denial::check,
@@ -59,6 +60,7 @@ const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 18] = [
     linearizable_key_set::check,
     linearizable_budgets::check,
     availability_and_recovery::availability,
+    outage_wait::check,
     availability_and_recovery::recovery,
     no_unexpected_process_exit::check,
 ];

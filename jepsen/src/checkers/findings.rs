@@ -39,6 +39,8 @@ pub(crate) enum Check {
     Budgets,
     /// Every request that a grant covered was served.
     Availability,
+    /// L4: no request failed for lack of a lease or a leader, except in a long outage.
+    OutageWait,
     /// Every node served again in time after the faults ended.
     Recovery,
     /// No process failed without a cause, and every fault could be healed.
