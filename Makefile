@@ -216,6 +216,7 @@ endef
 test: test-tools test-rust test-simulation test-end-to-end ## the quick, deterministic tests: Rust, simulations, real processes (docs/testing.md)
 
 # The same feature set as `cargo test --workspace`, so that neither rebuilds what the other has built.
+# crates/xtask/src/mutants/mutant_build_workspaces.rs names the same profile and flags, to reuse this build.
 .PHONY: gate-binaries
 gate-binaries: setup
 	$(GATE_CARGO) build $(GATE_FLAGS) --bins --tests
@@ -264,7 +265,6 @@ else ifeq ($(CAMPAIGN_SEED),new)
 override export CAMPAIGN_SEED := $(shell date +%s)
 endif
 
-# crates/xtask/src/mutants/mutant_build_workspaces.rs names the same packages, profile and flags, to reuse this build.
 .PHONY: campaign-binaries
 campaign-binaries: setup
 	RUSTFLAGS="--cfg tokio_unstable" cargo build --profile simulation \
@@ -362,7 +362,7 @@ mutants: ## put one mistake after the other into the quota protocol; the simulat
 	cargo xtask mutants
 
 .PHONY: mutants-cluster
-mutants-cluster: campaign-binaries ## the same with mistakes in the nodes, for the simulation of whole clusters (long)
+mutants-cluster: gate-binaries ## the same with mistakes in the nodes, for the simulation of whole clusters (long)
 	cargo xtask mutants --cluster
 
 .PHONY: verify
@@ -448,8 +448,9 @@ JEPSEN_HOW = --out $(TARGET)/jepsen --side-by-side $(or $(SIDE_BY_SIDE),2) -- --
 SEED ?= 1
 HOURS ?= 2
 
-.PHONY: jepsen-ready
-jepsen-ready: campaign-binaries
+.PHONY: jepsen-ready jepsen-tools
+jepsen-ready: campaign-binaries jepsen-tools
+jepsen-tools:
 	@$(INSTALL) iproute2 e2fsprogs util-linux python3
 
 .PHONY: jepsen
@@ -463,7 +464,7 @@ jepsen-soak: jepsen-ready ## the same for HOURS=2, each workload with each nemes
 	  sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/jepsen/table.md' docs/jepsen-results.md; fi; exit $$code
 
 .PHONY: jepsen-planted
-jepsen-planted: jepsen-ready ## plant one mistake after the other into the program; a run must find each (long; docs/jepsen.md names them)
+jepsen-planted: gate-binaries jepsen-tools ## plant one mistake after the other into the program; a run must find each (long; docs/jepsen.md names them)
 	cargo xtask planted
 
 # `dist` is the build of the packages, and the only one whose figures are published.

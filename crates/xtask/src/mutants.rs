@@ -13,24 +13,31 @@ mod simulator_choice;
 mod verdict;
 
 use crate::workspace::Metadata;
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use mutation::Mutation;
 use options::Options;
 use scratch_source_copy::Tree;
+use std::path::Path;
 use verdict::Verdict;
 
-/// Runs a simulator on the program as it is and on every wrong version of it, and fails unless it acquits the first
-/// and condemns all others.
+/// Fails unless a simulator catches each mutation with a seed that the unmutated program passes.
 pub(crate) fn check(words: impl Iterator<Item = String>) -> Result<()> {
     let options = Options::parse(words)?;
     let mut mutations = options.engine.mutations();
     mutations.retain(|mutation| options.picks(mutation.name));
     ensure!(!mutations.is_empty(), "no mutation has such a name");
     let tree = Tree::copy(options.engine.recipe(), &Metadata::load()?)?;
-    expect_right_version_to_hold(&tree, &options)?;
+    let program = options.engine.program();
+    let right = tree.build(&[])?.join(program);
+    let unmutated = right.with_extension("unmutated");
+    std::fs::copy(right, &unmutated)?;
     let mut survivors = 0;
     for mutation in &mutations {
-        let verdict = judge(&tree, mutation.edits, &options)?;
+        let verdict = search(&tree.build(mutation.edits)?.join(program), mutation, options.seeds)?;
+        if let Verdict::Broken { seed, .. } = verdict {
+            let control = verdict::of(&unmutated, seed..seed + 1)?;
+            ensure!(control == Verdict::Held, "without any mutation: {control}");
+        }
         let is_caught = mutation.is_caught(&verdict);
         println!("mutants: {}", row(mutation, &verdict, is_caught));
         survivors += usize::from(!is_caught);
@@ -40,22 +47,16 @@ pub(crate) fn check(words: impl Iterator<Item = String>) -> Result<()> {
     Ok(())
 }
 
-fn expect_right_version_to_hold(tree: &Tree, options: &Options) -> Result<()> {
-    match judge(tree, &[], options)? {
-        Verdict::Held => {
-            println!("mutants: without a mutation all promises hold over {} seeds", options.seeds);
-            Ok(())
+/// Runs a mutated simulator on the mutation's recorded seed, and on the first `seeds` if that misses it.
+fn search(simulator: &Path, mutation: &Mutation, seeds: u64) -> Result<Verdict> {
+    if let Some(seed) = catalogue::recorded_seed(mutation) {
+        let verdict = verdict::of(simulator, seed..seed + 1)?;
+        if mutation.is_caught(&verdict) {
+            return Ok(verdict);
         }
-        verdict @ (Verdict::Broken { .. } | Verdict::Fell { .. }) => {
-            bail!("without any mutation: {verdict}; nothing can be learnt from mutations of that")
-        }
+        println!("mutants: seed {seed} no longer catches {}; record the next in catalogue.rs", mutation.name);
     }
-}
-
-fn judge(tree: &Tree, edits: &[mutation::Edit], options: &Options) -> Result<Verdict> {
-    tree.write(edits)?;
-    let program = options.engine.program();
-    verdict::of(&tree.build(&[program])?.join(program), options.seeds)
+    verdict::of(simulator, 0..seeds)
 }
 
 fn row(mutation: &Mutation, verdict: &Verdict, is_caught: bool) -> String {

@@ -5,6 +5,7 @@ mod consensus;
 mod direct_grants;
 mod jobs;
 mod journal;
+mod outages;
 mod real_process_faults;
 mod rounds;
 mod sessions;
@@ -16,7 +17,30 @@ use super::mutation::Mutation;
 
 /// What no ideal log shows: how nodes agree, and what they say before their disks hold it.
 pub(super) fn of_the_cluster() -> impl Iterator<Item = &'static Mutation> {
-    consensus::MUTATIONS.iter().chain(jobs::OF_THE_CLUSTER)
+    consensus::MUTATIONS.iter().chain(jobs::OF_THE_CLUSTER).chain(outages::MUTATIONS)
+}
+
+/// The seeds that last caught the cluster's mutations. A stale entry only costs a search.
+const SEEDS: &[(&str, u64)] = &[
+    ("entries-told-unsynced", 60),
+    ("vote-answered-unsynced", 75),
+    ("no-operation-id", 0),
+    ("snapshot-name-unsynced", 0),
+    ("snapshot-not-in-memory", 0),
+    ("read-not-confirmed", 1),
+    ("lease-not-confirmed", 40),
+    ("lease-from-later", 89),
+    ("watermark-unsynced", 0),
+    ("job-sent-unconfirmed", 22),
+    ("no-wait-for-lease", 0),
+    ("no-wait-for-grant", 0),
+    ("stale-lease-after-wait", 1),
+    ("stale-key-after-wait", 1),
+];
+
+/// Returns the seed to try first on a mutation.
+pub(super) fn recorded_seed(mutation: &Mutation) -> Option<u64> {
+    SEEDS.iter().find(|(name, _)| *name == mutation.name).map(|(_, seed)| *seed)
 }
 
 /// All there are.
@@ -60,6 +84,12 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn every_mutation_of_the_cluster_has_a_recorded_seed() {
+        let recorded: Vec<_> = SEEDS.iter().map(|(name, _)| *name).collect();
+        assert_eq!(recorded, of_the_cluster().map(|mutation| mutation.name).collect::<Vec<_>>());
     }
 
     #[test]

@@ -5,8 +5,10 @@
 pub(crate) struct Recipe {
     /// Of the folder that has copy and build.
     pub(crate) name: &'static str,
-    /// Whose programs are built. All crates that they use are copied.
-    pub(crate) packages: &'static [&'static str],
+    /// The package that is copied with all that it uses, or `None` for the whole workspace.
+    pub(crate) package: Option<&'static str>,
+    /// The options that select what Cargo builds.
+    pub(crate) targets: &'static [&'static str],
     /// A profile of cargo's.
     pub(crate) profile: &'static str,
     /// Profiles in place of the program's.
@@ -17,11 +19,14 @@ pub(crate) struct Recipe {
 
 /// Everything that runs whole nodes, simulated or real.
 ///
-/// Packages, profile and flags equal those of `make campaign-binaries`, so its compiled dependencies can be reused.
+/// It reuses the build of `make gate-binaries`. With fewer packages or programs, Cargo would configure some
+/// dependencies differently and compile nearly everything again.
 pub(crate) const NODES: Recipe = Recipe {
     name: "nodes",
-    packages: &["quorate-cli", "quorate-fake-provider", "quorate-cluster-simulator", "quorate-jepsen"],
-    profile: "simulation",
+    package: None,
+    // `--examples` turns on the features of development dependencies, as the gate's `--tests` does.
+    targets: &["--workspace", "--bins", "--examples"],
+    profile: "gate",
     own_profiles: None,
     // Seeds Tokio's random numbers.
     flags: "--cfg tokio_unstable",

@@ -7,13 +7,11 @@ use super::scratch_source_copy::Tree;
 use crate::workspace::Metadata;
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-
-/// The cluster's programs, and the checker. No mutation reaches the checker: it uses no other crate of ours.
-const PROGRAMS: [&str; 3] = ["quorate", "quorate-fake-provider", "quorate-jepsen"];
 
 /// Two runs by one seed have the same faults, and are never quite the same.
 const TRIES_MAX: u32 = 3;
@@ -34,17 +32,17 @@ enum Mistake {
     Machines(&'static str),
 }
 
-/// The table in docs/jepsen.md has the same.
-const PLANTED: [Planted; 4] = [
+/// The table in docs/jepsen.md has the same. Mistakes in lower crates come later, because undoing them rebuilds more.
+const PLANTED: [Planted; 5] = [
     Planted {
-        what: Mistake::Program("no-fencing"),
-        run: "--workload grants --nemesis membership --seconds 15 --seed 1",
-        finds: "fencing",
+        what: Mistake::Machines("sync-lies"),
+        run: "--workload keys --nemesis power --seconds 12 --seed 6",
+        finds: "key-set",
     },
     Planted {
-        what: Mistake::Program("no-barrier"),
-        run: "--workload quota --nemesis partition --seconds 30 --seed 3",
-        finds: "no-false-denial",
+        what: Mistake::Program("no-wait-for-lease"),
+        run: "--workload revocation --nemesis partition --seconds 15 --seed 1",
+        finds: "outage-wait",
     },
     Planted {
         what: Mistake::Program("revocation-not-awaited"),
@@ -52,9 +50,14 @@ const PLANTED: [Planted; 4] = [
         finds: "revocation",
     },
     Planted {
-        what: Mistake::Machines("sync-lies"),
-        run: "--workload keys --nemesis power --seconds 12 --seed 6",
-        finds: "key-set",
+        what: Mistake::Program("no-barrier"),
+        run: "--workload quota --nemesis partition --seconds 30 --seed 3",
+        finds: "no-false-denial",
+    },
+    Planted {
+        what: Mistake::Program("no-fencing"),
+        run: "--workload grants --nemesis membership --seconds 15 --seed 1",
+        finds: "fencing",
     },
 ];
 
@@ -70,17 +73,16 @@ pub(crate) fn check(only: impl Iterator<Item = String>) -> Result<()> {
     let picked: Vec<&Planted> = PLANTED.iter().filter(is_picked).collect();
     ensure!(!picked.is_empty(), "no mistake has such a name");
     // Built once for all that need the right version.
-    tree.write(&[])?;
-    let right = tree.build(&PROGRAMS)?;
-    for planted in &picked {
+    let right = tree.build(&[])?;
+    let mut played = BTreeSet::new();
+    for planted in picked.iter().filter(|planted| played.insert(planted.run)) {
         let broken = play(&program.workspace_root, &right, planted, None)?;
         ensure!(broken.is_empty(), "`{}` fails without a mistake: {}", planted.run, told(&broken));
     }
     let mut missed = 0;
     for planted in &picked {
         let (edits, plant) = planted.what.version()?;
-        tree.write(edits)?;
-        let wrong = tree.build(&PROGRAMS)?;
+        let wrong = tree.build(edits)?;
         let is_it = |found: &Finding| found.check == planted.finds && found.verdict == "invalid";
         let (mut broken, mut tries) = (Vec::new(), 0);
         while tries < TRIES_MAX && !broken.iter().any(is_it) {

@@ -6,10 +6,13 @@ use super::mutation::Edit;
 use crate::workspace::Metadata;
 use anyhow::{Context, Result, ensure};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use toml::{Table, Value};
+
+/// So many paths fit on any command line.
+const PATHS_PER_COPY: usize = 200;
 
 /// The copy.
 #[derive(Debug)]
@@ -27,7 +30,7 @@ impl Tree {
         let root = &program.workspace_root;
         // Never where the program is built: cargo takes crates of the same names for the same.
         let home = root.join("target/mutants").join(recipe.name);
-        let crates = program.closure(recipe.packages)?;
+        let crates = crates_of(recipe, program)?;
         let right = read_crates(&crates, root)?;
         let tree = Self { recipe, folder: home.join("tree"), target: home.join("target"), right };
         let manifest = manifest(&crates, recipe.own_profiles, &read(&root.join("Cargo.toml"))?)?;
@@ -36,30 +39,40 @@ impl Tree {
         fs::copy(root.join("Cargo.lock"), tree.folder.join("Cargo.lock"))
             .context("cannot copy Cargo.lock")?;
         tree.drop_strangers()?;
-        tree.seed_from(&program.target_directory)?;
+        tree.seed_from(program)?;
         Ok(tree)
     }
 
-    /// Starts the first build from the workspace's own, so that dependencies are not compiled twice.
-    ///
-    /// Cargo compiles our crates again all the same, because their copies are newer.
-    fn seed_from(&self, target: &Path) -> Result<()> {
-        let built = target.join(self.recipe.profile);
-        if self.target.exists() || self.recipe.own_profiles.is_some() || !built.exists() {
+    /// Starts the first build from the workspace's own, so that no library is compiled twice.
+    fn seed_from(&self, program: &Metadata) -> Result<()> {
+        let [built, copy] = [&program.target_directory, &self.target].map(|it| it.join(self.recipe.profile));
+        if copy.join(".fingerprint").exists() || self.recipe.own_profiles.is_some() || !built.exists() {
             return Ok(());
         }
-        if self.folder.join("crates").exists() {
-            fs::remove_dir_all(self.folder.join("crates"))?;
+        self.write(&[])?;
+        // With the originals' times, Cargo finds a crate outdated exactly if it does so in the workspace.
+        for path in self.right.keys() {
+            let modified = fs::metadata(program.workspace_root.join(path))?.modified()?;
+            File::open(self.folder.join(path))?.set_modified(modified)?;
         }
-        fs::create_dir_all(&self.target)?;
-        let copied = Command::new("cp").arg("-a").arg(&built).arg(&self.target).status()?;
-        ensure!(copied.success(), "cannot copy {}", built.display());
+        // Fingerprints go last, so that Cargo trusts nothing of an interrupted copy.
+        for part in ["deps", "build", ".fingerprint"] {
+            fs::create_dir_all(copy.join(part))?;
+            let entries = fs::read_dir(built.join(part))?.map(|entry| Ok(entry?.path()));
+            let mut paths = entries.collect::<Result<Vec<_>>>()?;
+            // The other files are programs, and most of those are tests.
+            paths.retain(|path| path.is_dir() || path.extension().is_some());
+            for some in paths.chunks(PATHS_PER_COPY) {
+                let copied = Command::new("cp").arg("-a").args(some).arg(copy.join(part)).status()?;
+                ensure!(copied.success(), "cannot copy {}", built.display());
+            }
+        }
         Ok(())
     }
 
     /// Writes the version that these edits make of the right one. A file that would not change is left alone, so that
     /// cargo builds no crate without need.
-    pub(crate) fn write(&self, edits: &[Edit]) -> Result<()> {
+    fn write(&self, edits: &[Edit]) -> Result<()> {
         let mut version = self.right.clone();
         for edit in edits {
             let text =
@@ -69,14 +82,18 @@ impl Tree {
         version.iter().try_for_each(|(path, text)| write_if_changed(&self.folder.join(path), text))
     }
 
-    /// Builds these programs of the version that was written last, and returns their folder.
-    pub(crate) fn build(&self, programs: &[&str]) -> Result<PathBuf> {
-        let Recipe { packages, profile, flags, .. } = *self.recipe;
+    /// Builds the programs with these edits, and returns their folder.
+    pub(crate) fn build(&self, edits: &[Edit]) -> Result<PathBuf> {
+        self.write(edits)?;
+        let Recipe { targets, profile, flags, .. } = *self.recipe;
+        // `cargo run` describes this program in variables that `ring` watches, so they would outdate its build.
+        let is_ours = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
         let output = Command::new(env!("CARGO"))
+            .env_clear()
+            .envs(std::env::vars_os().filter(|(name, _)| !is_ours(&name.to_string_lossy())))
             .args(["build", "--quiet", "--profile", profile, "--target-dir"])
             .arg(&self.target)
-            .args(packages.iter().flat_map(|package| ["--package", package]))
-            .args(programs.iter().flat_map(|program| ["--bin", program]))
+            .args(targets)
             .env("RUSTFLAGS", flags)
             .env("CARGO_INCREMENTAL", "1")
             .current_dir(&self.folder)
@@ -104,6 +121,11 @@ impl Tree {
         }
         Ok(())
     }
+}
+
+fn crates_of(recipe: &Recipe, program: &Metadata) -> Result<BTreeSet<PathBuf>> {
+    let names = program.members().map(|member| member.name.as_str());
+    program.closure(&names.filter(|name| recipe.package.is_none_or(|it| it == *name)).collect::<Vec<_>>())
 }
 
 fn read_crates(crates: &BTreeSet<PathBuf>, root: &Path) -> Result<BTreeMap<PathBuf, String>> {
@@ -182,7 +204,7 @@ mod tests {
     #[test]
     fn the_copy_has_the_files_that_its_sources_embed() -> Result<()> {
         let workspace = Metadata::load()?;
-        let files = read_crates(&workspace.closure(NODES.packages)?, &workspace.workspace_root)?;
+        let files = read_crates(&crates_of(&NODES, &workspace)?, &workspace.workspace_root)?;
         assert!(files.contains_key(Path::new("crates/prices/data/models.json")));
         Ok(())
     }

@@ -27,7 +27,8 @@ impl Engine {
         match self {
             Self::Protocol => &Recipe {
                 name: "protocol",
-                packages: &["quorate-simulator"],
+                package: Some("quorate-simulator"),
+                targets: &["--package", "quorate-simulator"],
                 profile: "release",
                 // Quick to build and quick enough to run.
                 own_profiles: Some(

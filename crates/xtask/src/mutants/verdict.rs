@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use std::fmt;
+use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 
@@ -24,10 +25,11 @@ pub(super) enum Verdict {
     },
 }
 
-/// Runs the simulator over the first seeds.
-pub(super) fn of(simulator: &Path, seeds: u64) -> Result<Verdict> {
+/// Runs the simulator over these seeds, until one breaks a promise.
+pub(super) fn of(simulator: &Path, seeds: Range<u64>) -> Result<Verdict> {
     let output = Command::new(simulator)
-        .args(["--seeds", &seeds.to_string(), "--start", "0", "--stop-at-first", "--any-coverage", "--brief"])
+        .args(["--seeds", &(seeds.end - seeds.start).to_string(), "--start", &seeds.start.to_string()])
+        .args(["--stop-at-first", "--any-coverage", "--brief"])
         .output()
         .with_context(|| format!("cannot run {}", simulator.display()))?;
     let said = String::from_utf8_lossy(&output.stdout);
