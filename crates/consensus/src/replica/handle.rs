@@ -86,7 +86,7 @@ impl Replica {
     /// The revocation must have been committed at or before `since` on this node's clock, and this node must
     /// have applied it.
     pub async fn revocation_barrier(&self, since: MonoTime) -> RevocationStatus {
-        revocation_barrier::wait(&self.0.local, &self.0.leases, since).await
+        revocation_barrier::wait(&self.0.local, &self.0.leases, &self.0.storage.log, since).await
     }
 
     /// Returns the replicated state, as far as this node has applied it.

@@ -236,13 +236,15 @@ impl PeerHandler {
         Response::Told
     }
 
-    /// Responds once this node has applied `index`, or fails after [`APPLY_TIMEOUT`].
+    /// Responds once this node has applied `index` for good, or fails after [`APPLY_TIMEOUT`]. Index 0 is a probe.
     async fn applied(&self, index: u64) -> Response {
         let mut applied = self.0.local.applied.clone();
         let reached = applied.wait_for(|applied| *applied >= index);
-        match tokio::time::timeout(APPLY_TIMEOUT, reached).await {
-            Ok(Ok(_)) => Response::Applied,
-            Ok(Err(_)) | Err(_) => Response::Failed(format!("entry {index} is not applied yet")),
+        let is_applied = matches!(tokio::time::timeout(APPLY_TIMEOUT, reached).await, Ok(Ok(_)));
+        if is_applied && (index == 0 || self.0.storage.log.sync().await.is_ok()) {
+            Response::Applied
+        } else {
+            Response::Failed(format!("entry {index} is not applied yet"))
         }
     }
 

@@ -124,6 +124,11 @@ impl LogStore {
         self.0.cached.read().starts.latest(node, known)
     }
 
+    /// Makes the queued writes durable, so that a restart applies at least what is applied now.
+    pub(crate) async fn sync(&self) -> Result<(), StoreError> {
+        self.0.writer.write(Vec::new()).await
+    }
+
     /// Returns the timer of the write in progress.
     pub(crate) fn write_timer(&self) -> &WriteTimer {
         self.0.writer.write_timer()

@@ -1,7 +1,10 @@
 //! Waits until a revocation has taken effect on every node (G3, I10).
+//!
+//! Each node syncs its log before it confirms, because after a restart it may serve `open` keys by that log alone.
 
 use super::own_lease_and_peer_lease_bounds::LeaseState;
 use crate::replica::shared_raft_handles::LocalNode;
+use crate::store::LogStore;
 use crate::transport::{Lane, Request, Response};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -20,12 +23,18 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// it (G3). This includes processes that a later start of the same node has superseded.
 ///
 /// The revocation must have been committed at or before `since`, and this node must have applied it.
-pub(crate) async fn wait(local: &LocalNode, leases: &LeaseState, since: MonoTime) -> RevocationStatus {
+pub(crate) async fn wait(
+    local: &LocalNode,
+    leases: &LeaseState,
+    log: &LogStore,
+    since: MonoTime,
+) -> RevocationStatus {
     let index = *local.applied.borrow();
     let others = possible_lease_holders(local, leases);
+    let nodes: BTreeSet<NodeId> = others.into_iter().chain([local.id]).collect();
     let mut acknowledgements: FuturesUnordered<_> =
-        others.iter().map(|node| applied_by(local, *node, index)).collect();
-    let mut withdrawal = RevocationWait::new(others.clone(), leases.longest(), since);
+        nodes.iter().map(|node| applied_by(local, log, *node, index)).collect();
+    let mut withdrawal = RevocationWait::new(nodes, leases.longest(), since);
     loop {
         let now = local.clock.mono();
         let RevocationStatus::Open(due) = withdrawal.status(now) else { break };
@@ -65,10 +74,14 @@ pub(crate) fn record_departures(local: &LocalNode, leases: &LeaseState) {
 }
 
 /// Returns `node` once it confirms that it has applied `index`.
-async fn applied_by(local: &LocalNode, node: NodeId, index: u64) -> NodeId {
+async fn applied_by(local: &LocalNode, log: &LogStore, node: NodeId, index: u64) -> NodeId {
     loop {
         let request = Request::Applied { index };
-        if let Some(link) = local.link(node)
+        if node == local.id {
+            if log.sync().await.is_ok() {
+                return node;
+            }
+        } else if let Some(link) = local.link(node)
             && let Ok(Response::Applied) = link.request(Lane::Control, &request, APPLY_TIMEOUT * 2).await
         {
             return node;
