@@ -31,6 +31,11 @@ impl Delivery {
         Self { guard, is_rejected: AtomicBool::new(false) }
     }
 
+    /// Prevents the message from being sent. Returns `false` if it is too late.
+    pub(crate) fn try_cancel(&self) -> bool {
+        self.guard.try_cancel()
+    }
+
     /// Prevents an unsent message from being sent, and returns whether the server may have acted.
     pub(crate) fn may_have_run(&self) -> bool {
         !self.guard.try_cancel() && !self.is_rejected.load(Ordering::Relaxed)

@@ -8,7 +8,7 @@ mod stored_response;
 
 pub(super) use record_response::IdempotencyRecord;
 
-use crate::admission::{Admission, outage_deadline};
+use crate::admission::{Admission, outage_deadline, through_outage};
 use crate::error::{NotExecuted, RequestError};
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Client, Exchange, IdempotencyKey, Outcome};
@@ -97,8 +97,11 @@ impl Deduplicator {
             let (payer, model) = request.payer_and_model();
             self.admission.readmit(payer, model).await?;
             let started = self.node.now();
-            let timeout = outage_deadline(&self.node, payer.headers.expose()).since(started);
-            if let Some(record) = self.create_record(key, number, timeout.max(CLAIM_TIMEOUT)).await? {
+            let deadline = outage_deadline(&self.node, payer.headers.expose());
+            // The node's session may end during the outage, and the record must name the next one.
+            let create =
+                || self.create_record(key, number, deadline.since(self.node.now()).max(CLAIM_TIMEOUT));
+            if let Some(record) = through_outage(&self.node, payer.headers.expose(), create).await? {
                 payer.outage_waits += u32::from(self.node.now().since(started) > SLOW_CLAIM);
                 return Ok(record);
             }

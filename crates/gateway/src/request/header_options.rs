@@ -52,7 +52,10 @@ impl RequestOptions {
 
     /// Returns `wait`, or the shorter one that these headers ask for.
     pub(crate) fn shorten_wait(headers: &HeaderMap, wait: Duration) -> Duration {
-        number(headers, &X_MAX_WAIT_MS).ok().flatten().map_or(wait, |ms| wait.min(Duration::from_millis(ms)))
+        // A request with a malformed header will be rejected, so it has nothing to wait for.
+        number(headers, &X_MAX_WAIT_MS)
+            .unwrap_or(Some(0))
+            .map_or(wait, |ms| wait.min(Duration::from_millis(ms)))
     }
 
     /// Returns the timeout that these headers set.

@@ -5,7 +5,7 @@ use super::context::{Context, Member};
 use super::progress::{Progress, Reply};
 use super::screen::Guardrails;
 use crate::error::{McpError, RequestError, excerpt};
-use crate::mcp_servers::{Link, Responses};
+use crate::mcp_servers::{Delivery, Link, Responses};
 use crate::request::{McpAttempt, attribution};
 use http::{HeaderMap, StatusCode};
 use quorate_catalog::ServerAccess;
@@ -88,10 +88,15 @@ impl<'a> Relay<'a> {
         let attempt =
             McpAttempt { revision: connection.server.revision, start: exchange.elapsed(), status: None };
         let attempt = exchange.mcp_notes().attempt.insert(attempt);
+        let delivery = progress.call.as_ref().map(|it| &it.delivery);
+        let is_cancelled = async {
+            progress.client.gone().await;
+            self.disconnect_cancels() || delivery.is_some_and(Delivery::try_cancel)
+        };
         let responses = tokio::select! {
             biased;
-            responses = self.link.post(&message, headers, progress.call.as_ref().map(|it| &it.delivery)) => responses?,
-            () = progress.client.gone(), if self.disconnect_cancels() => return Ok(Reply::ClientGone),
+            responses = self.link.post(&message, headers, delivery) => responses?,
+            true = is_cancelled => return Ok(Reply::ClientGone),
         };
         attempt.status = Some(responses.status.as_u16());
         if !message.is_request() {
