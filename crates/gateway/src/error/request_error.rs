@@ -200,7 +200,9 @@ pub enum RequestError {
     #[error("provider {0} returned an invalid response")]
     ProviderBadAnswer(String),
     /// The node is starting or stopping.
-    #[error("this node is starting, stopping or overloaded; retry on another node")]
+    #[error(
+        "this node is starting, stopping or overloaded, or has had no quorum since it started; retry on another node"
+    )]
     NotReady,
     /// The key's requests hold its share of the node's memory.
     #[error("this node has no memory for another request of this API key; retry shortly, or on another node")]

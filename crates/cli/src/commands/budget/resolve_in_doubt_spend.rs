@@ -2,6 +2,7 @@
 
 use crate::admin_client::Client;
 use crate::error::CliError;
+use crate::output::tell;
 use crate::support::convert_and_describe_budget_limit::amount_for;
 use crate::support::find_budget::BudgetChoice;
 use clap::Args;
@@ -51,7 +52,14 @@ impl Resolution {
             _ if self.all_as_spent => json!({ "all": "as_spent" }),
             _ => json!({ "all": "as_reported" }),
         };
-        client.post(&format!("{path}/resolve"), &body).await
+        let explained = client.post(&format!("{path}/resolve"), &body).await?;
+        let holdings = explained["holdings"].as_array().into_iter().flatten();
+        for session in holdings.filter(|it| it["state"] == "node_removed").map(|it| &it["session"]) {
+            tell(&format!(
+                "warning: session {session} is not resolved; first run `quorate cluster expire {session}`"
+            ));
+        }
+        Ok(explained)
     }
 }
 

@@ -289,7 +289,7 @@ fn sentence(
     match leader {
         Some(leader) => text.push_str(&format!(" · leader {leader}")),
         None => text.push_str(
-            " · no leader: by default, requests fail with 503 after 2 s; admin changes are rejected",
+            " · no leader: by default, requests wait up to 10 s and then fail with 503; admin changes are rejected",
         ),
     }
     text

@@ -109,6 +109,10 @@ fn quorum(first: &Value, responses: &Responses, findings: &mut Findings) {
     let strength: VoterCount =
         members(first).filter(|member| member["is_voter"] == true).map(presence).collect();
     let leads = match leaders.iter().next() {
+        // A follower keeps naming a leader that has died.
+        _ if responses.values().all(|response| response["lease_left_ms"] == 0) => {
+            (Severity::Fail, "there is no quorum: no node that responds has a lease".to_owned())
+        }
         Some(Some(leader)) if leaders.len() == 1 => {
             (Severity::Ok, format!("all nodes agree that node {leader} is the leader"))
         }
@@ -160,12 +164,17 @@ fn latency(responses: &Responses, findings: &mut Findings) {
         })
     });
     let Some((percent, ms, limit, node, peer)) = measured.max() else { return };
-    let message = format!(
+    let mut message = format!(
         "a round trip from node {node} to node {peer} takes {ms} ms; the timeouts suit up to {limit} ms"
     );
+    let mut severity = severity_of(percent, ROUND_TRIP_WARN_PERCENT, 100);
+    if responses.values().filter_map(|it| it["round_trip_limit_ms"].as_u64()).any(|other| other != limit) {
+        message.push_str(", but differ between the nodes");
+        severity = severity.max(Severity::Warn);
+    }
     findings.add(
         "latency",
-        (severity_of(percent, ROUND_TRIP_WARN_PERCENT, 100), message),
+        (severity, message),
         "raise cluster.election_ms on all nodes (docs/cluster.md#run-in-three-regions)",
     );
 }
@@ -379,6 +388,22 @@ mod tests {
             found(&responses, &[]).0
         };
         assert_eq!([159, 160, 200].map(worst), [Severity::Ok, Severity::Warn, Severity::Fail]);
+    }
+
+    #[test]
+    fn different_timeouts_are_a_warning() {
+        let mut responses = [1, 2, 3].map(|node| response(node, 400));
+        responses[0]["round_trip_limit_ms"] = json!(138);
+        responses[1]["round_trip_limit_ms"] = json!(425);
+        responses[1]["members"][2]["round_trip_ms"] = json!(1);
+        assert_eq!(found(&responses, &[]).0, Severity::Warn);
+    }
+
+    #[test]
+    fn a_leader_that_renews_no_lease_is_no_quorum() {
+        let mut survivor = response(1, 9_000);
+        survivor["lease_left_ms"] = json!(0);
+        assert!(found(&[survivor], &[]).1.contains("there is no quorum"));
     }
 
     #[test]
