@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from support.load import HELD, SPENT, drain, one, retrying, spread
+from support.load import HELD, SPENT, drain, one, spread
 from support.wait import eventually
 
 WORTH = 50
@@ -25,7 +25,7 @@ def whole(explained):
 
 def run(nodes, key, model, **fields):
     async def both():
-        ends = await spread([node.async_sdk(key) for node in nodes], model, COUNT, retrying(one), **fields)
+        ends = await spread([node.async_sdk(key) for node in nodes], model, COUNT, **fields)
         await drain(nodes, key, model, **fields)
         return ends
 
@@ -129,7 +129,7 @@ def test_a_node_killed_in_the_middle_neither_overspends_nor_loses_more_than_it_h
 
     async def load():
         clients = [node.async_sdk(key) for node in own_cluster.nodes]
-        early = asyncio.create_task(spread(clients[:-1], "crash", 2, retrying(one), max_tokens=TOKENS_OUT))
+        early = asyncio.create_task(spread(clients[:-1], "crash", 2, max_tokens=TOKENS_OUT))
         await asyncio.to_thread(eventually, lambda: own_cluster.provider.stats()["requests"] >= 2)
         running = asyncio.create_task(spread(clients, "crash", COUNT, max_tokens=TOKENS_OUT))
         await asyncio.to_thread(eventually, lambda: own_cluster.provider.stats()["requests"] >= 5)

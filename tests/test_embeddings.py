@@ -6,7 +6,7 @@ import itertools
 import openai
 import pytest
 
-from support.load import HELD, SPENT, retrying
+from support.load import HELD, SPENT
 from support.wait import eventually
 
 LIMIT = 3_000
@@ -15,7 +15,6 @@ INPUTS = ["one text of some sixty-four bytes, or sixteen tokens for a model", ["
 AT_ONCE = 60
 
 
-@retrying
 async def embed(client, number, billed):
     """Sends one request; notes the tokens that the answer tells of, and says how it ended."""
     try:

@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from support.command import done, shown
-from support.load import HELD, SPENT, one, retrying, spread
+from support.load import HELD, SPENT, one, spread
 from support.wait import eventually
 
 WORTH, AT_ONCE, REPETITIONS = 10, 50, 20
@@ -59,7 +59,7 @@ def spend(cluster, model, tenant, kind, **says):
     for node in cluster.nodes:
         node.admin.get("/keys")
     clients = [node.async_sdk(tenant.key) for node in cluster.nodes]
-    ends = asyncio.run(spread(clients, ROUTE, AT_ONCE, retrying(one), **says or tenant.says(kind)))
+    ends = asyncio.run(spread(clients, ROUTE, AT_ONCE, **says or tenant.says(kind)))
     cluster.provider.wait_until_idle()
     assert set(ends) <= {"ok", HELD, REFUSED.get(kind, SPENT)}, ends
     return ends["ok"], len(cluster.provider.entries(model))
@@ -122,8 +122,7 @@ def test_a_new_end_user_with_each_request_is_refused_beyond_the_bound_and_known_
 
     async def ask(users):
         clients = [node.async_sdk(tenant.key) for node in cluster.nodes]
-        send = retrying(one)
-        return await asyncio.gather(*(send(clients[at % 3], ROUTE, user=user) for at, user in enumerate(users)))
+        return await asyncio.gather(*(one(clients[at % 3], ROUTE, user=user) for at, user in enumerate(users)))
 
     ends = asyncio.run(ask([f"u-{number}" for number in range(AT_ONCE)]))
     assert (ends.count("ok"), ends.count(refused)) == (3, AT_ONCE - 3), ends

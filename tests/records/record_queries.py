@@ -1,11 +1,9 @@
 """Sends requests, and reads their records and the spend reports back."""
 
-import time
 from decimal import Decimal
 
 import httpx
 
-from support.load import LATE, LATE_RETRIES
 from support.wait import eventually
 
 CHAT = "/v1/chat/completions"
@@ -30,13 +28,7 @@ def bearer(key):
 
 
 def post(url, key, path, body, headers=None):
-    """Sends a request, and repeats it if the node refuses it only because the leader is late."""
-    for _ in range(LATE_RETRIES):
-        response = HTTP.post(url + path, json=body, headers={**bearer(key), **(headers or {})})
-        if response.status_code != 503 or not any(late.split()[1] in response.text for late in LATE):
-            break
-        time.sleep(1)
-    return response
+    return HTTP.post(url + path, json=body, headers={**bearer(key), **(headers or {})})
 
 
 def chat(url, key, route, headers=None, **fields):

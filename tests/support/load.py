@@ -9,7 +9,6 @@ SPENT = "429 credit_balance_exhausted"
 HELD = "429 budget_held"
 # What a node on a slow machine says when the leader is late. Nothing is charged, so the request can be repeated.
 LATE = {"503 not_fresh", "503 quota_unavailable"}
-LATE_RETRIES = 10
 
 
 async def one(client, model, **fields):
@@ -22,22 +21,6 @@ async def one(client, model, **fields):
         return f"{error.status_code} {error.code}"
     except openai.APIConnectionError:
         return "broken"
-
-
-def retrying(send):
-    """Wraps a function like `one` so that it retries a `LATE` response, as an SDK does.
-
-    A node sends one when the ledger takes over half a second, so a test without retries depends on the machine's speed.
-    """
-
-    async def send_with_retries(*arguments, **fields):
-        for _ in range(LATE_RETRIES):
-            if (end := await send(*arguments, **fields)) not in LATE:
-                return end
-            await asyncio.sleep(1)
-        return await send(*arguments, **fields)
-
-    return send_with_retries
 
 
 async def spread(clients, model, count, send=one, **fields):
