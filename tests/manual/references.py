@@ -103,7 +103,7 @@ class Key:
 
     def meaning(self):
         """The first paragraph of the key's doc comment. A key without one is explained with its table."""
-        parent = self.path.split(".")[-2]
+        parent = f".{self.path}".split(".")[-2]
         text = next((form["description"] for form in self.own_forms if "description" in form), f"See `{parent}`.")
         return prose(text.partition("\n\n")[0])
 
@@ -112,15 +112,18 @@ def configuration(schema):
     root = Key("", schema, schema["definitions"])
     tops = sorted(root.children(), key=lambda top: (top.path != "node", top.path != "cluster", bool(top.items)))
     tables = [key for top in tops for key in (top, *(it for it in top.children() if it.path in OWN_SECTIONS))]
-    sections = []
-    for key in tables:
+    columns = ("Key", "Type", "Default", "Meaning")
+    values = [key for key in tables if not list(key.children())]
+    rows = [(f"`{it.path}`", it.type(), it.default(), it.meaning()) for it in values]
+    sections = ["### Before the first table\n\n" + table(columns, rows)]
+    for key in (it for it in tables if it not in values):
         heading = f"[[{key.path}]]" if key.items else f"[{key.path}]"
         rows = [
             (f"`{it.path.removeprefix(f'{key.path}.')}`", it.type(), it.default(), it.meaning())
             for it in key.descendants()
         ]
         text = "\n\n".join(prose(paragraph) for paragraph in key.introduction().split("\n\n"))
-        sections.append(f"### `{heading}`\n\n{text}\n\n" + table(("Key", "Type", "Default", "Meaning"), rows))
+        sections.append(f"### `{heading}`\n\n{text}\n\n" + table(columns, rows))
     return "\n".join(sections)
 
 

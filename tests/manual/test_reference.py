@@ -198,8 +198,8 @@ def documented_defaults():
     found = {}
     for section in re.split(r"\n#+ ", page("configuration.md")):
         for keys, _, default, _ in rows(section, "Key"):
-            table = quoted(section)[0].strip("[]")
-            found |= {f"{table}.{key}": default for key in quoted(keys)}
+            prefix = quoted(section)[0].strip("[]") + "." if section.startswith("`") else ""
+            found |= {prefix + key: default for key in quoted(keys)}
     return found
 
 

@@ -28,6 +28,7 @@ impl Rights {
             Change::UpdateKey { id, spec, .. } => {
                 let old = self.managed_key(catalog, *id)?;
                 self.ensure(spec.owner == old.spec.owner, "may not change a key's owner")?;
+                self.check_mode_of_updated_key(catalog, &old.spec, spec)?;
                 self.check_restricted(catalog, spec, &old.spec, true)
             }
             Change::RotateKey { id, .. } => {

@@ -1,10 +1,11 @@
 //! Decides how far a scoped role may change options, directly or through what a key inherits.
 //!
 //! Only an admin loosens `bounds.mode`. The rule ignores budgets, so it also holds for those that come later.
+//! A scoped role loosens `without_quorum` only up to that of its own key.
 
 use crate::rights::{Denied, Rights};
 use quorate_catalog::internal::{BoundOptions, ExtraChanges, Options};
-use quorate_catalog::{ApiKey, BoundMode, Catalog, Owner, Role, UserSpec};
+use quorate_catalog::{ApiKey, BoundMode, Catalog, KeySpec, Owner, Role, UserSpec, WithoutQuorum};
 use quorate_domain::Subject;
 
 impl Rights {
@@ -24,12 +25,47 @@ impl Rights {
         }
         self.check_inside(*subject != Subject::Cluster)?;
         // Without `..`, so that a new option does not compile until it has a rule here.
-        let Options { bounds: BoundOptions { mode } } = new;
+        let Options { bounds: BoundOptions { mode }, without_quorum } = new;
         let old = catalog.options_of(subject);
+        if *without_quorum != old.without_quorum {
+            // An unset mode may inherit any other, now or later.
+            let from = old.without_quorum.map_or(WithoutQuorum::Closed, Into::into);
+            self.check_quorum_mode(from, without_quorum.map_or(WithoutQuorum::Open, Into::into))?;
+        }
         self.ensure(
             looseness(*mode) <= looseness(old.bounds.mode),
             "may not set bounds.mode to estimate, or remove a strict one; ask an admin",
         )
+    }
+
+    fn check_quorum_mode(&self, from: WithoutQuorum, to: WithoutQuorum) -> Result<(), Denied> {
+        self.ensure(
+            to <= from.max(self.ceiling.without_quorum),
+            "may not let keys set or inherit a looser without_quorum than its own key has; ask an admin",
+        )
+    }
+
+    /// Checks that a key does not inherit a looser `without_quorum` by giving up its own.
+    pub(crate) fn check_mode_of_updated_key(
+        &self,
+        catalog: &Catalog,
+        old: &KeySpec,
+        new: &KeySpec,
+    ) -> Result<(), Denied> {
+        if new.without_quorum == WithoutQuorum::Closed && old.without_quorum != WithoutQuorum::Closed {
+            self.check_quorum_mode(old.without_quorum, inherited_quorum_mode(catalog, &new.owner))?;
+        }
+        Ok(())
+    }
+
+    /// Checks that a key of this owner inherits no looser `without_quorum` than the other keys of its user.
+    fn check_quorum_mode_of_owner(&self, catalog: &Catalog, owner: &Owner) -> Result<(), Denied> {
+        catalog.tenants_of(owner).user.map_or(Ok(()), |user| {
+            self.check_quorum_mode(
+                inherited_quorum_mode(catalog, &user.spec.parents()),
+                inherited_quorum_mode(catalog, owner),
+            )
+        })
     }
 
     /// Checks that the caller may unset the options of a team, as its deletion does.
@@ -40,7 +76,7 @@ impl Rights {
     ) -> Result<(), Denied> {
         self.ensure(
             self.check_options(catalog, team, &Options::default()).is_ok(),
-            "may not delete or offboard a team whose bounds.mode is strict; ask an admin",
+            "may not delete or offboard a team whose bounds.mode is strict or that limits without_quorum; ask an admin",
         )
     }
 
@@ -50,6 +86,7 @@ impl Rights {
             !sets_estimate(catalog, key),
             "may not rotate a key that sets bounds.mode to estimate; ask an admin",
         )?;
+        self.check_quorum_mode_of_owner(catalog, &key.spec.owner)?;
         if uses_estimates(catalog, key) {
             self.check_mode_of_new_key(catalog, &key.spec.owner)
         } else {
@@ -59,6 +96,7 @@ impl Rights {
 
     /// Checks that a new key does not spend a strict user's budgets through another team.
     pub(crate) fn check_mode_of_new_key(&self, catalog: &Catalog, owner: &Owner) -> Result<(), Denied> {
+        self.check_quorum_mode_of_owner(catalog, owner)?;
         let home = catalog.tenants_of(owner).user.map(|user| user.spec.parents());
         self.ensure(
             is_strict(catalog, owner) || home.is_none_or(|home| !is_strict(catalog, &home)),
@@ -69,26 +107,34 @@ impl Rights {
     /// Checks that writing a user brings estimates neither to the user's budgets nor to a new team's.
     pub(crate) fn check_mode_of_user(&self, catalog: &Catalog, user: &UserSpec) -> Result<(), Denied> {
         let (old, home) = (catalog.users().get(&user.name).map(|it| it.spec.parents()), user.parents());
+        // Budgets outlast their user, whose earlier team is not known.
+        let is_former = catalog.former_organisation(&Subject::User(user.name.clone())).is_some();
+        let before = old.as_ref().map(|old| inherited_quorum_mode(catalog, old));
+        if let Some(before) = before.or_else(|| is_former.then(|| self.strictest_quorum_mode(catalog))) {
+            self.check_quorum_mode(before, inherited_quorum_mode(catalog, &home))?;
+        }
         let loosens = match old {
             Some(old) if old.team == home.team => false,
             _ if is_strict(catalog, &home) => brings_estimates(catalog, user),
             Some(old) => is_strict(catalog, &old),
-            // Budgets outlast their user, whose earlier team is not known.
-            None => {
-                catalog.former_organisation(&Subject::User(user.name.clone())).is_some()
-                    && self.has_strict_tenant(catalog)
-            }
+            None => is_former && self.has_strict_tenant(catalog),
         };
         self.ensure(!loosens, "may not loosen bounds.mode by moving a user, or by creating one again")
     }
 
     fn has_strict_tenant(&self, catalog: &Catalog) -> bool {
         is_strict(catalog, self.scope.tenants())
-            || catalog.options().iter().any(|(subject, options)| {
-                matches!(subject, Subject::Team(_))
-                    && options.bounds.mode == Some(BoundMode::Strict)
-                    && self.scope.contains(catalog, subject)
-            })
+            || self.options_of_teams(catalog).any(|it| it.bounds.mode == Some(BoundMode::Strict))
+    }
+
+    fn strictest_quorum_mode(&self, catalog: &Catalog) -> WithoutQuorum {
+        let of_teams = self.options_of_teams(catalog).filter_map(|it| it.without_quorum).map(Into::into);
+        of_teams.fold(inherited_quorum_mode(catalog, self.scope.tenants()), Ord::min)
+    }
+
+    fn options_of_teams<'a>(&self, catalog: &'a Catalog) -> impl Iterator<Item = &'a Options> {
+        let of_teams = catalog.options().iter().filter(|(subject, _)| matches!(subject, Subject::Team(_)));
+        of_teams.filter(move |(subject, _)| self.scope.contains(catalog, subject)).map(|(_, options)| options)
     }
 }
 
@@ -99,6 +145,10 @@ const fn looseness(mode: Option<BoundMode>) -> u8 {
         None => 1,
         Some(_) => 2,
     }
+}
+
+fn inherited_quorum_mode(catalog: &Catalog, owner: &Owner) -> WithoutQuorum {
+    catalog.options_above(owner).find_map(|it| it.without_quorum).map(Into::into).unwrap_or_default()
 }
 
 fn is_strict(catalog: &Catalog, owner: &Owner) -> bool {

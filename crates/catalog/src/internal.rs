@@ -2,6 +2,6 @@
 
 pub use crate::cluster_level_constants::LEVEL_OPTIONS;
 pub use crate::command::extra_changes::{ExtraChanges, options_subject};
-pub use crate::options::{BoundOptions, OptionTable, Options};
+pub use crate::options::{BoundOptions, OptionTable, Options, QuorumMode};
 pub use crate::options_as_fields::{ListedOptions, add_options_to_schema, option_names};
 pub use crate::receiver::alert_kinds;

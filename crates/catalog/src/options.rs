@@ -2,10 +2,11 @@
 //!
 //! People see them as fields of their object. The catalogue keeps them in a table beside the specs.
 
+use crate::WithoutQuorum;
 use quorate_domain::Subject;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Options by their key, team, organisation or cluster.
 pub type OptionTable = BTreeMap<Subject, Options>;
@@ -17,6 +18,36 @@ pub struct Options {
     /// The settings that bound the cost of a request whose body does not show it.
     #[serde(skip_serializing_if = "is_default")]
     pub bounds: BoundOptions,
+    /// Whether a node that has lost its quorum still serves the keys below. The nearest value of team,
+    /// organisation and cluster applies to each key that is left at `closed`. See
+    /// `docs/budgets.md#serve-without-a-quorum`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<WithoutQuorum>")]
+    pub without_quorum: Option<QuorumMode>,
+}
+
+/// The treatment of a key's requests on a node that has lost its quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum QuorumMode {
+    /// The node rejects the requests, unless the key's team, organisation or cluster sets another mode.
+    Closed,
+    /// The node serves the requests as far as its grants cover them. It may admit a revoked key.
+    GrantOnly,
+    /// The node serves the requests at any cost, and reports the overspend later. It may admit a revoked key.
+    Open,
+    /// The node rejects the requests, whatever the key's tenants set.
+    AlwaysClosed,
+}
+
+impl From<QuorumMode> for WithoutQuorum {
+    fn from(mode: QuorumMode) -> Self {
+        match mode {
+            QuorumMode::Closed | QuorumMode::AlwaysClosed => Self::Closed,
+            QuorumMode::GrantOnly => Self::GrantOnly,
+            QuorumMode::Open => Self::Open,
+        }
+    }
 }
 
 /// The options under `bounds`.
@@ -47,6 +78,16 @@ impl Options {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         is_default(self)
+    }
+
+    /// Takes the options that a document does not name from the stored ones.
+    pub fn keep_unnamed(&mut self, Self { bounds, without_quorum }: Self, named: &BTreeSet<String>) {
+        if !named.contains("bounds") {
+            self.bounds = bounds;
+        }
+        if !named.contains("without_quorum") {
+            self.without_quorum = without_quorum;
+        }
     }
 }
 

@@ -14,6 +14,8 @@ type Fields = Map<String, Value>;
 
 /// The table of a key that has both options and fields of the released spec.
 const SHARED_TABLE: &str = "bounds";
+/// The field of a key that the released spec stores, except for the one value that the spec lacks.
+const SHARED_FIELD: (&str, &str) = ("without_quorum", "always_closed");
 
 static SCHEMA: LazyLock<Value> = LazyLock::new(|| {
     let settings = SchemaSettings::default().with(|it| it.inline_subschemas = true);
@@ -54,7 +56,11 @@ impl Options {
 
     /// Removes the options from a key, and returns them unvalidated.
     pub fn take_from_key(key: &mut Value) -> Value {
-        let mut taken = take_fields(key, option_names().filter(|name| *name != SHARED_TABLE));
+        let (field, value) = SHARED_FIELD;
+        let is_option =
+            key[field].as_str().is_some_and(|it| it.trim().replace('-', "_").eq_ignore_ascii_case(value));
+        let names = option_names().filter(|name| *name != SHARED_TABLE && (*name != field || is_option));
+        let mut taken = take_fields(key, names);
         if let Some(shared) = key.get_mut(SHARED_TABLE) {
             let names = properties(&SCHEMA["properties"][SHARED_TABLE]).map(|(name, _)| name.as_str());
             taken.insert(SHARED_TABLE.to_owned(), take_fields(shared, names).into());

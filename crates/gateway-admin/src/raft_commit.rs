@@ -8,7 +8,7 @@ use crate::error::AdminError;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use quorate_access::Denied;
 use quorate_audit::Note;
-use quorate_catalog::internal::ExtraChanges;
+use quorate_catalog::internal::{ExtraChanges, QuorumMode};
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_catalog::{
     AccessChange, Apply, Catalog, Change, Command, OrganisationSpec, Outcome, Rejection, Role, TeamSpec,
@@ -47,7 +47,7 @@ impl Admin {
     ) -> Result<Revision, AdminError> {
         let replica = self.replica()?;
         self.require_level(changes.iter().map(Change::level).max().unwrap_or(1))?;
-        self.require_level_of(extra)?;
+        self.validate_extra(extra)?;
         if !takes_access_away(&changes) || (changes.is_empty() && !extra.is_empty()) {
             disk_check::ensure_space(&replica.status())?;
         }
@@ -198,8 +198,17 @@ impl Admin {
         if needs > level { Err(AdminError::Level { level, needs }) } else { Ok(()) }
     }
 
-    /// Fails if the cluster cannot store those of the extra changes that would have an effect.
-    pub(crate) fn require_level_of(&self, extra: &ExtraChanges) -> Result<(), AdminError> {
+    /// Fails if an option does not suit its subject, or the cluster cannot store those of the extra changes that
+    /// would have an effect.
+    pub(crate) fn validate_extra(&self, extra: &ExtraChanges) -> Result<(), AdminError> {
+        let mut of_tenants = extra.options.iter().filter(|(subject, _)| !matches!(subject, Subject::Key(_)));
+        if let Some((tenant, _)) =
+            of_tenants.find(|(_, it)| it.without_quorum == Some(QuorumMode::AlwaysClosed))
+        {
+            return Err(AdminError::Body(format!(
+                "without_quorum of {tenant}: only a key can be always_closed; write closed"
+            )));
+        }
         let needs = self.replica()?.catalog().read().effective_changes(extra).level();
         self.require_level(needs)
     }

@@ -108,7 +108,7 @@ pub(crate) static ROUTES: &[Row] = routes! {
     /// `organisation` go inside `owner`, and `allowed_models` may be `"all"`.
     WriteKeys     post   "/keys", "Create a key":
         keys::create, [] NewKeyInput => 201 Key;
-    /// `effective_bounds_mode` is the `bounds.mode` that a client key sets or inherits.
+    /// `effective_bounds_mode` and `effective_without_quorum` are the modes that a client key sets or inherits.
     ReadUsage     get    "/keys/{id}", "Show a key":
         keys::show, [Read] () => 200 Key;
     /// A key that was read can be written back as it is. Its `revision` must then still be current.

@@ -2,15 +2,19 @@
 
 use super::Transaction;
 use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
-use crate::options::Options;
-use crate::{Expected, Object, ObjectId, OrganisationSpec, Rejection, Role, TeamSpec};
+use crate::options::{Options, QuorumMode};
+use crate::{ApiKey, Expected, Object, ObjectId, OrganisationSpec, Rejection, Role, TeamSpec};
 use quorate_domain::{KeyId, Name, Subject};
 use std::sync::Arc;
 
 impl Transaction<'_> {
     /// Replaces a subject's options. Its object gets a new revision, so that preconditions cover the options.
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other subject has options")]
-    pub(super) fn put_options(&mut self, subject: Subject, options: Options) -> Result<(), Rejection> {
+    pub(super) fn put_options(&mut self, subject: Subject, mut options: Options) -> Result<(), Rejection> {
+        // Only a key needs another word for `closed`.
+        if !matches!(subject, Subject::Key(_)) && options.without_quorum == Some(QuorumMode::AlwaysClosed) {
+            options.without_quorum = Some(QuorumMode::Closed);
+        }
         match &subject {
             Subject::Organisation(name) => self.renew::<OrganisationSpec>(name)?,
             Subject::Team(name) => self.renew::<TeamSpec>(name)?,
@@ -29,6 +33,10 @@ impl Transaction<'_> {
                 self.options.entry(subject).or_default();
             }
         }
+        let changes_a_tenant = self.options.iter().any(|(subject, new)| {
+            !matches!(subject, Subject::Key(_))
+                && new.without_quorum != self.catalog.options_of(subject).without_quorum
+        });
         for (subject, options) in std::mem::take(&mut self.options) {
             let table = Arc::make_mut(&mut self.catalog.options);
             if options.is_empty() {
@@ -36,6 +44,40 @@ impl Transaction<'_> {
             } else {
                 table.insert(subject, options);
             }
+        }
+        if !self.catalog.options.is_empty() {
+            self.record_inherited_modes(changes_a_tenant);
+        }
+    }
+
+    /// Raises [`ApiKey::loosest`] to what each key now inherits, so that its revocation names the nodes that may
+    /// go on serving it (G3).
+    #[expect(clippy::wildcard_enum_match_arm, reason = "keys inherit through no other object")]
+    fn record_inherited_modes(&mut self, mut affects_all: bool) {
+        let (catalog, mut keys) = (&*self.catalog, Vec::new());
+        for record in &self.undo_log {
+            match record {
+                UndoRecord::Key(id, _) => keys.extend(catalog.keys.get(id)),
+                UndoRecord::User(name, _) => keys.extend(catalog.keys_of_user(name)),
+                UndoRecord::Team(name, Some(old)) => {
+                    affects_all |= catalog
+                        .teams
+                        .get(name)
+                        .is_some_and(|new| new.spec.organisation != old.spec.organisation);
+                }
+                _ => {}
+            }
+        }
+        if affects_all {
+            keys = catalog.keys().values().collect();
+        }
+        let loosened =
+            keys.into_iter().filter(|key| key.role == Role::Client && !key.is_revoked()).filter_map(|key| {
+                let loosest = catalog.without_quorum(key);
+                (loosest > key.loosest).then(|| Arc::new(ApiKey { loosest, ..ApiKey::clone(key) }))
+            });
+        for key in loosened.collect::<Vec<_>>() {
+            self.catalog.keys.put(key.id, Some(key));
         }
     }
 
@@ -64,9 +106,12 @@ impl Transaction<'_> {
     fn renew_key(&mut self, id: KeyId, options: &Options) -> Result<(), Rejection> {
         let key = self.unrevoked_key(id, Expected::Any)?;
         // It would seem to apply to the keys that this one creates.
-        if key.role != Role::Client && options.bounds.mode.is_some() {
-            let problem =
-                "bounds.mode: only a client key has one; set it on the team or organisation".to_owned();
+        if key.role != Role::Client && !options.is_empty() {
+            let setting = match options.bounds.mode {
+                Some(_) => "bounds.mode: only a client key has one; set it",
+                None => "without_quorum: only a client key can be always_closed; set closed",
+            };
+            let problem = format!("{setting} on the team or organisation");
             return Err(Rejection::Invalid { object: ObjectId::Key(id), problem });
         }
         self.write_key(self.next_version(&key));

@@ -1,15 +1,16 @@
 //! Tests writing, inheriting and removing options.
 
 use crate::BoundMode::{self, Estimate, Strict};
-use crate::options::{BoundOptions, Options};
+use crate::options::{BoundOptions, Options, QuorumMode};
 use crate::test_fixtures::*;
-use crate::{Catalog, Change, Outcome, Role};
+use crate::{Catalog, Change, Outcome, Role, WithoutQuorum};
+use proptest::prelude::*;
 use quorate_domain::KeyId;
 
 fn write(catalog: &mut Catalog, changes: Vec<Change>, modes: &[(&str, Option<BoundMode>)]) -> bool {
-    let options = modes
-        .iter()
-        .map(|&(subject, mode)| (subject.parse().unwrap(), Options { bounds: BoundOptions { mode } }));
+    let options = modes.iter().map(|&(subject, mode)| {
+        (subject.parse().unwrap(), Options { bounds: BoundOptions { mode }, ..Options::default() })
+    });
     let (outcome, _) = catalog.apply_extended(at(2_000), command(changes), options.into());
     catalog.validate().unwrap();
     matches!(outcome, Outcome::Applied { .. })
@@ -68,4 +69,32 @@ fn options_outlast_released_writes_and_end_with_their_object() {
     assert_eq!(catalog.options().len(), 3);
     apply(&mut catalog, [revoke_key(7), delete_team("a"), delete_team("b"), put_team("b", None)]).unwrap();
     assert!(catalog.options().is_empty());
+}
+
+proptest! {
+    #[test]
+    fn a_key_remembers_the_loosest_mode_that_it_ever_inherited(steps in prop::collection::vec((0..7_usize, 0..4_usize), 0..12)) {
+        const SUBJECTS: [&str; 5] = ["key:7", "team:red", "team:blue", "org:acme", "cluster"];
+        let mut catalog = with_key();
+        apply(&mut catalog, [put_team("blue", Some("acme")), put_user("ann", None, Some("red"))]).unwrap();
+        let (mut set, mut team, mut is_in_acme, mut loosest) = ([None; 5], 1, [true; 3], WithoutQuorum::Closed);
+        for (step, choice) in steps {
+            if let Some(subject) = SUBJECTS.get(step) {
+                let mode = [None, Some(QuorumMode::Closed), Some(QuorumMode::GrantOnly), Some(QuorumMode::Open)][choice];
+                set[step] = if step == 0 { mode.and(Some(QuorumMode::AlwaysClosed)) } else { mode };
+                let options = Options { without_quorum: set[step], ..Options::default() };
+                catalog.apply_extended(at(2_000), command([]), [(subject.parse().unwrap(), options)].into());
+            } else if step == 5 {
+                team = 1 + choice % 2;
+                apply(&mut catalog, [put_user("ann", None, SUBJECTS[team].strip_prefix("team:"))]).unwrap();
+            } else {
+                is_in_acme[2] = choice > 1;
+                apply(&mut catalog, [put_team("blue", is_in_acme[2].then_some("acme"))]).unwrap();
+            }
+            let nearest = set[0].or(set[team]).or(set[3].filter(|_| is_in_acme[team])).or(set[4]);
+            let (expected, key) = (nearest.map(WithoutQuorum::from).unwrap_or_default(), catalog.key(KeyId::new(7)).unwrap());
+            loosest = loosest.max(expected);
+            prop_assert_eq!((catalog.without_quorum(&key), key.loosest), (expected, loosest), "G3");
+        }
+    }
 }

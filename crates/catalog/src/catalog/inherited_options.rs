@@ -2,7 +2,7 @@
 
 use crate::command::extra_changes::ExtraChanges;
 use crate::options::{BoundMode, OptionTable, Options};
-use crate::{ApiKey, Catalog, Owner};
+use crate::{ApiKey, Catalog, Owner, WithoutQuorum};
 use quorate_domain::Subject;
 use std::sync::Arc;
 
@@ -10,12 +10,26 @@ impl Catalog {
     /// Returns the nearest `bounds.mode` of a key, its team, its organisation and the cluster.
     #[must_use]
     pub fn bound_mode(&self, key: &ApiKey) -> BoundMode {
+        self.nearest(key, |it| it.bounds.mode).unwrap_or_default()
+    }
+
+    /// Returns a key's `without_quorum`. A key that is left at `closed` inherits it like `bounds.mode`.
+    #[must_use]
+    pub fn without_quorum(&self, key: &ApiKey) -> WithoutQuorum {
+        match key.spec.without_quorum {
+            WithoutQuorum::Closed => {
+                self.nearest(key, |it| it.without_quorum).map(Into::into).unwrap_or_default()
+            }
+            own @ (WithoutQuorum::GrantOnly | WithoutQuorum::Open) => own,
+        }
+    }
+
+    fn nearest<T>(&self, key: &ApiKey, option: impl Fn(&Options) -> Option<T>) -> Option<T> {
         if self.options.is_empty() {
-            return BoundMode::default();
+            return None;
         }
         let own = self.options.get(&Subject::Key(key.id));
-        let mut nearest_first = own.into_iter().chain(self.options_above(&key.spec.owner));
-        nearest_first.find_map(|it| it.bounds.mode).unwrap_or_default()
+        own.into_iter().chain(self.options_above(&key.spec.owner)).find_map(option)
     }
 
     /// Returns the options of an owner's team, its organisation and the cluster, in that order.

@@ -22,8 +22,8 @@ pub struct ApiKey {
     pub state: KeyState,
     /// The digest of the current secret.
     pub digest: Digest,
-    /// The most permissive [`WithoutQuorum`] setting of any version of the key. A partitioned node may still
-    /// use an old version.
+    /// The most permissive [`WithoutQuorum`] that the key has ever set or inherited. A partitioned node may
+    /// still use an old version.
     pub loosest: WithoutQuorum,
     /// The revision that wrote this version.
     pub revision: Revision,

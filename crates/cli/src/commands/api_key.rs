@@ -199,9 +199,13 @@ pub(crate) struct KeyFields {
 /// The treatment of a key's requests on a node that cannot know whether the key was revoked.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum WithoutQuorum {
-    /// Reject them.
+    /// Reject them, unless the key's team, organisation or cluster sets another mode.
     Closed,
+    /// Reject them, whatever those set.
+    #[value(alias = "always_closed")]
+    AlwaysClosed,
     /// Serve them while the node's grants last. A revoked key may be accepted indefinitely.
+    #[value(alias = "grant_only")]
     GrantOnly,
     /// Serve them even beyond their budgets, and report the overspend later. A revoked key may be accepted
     /// indefinitely.
@@ -212,8 +216,10 @@ pub(crate) enum WithoutQuorum {
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum OnRevocation {
     /// Let them finish.
+    #[value(alias = "finish_streams")]
     FinishStreams,
     /// End them with an error within `limits.revocation_bound_ms`.
+    #[value(alias = "cut_streams")]
     CutStreams,
 }
 
@@ -285,6 +291,16 @@ const WRITABLE_FIELDS: [&str; 19] = [
 const SHOWN_ONCE: &str = "this is the only time the secret is shown";
 
 impl KeyFields {
+    fn warn_if_not_closed(&self, written: &Value) {
+        if matches!(self.without_quorum, Some(WithoutQuorum::Closed))
+            && let Some(mode) = written["effective_without_quorum"].as_str().filter(|it| *it != "closed")
+        {
+            tell(&format!(
+                "warning: the key inherits {mode}; to prevent that, use --without-quorum always-closed"
+            ));
+        }
+    }
+
     fn given(&self) -> FieldMap {
         let owner = FieldMap::default()
             .with("organisation", self.organisation.clone())
@@ -351,6 +367,7 @@ impl KeyVerb {
                 if let Some(Value::String(warning)) = warning {
                     tell(&format!("warning: {warning}"));
                 }
+                fields.warn_if_not_closed(&created);
                 tell(SHOWN_ONCE);
             }
             Self::List { search } => {
@@ -369,6 +386,7 @@ impl KeyVerb {
             Self::Set { key, fields } => {
                 let key = set(client, &key, fields.given().into_map()).await?;
                 output.show(&readable(&key, client, output).await);
+                fields.warn_if_not_closed(&key);
             }
             Self::Rotate { key, overlap } => {
                 let id = key.resolve(client).await?;
@@ -391,6 +409,7 @@ impl WithoutQuorum {
     const fn api_name(self) -> &'static str {
         match self {
             Self::Closed => "closed",
+            Self::AlwaysClosed => "always_closed",
             Self::GrantOnly => "grant_only",
             Self::Open => "open",
         }
@@ -426,6 +445,7 @@ fn reword(key: &mut Value) {
     drop_switches_that_are_off(key);
     let defaults = [
         ("/without_quorum", "closed"),
+        ("/effective_without_quorum", "closed"),
         ("/on_revocation", "finish_streams"),
         ("/end_user", "optional"),
         ("/class", "interactive"),

@@ -10,7 +10,7 @@ use crate::read_input_file;
 use crate::support::confirm_plan::{PlanOptions, PlanOutcome};
 use crate::support::crud_subcommands::overlay;
 use crate::support::key_labels::with_labels;
-use crate::support::option_flags::OptionFlags;
+use crate::support::option_flags::TenantOptionFlags;
 use crate::support::readable_values::show_settings;
 use clap::{Args, Subcommand};
 use quorate_domain::Secret;
@@ -43,7 +43,7 @@ pub(crate) enum ClusterVerb {
     ///
     /// Only the options that you give are changed.
     #[command(alias = "set")]
-    Settings(OptionFlags),
+    Settings(TenantOptionFlags),
     /// List recent membership changes, newest first.
     Events,
     /// Hand leadership to another voter, and wait until it leads.
@@ -128,7 +128,7 @@ impl ClusterVerb {
     }
 }
 
-async fn settings(client: &Client, output: &Output, flags: &OptionFlags) -> Result<(), CliError> {
+async fn settings(client: &Client, output: &Output, flags: &TenantOptionFlags) -> Result<(), CliError> {
     let (path, given) = ("/cluster/settings", flags.given().into_map());
     let mut settings = client.get(path).await?;
     if let Some(fields) = settings.as_object_mut().filter(|_| !given.is_empty()) {

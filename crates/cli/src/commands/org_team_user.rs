@@ -3,7 +3,7 @@
 use crate::output::Column;
 use crate::support::crud_subcommands::{FieldMap, Fields, listed};
 use crate::support::mcp_access_flag::McpAccessFlag;
-use crate::support::option_flags::OptionFlags;
+use crate::support::option_flags::TenantOptionFlags;
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -61,7 +61,7 @@ pub(crate) struct OrganisationFields {
     #[arg(long, value_name = "FACTOR", allow_hyphen_values = true)]
     markup: Option<String>,
     #[command(flatten)]
-    options: OptionFlags,
+    options: TenantOptionFlags,
 }
 
 /// The fields of a team.

@@ -2,6 +2,7 @@
 
 use crate::support::crud_subcommands::FieldMap;
 use clap::Args;
+use clap::builder::PossibleValue;
 
 #[derive(Args)]
 pub(crate) struct OptionFlags {
@@ -18,4 +19,31 @@ impl OptionFlags {
     pub(crate) fn given(&self) -> FieldMap {
         FieldMap::default().nested("bounds", FieldMap::default().with("mode", self.bounds_mode.clone()))
     }
+}
+
+/// The flags of a team, an organisation or the cluster. A key has a `--without-quorum` of its own.
+#[derive(Args)]
+pub(crate) struct TenantOptionFlags {
+    /// How a node without a quorum treats the requests of its keys.
+    ///
+    /// The nearest value of team, organisation and cluster applies to each key that is left at `closed`. `-` unsets
+    /// the mode. See `docs/budgets.md#serve-without-a-quorum`.
+    #[arg(long, value_name = "MODE", value_parser = quorum_modes(), ignore_case = true, help_heading = "Outages")]
+    without_quorum: Option<String>,
+    #[command(flatten)]
+    common: OptionFlags,
+}
+
+impl TenantOptionFlags {
+    pub(crate) fn given(&self) -> FieldMap {
+        let mode = self
+            .without_quorum
+            .as_ref()
+            .map(|it| it.to_ascii_lowercase().replace("grant-only", "grant_only"));
+        self.common.given().with("without_quorum", mode)
+    }
+}
+
+fn quorum_modes() -> [PossibleValue; 4] {
+    ["closed".into(), PossibleValue::new("grant-only").alias("grant_only"), "open".into(), "-".into()]
 }

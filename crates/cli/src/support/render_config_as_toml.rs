@@ -10,14 +10,15 @@ pub(crate) fn render(config: &Value) -> String {
     // A plain key must come before every header.
     tables.sort_by_key(|(name, it)| {
         (
-            it.as_array().is_none_or(|items| !items.is_empty()),
+            it.as_array().map_or(it.is_object(), |items| !items.is_empty()),
             OBJECT_TABLES.iter().position(|table| table == name),
         )
     });
     let blocks = tables.into_iter().map(|(name, value)| match value.as_array() {
         Some(items) if items.is_empty() => format!("{name} = []\n"),
         Some(items) => items.iter().map(|item| block(&format!("[[{name}]]"), item)).collect(),
-        None => block(&format!("[{name}]"), value),
+        None if value.is_object() => block(&format!("[{name}]"), value),
+        None => line((name, value)).unwrap_or_default(),
     });
     blocks.collect::<String>().trim().to_owned()
 }
@@ -25,9 +26,12 @@ pub(crate) fn render(config: &Value) -> String {
 fn block(header: &str, object: &Value) -> String {
     let mut fields: Vec<_> = object.as_object().into_iter().flatten().collect();
     fields.sort_by_key(|(name, _)| FIRST.iter().position(|first| first == name).unwrap_or(FIRST.len()));
-    let line = |(name, value): (&String, &Value)| Some(format!("{name} = {}\n", to_toml(value)?));
     let lines: String = fields.into_iter().filter_map(line).collect();
     format!("\n{header}\n{lines}")
+}
+
+fn line((name, value): (&String, &Value)) -> Option<String> {
+    Some(format!("{name} = {}\n", to_toml(value)?))
 }
 
 /// Converts JSON to TOML, without nulls. A number that TOML cannot hold becomes a string, which is parsed to

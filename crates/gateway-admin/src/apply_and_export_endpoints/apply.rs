@@ -65,10 +65,14 @@ pub(crate) async fn apply_document(
     ApplyQuery { dry_run, prune, revoke_keys, keep_existing }: ApplyQuery,
     body: JsonBody,
 ) -> Result<Value, AdminError> {
-    let ApplyRequest { objects, limits, extra, mut tables } = blocking(|| ApplyRequest::read(body)).await?;
+    let ApplyRequest { objects, limits, mut extra, mut tables } =
+        blocking(|| ApplyRequest::read(body)).await?;
     tables.retain(|table| revoke_keys || table != "keys");
     let providers: Vec<_> = objects.providers.iter().map(|it| it.name.clone()).collect();
     admin.catch_up().await?;
+    if let Some(options) = extra.options.get_mut(&Subject::Cluster) {
+        options.keep_unnamed(admin.replica()?.catalog().read().options_of(&Subject::Cluster), &tables);
+    }
     for (at, receiver) in objects.receivers.iter().enumerate() {
         validate_receiver(admin, receiver, &format!("receivers[{at}].")).await?;
     }
@@ -76,7 +80,7 @@ pub(crate) async fn apply_document(
     let document = Arc::new((objects, extra, limits, prune.then_some(tables)));
     let (mut catalog, mut budgets) = plan_document(admin, &document, keep_existing).await?;
     for changes in [&catalog.objects, &catalog.steps] {
-        admin.require_level_of(&catalog.extra_for(changes))?;
+        admin.validate_extra(&catalog.extra_for(changes))?;
     }
     catalog.warnings.extend((!catalog.transfers.is_empty()).then(|| TRANSFERS.to_owned()));
     if !catalog.transfers.is_empty() && !dry_run {

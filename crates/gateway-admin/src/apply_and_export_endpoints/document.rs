@@ -104,7 +104,7 @@ pub(crate) struct ApplyRequest {
     /// The options of the tenants, and those of the cluster if the body has any of their tables.
     #[serde(skip)]
     pub(super) extra: ExtraChanges,
-    /// The tables that the body has, even if they are empty.
+    /// The tables and the cluster's options that the body has, even if they are empty.
     #[serde(skip)]
     pub(super) tables: BTreeSet<String>,
 }
@@ -124,12 +124,13 @@ pub(super) struct KeysAndBudgets {
 impl ApplyRequest {
     /// Reads the two parts separately, because serde names neither paths nor unknown fields of flattened structs.
     pub(super) fn read(body: JsonBody) -> Result<Self, AdminError> {
-        let names_cluster = option_names().any(|name| body.has(name));
+        let named: Vec<_> = option_names().filter(|name| body.has(name)).map(str::to_owned).collect();
+        let names_cluster = !named.is_empty();
         let mut body = body.normalized::<Self>()?;
         let cluster: Options = deserialize(Options::take(&mut body))?;
         let listed: ListedOptions = deserialize(ListedOptions::take(&mut body))?;
         let fields: Map<_, _> = deserialize(body)?;
-        let tables = fields.keys().cloned().collect();
+        let tables = fields.keys().cloned().chain(named).collect();
         let (limits, objects) =
             fields.into_iter().partition(|(name, _)| ["keys", "budgets", "spent"].contains(&name.as_str()));
         let objects: Document = deserialize(Value::Object(objects))?;

@@ -2,7 +2,7 @@
 
 use crate::budgets::parse_definition::NewBudget;
 use crate::catalog::key_request_bodies::parse_expiry;
-use quorate_catalog::internal::add_options_to_schema;
+use quorate_catalog::internal::{QuorumMode, add_options_to_schema};
 use quorate_catalog::{
     AllowedModels, BoundPolicy, Catalog, Digest, EndUserPolicy, KeyClass, KeySpec, MalformedKey, McpAccess,
     OnRevocation, Owner, Role, Text, WithoutQuorum,
@@ -44,9 +44,11 @@ pub struct KeyEntry {
     pub expires_at: Option<String>,
     /// Whether the key is disabled. If this is omitted, an existing key stays enabled or disabled.
     pub disabled: Option<bool>,
-    /// Whether a node that has lost its quorum still serves the key. With `closed`, it does not. With
-    /// `grant_only`, it serves as far as its grants cover, and with `open` it may overspend. See
+    /// Whether a node that has lost its quorum still serves the key. With `grant_only`, it serves as far as its
+    /// grants cover, and with `open` it may overspend. `closed` takes the mode of the key's team, organisation
+    /// or cluster, if they set one, and `always_closed` does not. See
     /// `docs/budgets.md#serve-without-a-quorum`.
+    #[schemars(with = "QuorumMode")]
     pub without_quorum: WithoutQuorum,
     /// How revoking the key affects its open streams. With `finish_streams`, they run to their end. With
     /// `cut_streams`, they end with an error.

@@ -5,7 +5,7 @@ use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::budgets::crud::{remove_key_budgets, store_key_budgets};
 use crate::budgets::parse_definition::NewBudget;
 use crate::catalog::find_keys_by_creator::CreatedKeys;
-use crate::catalog::key_json::{EFFECTIVE_MODE, READ_ONLY, inherited_fields, search_text, to_json};
+use crate::catalog::key_json::{EFFECTIVE_MODES, READ_ONLY, inherited_fields, search_text, to_json};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::list_filters::KeyQuery;
 use crate::catalog::revocation_barrier::await_revocation;
@@ -78,7 +78,7 @@ pub(crate) async fn create(
         let subject = Subject::Key(id);
         let extra = ExtraChanges::from([(subject.clone(), options.clone())]);
         caller.rights.check_extra_changes(&admin.replica()?.catalog().read(), &extra)?;
-        admin.require_level_of(&extra)?;
+        admin.validate_extra(&extra)?;
         let budgets = budgets
             .iter()
             .map(|budget| budget.spec_for(subject.clone()))
@@ -135,7 +135,9 @@ pub(crate) async fn set(
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
     let mut read_at = take_read_only_fields(&admin, &caller, id, &mut body).await?;
-    body.take(EFFECTIVE_MODE);
+    for name in EFFECTIVE_MODES {
+        body.take(name);
+    }
     let extra = ExtraChanges::from([(Subject::Key(id), body.take_options(Options::take_from_key)?)]);
     // An older client does not know `mcp`. Without its list, the key would get all that its tenants have.
     let keeps_mcp = !body.has("mcp");

@@ -37,15 +37,17 @@ pub(super) const READ_ONLY: [&str; 9] = [
     "updated_at",
 ];
 
-/// The field with the `bounds.mode` that a client key sets or inherits. An update ignores it.
-pub(super) const EFFECTIVE_MODE: &str = "effective_bounds_mode";
+/// The fields with the modes that a client key sets or inherits. An update ignores them.
+pub(super) const EFFECTIVE_MODES: [&str; 2] = ["effective_bounds_mode", "effective_without_quorum"];
 
 pub(super) fn to_json(key: &ApiKey, catalog: &Catalog, level: u32, now: LogTime) -> Value {
     let (state, until, revoked_at) = state(key, catalog, now);
     let mut object = catalog.options_of(&Subject::Key(key.id)).added_to(settings(&key.spec));
     // Below that level, the key may be written back to an older node, which rejects the field.
     if level >= LEVEL_OPTIONS && key.role == Role::Client && !key.is_revoked() {
-        object[EFFECTIVE_MODE] = json!(catalog.bound_mode(key));
+        let [bounds, without_quorum] = EFFECTIVE_MODES;
+        object[bounds] = json!(catalog.bound_mode(key));
+        object[without_quorum] = json!(catalog.without_quorum(key));
     }
     let references = [
         ("created_by", key.spec.created_by.as_ref().map(|it| it.subject())),

@@ -2,7 +2,7 @@
 
 use crate::budgets::parse_definition::NewBudget;
 use crate::error::AdminError;
-use quorate_catalog::internal::add_options_to_schema;
+use quorate_catalog::internal::{QuorumMode, add_options_to_schema};
 use quorate_catalog::{
     AllowedModels, BoundPolicy, EndUserPolicy, KeyClass, KeySpec, McpAccess, OnRevocation, Owner, Role, Text,
     WithoutQuorum,
@@ -25,6 +25,7 @@ pub(crate) struct KeyInput {
     expires_at: Option<String>,
     /// The expiry relative to now. Excludes `expires_at`.
     expires_in_ms: Option<Span>,
+    #[schemars(with = "QuorumMode")]
     without_quorum: WithoutQuorum,
     on_revocation: OnRevocation,
     tags: Tags,
@@ -63,6 +64,7 @@ pub(crate) struct NewKeyInput {
     allowed_models: AllowedModelsInput,
     expires_at: Option<String>,
     expires_in_ms: Option<Span>,
+    #[schemars(with = "QuorumMode")]
     without_quorum: WithoutQuorum,
     on_revocation: OnRevocation,
     tags: Tags,

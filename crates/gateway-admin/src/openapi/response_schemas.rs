@@ -7,7 +7,7 @@ use crate::catalog::resolve_provider_definition::ProviderInput;
 use crate::node_traits::alert_sender::{FileReceiver, TestDelivery};
 use quorate_catalog::{
     BoundMode, Dialect, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, Owner, PromptMessage,
-    ReceiverSpec, Role, RouteSpec, TeamSpec, UserSpec, Weights,
+    ReceiverSpec, Role, RouteSpec, TeamSpec, UserSpec, Weights, WithoutQuorum,
 };
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
@@ -70,7 +70,7 @@ objects! {
     Key: KeyInput + Versioned {
         id: u64, role: Role, state: String, old_secret_valid_until revoked_at: Text;
         secret warning: String, withdrawn: Withdrawn, disabled_by: Role, dependent_keys running_keys: Vec<KeySummary>,
-        effective_bounds_mode: BoundMode
+        effective_bounds_mode: BoundMode, effective_without_quorum: WithoutQuorum
     }
     KeySummary { id: u64, label: Text, role: Role, owner: Owner }
     BudgetSummary { id: u64, subject: String }

@@ -106,8 +106,8 @@ impl ClusterInit {
         for subject in differing {
             tracing::warn!(
                 %subject,
-                "ignoring a bounds.mode in the configuration file that differs from the stored one: to change \
-                 it, run `quorate apply` with the file"
+                "ignoring a bounds.mode or without_quorum in the configuration file that differs from the \
+                 stored one: to change it, run `quorate apply` with the file"
             );
         }
         Ok(())
@@ -256,7 +256,10 @@ async fn apply_changes(
 /// Rejects a file that uses a setting which the cluster cannot store before `upgrade finalize`.
 fn check_level(changes: &[Change], extra: &ExtraChanges, level: u32) -> Result<(), InitialStateRejected> {
     let released = changes.iter().map(|change| (format!("`{change}` uses a setting that"), change.level()));
-    let options = extra.options.keys().map(|subject| (format!("bounds.mode of {subject}"), extra.level()));
+    let options = extra.options.iter().map(|(subject, options)| {
+        let name = if options.bounds.mode.is_some() { "bounds.mode" } else { "without_quorum" };
+        (format!("{name} of {subject}"), extra.level())
+    });
     let mut all = released.chain(options);
     let Some((setting, needs)) = all.find(|(_, needs)| *needs > level) else { return Ok(()) };
     Err(InitialStateRejected(format!(

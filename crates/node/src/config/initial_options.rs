@@ -51,7 +51,11 @@ impl InitialOptions {
 
     /// Returns the subjects whose stored options differ from those that the file sets.
     pub(crate) fn differing_in(&self, catalog: &Catalog) -> Vec<Subject> {
-        catalog.effective_changes(&self.declared(catalog).into()).options.into_keys().collect()
+        let differs = |(subject, declared): &(Subject, Options)| {
+            let stored = serde_json::json!(catalog.options_of(subject));
+            declared.added_to(stored.clone()) != stored
+        };
+        self.declared(catalog).into_iter().filter(differs).map(|(subject, _)| subject).collect()
     }
 
     /// Returns the options by subject, except those of revoked keys.

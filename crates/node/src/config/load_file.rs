@@ -26,7 +26,7 @@ pub const OBJECT_TABLES: [&str; 12] = [
     "budgets",
 ];
 const PROBLEMS_MAX: usize = 100;
-const OPTIONS_WOULD_BE_LOST: &str = "bounds.mode cannot be kept in `Settings`; use `ConfigFile::settings_and_options` \
+const OPTIONS_WOULD_BE_LOST: &str = "inherited modes cannot be kept in `Settings`; use `ConfigFile::settings_and_options` \
     and `quorate_node::internal::serve_with_options`, or set the mode through the admin API";
 const NODE_OPTIONS_WOULD_BE_LOST: &str = "keys that are newer than 0.3.0 cannot be kept in `Settings`; use \
     `ConfigFile::settings_and_options` and `quorate_node::internal::serve_with_options`";

@@ -39,6 +39,12 @@ pub(super) fn commands() -> Vec<(&'static str, Command)> {
 }
 
 pub(super) fn check(samples: &mut Samples) {
+    let modes =
+        [("cluster", "open"), ("org:o", "closed"), ("team:t", "grant_only"), ("key:50", "always_closed")]
+            .map(|(subject, mode)| (subject.parse().unwrap(), read(json!({ "without_quorum": mode }))));
+    let command = Command::ExtendedCatalog(apply(vec![]), OptionTable::from(modes).into(), Note::default());
+    samples.check("v5_quorum_modes", Kind::Entry, &command);
+
     let script = tenancy_samples::founding_at(5).chain(commands().into_iter().map(|(_, command)| command));
     let sections: BTreeMap<String, Bytes> =
         samples.read("v5_state", Kind::StateV4, || snapshot_state_samples::after(script).freeze().1.encode());

@@ -76,6 +76,13 @@ const bounds = (unset) => ({
   },
 });
 
+/** @type {(unset: string) => Layout} */
+const withoutQuorum = (unset) => ({
+  isRare: true,
+  unset,
+  hint: "For keys that set no mode of their own. A node that is cut off serves Grant only within the budgets, and Open beyond them. It may then accept a revoked key.",
+});
+
 /** @returns {Record<string, Layout>} */
 const tenant = () => ({
   name: NAME,
@@ -88,12 +95,16 @@ const tenant = () => ({
   guardrails: { ...GUARDRAILS, isRare: true },
   markup: { label: "Mark-up", isRare: true },
   bounds: bounds("Inherited"),
+  without_quorum: withoutQuorum("Inherited"),
   disabled_by: HIDDEN,
 });
 
 /** @type {Record<string, () => Record<string, Layout>>} */
 export const LAYOUTS = {
-  cluster: () => ({ bounds: { ...bounds("Default (strict)"), isRare: false } }),
+  cluster: () => ({
+    bounds: { ...bounds("Default (strict)"), isRare: false },
+    without_quorum: { ...withoutQuorum("Default (closed)"), isRare: false },
+  }),
   organisation: () => ({ ...tenant(), mcp: toolAccess("Those given to its teams or keys") }),
   team: tenant,
   user: () => ({ ...tenant(), allowed_models: { ...MODELS, unset: "All that their team may use" } }),
@@ -270,6 +281,10 @@ export const LAYOUTS = {
       passthrough: { from: "/providers", isRare: true },
       read_bodies: { isRare: true, hint: "Whether the key's role may read recorded prompts and responses." },
       bounds: bounds("Inherited"),
+      without_quorum: {
+        isRare: true,
+        hint: "Whether a node that is cut off serves the key. Closed takes the mode of its team, organisation or cluster, and Always closed does not.",
+      },
       expires_in_ms: HIDDEN,
       created_by: HIDDEN,
       stopped_by: HIDDEN,

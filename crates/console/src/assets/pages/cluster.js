@@ -64,10 +64,10 @@ async function settings() {
       load,
       save: (send, body) => send("PUT", "/cluster/settings", body),
     });
-  const { bounds } = await load();
+  const { bounds, without_quorum } = await load();
   return card(
     "Settings that tenants and keys inherit",
-    facts({ "Cost bounds": words(bounds?.mode ?? "strict") }),
+    facts({ "Cost bounds": words(bounds?.mode ?? "strict"), "Without quorum": words(without_quorum ?? "closed") }),
     changeButton("Edit", "configure", edit),
   );
 }

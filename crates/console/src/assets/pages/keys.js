@@ -148,6 +148,7 @@ async function detail(id) {
     isClient && limitsCard([`key:${id}`, ...subjectsOf(owner), ...new Set(tags)]),
     settingsCard("key", key, ["label"], {
       "Cost bounds in effect": key.effective_bounds_mode && words(key.effective_bounds_mode),
+      "Without quorum, in effect": key.effective_without_quorum && words(key.effective_without_quorum),
       "Stopped by": stopper,
       Created: fullTime(key.created_at),
       "Created by": creator,
