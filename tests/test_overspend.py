@@ -236,16 +236,14 @@ def test_what_overspending_would_make_wrong_is_refused_on_a_node_that_is_cut_off
         before = len(own_cluster.provider.entries())
         once = {"extra_headers": {"idempotency-key": "once"}}
         assert ask(survivor, key, **once) == ["503 idempotency_unavailable"], "it could be executed twice"
-        new = {"extra_headers": {"x-quorate-end-user": "never-seen"}}
-        assert ask(survivor, key, **new) == ["503 quota_unavailable"], "he would be limited by nothing"
         assert len(own_cluster.provider.entries()) == before
         assert [*ask(survivor, key), *ask(survivor, key, **seen)] == ["ok"] * 2, "others go on"
 
 
 @pytest.mark.timeout(240)
-def test_a_node_that_was_restarted_without_a_majority_serves_nobody(own_cluster):
+def test_a_node_that_was_restarted_without_a_majority_serves_nobody_from_grants(own_cluster):
     own_cluster.serve("chat")
-    key = own_cluster.admin.key(budgets=[{"unit": "requests", "limit": 1_000}], without_quorum="open")
+    key = own_cluster.admin.key(budgets=[{"unit": "requests", "limit": 1_000}], without_quorum="grant_only")
     assert ask(own_cluster.nodes[0], key) == ["ok"]
     with others_stopped(own_cluster) as survivor:
         survivor.kill()

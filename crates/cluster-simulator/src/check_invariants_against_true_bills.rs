@@ -252,7 +252,8 @@ impl Checker {
         };
         let overrun = account.overrun().get().max(self.by_holding.iter().map(excess).sum());
         let beyond = overrun + account.overspend().get();
-        let unreported = self.overspending.unreported(budget, ledger);
+        let sources = self.copies.sources_of(budget).into_iter();
+        let unreported: u64 = sources.map(|id| self.overspending.unreported(id, ledger)).sum();
         i128::from(found.limit_at(ledger.time()).get()) - gone - closed - i128::from(beyond + unreported)
     }
 
@@ -322,7 +323,7 @@ impl Checker {
         (all, members): (&[NodeId], &BTreeSet<NodeId>),
         loses_nothing: bool,
     ) {
-        let overspent = self.overspending.check(ledger, all, |node| self.lost.contains(&node));
+        let overspent = self.overspend_by_budget(ledger).check(ledger, all, |node| self.lost.contains(&node));
         overspent.unwrap_or_else(|broken| self.violate(&broken.id, broken.what));
         let admitted = self.rates.check(ledger);
         admitted.unwrap_or_else(|broken| self.violate(&broken.id, broken.what));
@@ -374,6 +375,12 @@ impl Checker {
         }
     }
 
+    /// Returns the true overspend, with that of each end user at their latest copies.
+    pub(crate) fn overspend_by_budget(&mut self, ledger: &Ledger) -> OverspendOracle {
+        self.copies.observe(ledger);
+        self.overspending.moved(|id| self.copies.target_of(id))
+    }
+
     /// Checks that no copy was evicted with a bill that still counts (I3).
     fn check_evictions(&mut self, ledger: &Ledger) {
         for copy in self.copies.evicted(ledger) {
@@ -400,7 +407,8 @@ impl Checker {
             .filter(|((of, ..), _)| *of == id)
             .map(|(_, spending)| spending.excess)
             .sum();
-        let without_grants = self.overspending.without_grants(id);
+        let sources = self.copies.sources_of(id).into_iter();
+        let without_grants: u64 = sources.map(|id| self.overspending.without_grants(id)).sum();
         if charged > excess + without_grants {
             let what = format!(
                 "budget {id}: {charged} charged beyond grants, {excess} billed beyond bounds, {without_grants} overspent"

@@ -10,6 +10,7 @@ use crate::metrics::JournalMetrics;
 use crate::store::{Database, META, Writer};
 use crate::store_error::StoreError;
 use quorate_domain::{Amount, BudgetId, GroupId, LogTime, SessionId, WindowId};
+use quorate_ledger::internal::OverspendKey;
 use quorate_ledger::{TimeMark, Watermark};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -24,6 +25,8 @@ const PURPOSE: &str = "watermark journal";
 const GENERATION: &[u8] = &[0, 0, 1];
 const BEGUN: &[u8] = &[0, 0, 2];
 const COPIED: &[u8] = &[0, 0, 3];
+/// The prefix of new end users' overspend. It is in `META`, where earlier releases do not look for it.
+const PENDING: &[u8] = &[0, 0, 4];
 
 /// A handle on the watermark journal. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -107,7 +110,7 @@ impl Journal {
         self.writer.write_timer().clone()
     }
 
-    /// Returns the durable generation, which counts the journal's writes. A lower value than before means
+    /// Returns the durable generation, which counts the writes of watermarks. A lower value than before means
     /// that the disk was rolled back.
     #[must_use]
     pub fn generation(&self) -> u64 {
@@ -141,18 +144,41 @@ impl Journal {
         overspent_in(&self.database)
     }
 
-    /// Durably writes bounds on overspend, which must be journalled before it is spent (G1). Raises the
-    /// generation like [`Journal::write`].
+    /// Works like [`Journal::load_overspent`], and includes the overspend of new end users.
+    ///
+    /// # Errors
+    /// Fails if a record is damaged.
+    pub fn load_overspent_by_key(&self) -> Result<Vec<(OverspendKey, Amount)>, StoreError> {
+        let mut bounds = by_key(&self.load_overspent()?);
+        self.database.raw.scan(META, PENDING, &mut |key, value| {
+            if !key.starts_with(PENDING) {
+                return Ok(ControlFlow::Break(()));
+            }
+            let (copy, bound) = codec::decode(Kind::PendingOverspend, value)
+                .map_err(|error| StoreError::from_codec(&self.database.dir, &error))?;
+            bounds.push((OverspendKey::Pending(copy), Amount::new(bound)));
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(bounds)
+    }
+
+    /// Durably writes bounds on overspend, which must be journalled before it is spent (G1).
+    ///
+    /// The generation stays. A node that overspends before its first session would otherwise hide that its
+    /// disk was rolled back.
     ///
     /// # Errors
     /// Fails if this or an earlier write failed. Nothing is written after a failure.
     pub async fn write_overspent(&self, bounds: &[(BudgetId, Amount)]) -> Result<(), StoreError> {
-        let put = |(budget, bound): &(BudgetId, Amount)| Write::Put {
-            table: OVERSPENT,
-            key: budget_key(*budget),
-            value: codec::encode(Kind::Overspent, &bound.get()),
-        };
-        self.write_with_generation(bounds.iter().map(put).collect()).await
+        self.write_overspent_by_key(&by_key(bounds)).await
+    }
+
+    /// Works like [`Journal::write_overspent`]. A new end user's bound of zero deletes their record.
+    ///
+    /// # Errors
+    /// The same as [`Journal::write_overspent`].
+    pub async fn write_overspent_by_key(&self, bounds: &[(OverspendKey, Amount)]) -> Result<(), StoreError> {
+        self.writer.write(bounds.iter().map(|(key, bound)| overspend_write(key, bound.get())).collect()).await
     }
 
     /// Deletes the overspend records of budgets that no longer exist.
@@ -244,6 +270,28 @@ fn overspent_in(database: &Database) -> Result<Vec<(BudgetId, Amount)>, StoreErr
         Ok(ControlFlow::Continue(()))
     })?;
     Ok(overspent)
+}
+
+fn by_key(bounds: &[(BudgetId, Amount)]) -> Vec<(OverspendKey, Amount)> {
+    bounds.iter().map(|&(budget, bound)| (OverspendKey::Budget(budget), bound)).collect()
+}
+
+fn overspend_write(key: &OverspendKey, bound: u64) -> Write {
+    match key {
+        OverspendKey::Budget(budget) => Write::Put {
+            table: OVERSPENT,
+            key: budget_key(*budget),
+            value: codec::encode(Kind::Overspent, &bound),
+        },
+        OverspendKey::Pending(copy) => {
+            let record = |bound: u64| codec::encode(Kind::PendingOverspend, &(copy, bound));
+            let key = [PENDING, &record(0)].concat();
+            match bound {
+                0 => Write::Delete { table: META, key },
+                _ => Write::Put { table: META, key, value: record(bound) },
+            }
+        }
+    }
 }
 
 fn is_copied(database: &Database) -> Result<bool, StoreError> {
@@ -408,7 +456,7 @@ mod tests {
         journal.close();
         drop(journal);
         let journal = open(&dir);
-        assert_eq!(journal.generation(), 3);
+        assert_eq!(journal.generation(), 1, "overspend must not hide a rollback");
         assert_eq!(journal.load_overspent().unwrap(), [of(1, 7), of(2, 20)]);
         assert_eq!(journal.load().unwrap(), []);
         journal.forget_overspent(&[BudgetId::new(1)]).await.unwrap();

@@ -2,7 +2,7 @@
 
 use crate::journal_error_type::JournalFailure;
 use crate::shared_state::Shared;
-use crate::{direct_grants, journal_writer, ledger_sync, session_close, session_open};
+use crate::{direct_grants, journal_writer, ledger_sync, pending_copies, probe, session_close, session_open};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,19 +42,22 @@ impl FundsWorker {
 
     async fn run_loops(self, stop: CancellationToken, grace: Duration) -> Result<(), JournalFailure> {
         let shared = self.shared;
-        if session_open::open(&shared, &stop).await?.is_none() {
-            return Ok(());
-        }
-        let result = {
-            let (writer, sync) = (journal_writer::run(&shared, &stop), ledger_sync::run(&shared, &stop));
+        let sessions = async {
+            if session_open::open(&shared, &stop).await?.is_none() {
+                return Ok(());
+            }
             tokio::select! {
-                result = writer => result,
-                result = sync => result,
+                result = ledger_sync::run(&shared, &stop) => result,
                 never = direct_grants::run(&shared) => match never {},
                 never = shared.job_commands.run(&*shared.replica) => match never {},
+                never = pending_copies::run(&shared) => match never {},
             }
         };
-        result?;
+        tokio::select! {
+            result = journal_writer::run(&shared, &stop) => result?,
+            result = sessions => result?,
+            Err(failure) = probe::run(&shared) => return Err(failure),
+        }
         session_close::close(&shared, grace).await
     }
 }

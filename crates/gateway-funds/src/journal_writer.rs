@@ -26,7 +26,10 @@ pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(),
             }
             () = stop.cancelled() => return Ok(()),
         }
-        let Some(wallet) = shared.wallet.load_full() else { continue };
+        let Some(wallet) = shared.wallet.load_full() else {
+            write_overspent(shared).await?;
+            continue;
+        };
         flush(shared, &wallet).await?;
         let request_queued = shared.request_queued.notified();
         if wallet.has_queued() {
@@ -51,7 +54,7 @@ pub(crate) async fn flush(shared: &Shared, wallet: &Wallet) -> Result<(), Journa
         shared.journal_written.send_replace(());
     }
     drop(flush_lock);
-    write_overspent(shared, wallet).await?;
+    write_overspent(shared).await?;
     shared.serve(wallet);
     let settled = wallet.settled_windows();
     if !settled.is_empty() {
@@ -61,12 +64,12 @@ pub(crate) async fn flush(shared: &Shared, wallet: &Wallet) -> Result<(), Journa
 }
 
 /// Writes the pending overspend marks. Overspend is rare, so it can afford a separate write.
-async fn write_overspent(shared: &Shared, wallet: &Wallet) -> Result<(), JournalFailure> {
-    let marks = wallet.overdrafts().marks();
+pub(crate) async fn write_overspent(shared: &Shared) -> Result<(), JournalFailure> {
+    let Some(overdrafts) = shared.loaded_overdrafts() else { return Ok(()) };
+    let marks = overdrafts.marks();
     if !marks.is_empty() {
-        let bounds = marks.iter().map(|mark| (mark.budget, mark.bound)).collect();
-        shared.journal.write_overspent(bounds).await.map_err(JournalFailure)?;
-        wallet.overdrafts().journalled(&marks);
+        shared.journal.write_overspent_by_key(overdrafts.bounds(&marks)).await.map_err(JournalFailure)?;
+        overdrafts.journalled(&marks);
         shared.journal_written.send_replace(());
     }
     Ok(())

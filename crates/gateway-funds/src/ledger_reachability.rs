@@ -5,8 +5,8 @@ use quorate_domain::MonoTime;
 use quorate_lease::Lease;
 use std::time::Duration;
 
-/// How long a failure streak stays valid after its last failure. A node that has anything to sync retries
-/// continuously, which extends the streak.
+/// How long a failure streak stays valid after its last failure. A running node keeps probing, which
+/// extends the streak.
 const FAILURE_STREAK_TTL: Duration = Duration::from_secs(10);
 
 /// A timeout noticed more than this late means that the process was stalled.

@@ -16,8 +16,6 @@ use tokio_util::sync::CancellationToken;
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 /// The interval at which the queue is checked when nothing wakes the loop.
 const QUEUE_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// The timeout of the read barrier that tests whether the ledger is reachable.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Reports spending and requests grants until the node stops. Opens a new session if the current one is
 /// fenced.
@@ -126,16 +124,14 @@ fn reject_queued(shared: &Shared, wallet: &Wallet, as_of: Option<MonoTime>) -> b
 
 /// Runs a read barrier if a queued request depends on one.
 ///
-/// If a budget looks spent, the barrier confirms that this replica is up to date. If the lease has expired,
-/// it tests whether the ledger is reachable. It adds no log entry, and one barrier serves the whole queue.
+/// If a budget looks spent, the barrier confirms that this replica is up to date. It adds no log entry,
+/// and one barrier serves the whole queue.
 async fn read_barrier_if_needed(shared: &Shared, wallet: &Wallet, has_overdue: bool) {
     let since = shared.clock.mono();
-    let may_be_cut_off = wallet.has_queued() && !shared.replica.lease().has_working_log(since);
-    if !may_be_cut_off && !has_overdue && !wallet.needs_barrier(&shared.replica.ledger().read(), since) {
+    if !has_overdue && !wallet.needs_barrier(&shared.replica.ledger().read(), since) {
         return;
     }
-    let timeout = if may_be_cut_off { PROBE_TIMEOUT } else { SYNC_TIMEOUT };
-    let mut barrier = shared.replica.read_barrier(timeout);
+    let mut barrier = shared.replica.read_barrier(SYNC_TIMEOUT);
     let result = loop {
         match tokio::time::timeout(next_check_in(shared, wallet), &mut barrier).await {
             Ok(result) => break result,
@@ -148,7 +144,7 @@ async fn read_barrier_if_needed(shared: &Shared, wallet: &Wallet, has_overdue: b
             reject_queued(shared, wallet, Some(since));
         }
         Err(unavailable) => {
-            shared.record_ledger_failure(since, timeout);
+            shared.record_ledger_failure(since, SYNC_TIMEOUT);
             tracing::debug!(%unavailable, "read barrier failed");
         }
     }

@@ -13,14 +13,14 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use quorate_domain::{Clock, Subject};
 use quorate_gateway_replica::{Journal, Replica};
-use quorate_wallet::{Charge, Cost, Need, Overrun, Refusal, Reservation, ReserveError, TallyStore, Wallet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use quorate_wallet::{Charge, Cost, Need, Overrun, Reservation, ReserveError, TallyStore, Wallet};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 
 /// The maximum number of queued requests, each of which takes about 1 KiB. Further requests are rejected at
-/// once with [`Refusal::Unavailable`].
+/// once with `Refusal::Unavailable`.
 const MAX_QUEUED_REQUESTS: usize = 16_384;
 
 /// A cheaply cloneable handle for reserving and settling budget on this node.
@@ -56,6 +56,7 @@ impl Funds {
             reachability: Mutex::default(),
             outage: OutageWatch::default(),
             is_overspending: AtomicBool::new(false),
+            is_sessionless: AtomicBool::new(false),
             job_commands: JobCommands::default(),
             direct_grants: DirectGrantQueue::default(),
             flush_lock: AsyncMutex::new(()),
@@ -92,7 +93,7 @@ impl Funds {
     }
 
     /// Like [`Funds::budgets_of`], with templates in place of the budgets that a new end user lacks. The caller
-    /// must never queue for a template or overspend it: see [`Funds::direct_requests`].
+    /// must never queue for a template: see [`Funds::direct_requests`] and [`Funds::overspend_for`].
     #[must_use]
     pub fn budgets_or_templates_of(&self, subjects: &[Subject]) -> Vec<Charge> {
         self.shared.budget_lists.of(&self.shared.replica.ledger().read(), subjects)
@@ -119,45 +120,6 @@ impl Funds {
         reservation
     }
 
-    /// Returns whether calls to the ledger have kept failing for long enough, and until recently. Only calls
-    /// sent after the node's lease expired count.
-    #[must_use]
-    pub fn is_ledger_unreachable(&self) -> bool {
-        let (now, lease) = (self.shared.clock.mono(), self.shared.replica.lease());
-        self.shared
-            .reachability
-            .lock()
-            .failures
-            .is_some_and(|failures| failures.is_current(now, lease) && failures.is_conclusive())
-    }
-
-    /// Reserves what grants cover and overspends the rest, on a node that cannot reach a quorum.
-    ///
-    /// Returns once the overspend is journalled, so that a crash cannot lose it (G1).
-    ///
-    /// # Errors
-    /// [`Refusal::Unavailable`] if there is no open session to journal the overspend.
-    pub async fn overspend(&self, budgets: &[Charge], need: &Need) -> Result<Reservation, Refusal> {
-        let shared = &self.shared;
-        let wallet = shared.wallet.load_full().ok_or(Refusal::Unavailable)?;
-        let mut written = shared.journal_written.subscribe();
-        let reservation =
-            wallet.overdraw(budgets, *need, shared.clock.mono()).map_err(|_fenced| Refusal::Unavailable)?;
-        while !reservation.is_covered() {
-            shared.wake_journal_writer.notify_one();
-            if !wallet.is_open() || written.changed().await.is_err() {
-                reservation.cancel();
-                return Err(Refusal::Unavailable);
-            }
-        }
-        if reservation.overspends() && !shared.is_overspending.swap(true, Ordering::AcqRel) {
-            tracing::warn!(
-                "no quorum: keys with `without_quorum` set to `open` are overspending their budgets"
-            );
-        }
-        Ok(reservation)
-    }
-
     /// Charges the actual cost and releases the rest of the reservation.
     ///
     /// Returns once a crash cannot lose the charge. That is immediate unless the cost exceeds the
@@ -173,9 +135,9 @@ impl Funds {
     }
 
     async fn settle_with(&self, reservation: Reservation, settle: impl FnOnce(Reservation) -> Overrun) {
-        let is_recalled = reservation.is_recalled();
+        let is_awaited = is_awaited(&reservation);
         let mut overrun = settle(reservation);
-        self.notify_released(is_recalled);
+        self.notify_released(is_awaited);
         if !overrun.is_durable() {
             self.make_durable(&mut overrun).await;
         }
@@ -183,38 +145,38 @@ impl Funds {
 
     /// Releases the whole reservation, for an attempt that cost nothing.
     pub fn cancel(&self, reservation: Reservation) {
-        let is_recalled = reservation.is_recalled();
+        let is_awaited = is_awaited(&reservation);
         reservation.cancel();
-        self.notify_released(is_recalled);
+        self.notify_released(is_awaited);
     }
 
     /// Lowers the reservation to `bound` and releases the difference.
     pub fn shrink(&self, reservation: &mut Reservation, bound: &Cost) {
         reservation.shrink(bound);
-        self.notify_released(reservation.is_recalled());
+        self.notify_released(is_awaited(reservation));
     }
 
-    fn notify_released(&self, is_recalled: bool) {
+    fn notify_released(&self, is_awaited: bool) {
         let has_line = self.shared.wallet.load().as_ref().is_some_and(|wallet| wallet.has_queued());
-        if is_recalled || has_line {
+        if is_awaited || has_line {
             // The released amount can serve queued requests, on this node or another.
             self.shared.wake_journal_writer.notify_one();
             self.shared.wake_ledger_sync.notify_one();
         }
     }
 
-    /// Waits until the overrun is journalled. Does not wait without a session, because the overrun was
-    /// reported when the session closed.
+    /// Waits until the overrun is journalled. Does not wait after the session has closed, because the overrun
+    /// was reported then.
     async fn make_durable(&self, overrun: &mut Overrun) {
-        let Some(wallet) = self.shared.wallet.load_full() else { return };
-        let mut written = self.shared.journal_written.subscribe();
-        let _owed = wallet.record_or_owe(overrun);
-        while !overrun.is_durable() && self.shared.wallet.load().is_some() {
-            self.shared.wake_journal_writer.notify_one();
+        let (shared, wallet) = (&self.shared, self.wallet());
+        let mut written = shared.journal_written.subscribe();
+        let _owed = wallet.as_ref().map(|wallet| wallet.record_or_owe(overrun));
+        while !overrun.is_durable() && (shared.is_sessionless() || shared.wallet.load().is_some()) {
+            shared.wake_journal_writer.notify_one();
             if written.changed().await.is_err() {
                 return;
             }
-            if wallet.is_fenced() {
+            if let Some(wallet) = wallet.as_ref().filter(|wallet| wallet.is_fenced()) {
                 // A fenced session writes no more marks, so the overrun is recorded as overspend.
                 let _owed = wallet.record_or_owe(overrun);
             }
@@ -232,4 +194,10 @@ impl Funds {
     pub fn wallet(&self) -> Option<Arc<Wallet>> {
         self.shared.wallet.load_full()
     }
+}
+
+/// Returns whether a release is urgent: the ledger has recalled the grant, or a crash would charge the whole
+/// bound that the journal holds.
+fn is_awaited(reservation: &Reservation) -> bool {
+    reservation.is_recalled() || reservation.overspends()
 }

@@ -53,10 +53,14 @@ pub(crate) async fn open(
                 shared.follow_level(&wallet);
                 shared.latest_wallet.store(Some(Arc::clone(&wallet)));
                 shared.wallet.store(Some(Arc::clone(&wallet)));
+                shared.end_sessionless();
                 tracing::info!(session = session.get(), "session opened");
                 return Ok(Some(wallet));
             }
-            Ok(other) => tracing::error!(?other, "the ledger did not open a session"),
+            Ok(other) => {
+                shared.end_sessionless();
+                tracing::error!(?other, "the ledger did not open a session");
+            }
             Err(unavailable) => tracing::debug!(%unavailable, "cannot open a session yet; retrying"),
         }
         tokio::select! {
@@ -75,21 +79,16 @@ fn load_tally(shared: &Shared) -> Option<FinalTally> {
     FinalTally::decode(&shared.tally_store.get()?.load()?)
 }
 
-/// Merges the node's overspend from its journal and the ledger, and drops that of deleted budgets.
+/// Loads the node's overspend, and drops that of deleted budgets.
 async fn restore_overdrafts(shared: &Shared) -> Result<Arc<Overdrafts>, JournalFailure> {
-    let overdrafts = match &*shared.overdrafts.lock() {
-        Some(known) => Arc::clone(known),
-        None => Arc::new(Overdrafts::restored(shared.journal.load_overspent().map_err(JournalFailure)?)),
-    };
+    let overdrafts = shared.load_overdrafts()?;
     let deleted = {
         let ledger = shared.replica.ledger().read();
-        overdrafts.known(ledger.overspent_by(shared.replica.node()));
         overdrafts.forget(&|budget| ledger.budget(budget).is_none())
     };
     if !deleted.is_empty() {
         shared.journal.forget_overspent(deleted).await.map_err(JournalFailure)?;
     }
-    *shared.overdrafts.lock() = Some(Arc::clone(&overdrafts));
     Ok(overdrafts)
 }
 

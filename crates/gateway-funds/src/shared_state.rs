@@ -3,6 +3,7 @@
 use crate::budget_lists::BudgetLists;
 use crate::direct_grant_queue::DirectGrantQueue;
 use crate::job_command_queue::JobCommands;
+use crate::journal_error_type::JournalFailure;
 use crate::ledger_reachability::{FailureStreak, Reachability, STALL_THRESHOLD};
 use crate::outage::OutageWatch;
 use crate::wake_queued_requests::Waiters;
@@ -34,12 +35,14 @@ pub(crate) struct Shared {
     /// Ends the journal writer's delay between two writes.
     pub(crate) request_queued: Notify,
     pub(crate) wake_ledger_sync: Notify,
-    /// This node's overspend, which outlives sessions. `None` before the first session opens.
+    /// This node's overspend, which outlives sessions. `None` until it is first needed.
     pub(crate) overdrafts: Mutex<Option<Arc<Overdrafts>>>,
     pub(crate) reachability: Mutex<Reachability>,
     pub(crate) outage: OutageWatch,
     /// Whether a request has overspent since the ledger last responded.
     pub(crate) is_overspending: AtomicBool,
+    /// Whether the node started without a quorum, and overspends until its first session opens.
+    pub(crate) is_sessionless: AtomicBool,
     pub(crate) job_commands: JobCommands,
     pub(crate) direct_grants: DirectGrantQueue,
     /// Held while a wallet's marks are being written. A journal read under this lock therefore cannot miss a
@@ -55,6 +58,38 @@ impl Shared {
         if !wallet.has_direct_grants() && self.replica.membership().read().level() >= LEVEL_DIRECT_GRANTS {
             wallet.enable_direct_grants();
         }
+    }
+
+    /// Returns the node's overspend, merged from its journal and its copy of the ledger.
+    pub(crate) fn load_overdrafts(&self) -> Result<Arc<Overdrafts>, JournalFailure> {
+        let overdrafts = match self.loaded_overdrafts() {
+            Some(loaded) => loaded,
+            None => Arc::new(Overdrafts::restored_by_key(
+                self.journal.load_overspent_by_key().map_err(JournalFailure)?,
+            )),
+        };
+        overdrafts.known(self.replica.ledger().read().overspent_by(self.replica.node()));
+        *self.overdrafts.lock() = Some(Arc::clone(&overdrafts));
+        Ok(overdrafts)
+    }
+
+    pub(crate) fn loaded_overdrafts(&self) -> Option<Arc<Overdrafts>> {
+        self.overdrafts.lock().clone()
+    }
+
+    pub(crate) fn is_sessionless(&self) -> bool {
+        self.is_sessionless.load(Ordering::Acquire)
+    }
+
+    /// Stops overspending without a session, and wakes the requests that wait for the journal.
+    pub(crate) fn end_sessionless(&self) {
+        self.is_sessionless.store(false, Ordering::Release);
+        self.journal_written.send_replace(());
+    }
+
+    pub(crate) fn is_ledger_unreachable(&self) -> bool {
+        let (now, lease) = (self.clock.mono(), self.replica.lease());
+        self.reachability.lock().failures.is_some_and(|it| it.is_current(now, lease) && it.is_conclusive())
     }
 
     /// Records a response from the ledger, which ends any failure streak.

@@ -2,12 +2,13 @@
 
 use crate::boxed_future::BoxFuture;
 use quorate_domain::{Amount, BudgetId, SessionId, WindowId};
+use quorate_ledger::internal::OverspendKey;
 use quorate_ledger::{TimeMark, Watermark};
 
 /// The node's durable journal of watermarks and overspend.
 pub trait Journal: Send + Sync + 'static {
-    /// Returns the durable generation, which increases with each write. The ledger uses it to detect a disk
-    /// that was rolled back.
+    /// Returns the durable generation, which increases with each write of marks. The ledger uses it to detect
+    /// a disk that was rolled back.
     fn generation(&self) -> u64;
 
     /// Loads the marks of earlier sessions, for the windows that the journal records as begun.
@@ -36,6 +37,26 @@ pub trait Journal: Send + Sync + 'static {
 
     /// Writes overspend bounds, with the same durability and errors as [`Journal::write`].
     fn write_overspent(&self, bounds: Vec<(BudgetId, Amount)>) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Works like [`Journal::load_overspent`], and includes the overspend of new end users.
+    ///
+    /// # Errors
+    /// The journal cannot be read.
+    fn load_overspent_by_key(&self) -> Result<Vec<(OverspendKey, Amount)>, String> {
+        Ok(self.load_overspent()?.into_iter().map(|(id, bound)| (OverspendKey::Budget(id), bound)).collect())
+    }
+
+    /// Writes all of these bounds or none. The default keeps those of new end users only once their budgets exist.
+    fn write_overspent_by_key(
+        &self,
+        bounds: Vec<(OverspendKey, Amount)>,
+    ) -> BoxFuture<'_, Result<(), String>> {
+        let of_budget = |(key, bound)| match key {
+            OverspendKey::Budget(id) => Some((id, bound)),
+            OverspendKey::Pending(_) => None,
+        };
+        self.write_overspent(bounds.into_iter().filter_map(of_budget).collect())
+    }
 
     /// Removes the overspend of deleted budgets.
     fn forget_overspent(&self, budgets: Vec<BudgetId>) -> BoxFuture<'_, Result<(), String>>;

@@ -97,9 +97,19 @@ impl Lease {
     /// the node [has a working log](Self::has_working_log).
     pub fn record_log_time(&self, log: LogTime, now: MonoTime) {
         if self.has_working_log(now) {
-            let ahead = log.millis().saturating_mul(MICROS_PER_MILLI).wrapping_sub(now.micros());
-            self.ahead.store(ahead, Ordering::Release);
+            self.ahead.store(ahead_of(log, now), Ordering::Release);
         }
+    }
+
+    /// Records an estimate of log time if the lease was never renewed, so that keys expire on a node that
+    /// serves after a start without a quorum.
+    pub fn assume_log_time(&self, log: LogTime, now: MonoTime) {
+        _ = self.ahead.compare_exchange(
+            NEVER_RENEWED,
+            ahead_of(log, now),
+            Ordering::AcqRel,
+            Ordering::Acquire,
+        );
     }
 
     /// Returns this node's estimate of log time, given the time of the last `applied` entry.
@@ -115,6 +125,10 @@ impl Lease {
         let passed = Span::from_millis(ahead.wrapping_add(now.micros()) / MICROS_PER_MILLI);
         applied.max(LogTime::default().plus(passed))
     }
+}
+
+const fn ahead_of(log: LogTime, now: MonoTime) -> u64 {
+    log.millis().saturating_mul(MICROS_PER_MILLI).wrapping_sub(now.micros())
 }
 
 impl Default for Lease {

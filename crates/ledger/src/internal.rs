@@ -1,3 +1,4 @@
 //! Items for Quorate's other crates. They are unstable, and may change in any release.
 
+pub use crate::overspend_key::{OverspendKey, PendingCopy};
 pub use crate::session_tables::SessionTables;

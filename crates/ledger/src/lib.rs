@@ -95,6 +95,7 @@ pub mod internal;
 mod job_table;
 mod ledger;
 mod node_session;
+mod overspend_key;
 mod queued_request_wait_or_deny;
 mod session_tables;
 mod sync_message;

@@ -12,6 +12,7 @@ use quorate_gateway::replica::{
 };
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationStatus};
+use quorate_ledger::internal::OverspendKey;
 use quorate_ledger::{Ledger, TimeMark, Watermark};
 use quorate_membership::internal::{Latency, Readiness};
 use quorate_membership::{ImportedRoot, JoinToken, LeaderView, Membership};
@@ -350,6 +351,19 @@ impl replica::Journal for JournalAdapter {
 
     fn write_overspent(&self, bounds: Vec<(BudgetId, Amount)>) -> Eventually<'_, Result<(), String>> {
         Box::pin(async move { self.0.write_overspent(&bounds).await.map_err(|error| error.to_string()) })
+    }
+
+    fn load_overspent_by_key(&self) -> Result<Vec<(OverspendKey, Amount)>, String> {
+        self.0.load_overspent_by_key().map_err(|error| error.to_string())
+    }
+
+    fn write_overspent_by_key(
+        &self,
+        bounds: Vec<(OverspendKey, Amount)>,
+    ) -> Eventually<'_, Result<(), String>> {
+        Box::pin(
+            async move { self.0.write_overspent_by_key(&bounds).await.map_err(|error| error.to_string()) },
+        )
     }
 
     fn forget_overspent(&self, budgets: Vec<BudgetId>) -> Eventually<'_, Result<(), String>> {

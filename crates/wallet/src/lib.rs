@@ -82,6 +82,7 @@ mod deprecated_rust_aliases;
 mod grant_policy;
 mod ledger_sync_state;
 mod limit_load;
+mod overspend;
 mod per_request_charge_receipt;
 mod recent_budgets;
 mod request_cost;
@@ -89,7 +90,6 @@ mod request_queue;
 mod reservation;
 mod reserve_errors;
 mod session_lifecycle_state;
-mod spending_without_quorum;
 mod wallet;
 mod window_account;
 
@@ -98,11 +98,11 @@ pub use crash_surviving_spend_tally::{FinalTally, TallyStore};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Marked, Marks, Speech, Withheld};
 pub use limit_load::LimitLoad;
+pub use overspend::{Overdrafts, OverspendMark};
 pub use per_request_charge_receipt::{Receipt, ReceiptLine};
 pub use request_cost::{Charge, Cost, Need};
 pub use reservation::{Overrun, Reservation};
 pub use reserve_errors::{Cause, Refusal, ReserveError};
-pub use spending_without_quorum::{Overdrafts, OverspendMark};
 pub use wallet::{DirectMessage, JournalBatch, SyncMessage, Wallet};
 pub use window_account::journaled_spend_watermark::WatermarkWrite;
 pub use window_account::{Account, Statement};

@@ -1,9 +1,10 @@
 //! A request's reservation on each of its budgets, which it holds until it settles (I7).
 
-use crate::spending_without_quorum::{Entry, Overdrawn};
+use crate::overspend::{Entry, Overdrafts, Overdrawn};
 use crate::{Account, Charge, Cost, Need, Receipt, ReceiptLine};
 use quorate_domain::{Amount, BudgetId, Unit, WindowId};
 use quorate_ledger::Reserve;
+use quorate_ledger::internal::OverspendKey;
 use std::sync::Arc;
 
 /// The part of a reservation that was taken from one budget.
@@ -90,6 +91,25 @@ impl Reservation {
 
     pub(crate) const fn new(parts: Vec<Part>) -> Self {
         Self { parts, overdrawn: Vec::new(), receipt: None, is_assumed: false }
+    }
+
+    /// Adds the most of `need` as overspend, which takes no session. Permits are skipped. Returns `false` if
+    /// there are too many new end users.
+    ///
+    /// The request must not be sent before [`Self::is_covered`] (G1).
+    #[must_use]
+    pub fn add_overspend(
+        &mut self,
+        overdrafts: &Arc<Overdrafts>,
+        key: OverspendKey,
+        unit: Unit,
+        need: &Need,
+    ) -> bool {
+        unit == Unit::Permits
+            || overdrafts
+                .overdraw_key(key, unit, need.most.to_reserve(unit))
+                .map(|it| self.overdrawn.push(it))
+                .is_some()
     }
 
     /// Adds its charges to a receipt when it ends.
@@ -244,10 +264,6 @@ impl Reservation {
 
     pub(crate) fn push(&mut self, part: Part) {
         self.parts.push(part);
-    }
-
-    pub(crate) fn overdraw(&mut self, part: Overdrawn) {
-        self.overdrawn.push(part);
     }
 }
 

@@ -252,7 +252,7 @@ impl World {
     fn has_overspent(&self, index: usize) -> bool {
         let Some(furthest) = self.furthest() else { return false };
         let ledger = furthest.replica.state().ledger.read();
-        self.checker.lock().overspending.unreported_by(node_id(index), &ledger) > 0
+        self.checker.lock().overspend_by_budget(&ledger).unreported_by(node_id(index), &ledger) > 0
     }
 
     /// Ends the process on a machine, and applies the crash to its memory and its disk.

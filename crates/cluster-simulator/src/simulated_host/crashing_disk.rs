@@ -456,7 +456,7 @@ mod tests {
 
     fn start_process(storage: &Arc<Storage>) -> (NodeDisk, Arc<Process>) {
         let latency = Latency { usual_us: 100, late: 0, late_us: 200 };
-        let story = Arc::new(Story::new(crate::true_time_of_run::now(), false));
+        let story = Arc::new(Story::new(now(), false));
         let process = Arc::new(Process::new(
             0,
             Arc::new(SimNetwork::new(latency, (SeededRng::of(1, 1), story), vec![Arc::default()])),

@@ -5,13 +5,12 @@ use crate::check_invariants_against_true_bills::{HoldingKey, Wait};
 use crate::cluster::world_state_shared_by_tasks::{LiveNode, World};
 use crate::random_plan::{Provider, ROUTE, RequestPlan};
 use crate::states_a_campaign_must_reach::Reached;
-use crate::workloads::admin_limit_and_key_changes::organisation;
 use crate::workloads::open_and_settle_jobs::NotOpened;
-use crate::workloads::reserve_budget_with_or_without_quorum::PendingOverspend;
+use crate::workloads::reserve_budget_with_or_without_quorum::{PendingOverspend, end_user_of};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use quorate_catalog::{Attribution, EndUser, WithoutQuorum};
-use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Subject, Tags, Tokens, Unit};
+use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Tags, Tokens, Unit};
 use quorate_gateway::simulator_exports::{NotReserved, Payer, SendGuard, Settlement, admit};
 use quorate_gateway::{Cause, Refusal, RequestError};
 use quorate_simulator::ReservationStamp;
@@ -430,7 +429,8 @@ impl World {
                 reservation.taken().map(|(budget, ..)| budget).collect()
             }
         };
-        if !checker.copies.has_each(&end_user, &budgets) {
+        if !checker.copies.has_each(&end_user, &budgets, payer.key.spec.without_quorum == WithoutQuorum::Open)
+        {
             checker.violate("I7", format!("a request of {end_user} pays only {budgets:?}"));
         }
         let logged = |(budget, window, _)| ledger.direct_grants().watermark(session, budget, window);
@@ -492,9 +492,4 @@ fn attribution(request: &RequestPlan) -> Attribution {
     let route = ROUTE.parse().expect("letters are a name");
     let named = |number: u64| EndUser::Is(number.to_string().try_into().expect("digits are an id"));
     Attribution { route, tags: Tags::default(), end_user: request.end_user.map_or(EndUser::Unsaid, named) }
-}
-
-fn end_user_of(payer: &Payer) -> Option<Subject> {
-    let EndUser::Is(id) = &payer.attribution.end_user else { return None };
-    Some(Subject::EndUser(organisation(), id.clone()))
 }

@@ -4,7 +4,9 @@
 use crate::cluster::world_state_shared_by_tasks::{LiveNode, World};
 use crate::random_plan::ROUTE;
 use crate::states_a_campaign_must_reach::Reached;
-use quorate_domain::{BudgetId, NodeId, Span, Unit};
+use crate::workloads::admin_limit_and_key_changes::organisation;
+use quorate_catalog::EndUser;
+use quorate_domain::{BudgetId, NodeId, Span, Subject, Unit};
 use quorate_gateway::simulator_exports::{NotReserved, Payer, Queued};
 use quorate_wallet::{Need, Reservation};
 use std::sync::Arc;
@@ -85,7 +87,8 @@ impl World {
             Queued::MayOverspend => {}
         }
         let amounts = payer.budgets.iter().filter(|charge| charge.unit != Unit::Permits);
-        let amounts = amounts.map(|charge| (charge.budget, need.most.to_reserve(charge.unit).get()));
+        let id_of = |budget| self.checker.lock().copies.overspent_as(budget, end_user_of(payer));
+        let amounts = amounts.map(|charge| (id_of(charge.budget), need.most.to_reserve(charge.unit).get()));
         // Record the overspend first, because it reaches the journal before the call below returns.
         let overspend = PendingOverspend::new(self, alive, amounts.collect());
         let reservation = alive.queue.overspend(payer, need).await?;
@@ -93,4 +96,9 @@ impl World {
         self.reach_if(!overspend.is_empty(), Reached::Overspent);
         Ok((reservation, overspend))
     }
+}
+
+pub(super) fn end_user_of(payer: &Payer) -> Option<Subject> {
+    let EndUser::Is(id) = &payer.attribution.end_user else { return None };
+    Some(Subject::EndUser(organisation(), id.clone()))
 }

@@ -40,6 +40,7 @@ pub(crate) enum Kind {
     Frame = 17,
     StateV3 = 18,
     StateV4 = 19,
+    PendingOverspend = 20,
 }
 
 impl Kind {
@@ -79,6 +80,7 @@ impl Kind {
             | Self::Generation
             | Self::MarkV2
             | Self::Overspent
+            | Self::PendingOverspend
             | Self::Begun
             | Self::Certificate
             | Self::Backup

@@ -76,6 +76,13 @@ fn journal(samples: &mut Samples) {
     samples.check("v1_mark", Kind::Mark, &MarkV1 { spent_bound: 5_000, settled: 4_000 });
     samples.check("v2_mark", Kind::MarkV2, &MarkV2 { spent_bound: 5_000, settled: 4_000, overrun: 300 });
     samples.check("v1_overspent", Kind::Overspent, &700_u64);
+    let (template, tenant) = (quorate_domain::BudgetId::new(3), Some("team:t".parse().unwrap()));
+    let copy = quorate_ledger::internal::PendingCopy {
+        template,
+        end_user: quorate_domain::EndUserId::parse("ann").unwrap(),
+        tenant,
+    };
+    samples.check("v5_pending_overspend", Kind::PendingOverspend, &(copy, 700_u64));
     samples.check("v1_generation", Kind::Generation, &7_u64);
     samples.check("v1_begun", Kind::Begun, &BegunV1 { session: 9, upto: 1_800_000_000_000 });
 }

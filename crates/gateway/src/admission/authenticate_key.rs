@@ -76,7 +76,7 @@ impl Keys {
     /// During a short outage a known key passes, so that its request waits with its body read. The server
     /// would otherwise not notice that the client leaves.
     pub(crate) async fn identify(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
-        let error = match self.check_session().and_then(|()| self.authenticate(headers)) {
+        let error = match self.with_session(|| self.authenticate(headers)) {
             Ok(key) => return Ok(key),
             Err(error) => error,
         };
@@ -99,7 +99,7 @@ impl Keys {
         coverage: Coverage,
     ) -> impl Future<Output = Result<Arc<ApiKey>, RequestError>> {
         through_outage(&self.node, headers, move || {
-            ready(self.check_session().and_then(|()| self.recheck(known, headers, coverage)))
+            ready(self.with_session(|| self.recheck(known, headers, coverage)))
         })
     }
 
@@ -143,8 +143,30 @@ impl Keys {
         }
     }
 
-    fn check_session(&self) -> Result<(), RequestError> {
-        if self.node.funds.is_open() { Ok(()) } else { Err(RequestError::NotReady) }
+    /// Runs a check of a key. Without a ledger session, only an `open` key can pass.
+    fn with_session(
+        &self,
+        check: impl FnOnce() -> Result<Arc<ApiKey>, RequestError>,
+    ) -> Result<Arc<ApiKey>, RequestError> {
+        if self.node.funds.is_open() {
+            return check();
+        }
+        let key = self.node.funds.can_overspend().then(check).and_then(Result::ok);
+        key.filter(|key| self.is_open(key)).ok_or(RequestError::NotReady)
+    }
+
+    /// Returns the `without_quorum` that a key sets or inherits.
+    pub(super) fn without_quorum(&self, key: &ApiKey) -> WithoutQuorum {
+        if key.may_serve_without_quorum() {
+            self.node.catalog().without_quorum(key)
+        } else {
+            WithoutQuorum::Closed
+        }
+    }
+
+    /// Returns whether a key overspends once the quorum is lost.
+    pub(crate) fn is_open(&self, key: &ApiKey) -> bool {
+        self.without_quorum(key) == WithoutQuorum::Open
     }
 
     async fn authenticate_with_new_token(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
@@ -191,7 +213,7 @@ impl Keys {
         key: &ApiKey,
         coverage: Coverage,
     ) -> Result<(), RequestError> {
-        match (key.spec.without_quorum, coverage) {
+        match (self.without_quorum(key), coverage) {
             (WithoutQuorum::Open, _) | (WithoutQuorum::GrantOnly, Coverage::Grants) => Ok(()),
             (WithoutQuorum::Closed, _) | (WithoutQuorum::GrantOnly, Coverage::Unlimited) => {
                 if lease.is_fresh(self.node.now()) { Ok(()) } else { Err(RequestError::NotFresh) }

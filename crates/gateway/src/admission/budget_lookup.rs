@@ -2,14 +2,15 @@
 
 use super::authenticate_key::{Coverage, Keys};
 use super::outage_wait::{OutageWait, through_outage};
-use super::provision_end_user::EndUsers;
+use super::provision_end_user::{EndUsers, tenant_of};
 use crate::error::{McpError, RequestError, excerpt};
 use crate::node_context::NodeContext;
 use crate::request::{Payer, ToolCall};
+use crate::request_caps_and_timeouts::Limits;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Attribution, Catalog, EndUser, EndUserPolicy, WithoutQuorum};
 use quorate_domain::{MonoTime, Name, Subject, Unit};
-use quorate_wallet::{Charge, Need};
+use quorate_wallet::{Charge, Need, Refusal, Reservation};
 use std::sync::Arc;
 
 /// How often an end user's budgets are created for one request. They vanish again if an operator changes the
@@ -79,7 +80,10 @@ impl Admission {
         attribution: &Attribution,
     ) -> Result<Vec<Charge>, RequestError> {
         let has_end_user = matches!(attribution.end_user, EndUser::Is(_));
-        if !has_end_user || !takes_direct_grants(key) || !self.node.funds.has_direct_grants() {
+        if has_end_user && self.keys.is_open(key) {
+            return Box::pin(self.budgets_or_templates(key, attribution)).await;
+        }
+        if !has_end_user || !self.takes_direct_grants(key) || !self.node.funds.has_direct_grants() {
             return self.budgets(key, attribution).await;
         }
         self.check_attribution(key, attribution)?;
@@ -91,6 +95,48 @@ impl Admission {
         }
         self.keys.check_lease(self.node.replica.lease().snapshot(), key, Coverage::of(&budgets))?;
         Ok(budgets)
+    }
+
+    /// Like [`Self::budgets`]. Once the quorum is lost, templates stand for the budgets of an `open` key's new
+    /// end user.
+    async fn budgets_or_templates(
+        &self,
+        key: &ApiKey,
+        attribution: &Attribution,
+    ) -> Result<Vec<Charge>, RequestError> {
+        tokio::select! {
+            biased;
+            () = self.node.funds.quorum_lost(), if self.keys.is_open(key) => {}
+            budgets = self.budgets(key, attribution) => return budgets,
+        }
+        self.check_attribution(key, attribution)?;
+        let subjects = self.node.catalog().subjects_of(key, attribution);
+        let budgets = self.node.funds.budgets_or_templates_of(&subjects);
+        // The template may have room by now, so this is no proven denial (G2).
+        EndUsers::has_room(&self.node, &budgets, key).then_some(budgets).ok_or(RequestError::QuotaUnavailable)
+    }
+
+    /// Reserves what grants cover, and journals the rest as overspent.
+    pub(crate) async fn overspend(
+        &self,
+        (key, attribution): (&ApiKey, &Attribution),
+        budgets: &[Charge],
+        need: &Need,
+    ) -> Result<Reservation, Refusal> {
+        let tenant = tenant_of(&self.node, key);
+        let end_user = match &attribution.end_user {
+            EndUser::Is(id) => Some((id, tenant.as_ref())),
+            EndUser::Unsaid | EndUser::Unusable => None,
+        };
+        let journalled =
+            tokio::time::timeout(Limits::OUTAGE_WAIT, self.node.funds.overspend_for(budgets, need, end_user));
+        let result = self.node.drain.stop_waiting().run_until_cancelled(journalled).await;
+        result.and_then(Result::ok).ok_or(Refusal::Unavailable)?
+    }
+
+    /// A key that serves without a quorum needs grants that last for more than one request.
+    fn takes_direct_grants(&self, key: &ApiKey) -> bool {
+        self.keys.without_quorum(key) == WithoutQuorum::Closed
     }
 
     /// Gets direct grants for the payer's cold budgets, and creates those of a new end user in the same commit.
@@ -105,7 +151,7 @@ impl Admission {
         deadline: MonoTime,
     ) -> Result<BudgetSet, RequestError> {
         let has_templates = self.has_templates(payer);
-        if takes_direct_grants(&payer.key) {
+        if self.takes_direct_grants(&payer.key) {
             let mut wait = OutageWait::default();
             while let Err(error) = EndUsers::grant_directly(&self.node, payer, need, deadline).await {
                 wait.before_retry(&self.node, payer.headers.expose(), error).await?;
@@ -120,7 +166,7 @@ impl Admission {
     }
 
     /// Returns whether a template stands for any budget that the payer must reserve. Nothing is spent from those.
-    pub(crate) fn has_templates(&self, payer: &Payer) -> bool {
+    fn has_templates(&self, payer: &Payer) -> bool {
         let ledger = self.node.ledger();
         payer.budgets_to_reserve().iter().any(|charge| ledger.template(charge.budget).is_some())
     }
@@ -132,7 +178,7 @@ impl Admission {
         attribution: &Attribution,
         ToolCall { server, tool, is_free }: &ToolCall,
     ) -> Result<Vec<Charge>, RequestError> {
-        let mut budgets = self.budgets(key, attribution).await?;
+        let mut budgets = self.budgets_or_templates(key, attribution).await?;
         if !self.node.catalog().mcp_access(key).of(server.as_str()).is_some_and(|it| it.allows(tool)) {
             return Err(McpError::NotAllowed(excerpt(&format!("{server}/{tool}"))).into());
         }
@@ -176,13 +222,15 @@ impl Admission {
         Ok(if is_unchanged { BudgetSet::Unchanged } else { BudgetSet::Changed })
     }
 
-    /// Like [`Self::budgets`], by the key that the headers carry now. Waits for the end of a short outage.
+    /// Like [`Self::budgets_or_templates`], by the key that the headers carry now. Waits for the end of a short
+    /// outage.
     pub(crate) async fn current_budgets(
         &self,
         headers: &HeaderMap,
         attribution: &Attribution,
     ) -> Result<Vec<Charge>, RequestError> {
-        let find = || async { self.budgets(&*self.keys.authenticate(headers)?, attribution).await };
+        let find =
+            || async { self.budgets_or_templates(&*self.keys.authenticate(headers)?, attribution).await };
         through_outage(&self.node, headers, find).await
     }
 
@@ -237,9 +285,4 @@ impl Admission {
             || shared
                 .is_some_and(|name| !self.node.ledger().budgets_of(&Subject::EndUserDefault(name)).is_empty())
     }
-}
-
-/// A key that serves without a quorum needs grants that last for more than one request.
-fn takes_direct_grants(key: &ApiKey) -> bool {
-    key.spec.without_quorum == WithoutQuorum::Closed
 }

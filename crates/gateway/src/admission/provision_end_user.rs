@@ -1,7 +1,7 @@
 //! Creates the budgets of an end user on first use, through the Raft log, before anything is reserved.
 //!
-//! No request passes without them. If the organisation has reached its limit of end users, or the key's team
-//! its share of them, the request is rejected.
+//! Only overspend passes without them. If the organisation has reached its limit of end users, or the key's
+//! team its share of them, the request is rejected.
 
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
@@ -128,7 +128,7 @@ impl EndUsers {
 }
 
 /// Returns a key's team, or else its user. The organisation's own keys have no share, and nor does any below level 4.
-fn tenant_of(node: &NodeContext, key: &ApiKey) -> Option<Subject> {
+pub(super) fn tenant_of(node: &NodeContext, key: &ApiKey) -> Option<Subject> {
     let catalog = node.catalog();
     let owner = catalog.tenancy().map(|_| catalog.complete_owner(&key.spec.owner))?;
     owner.team.map(Subject::Team).or(owner.user.map(Subject::User))

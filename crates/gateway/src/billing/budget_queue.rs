@@ -7,16 +7,15 @@ use crate::admission::{Admission, BudgetSet, outage_deadline};
 use crate::error::{Denial, RequestError};
 use crate::node_context::NodeContext;
 use crate::request::{Client, Payer};
-use quorate_catalog::WithoutQuorum;
 use quorate_domain::{BudgetId, MonoTime, NanoUsd, Span, Tokens};
-use quorate_gateway_funds::{Funds, Refusal};
+use quorate_gateway_funds::{Funds, Refusal, Unsent};
 use quorate_ledger::{Kind, Ledger};
 use quorate_wallet::{Charge, Cost, Need, Reservation};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a queued request checks whether the quorum is lost.
+/// How often a request queues again while it is undecided whether the quorum is lost.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How often a request reserves again because its budgets changed while it queued.
 const BUDGET_CHANGES_MAX: usize = 8;
@@ -84,7 +83,7 @@ impl BudgetQueue {
             (&self.node, self.node.drain.stop_waiting(), pin!(client_gone));
         let (mut changes, mut decided_by) = (0, None);
         let timeout = Span::of(deadline.since(node.now()));
-        while !self.may_overspend(payer) {
+        while !self.admits_overspending(payer, model).await? {
             if changes == BUDGET_CHANGES_MAX {
                 return Err(RequestError::QuotaUnavailable.into());
             }
@@ -114,9 +113,9 @@ impl BudgetQueue {
             };
             let reservation = match reserved {
                 Ok(reservation) => reservation,
-                Err(Refusal::Unavailable) if self.may_overspend(payer) => break,
+                Err(Refusal::Unavailable) if self.may_overspend(payer) => continue,
                 Err(Refusal::Unavailable)
-                    if allows_overspending(payer)
+                    if self.allows_overspending(payer)
                         && node.funds.is_open()
                         && node.now() < *decided_by.get_or_insert_with(|| self.quorum_decided_by()) =>
                 {
@@ -127,17 +126,14 @@ impl BudgetQueue {
             };
             changes += 1;
             let is_complete = covers_each(&reservation, &budgets);
-            let readmitted = self.admission.readmit(payer, model).await;
-            if is_complete && readmitted == Ok(BudgetSet::Unchanged) {
-                return Ok(Queued::Reserved(reservation));
+            let unsent = Unsent::new(&node.funds, reservation);
+            if self.admission.readmit(payer, model).await? == BudgetSet::Unchanged && is_complete {
+                return Ok(Queued::Reserved(unsent.take()));
             }
-            node.funds.cancel(reservation);
-            readmitted?;
             if payer.outage_waits > 0 {
                 deadline = node.now().plus(timeout);
             }
         }
-        self.admission.readmit(payer, model).await?;
         Ok(Queued::MayOverspend)
     }
 
@@ -153,7 +149,7 @@ impl BudgetQueue {
         tokio::select! {
             biased;
             reserved = self.node.funds.reserve_through_outage(budgets, need, timeout, deadline) => reserved,
-            () = self.quorum_lost(), if allows_overspending(payer) => Err(Refusal::Unavailable),
+            () = self.node.funds.quorum_lost(), if self.allows_overspending(payer) => Err(Refusal::Unavailable),
         }
     }
 
@@ -181,19 +177,30 @@ impl BudgetQueue {
     /// Returns whether the request may spend more than was granted: its key allows it, and the quorum is
     /// lost.
     pub(super) fn may_overspend(&self, payer: &Payer) -> bool {
-        allows_overspending(payer) && self.is_quorum_lost()
+        self.allows_overspending(payer) && self.node.funds.is_quorum_lost()
+    }
+
+    /// Repeats admission if the request may overspend, and returns whether it still may.
+    pub(super) async fn admits_overspending(
+        &self,
+        payer: &mut Payer,
+        model: &str,
+    ) -> Result<bool, RequestError> {
+        if !self.may_overspend(payer) {
+            return Ok(false);
+        }
+        Box::pin(self.admission.readmit(payer, model)).await?;
+        Ok(self.may_overspend(payer))
     }
 
     /// Reserves what grants cover, and journals the rest as overspent.
     ///
     /// # Errors
-    /// The node has no ledger session.
+    /// The node cannot journal it.
     pub async fn overspend(&self, payer: &Payer, need: &Need) -> Result<Reservation, NotReserved> {
-        if self.admission.has_templates(payer) {
-            return Err(RequestError::QuotaUnavailable.into());
-        }
-        let budgets = payer.budgets_to_reserve();
-        let reservation = self.node.funds.overspend(&budgets, need).await.map_err(NotReserved::Refused)?;
+        let (caller, budgets) = ((&*payer.key, &payer.attribution), payer.budgets_to_reserve());
+        let reservation =
+            self.admission.overspend(caller, &budgets, need).await.map_err(NotReserved::Refused)?;
         if reservation.overspends() {
             self.node.metrics.overspends();
         }
@@ -230,17 +237,8 @@ impl BudgetQueue {
         })
     }
 
-    async fn quorum_lost(&self) {
-        while !self.is_quorum_lost() {
-            tokio::time::sleep(self.lease_left().max(POLL_INTERVAL)).await;
-        }
-    }
-
-    /// Returns whether the lease has ended and the ledger has not responded since.
-    ///
-    /// An ended lease alone proves nothing: the process may have paused, or may only be unable to receive.
-    fn is_quorum_lost(&self) -> bool {
-        !self.node.replica.lease().has_working_log(self.node.now()) && self.node.funds.is_ledger_unreachable()
+    pub(super) fn allows_overspending(&self, payer: &Payer) -> bool {
+        self.admission.keys.is_open(&payer.key) && payer.learning_route.is_none()
     }
 
     /// Returns the time by which an unreachable ledger has either responded or counts as lost.
@@ -251,10 +249,6 @@ impl BudgetQueue {
     fn lease_left(&self) -> Duration {
         self.node.replica.lease().working_log_end().since(self.node.now())
     }
-}
-
-pub(super) fn allows_overspending(payer: &Payer) -> bool {
-    payer.key.spec.without_quorum == WithoutQuorum::Open && payer.learning_route.is_none()
 }
 
 /// Returns whether the reservation takes something of every budget.

@@ -1,7 +1,7 @@
 //! Reserves for an estimated request: its [margin](super::allowances) on each budget, and its estimate on rate limits.
 
 use super::allowances::{Allowances, amount_to_hold};
-use super::budget_queue::{BudgetQueue, NotReserved, Queued, allows_overspending};
+use super::budget_queue::{BudgetQueue, NotReserved, Queued};
 use super::cost_bound::Size;
 use super::learned_usage_estimates::Estimates;
 use super::share::{Balance, Room, largest};
@@ -59,6 +59,9 @@ impl MarginQueue<'_> {
             // The refusal further down names the real need.
             Err(NotReserved::Refused(Refusal::Denied { cause: Cause::Spent, .. })) => {}
             taken => taken?,
+        }
+        if self.queue.may_overspend(&request.payer) {
+            return Ok(None);
         }
         let (mut balances, mut corrections) =
             (self.sizer.balances(&request.payer.budgets).unwrap_or_default(), 0);
@@ -148,7 +151,7 @@ impl MarginQueue<'_> {
             match reserved {
                 Ok(reservation) => held.join(reservation),
                 // The queue for the other budgets decides whether the quorum is lost.
-                Err(Refusal::Unavailable) if allows_overspending(&request.payer) => break,
+                Err(Refusal::Unavailable) if self.queue.allows_overspending(&request.payer) => break,
                 Err(refusal) => return Err(NotReserved::Refused(refusal)),
             }
         }

@@ -30,7 +30,6 @@ pub(crate) struct Reserver {
     pub(crate) sizer: Sizer,
     pub(crate) capacity: ProviderCapacity,
     node: Arc<NodeContext>,
-    admission: Arc<Admission>,
     estimates: Arc<Estimates>,
 }
 
@@ -45,7 +44,6 @@ impl Reserver {
             sizer: Sizer::new(node, &admission.keys, estimates),
             capacity: ProviderCapacity::new(node, admission, estimates),
             node: Arc::clone(node),
-            admission: Arc::clone(admission),
             estimates: Arc::clone(estimates),
         }
     }
@@ -164,10 +162,9 @@ impl Reserver {
         client: &mut Client,
     ) -> Result<AttemptReservation, NotReserved> {
         let model = &*target.model;
-        if self.queue.may_overspend(&request.payer) {
+        let (payer, name) = request.payer_and_model();
+        if self.queue.admits_overspending(payer, name).await? {
             // Nothing limits the request, so there is no need to count it.
-            let (payer, name) = request.payer_and_model();
-            self.admission.readmit(payer, name).await?;
             return self.overspend(request, target).await;
         }
         let started = self.node.now();

@@ -20,7 +20,7 @@ use crate::targets::Target;
 use quorate_catalog::{Fraction, Model};
 use quorate_dialect::chat::Unbounded;
 use quorate_domain::{Tokens, Unit};
-use quorate_gateway_funds::{BackgroundTurns, Cause as Shortage, HeldTurn, Refusal};
+use quorate_gateway_funds::{BackgroundTurns, Cause as Shortage, HeldTurn, Refusal, Unsent};
 use quorate_ledger::Kind;
 use quorate_routing::{Cause, CoolDown};
 use quorate_wallet::{Charge, Cost, Demand, Need, Reservation};
@@ -180,7 +180,9 @@ impl ProviderCapacity {
         let reserve = async {
             match self.queue.reserve(&request.payer, budgets, need, wait).await {
                 Err(Refusal::Unavailable) if self.queue.may_overspend(&request.payer) => {
-                    funds.overspend(budgets, need).await
+                    self.admission
+                        .overspend((&request.payer.key, &request.payer.attribution), budgets, need)
+                        .await
                 }
                 reserved => reserved,
             }
@@ -194,16 +196,13 @@ impl ProviderCapacity {
         let taken = reserved
             .map_err(|refusal| held_back(request, self.cooldown(&refusal), self.may_pass(&refusal)))?;
         let (payer, model) = request.payer_and_model();
-        let failed = match self.admission.readmit(payer, model).await {
-            Ok(BudgetSet::Unchanged) => return Ok(taken),
-            // The request starts over with its new budgets.
-            Ok(BudgetSet::Changed) => {
-                held_back(request, CoolDown { cause: BUSY, left: Duration::ZERO }, true)
-            }
-            Err(error) => error.into(),
-        };
-        funds.cancel(taken);
-        Err(failed)
+        let (overspends, unsent) = (taken.overspends(), Unsent::new(funds, taken));
+        let is_unchanged = self.admission.readmit(payer, model).await? == BudgetSet::Unchanged;
+        if is_unchanged && (!overspends || self.queue.allows_overspending(payer)) {
+            return Ok(unsent.take());
+        }
+        // The request starts over with its new key and budgets.
+        Err(held_back(request, CoolDown { cause: BUSY, left: Duration::ZERO }, true))
     }
 
     /// Returns the attempt's bound as a need. A request without a bound is charged only when it ends.

@@ -37,7 +37,7 @@ pub(crate) async fn keep(node: &NodeContext, span: Span) {
 }
 
 fn grant_only_keys(catalog: &Catalog) -> Vec<Arc<ApiKey>> {
-    let keys = catalog.keys().values().filter(|key| key.spec.without_quorum == WithoutQuorum::GrantOnly);
+    let keys = catalog.keys().values().filter(|key| catalog.without_quorum(key) == WithoutQuorum::GrantOnly);
     keys.filter(|key| key.role == Role::Client && !key.is_revoked()).cloned().collect()
 }
 

@@ -67,7 +67,6 @@ impl Disk {
     /// Stores a synced write of overspend marks.
     pub(crate) fn write_overspent(&mut self, marks: &[OverspendMark]) {
         self.keep_copy();
-        self.current.generation += 1;
         self.current.overspent.extend(marks.iter().map(|mark| (mark.budget, mark.bound)));
     }
 

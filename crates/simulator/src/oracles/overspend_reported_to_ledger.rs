@@ -61,6 +61,22 @@ impl OverspendOracle {
         self.entry(node, budget).least += amount;
     }
 
+    /// Returns the record with each amount at the budget that `target` names. If that also returns `false`, the
+    /// amount may have gone to a budget that was deleted since.
+    #[must_use]
+    pub fn moved(&self, target: impl Fn(BudgetId) -> (BudgetId, bool)) -> Self {
+        let mut moved = Self::default();
+        for (&(node, budget), owed) in &self.0 {
+            let (budget, is_certain) = target(budget);
+            let sum = moved.entry(node, budget);
+            sum.least += if is_certain { owed.least } else { 0 };
+            sum.most += owed.most;
+            sum.in_flight += owed.in_flight;
+            sum.from_sessions += owed.from_sessions;
+        }
+        moved
+    }
+
     /// Returns the upper bound on the overspend of `budget` by requests that had no grant.
     #[must_use]
     pub fn without_grants(&self, budget: BudgetId) -> u64 {

@@ -2,7 +2,8 @@
 
 use crate::reservation::Part;
 use crate::{Account, Charge, Need, Overdrafts, Reservation, ReserveError, Wallet};
-use quorate_domain::{Amount, BudgetId, MonoTime, Unit};
+use quorate_domain::{Amount, BudgetId, MonoTime};
+use quorate_ledger::internal::OverspendKey;
 use std::sync::Arc;
 
 impl Wallet {
@@ -55,9 +56,13 @@ impl Wallet {
         for charge in budgets {
             if let Some(part) = self.part(*charge, &need, now) {
                 reservation.push(part);
-            } else if charge.unit != Unit::Permits {
-                let bound = need.most.to_reserve(charge.unit);
-                reservation.overdraw(self.overdrafts.overdraw(charge.budget, charge.unit, bound));
+            } else {
+                let _has_room = reservation.add_overspend(
+                    &self.overdrafts,
+                    OverspendKey::Budget(charge.budget),
+                    charge.unit,
+                    &need,
+                );
             }
         }
         reservation.update_tally();

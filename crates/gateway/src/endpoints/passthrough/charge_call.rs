@@ -12,7 +12,7 @@ use axum::body::{HttpBody as _, to_bytes};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::Method;
-use quorate_catalog::{Model, PassthroughPath, Provider};
+use quorate_catalog::{Attribution, Model, PassthroughPath, Provider};
 use quorate_dialect::chat::{Unbounded, Usage, read_response};
 use quorate_dialect::operations::Workload;
 use quorate_dialect::wire::BodyFields;
@@ -105,13 +105,35 @@ impl<'a> PassedCall<'a> {
             return Ok(reservation);
         }
         let budgets = self.budgets().await?;
-        reservation.reserve(&budgets, bound).await?;
-        // A deleted budget admits any amount, and a new budget may have replaced it during the wait.
-        if self.budgets().await? != budgets || reservation.amounts().len() != budgets.len() {
+        let (services, key) = (&self.request.services, &self.request.key);
+        let keys = &services.admission.keys;
+        let is_complete = tokio::select! {
+            biased;
+            () = services.node.funds.quorum_lost(), if keys.is_open(key) => {
+                let (attribution, need) = (self.attribution()?, bound.into());
+                let overspent = services.admission.overspend((key, &attribution), &budgets, &need).await;
+                let overspent = overspent.map_err(|it| services.reserver.queue.reject(&it))?;
+                if reservation.held.insert(overspent).overspends() {
+                    services.node.metrics.overspends();
+                }
+                keys.is_open(&*keys.authenticate(self.request.headers.expose())?)
+            }
+            reserved = reservation.reserve(&budgets, bound) => {
+                // A deleted budget admits any amount, and a new budget may have replaced it during the wait.
+                reserved?;
+                self.budgets().await? == budgets && reservation.amounts().len() == budgets.len()
+            }
+        };
+        if !is_complete {
             return Err(RequestError::QuotaUnavailable);
         }
         reservation.on_full_charge(move || self.record(Charged { assumed: Some(bound), ..Charged::NOTHING }));
         Ok(reservation)
+    }
+
+    fn attribution(&self) -> Result<Attribution, RequestError> {
+        // The provider's name stands for "no route".
+        attribution::read(self.request.headers.expose(), None, self.provider.spec.name.clone())
     }
 
     /// Returns the budgets of the key, its tenants, its tags and end user, the provider and the model. A permit
@@ -119,8 +141,7 @@ impl<'a> PassedCall<'a> {
     async fn budgets(&self) -> Result<Vec<Charge>, RequestError> {
         let (services, headers, provider) =
             (&self.request.services, self.request.headers.expose(), &self.provider.spec.name);
-        // The provider's name stands for "no route".
-        let attribution = attribution::read(headers, None, provider.clone())?;
+        let attribution = self.attribution()?;
         let mut budgets = services.admission.current_budgets(headers, &attribution).await?;
         self.request.exchange.lock().attribution = Some(attribution);
         let own =

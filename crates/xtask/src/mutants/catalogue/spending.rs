@@ -4,7 +4,7 @@ use crate::mutants::mutation::{Edit, Mutation};
 
 const LEDGER_ACCOUNT: &str = "crates/ledger/src/window_account.rs";
 const WALLET_ACCOUNT: &str = "crates/wallet/src/window_account.rs";
-const OVERSPEND: &str = "crates/wallet/src/spending_without_quorum.rs";
+const OVERSPEND: &str = "crates/wallet/src/overspend.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
