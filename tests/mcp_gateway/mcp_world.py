@@ -3,12 +3,10 @@
 import contextlib
 import itertools
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 
-from support.load import LATE_RETRIES
-from support.mcp import NEW, Client, Server, messages, refusal_code, text_result
+from support.mcp import NEW, Client, Server, refusal_code, text_result
 from support.wait import eventually
 
 SPENT = "credit_balance_exhausted"
@@ -98,15 +96,6 @@ class World(Server):
 
 
 class PatientClient(Client):
-    """Repeats a request that gets 503, which a node sends on a slow machine when the leader is late."""
-
-    def request(self, method, **params):
-        for _ in range(LATE_RETRIES):
-            if (response := self.post(method, **params)).status_code != 503:
-                break
-            time.sleep(0.5)
-        return messages(response)[-1]
-
     def outcome(self, tool, **arguments):
         """Returns the code of the refusal, or `ok`. Waits for a budget that is on its way between nodes."""
 
