@@ -59,7 +59,7 @@ pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, Guardr
 pub use key::class::KeyClass;
 pub use key::creator::{Creator, CreatorId};
 pub use key::key_owner_permissions_and_expiry::{
-    AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, NewKey, OnRevocation, Owner, WithoutQuorum,
+    AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, NewKey, OnRevocation, Owner,
 };
 pub use key::peppered_digest::{Digest, Pepper};
 pub use key::request_cost_bound_settings::{Allowance, BoundPolicy, UnknownFields};
@@ -76,7 +76,7 @@ pub use model::{
     CooldownPolicy, MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer,
     UnlistedModels,
 };
-pub use options::BoundMode;
+pub use options::{BoundMode, WithoutQuorum};
 pub use organisation_team_and_user_specs::{Organisation, OrganisationSpec, Team, TeamSpec, User, UserSpec};
 pub use parameters::Parameters;
 pub use price::{

@@ -2,7 +2,6 @@
 //!
 //! People see them as fields of their object. The catalogue keeps them in a table beside the specs.
 
-use crate::WithoutQuorum;
 use quorate_domain::Subject;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,6 +23,23 @@ pub struct Options {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<WithoutQuorum>")]
     pub without_quorum: Option<QuorumMode>,
+}
+
+/// The treatment of a key's requests on a node whose lease has ended. Such a node has had no contact with a
+/// majority for longer than the revocation bound.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum WithoutQuorum {
+    /// The node rejects the requests until it has a lease again.
+    #[default]
+    Closed,
+    /// The node serves the requests only as far as its grants cover them, so amounts stay exact. It may admit
+    /// the key for an unbounded time after a revocation.
+    GrantOnly,
+    /// The node serves the requests at any cost. Spending that no grant covers is overspend, which the node
+    /// reports when it reaches a majority again. It may admit the key for an unbounded time after a
+    /// revocation.
+    Open,
 }
 
 /// The treatment of a key's requests on a node that has lost its quorum.

@@ -1,6 +1,8 @@
 //! API keys: their owners, permissions and lifetimes.
 
-use crate::{BoundPolicy, Creator, Digest, KeyClass, McpAccess, ObjectId, Role, Text, guardrail};
+use crate::{
+    BoundPolicy, Creator, Digest, KeyClass, McpAccess, ObjectId, Role, Text, WithoutQuorum, guardrail,
+};
 use quorate_domain::{AddressRange, KeyId, LogTime, Name, Revision, Tags};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -100,23 +102,6 @@ pub enum EndUserPolicy {
     Optional,
     /// A request that names no end user is rejected.
     Required,
-}
-
-/// The treatment of a key's requests on a node whose lease has ended. Such a node has had no contact with a
-/// majority for longer than the revocation bound.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum WithoutQuorum {
-    /// The node rejects the requests until it has a lease again.
-    #[default]
-    Closed,
-    /// The node serves the requests only as far as its grants cover them, so amounts stay exact. It may admit
-    /// the key for an unbounded time after a revocation.
-    GrantOnly,
-    /// The node serves the requests at any cost. Spending that no grant covers is overspend, which the node
-    /// reports when it reaches a majority again. It may admit the key for an unbounded time after a
-    /// revocation.
-    Open,
 }
 
 /// The effect of a revocation on a key's open streams.
