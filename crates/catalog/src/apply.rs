@@ -12,7 +12,7 @@ mod track_tenants_moved_between_orgs;
 
 pub use track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers};
 
-use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
+use crate::catalog::kinds::{Stored, UndoRecord};
 use crate::command::extra_changes::ExtraChanges;
 use crate::learning::LearningTable;
 use crate::options::{OptionTable, ServiceTable};
@@ -244,7 +244,7 @@ impl Transaction<'_> {
         }
     }
 
-    fn put<S: Spec>(&mut self, expected: Expected, spec: S) -> Result<(), Rejection> {
+    fn put<S: Stored>(&mut self, expected: Expected, spec: S) -> Result<(), Rejection> {
         let name = spec.name().clone();
         let before = S::table(self.catalog).get(&name).cloned();
         expected.check(S::id(name.clone()), before.as_ref().map(|object| object.revision))?;
@@ -269,7 +269,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    fn delete<S: Spec>(&mut self, expected: Expected, name: Name) -> Result<(), Rejection> {
+    fn delete<S: Stored>(&mut self, expected: Expected, name: Name) -> Result<(), Rejection> {
         let object = S::id(name.clone());
         let before = S::table(self.catalog).get(&name).cloned();
         let Some(found) = before.as_ref() else { return Err(Rejection::Missing { object }) };

@@ -5,7 +5,7 @@ pub(crate) mod account_and_login_change;
 pub(crate) mod expected_revision;
 pub(crate) mod extra_changes;
 
-use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_OPTIONS, LEVEL_TENANCY};
+use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_TENANCY};
 use crate::learning::LearningEdit;
 use crate::{
     AccessChange, ApiKeyText, Digest, Expected, GuardrailSpec, KeySpec, McpEdit, McpServerSpec, ModelSpec,
@@ -302,16 +302,11 @@ impl From<AccessChange> for Change {
 impl Change {
     /// Returns the lowest cluster level at which the change may be written.
     #[must_use]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the table of kinds covers the other changes")]
     pub fn level(&self) -> u32 {
         match self {
-            Self::PutProvider { spec, .. } => spec.level(),
-            Self::PutModel { spec, .. } => spec.level(),
-            Self::PutRoute { spec, .. } => spec.level(),
             Self::CreateKey(NewKey { spec, role, .. }) => spec.level().max(role.level()),
             Self::UpdateKey { spec, .. } => spec.level(),
-            Self::PutOrganisation { spec, .. } => spec.level(),
-            Self::PutTeam { spec, .. } => spec.level(),
-            Self::PutUser { spec, .. } => spec.level(),
             Self::Access(AccessChange::CreateTokenKey(_, key)) => key.spec.level().max(LEVEL_JSON),
             Self::Access(change) => change.level(),
             Self::DeleteRoute { name: route, .. }
@@ -320,68 +315,32 @@ impl Change {
                 edit: PromptEdit::Write(crate::PromptDraft { model: Some(route), .. }),
                 ..
             } if route.is_for_routes_only() => LEVEL_TENANCY,
-            Self::PutGuardrail { spec, .. } if spec.stream_window_chars.is_some() => LEVEL_TENANCY,
-            Self::PutGuardrail { spec, .. } if spec.names_national_id() => LEVEL_TENANCY,
-            Self::PutReceiver { spec, .. } if spec.selects_later_kind() => LEVEL_OPTIONS,
-            Self::PutReceiver { .. }
-            | Self::DeleteReceiver { .. }
-            | Self::PutMcpServer { .. }
-            | Self::DeleteMcpServer { .. }
-            | Self::EditLearning { .. }
-            | Self::EditMcpServer { .. } => LEVEL_TENANCY,
-            Self::PutGuardrail { .. }
-            | Self::DeleteGuardrail { .. }
-            | Self::EditPrompt { .. }
-            | Self::DeletePrompt { .. }
-            | Self::PurgeCache { .. } => LEVEL_JSON,
-            Self::DeleteProvider { .. }
-            | Self::DeleteModel { .. }
-            | Self::DeleteRoute { .. }
-            | Self::DeleteOrganisation { .. }
-            | Self::DeleteTeam { .. }
-            | Self::DeleteUser { .. }
-            | Self::RotateKey { .. }
-            | Self::RevokeKey { .. } => 1,
+            Self::EditLearning { .. } | Self::EditMcpServer { .. } => LEVEL_TENANCY,
+            Self::EditPrompt { .. } | Self::PurgeCache { .. } => LEVEL_JSON,
+            _ => self.named_level().unwrap_or(1),
         }
     }
 }
 
 /// Formats the action and the object for logs, without the object's content.
 impl fmt::Display for Change {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the table of kinds covers the other changes")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::PutProvider { spec, .. } => write!(f, "put provider {}", spec.name),
-            Self::DeleteProvider { name, .. } => write!(f, "delete provider {name}"),
-            Self::PutModel { spec, .. } => write!(f, "put model {}", spec.name),
-            Self::DeleteModel { name, .. } => write!(f, "delete model {name}"),
-            Self::PutRoute { spec, .. } => write!(f, "put route {}", spec.name),
-            Self::DeleteRoute { name, .. } => write!(f, "delete route {name}"),
-            Self::PutOrganisation { spec, .. } => write!(f, "put organisation {}", spec.name),
-            Self::DeleteOrganisation { name, .. } => write!(f, "delete organisation {name}"),
-            Self::PutTeam { spec, .. } => write!(f, "put team {}", spec.name),
-            Self::DeleteTeam { name, .. } => write!(f, "delete team {name}"),
-            Self::PutUser { spec, .. } => write!(f, "put user {}", spec.name),
-            Self::DeleteUser { name, .. } => write!(f, "delete user {name}"),
             Self::CreateKey(new) => write!(f, "create key {}", new.id),
             Self::UpdateKey { id, .. } => write!(f, "put key {id}"),
             Self::RotateKey { id, .. } => write!(f, "rotate key {id}"),
             Self::RevokeKey { id, .. } => write!(f, "revoke key {id}"),
-            Self::PutGuardrail { spec, .. } => write!(f, "put guardrail {}", spec.name),
-            Self::DeleteGuardrail { name, .. } => write!(f, "delete guardrail {name}"),
-            Self::PutReceiver { spec, .. } => write!(f, "put receiver {}", spec.name),
-            Self::DeleteReceiver { name, .. } => write!(f, "delete receiver {name}"),
-            Self::PutMcpServer { spec, .. } => write!(f, "put mcp-server {}", spec.name),
-            Self::DeleteMcpServer { name, .. } => write!(f, "delete mcp-server {name}"),
             Self::EditMcpServer { name, edit } => write!(f, "{} mcp-server {name}", edit.action()),
             Self::EditLearning { route, edit, .. } => write!(f, "{} route {route}", edit.action()),
             Self::EditPrompt { name, .. } => write!(f, "edit prompt {name}"),
-            Self::DeletePrompt { name, .. } => write!(f, "delete prompt {name}"),
             Self::PurgeCache { target: Some(target) } => write!(f, "purge the cache of {target}"),
             Self::PurgeCache { target: None } => write!(f, "purge the cache"),
             Self::Access(change) => {
                 let (action, object) = change.describe();
                 write!(f, "{action} {object}")
             }
+            _ => self.named_action().map_or(Ok(()), |(action, object)| write!(f, "{action} {object}")),
         }
     }
 }

@@ -181,6 +181,40 @@ pub enum Rejection {
     },
 }
 
+impl Rejection {
+    /// Returns the object whose change was rejected. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn object(&self) -> Option<ObjectId> {
+        match self {
+            Self::Missing { object }
+            | Self::AlreadyExists { object }
+            | Self::Changed { object, .. }
+            | Self::Dangling { object, .. }
+            | Self::StillUsed { object, .. }
+            | Self::TwoOrganisations { object, .. }
+            | Self::Invalid { object, .. } => Some(object.clone()),
+            Self::TooManyHeaders { provider, .. }
+            | Self::NoTime { provider }
+            | Self::NothingBehindMask { provider } => Some(ObjectId::Provider(provider.clone())),
+            Self::ContextTooSmall { model } | Self::NoPriceOfSound { model } => {
+                Some(ObjectId::Model(model.clone()))
+            }
+            Self::TargetCount { route, .. }
+            | Self::TargetTwice { route, .. }
+            | Self::NoWeight { route }
+            | Self::ShadowPercent { route } => Some(ObjectId::Route(route.clone())),
+            Self::ExpiredAtBirth { key } | Self::KeyRevoked { key } | Self::LastAdminKey { key } => {
+                Some(ObjectId::Key(*key))
+            }
+            Self::NotFounded
+            | Self::AlreadyFounded { .. }
+            | Self::TooManyChanges { .. }
+            | Self::OverlapTooLong { .. } => None,
+        }
+    }
+}
+
 /// Returns a hint for a missing route target of the form `PROVIDER/MODEL`, and otherwise an empty string.
 ///
 /// Such a model is created with the route if its provider has a known vendor, so the provider is the likely

@@ -4,7 +4,8 @@
 //! base64. The nonce is an HMAC of the value, so writing the same value again changes nothing. This reveals
 //! only which values are equal.
 
-use crate::{Catalog, Change, Credential, McpEdit, ProviderSpec, Reference};
+use crate::catalog::kind_rules::Rules;
+use crate::{Catalog, Change, Credential, ProviderSpec, Reference};
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use quorate_domain::{Name, Secret};
@@ -173,17 +174,7 @@ impl Keyring {
     /// # Errors
     /// As for [`Keyring::encrypt`].
     pub fn encrypt_change(&self, change: &mut Change, with: &Name) -> Result<(), KeyringError> {
-        if let Change::PutProvider { spec, .. } = change {
-            self.encrypt(spec, with)
-        } else if let Change::PutReceiver { spec, .. } = change {
-            self.encrypt_all(spec.credentials_mut().map(|(_, it)| it), with)
-        } else if let Change::PutMcpServer { spec, .. } = change {
-            self.encrypt_all(spec.credentials_mut().map(|(_, it)| it), with)
-        } else if let Change::EditMcpServer { edit: McpEdit::SetDataKey { data_key, .. }, .. } = change {
-            self.encrypt_all(std::iter::once(data_key), with)
-        } else {
-            Ok(())
-        }
+        self.encrypt_all(change.credentials_mut().into_iter(), with)
     }
 
     /// Encrypts a provider's stored values with one key, including those that another key has encrypted.
@@ -192,12 +183,7 @@ impl Keyring {
     /// # Errors
     /// A key is missing, or a value is damaged.
     pub fn encrypt(&self, provider: &mut ProviderSpec, with: &Name) -> Result<(), KeyringError> {
-        let pool = provider
-            .credential
-            .iter_mut()
-            .flat_map(|pool| pool.iter_mut())
-            .filter(|it| it.mask_position().is_none());
-        self.encrypt_all(pool.chain(provider.headers.values_mut()), with)
+        self.encrypt_all(provider.credentials_mut(), with)
     }
 
     fn encrypt_all<'a>(

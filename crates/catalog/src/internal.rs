@@ -1,8 +1,10 @@
 //! The items that only Quorate's other crates use. They are unstable: any release may change them.
 
+pub use crate::catalog::kind_rules::Rules;
+pub use crate::catalog::kinds::{Put, Spec};
 pub use crate::catalog::seal_provider_object_ids::item_id_in;
 pub use crate::cluster_level_constants::LEVEL_OPTIONS;
 pub use crate::command::extra_changes::ExtraChanges;
 pub use crate::options::{BoundOptions, OptionTable, Options, QuorumMode, ServiceOptions, ServiceTable};
-pub use crate::options_as_fields::{ListedOptions, add_options_to_schema, option_names};
+pub use crate::options_as_fields::{ListedOptions, OptionKind, add_options_to_schema, option_names};
 pub use crate::receiver::alert_kinds;

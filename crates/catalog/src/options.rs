@@ -6,7 +6,7 @@ use crate::ObjectId;
 use quorate_domain::{Name, Subject};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Options by their key, team, organisation or cluster.
 pub type OptionTable = BTreeMap<Subject, Options>;
@@ -111,16 +111,6 @@ impl Options {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         is_default(self)
-    }
-
-    /// Takes the options that a document does not name from the stored ones.
-    pub fn keep_unnamed(&mut self, Self { bounds, without_quorum }: Self, named: &BTreeSet<String>) {
-        if !named.contains("bounds") {
-            self.bounds = bounds;
-        }
-        if !named.contains("without_quorum") {
-            self.without_quorum = without_quorum;
-        }
     }
 }
 

@@ -20,6 +20,19 @@ const SHARED_FIELD: (&str, &str) = ("without_quorum", "always_closed");
 static SCHEMA: LazyLock<Value> = LazyLock::new(inline_schema::<Options>);
 static SERVICE_SCHEMA: LazyLock<Value> = LazyLock::new(inline_schema::<ServiceOptions>);
 
+/// The options that a kind of object has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OptionKind {
+    /// It has none.
+    Absent,
+    /// It has [`Options`], as a team, an organisation and the cluster do.
+    Tenant,
+    /// It has [`Options`], some of which share a field with its spec.
+    Key,
+    /// It has [`ServiceOptions`].
+    Service,
+}
+
 /// The options of the objects in a configuration document, each at the index of its object.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]

@@ -1,17 +1,16 @@
 //! Describes catalogue changes for the audit log, by the fields that they change. Pure.
 
 use quorate_audit::Change as Described;
-use quorate_catalog::internal::{ExtraChanges, ServiceOptions};
+use quorate_catalog::internal::{ExtraChanges, Spec};
 use quorate_catalog::learning::LearningEdit;
 use quorate_catalog::{
-    AccessChange, ApiKey, Catalog, Change, Expected, GuardrailSpec, KeySpec, McpEdit, McpServerSpec, NewKey,
-    Object, ObjectId, PromptEdit, PromptSpec, ProviderSpec, ReceiverSpec, Text, UserSpec,
+    AccessChange, Catalog, Change, Expected, GuardrailSpec, KeySpec, McpEdit, McpServerSpec, ModelSpec,
+    NewKey, OrganisationSpec, PromptEdit, PromptSpec, ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec, Text,
+    UserSpec,
 };
-use quorate_domain::{Name, Revision, Subject};
+use quorate_domain::{Name, Subject};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// A larger value is replaced by a remark, so that one change cannot push the others out of the log.
 const VALUE_BYTES_MAX: usize = 8 << 10;
@@ -143,48 +142,42 @@ fn with_options(
     difference(object, before, after)
 }
 
-fn organisation(catalog: &Catalog, extra: &ExtraChanges, name: &Name, new: Fields) -> Option<Described> {
-    let old = catalog.organisations().get(name).and_then(|old| fields(&old.spec));
-    with_options(
-        catalog,
-        extra,
-        &Subject::Organisation(name.clone()),
-        format!("organisation {name}"),
-        [old, new],
-    )
-}
-
-fn team(catalog: &Catalog, extra: &ExtraChanges, name: &Name, new: Fields) -> Option<Described> {
-    let old = catalog.teams().get(name).and_then(|old| fields(&old.spec));
-    with_options(catalog, extra, &Subject::Team(name.clone()), format!("team {name}"), [old, new])
+/// Describes a put or a deletion. It shows masked fields and options, but compares their real values.
+fn named<S: Spec>(
+    catalog: &Catalog,
+    extra: &ExtraChanges,
+    name: &Name,
+    new: Option<&S>,
+) -> Option<Described> {
+    let (old, unchanged) = (S::table(catalog).get(name).map(|old| &old.spec), ExtraChanges::default());
+    let unmasked = new.and_then(|new| new.with_secrets_of(old));
+    let render = |spec: &S, extra: &ExtraChanges| -> Fields {
+        S::add_options(name, catalog, extra, crate::json_response::to_json(spec))
+            .as_object_mut()
+            .map(std::mem::take)
+    };
+    let versions = [(old, &unchanged), (unmasked.as_ref().or(new), extra)];
+    let [real_old, real_new] =
+        versions.map(|(spec, extra)| spec.and_then(|it| render(it, extra)).unwrap_or_default());
+    let [before, after] = versions.map(|(spec, extra)| render(&spec?.masked(), extra));
+    let object = S::id(name.clone()).to_string();
+    difference_by(object, before, after, |field, _, _| real_old.get(field) != real_new.get(field))
 }
 
 /// Describes a change against the catalogue that it will be applied to. Returns `None` if it changes nothing.
 pub(crate) fn catalog_change(catalog: &Catalog, change: &Change, extra: &ExtraChanges) -> Option<Described> {
-    fn of<S: Serialize>(
-        kind: &str,
-        table: &BTreeMap<Name, Arc<Object<S>>>,
-        name: &Name,
-        new: Option<&S>,
-    ) -> Option<Described> {
-        difference(
-            format!("{kind} {name}"),
-            table.get(name).and_then(|old| fields(&old.spec)),
-            new.and_then(fields),
-        )
-    }
     let key = |id| catalog.key(id);
     match change {
-        Change::PutProvider { spec, .. } => provider(catalog, &spec.name, Some(spec)),
-        Change::DeleteProvider { name, .. } => provider(catalog, name, None),
-        Change::PutModel { spec, .. } => of("model", catalog.models(), &spec.name, Some(spec)),
-        Change::DeleteModel { name, .. } => of("model", catalog.models(), name, None),
-        Change::PutRoute { spec, .. } => of("route", catalog.routes(), &spec.name, Some(spec)),
-        Change::DeleteRoute { name, .. } => of("route", catalog.routes(), name, None),
-        Change::PutOrganisation { spec, .. } => organisation(catalog, extra, &spec.name, fields(spec)),
-        Change::DeleteOrganisation { name, .. } => organisation(catalog, extra, name, None),
-        Change::PutTeam { spec, .. } => team(catalog, extra, &spec.name, fields(spec)),
-        Change::DeleteTeam { name, .. } => team(catalog, extra, name, None),
+        Change::PutProvider { spec, .. } => named(catalog, extra, &spec.name, Some(spec)),
+        Change::DeleteProvider { name, .. } => named::<ProviderSpec>(catalog, extra, name, None),
+        Change::PutModel { spec, .. } => named(catalog, extra, &spec.name, Some(spec)),
+        Change::DeleteModel { name, .. } => named::<ModelSpec>(catalog, extra, name, None),
+        Change::PutRoute { spec, .. } => named(catalog, extra, &spec.name, Some(spec)),
+        Change::DeleteRoute { name, .. } => named::<RouteSpec>(catalog, extra, name, None),
+        Change::PutOrganisation { spec, .. } => named(catalog, extra, &spec.name, Some(spec)),
+        Change::DeleteOrganisation { name, .. } => named::<OrganisationSpec>(catalog, extra, name, None),
+        Change::PutTeam { spec, .. } => named(catalog, extra, &spec.name, Some(spec)),
+        Change::DeleteTeam { name, .. } => named::<TeamSpec>(catalog, extra, name, None),
         Change::PutUser { spec, .. } => user(catalog, &spec.name, Some(spec)),
         Change::DeleteUser { name, .. } => user(catalog, name, None),
         Change::CreateKey(NewKey { id, role, spec, .. }) => {
@@ -201,12 +194,12 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change, extra: &ExtraCh
         }
         Change::RevokeKey { id, .. } => (!key(*id).is_some_and(|old| old.is_revoked()))
             .then(|| action("revoke", format!("key {id}"), &Value::Null)),
-        Change::PutGuardrail { spec, .. } => guardrail(catalog, extra, &spec.name, Some(spec)),
-        Change::DeleteGuardrail { name, .. } => guardrail(catalog, extra, name, None),
-        Change::PutReceiver { spec, .. } => receiver(catalog, &spec.name, Some(spec)),
-        Change::DeleteReceiver { name, .. } => receiver(catalog, name, None),
-        Change::PutMcpServer { spec, .. } => mcp_server(catalog, extra, &spec.name, Some(spec)),
-        Change::DeleteMcpServer { name, .. } => mcp_server(catalog, extra, name, None),
+        Change::PutGuardrail { spec, .. } => named(catalog, extra, &spec.name, Some(spec)),
+        Change::DeleteGuardrail { name, .. } => named::<GuardrailSpec>(catalog, extra, name, None),
+        Change::PutReceiver { spec, .. } => named(catalog, extra, &spec.name, Some(spec)),
+        Change::DeleteReceiver { name, .. } => named::<ReceiverSpec>(catalog, extra, name, None),
+        Change::PutMcpServer { spec, .. } => named(catalog, extra, &spec.name, Some(spec)),
+        Change::DeleteMcpServer { name, .. } => named::<McpServerSpec>(catalog, extra, name, None),
         Change::EditMcpServer { name, edit } => Some(mcp_edit(name, edit)),
         Change::EditLearning { route, edit, .. } => learning_edit(route, edit),
         Change::EditPrompt { name, edit, .. } => prompt(catalog, name, Some(edit)),
@@ -302,63 +295,6 @@ fn key_fields(spec: &KeySpec) -> Fields {
     Some(all)
 }
 
-fn provider(catalog: &Catalog, name: &Name, new: Option<&ProviderSpec>) -> Option<Described> {
-    let old = catalog.providers().get(name).map(|old| &old.spec);
-    let new = new.map(|new| new.clone().unmasked(old).unwrap_or_else(|_| new.clone()));
-    masked_difference(format!("provider {name}"), [old, new.as_ref()], ProviderSpec::masked)
-}
-
-fn receiver(catalog: &Catalog, name: &Name, new: Option<&ReceiverSpec>) -> Option<Described> {
-    let old = catalog.receivers().get(name).map(|old| &old.spec);
-    let new = new.map(|new| new.clone().unmasked(old).unwrap_or_else(|_| new.clone()));
-    masked_difference(format!("receiver {name}"), [old, new.as_ref()], ReceiverSpec::masked)
-}
-
-fn guardrail(
-    catalog: &Catalog,
-    extra: &ExtraChanges,
-    name: &Name,
-    new: Option<&GuardrailSpec>,
-) -> Option<Described> {
-    let old = catalog.guardrails().get(name).map(|old| &old.spec);
-    service(catalog, extra, &ObjectId::Guardrail(name.clone()), [old, new], Clone::clone)
-}
-
-fn mcp_server(
-    catalog: &Catalog,
-    extra: &ExtraChanges,
-    name: &Name,
-    new: Option<&McpServerSpec>,
-) -> Option<Described> {
-    let old = catalog.mcp_servers().get(name).map(|old| &old.spec);
-    let new = new.map(|new| new.clone().unmasked(old).unwrap_or_else(|_| new.clone()));
-    service(catalog, extra, &ObjectId::McpServer(name.clone()), [old, new.as_ref()], McpServerSpec::masked)
-}
-
-/// Describes the step between two versions of a service, with its options among its fields.
-fn service<S: Clone + Serialize>(
-    catalog: &Catalog,
-    extra: &ExtraChanges,
-    id: &ObjectId,
-    [before, after]: [Option<&S>; 2],
-    mask: fn(&S) -> S,
-) -> Option<Described> {
-    #[derive(Serialize)]
-    struct Version<'a, S> {
-        #[serde(flatten)]
-        spec: S,
-        #[serde(flatten)]
-        options: &'a ServiceOptions,
-    }
-    let old = catalog.options_of_service(id);
-    let versions = [(before, &old), (after, extra.services.get(id).unwrap_or(&old))]
-        .map(|(spec, options)| Some(Version { spec: spec?.clone(), options }));
-    masked_difference(id.to_string(), versions.each_ref().map(Option::as_ref), |it| Version {
-        spec: mask(&it.spec),
-        options: it.options,
-    })
-}
-
 fn mcp_edit(name: &Name, edit: &McpEdit) -> Described {
     let details = match edit {
         McpEdit::ObserveTools(tools) => json!({ "tools": tools.keys().collect::<Vec<_>>() }),
@@ -371,63 +307,10 @@ fn mcp_edit(name: &Name, edit: &McpEdit) -> Described {
     action(edit.action(), format!("mcp-server {name}"), &details)
 }
 
-/// Shows the masked fields of an old and a new version, but compares their real values.
-fn masked_difference<S: Serialize>(
-    object: String,
-    versions: [Option<&S>; 2],
-    mask: impl Fn(&S) -> S,
-) -> Option<Described> {
-    let [real_old, real_new] = versions.map(|spec| spec.and_then(fields).unwrap_or_default());
-    let is_changed = |name: &str, _: &Map<_, _>, _: &Map<_, _>| real_new.get(name) != real_old.get(name);
-    let [old, new] = versions.map(|spec| fields(&mask(spec?)));
-    difference_by(object, old, new, is_changed)
-}
-
 /// Makes an unconditional write apply only to the version that this node has. Returns `false` if the write names
 /// another version, which this node may not have applied yet.
 pub(crate) fn pin_to_current(catalog: &Catalog, change: &mut Change) -> bool {
-    fn revision<S>(table: &BTreeMap<Name, Arc<Object<S>>>, name: &Name) -> Option<Revision> {
-        table.get(name).map(|object| object.revision)
-    }
-    let (expected, current) = match change {
-        Change::PutProvider { expected, spec } => (expected, revision(catalog.providers(), &spec.name)),
-        Change::PutModel { expected, spec } => (expected, revision(catalog.models(), &spec.name)),
-        Change::PutRoute { expected, spec } => (expected, revision(catalog.routes(), &spec.name)),
-        Change::PutOrganisation { expected, spec } => {
-            (expected, revision(catalog.organisations(), &spec.name))
-        }
-        Change::PutTeam { expected, spec } => (expected, revision(catalog.teams(), &spec.name)),
-        Change::PutUser { expected, spec } => (expected, revision(catalog.users(), &spec.name)),
-        Change::UpdateKey { id, expected, .. }
-        | Change::Access(AccessChange::SetDisabled { id, expected, .. }) => {
-            (expected, catalog.key(*id).as_deref().map(|key: &ApiKey| key.revision))
-        }
-        Change::DeleteProvider { expected, name } => (expected, revision(catalog.providers(), name)),
-        Change::DeleteModel { expected, name } => (expected, revision(catalog.models(), name)),
-        Change::DeleteRoute { expected, name } => (expected, revision(catalog.routes(), name)),
-        Change::DeleteOrganisation { expected, name } => (expected, revision(catalog.organisations(), name)),
-        Change::DeleteTeam { expected, name } => (expected, revision(catalog.teams(), name)),
-        Change::DeleteUser { expected, name } => (expected, revision(catalog.users(), name)),
-        Change::PutGuardrail { expected, spec } => (expected, revision(catalog.guardrails(), &spec.name)),
-        Change::DeleteGuardrail { expected, name } => (expected, revision(catalog.guardrails(), name)),
-        Change::PutReceiver { expected, spec } => (expected, revision(catalog.receivers(), &spec.name)),
-        Change::DeleteReceiver { expected, name } => (expected, revision(catalog.receivers(), name)),
-        Change::PutMcpServer { expected, spec } => (expected, revision(catalog.mcp_servers(), &spec.name)),
-        Change::DeleteMcpServer { expected, name } => (expected, revision(catalog.mcp_servers(), name)),
-        Change::EditPrompt { expected, name, .. } | Change::DeletePrompt { expected, name } => {
-            (expected, revision(catalog.prompts(), name))
-        }
-        Change::CreateKey(_)
-        | Change::RotateKey { .. }
-        | Change::RevokeKey { .. }
-        | Change::Access(_)
-        | Change::EditMcpServer { .. }
-        | Change::EditLearning { .. }
-        | Change::PurgeCache { .. } => {
-            return true;
-        }
-    };
-    let current = current.map_or(Expected::Absent, Expected::Revision);
+    let Some((expected, current)) = change.preconditions(catalog) else { return true };
     if *expected == Expected::Any {
         *expected = current;
     }

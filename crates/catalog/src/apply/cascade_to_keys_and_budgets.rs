@@ -4,7 +4,7 @@
 
 use super::Transaction;
 use super::track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers, Placement};
-use crate::catalog::generic_table_and_undo::UndoRecord;
+use crate::catalog::kinds::UndoRecord;
 use crate::{ApiKey, Catalog, Creator, CreatorId, Expected, KeySpec, McpAccess, Owner, Rejection, Role};
 use quorate_domain::{KeyId, Span, Subject};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! Applies the edits of learned routes, and discards the evidence about targets that have changed.
 
 use super::Transaction;
-use crate::catalog::generic_table_and_undo::UndoRecord;
+use crate::catalog::kinds::UndoRecord;
 use crate::learning::{LearningEdit, RetreatCause, TargetIdentity};
 use crate::{ObjectId, Rejection};
 use quorate_domain::{Name, Revision};

@@ -1,7 +1,7 @@
 //! Applies the edits of MCP pins and grants, and deletes those whose server or key has changed.
 
 use super::Transaction;
-use crate::catalog::generic_table_and_undo::UndoRecord;
+use crate::catalog::kinds::UndoRecord;
 use crate::{Credential, McpEdit, ObjectId, Rejection};
 use quorate_domain::Name;
 

@@ -1,7 +1,7 @@
 //! Writes options, and removes them with their objects.
 
 use super::Transaction;
-use crate::catalog::generic_table_and_undo::{Spec, UndoRecord};
+use crate::catalog::kinds::{Stored, UndoRecord};
 use crate::options::{Options, QuorumMode, ServiceOptions};
 use crate::{
     ApiKey, Expected, GuardrailSpec, McpServerSpec, Object, ObjectId, OrganisationSpec, Rejection, Role,
@@ -131,7 +131,7 @@ impl Transaction<'_> {
         (has_ended || !self.catalog.has_subject(&subject)).then_some(subject)
     }
 
-    fn renew<S: Spec>(&mut self, name: &Name) -> Result<(), Rejection> {
+    fn renew<S: Stored>(&mut self, name: &Name) -> Result<(), Rejection> {
         let missing = || Rejection::Missing { object: S::id(name.clone()) };
         let stored = S::table_mut(self.catalog).get_mut(name).ok_or_else(missing)?;
         let updated_at = self.at.max(stored.created_at);

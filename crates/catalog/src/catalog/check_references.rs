@@ -1,12 +1,9 @@
 //! Checks that references between objects resolve, that each user and key is in at most one organisation, and
 //! that an admin key remains.
 
-use super::generic_table_and_undo::{Spec, UndoRecord};
+use super::kinds::{Spec, UndoRecord};
 use crate::versioned_object::Table;
-use crate::{
-    ApiKey, Catalog, GuardrailSpec, KeySpec, McpServerSpec, ModelSpec, ObjectId, OrganisationSpec, Owner,
-    ReceiverSpec, Rejection, RouteSpec, TeamSpec, UserSpec,
-};
+use crate::{ApiKey, Catalog, KeySpec, ObjectId, Owner, Rejection};
 use quorate_domain::{KeyId, Name};
 
 impl Catalog {
@@ -66,7 +63,8 @@ impl Catalog {
     /// Checks that an object's references exist (invariant C1), and that it is in at most one organisation
     /// (invariant C2).
     pub(crate) fn check_object(&self, id: &ObjectId) -> Result<(), Rejection> {
-        if let Some(missing) = self.references_of(id).into_iter().find(|named| !self.exists(named)) {
+        if let Some(missing) = self.references_of(id).into_iter().flatten().find(|named| !self.exists(named))
+        {
             return Err(Rejection::Dangling { object: id.clone(), missing });
         }
         self.check_organisation(id)
@@ -87,50 +85,11 @@ impl Catalog {
     }
 
     /// Returns the objects that a key refers to. From level 4, a revoked key refers only to its owners.
-    fn key_references<'a>(&self, key: &'a ApiKey) -> Box<dyn Iterator<Item = ObjectId> + 'a> {
+    pub(super) fn key_references<'a>(&self, key: &'a ApiKey) -> Box<dyn Iterator<Item = ObjectId> + 'a> {
         if key.is_revoked() && self.tenancy.is_some() {
             Box::new(key.spec.owner.references())
         } else {
             Box::new(key.spec.references())
-        }
-    }
-
-    pub(crate) fn exists(&self, id: &ObjectId) -> bool {
-        match id {
-            ObjectId::Provider(name) => self.providers.contains_key(name),
-            ObjectId::Model(name) => self.models.contains_key(name),
-            ObjectId::Route(name) => self.routes.contains_key(name),
-            ObjectId::Organisation(name) => self.organisations.contains_key(name),
-            ObjectId::Team(name) => self.teams.contains_key(name),
-            ObjectId::User(name) => self.users.contains_key(name),
-            ObjectId::Key(id) => self.keys.contains_key(id),
-            ObjectId::Guardrail(name) => self.guardrails().contains_key(name),
-            ObjectId::Receiver(name) => self.receivers.contains_key(name),
-            ObjectId::McpServer(name) => self.mcp.servers.contains_key(name),
-            ObjectId::Prompt(name) => self.prompts().contains_key(name),
-            ObjectId::Group(id) => self.access.groups.contains_key(id),
-            ObjectId::Login(id) => self.access.logins.contains_key(id),
-        }
-    }
-
-    fn references_of(&self, id: &ObjectId) -> Vec<ObjectId> {
-        match id {
-            ObjectId::Provider(_) | ObjectId::Prompt(_) | ObjectId::Group(_) | ObjectId::Login(_) => {
-                Vec::new()
-            }
-            ObjectId::Organisation(name) => {
-                references_in(&self.organisations, name, OrganisationSpec::references)
-            }
-            ObjectId::Guardrail(name) => references_in(self.guardrails(), name, GuardrailSpec::references),
-            ObjectId::Receiver(name) => references_in(&self.receivers, name, ReceiverSpec::references),
-            ObjectId::McpServer(name) => references_in(&self.mcp.servers, name, McpServerSpec::references),
-            ObjectId::Model(name) => references_in(&self.models, name, ModelSpec::references),
-            ObjectId::Route(name) => references_in(&self.routes, name, RouteSpec::references),
-            ObjectId::Team(name) => references_in(&self.teams, name, TeamSpec::references),
-            ObjectId::User(name) => references_in(&self.users, name, UserSpec::references),
-            ObjectId::Key(id) => {
-                self.keys.get(id).map_or_else(Vec::new, |key| self.key_references(key).collect())
-            }
         }
     }
 
@@ -165,17 +124,18 @@ impl Catalog {
         }
     }
 
+    /// A rejection names the first referrer, so replicas of all releases must search in this order.
     fn search_referrers_of<'a>(&'a self, id: &'a ObjectId) -> impl Iterator<Item = ObjectId> + 'a {
         let keys = self.keys.iter().filter(move |(_, key)| self.key_references(key).any(|it| it == *id));
-        referrers_in(&self.models, id, ModelSpec::references)
-            .chain(referrers_in(&self.routes, id, RouteSpec::references))
-            .chain(referrers_in(&self.teams, id, TeamSpec::references))
-            .chain(referrers_in(&self.users, id, UserSpec::references))
+        referrers_in(&self.models, id)
+            .chain(referrers_in(&self.routes, id))
+            .chain(referrers_in(&self.teams, id))
+            .chain(referrers_in(&self.users, id))
             .chain(keys.map(|(id, _)| ObjectId::Key(*id)))
-            .chain(referrers_in(&self.organisations, id, OrganisationSpec::references))
-            .chain(referrers_in(self.guardrails(), id, GuardrailSpec::references))
-            .chain(referrers_in(&self.receivers, id, ReceiverSpec::references))
-            .chain(referrers_in(&self.mcp.servers, id, McpServerSpec::references))
+            .chain(referrers_in(&self.organisations, id))
+            .chain(referrers_in(self.guardrails(), id))
+            .chain(referrers_in(&self.receivers, id))
+            .chain(referrers_in(&self.mcp.servers, id))
     }
 
     /// Checks that all owners of a user or key lead to the same organisation (invariant C2).
@@ -212,20 +172,8 @@ impl Catalog {
     }
 }
 
-/// Returns the references of the object with this name, or none if it does not exist.
-fn references_in<'a, S, I>(table: &'a Table<S>, name: &Name, references: fn(&'a S) -> I) -> Vec<ObjectId>
-where
-    I: Iterator<Item = ObjectId>,
-{
-    table.get(name).map_or_else(Vec::new, |object| references(&object.spec).collect())
-}
-
 /// Returns the objects of a table that refer to `id`.
-fn referrers_in<'a, S: Spec, I: Iterator<Item = ObjectId> + 'a>(
-    table: &'a Table<S>,
-    id: &'a ObjectId,
-    references: fn(&'a S) -> I,
-) -> impl Iterator<Item = ObjectId> + 'a {
-    let referrers = table.iter().filter(move |(_, object)| references(&object.spec).any(|it| it == *id));
+fn referrers_in<'a, S: Spec>(table: &'a Table<S>, id: &'a ObjectId) -> impl Iterator<Item = ObjectId> + 'a {
+    let referrers = table.iter().filter(move |(_, object)| object.spec.references().any(|it| it == *id));
     referrers.map(|(name, _)| S::id(name.clone()))
 }

@@ -266,28 +266,6 @@ const COLUMNS: &[Column] = &[
     ("EXPIRES", "/expires_at"),
     ("ID", "/id"),
 ];
-/// The fields of a key that `key set` writes back.
-const WRITABLE_FIELDS: [&str; 19] = [
-    "label",
-    "owner",
-    "allowed_models",
-    "allowed_addresses",
-    "expires_at",
-    "without_quorum",
-    "on_revocation",
-    "tags",
-    "request_tags",
-    "end_user",
-    "passthrough",
-    "region",
-    "zero_retention",
-    "bounds",
-    "record_bodies",
-    "guardrails",
-    "read_bodies",
-    "mcp",
-    "class",
-];
 const SHOWN_ONCE: &str = "this is the only time the secret is shown";
 
 impl KeyFields {
@@ -478,7 +456,8 @@ async fn set(client: &Client, key: &KeyName, given: Map<String, Value>) -> Resul
     let mut key = client.get(&path).await?;
     let revision = key["revision"].clone();
     if let Value::Object(fields) = &mut key {
-        fields.retain(|name, _| WRITABLE_FIELDS.contains(&name.as_str()));
+        // These change with time, and the server rejects an outdated value.
+        fields.retain(|name, _| !["state", "old_secret_valid_until"].contains(&name.as_str()));
         overlay(fields, given);
         fields.get_mut("bounds").into_iter().for_each(restore_defaults);
     }

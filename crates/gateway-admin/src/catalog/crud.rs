@@ -5,7 +5,7 @@ use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::catalog::list_filters::{TeamQuery, UserQuery};
 use crate::catalog::price_updates::complete_and_commit;
-use crate::catalog::resolve_provider_definition::ResolvedProvider;
+use crate::catalog::resource::{Resource, read_body};
 use crate::catalog::revocation_barrier::await_tenants;
 use crate::error::AdminError;
 use crate::json_response;
@@ -17,195 +17,13 @@ use axum::Json;
 use axum::extract::State;
 use axum::response::IntoResponse;
 use http::{HeaderValue, StatusCode};
-use quorate_access::Scope;
-use quorate_catalog::internal::{ExtraChanges, Options, ServiceOptions};
+use quorate_catalog::internal::Spec;
 use quorate_catalog::{
-    Catalog, Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, Object, ObjectId, OrganisationSpec,
-    ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
+    Catalog, Expected, McpServerSpec, Object, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{LogTime, Name, Subject};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
-use std::collections::BTreeMap;
+use serde_json::{Value, json};
 use std::sync::Arc;
-
-/// A kind of named catalogue object.
-pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
-    /// The kind's name in error messages.
-    const KIND: &'static str;
-
-    /// For a tenant, its subject. Callers see only the tenants in their scope.
-    const SUBJECT: Option<fn(Name) -> Subject> = None;
-
-    /// Whether the kind has [`Options`], which are stored under its subject.
-    const HAS_OPTIONS: bool = false;
-
-    /// For a kind that has [`ServiceOptions`], the id under which they are stored.
-    const SERVICE: Option<fn(Name) -> ObjectId> = None;
-
-    fn name(&self) -> &Name;
-    fn table(catalog: &Catalog) -> &BTreeMap<Name, Arc<Object<Self>>>;
-    fn put(expected: Expected, spec: Self) -> Change;
-    fn delete(expected: Expected, name: Name) -> Change;
-
-    /// Parses an object from a request body.
-    fn read(body: JsonBody) -> Result<Self, AdminError>;
-
-    /// Returns whether callers with this scope see the object.
-    fn is_in(&self, scope: &Scope, catalog: &Catalog) -> bool {
-        Self::SUBJECT.is_none_or(|of| scope.contains(catalog, &of(self.name().clone())))
-    }
-
-    /// Returns the subject of the object's options, if its kind has any.
-    fn options_subject(&self) -> Option<Subject> {
-        Self::SUBJECT.filter(|_| Self::HAS_OPTIONS).map(|of| of(self.name().clone()))
-    }
-
-    /// Checks that the object takes these options.
-    fn check_service_options(&self, _options: &ServiceOptions) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Adds the stored options to a rendering of the object.
-    fn add_options(&self, catalog: &Catalog, object: Value) -> Value {
-        match (self.options_subject(), Self::SERVICE) {
-            (Some(subject), _) => catalog.options_of(&subject).added_to(object),
-            (None, Some(id)) => catalog.options_of_service(&id(self.name().clone())).added_to(object),
-            (None, None) => object,
-        }
-    }
-
-    /// Renders the object without its secrets.
-    fn to_json(&self, catalog: &Catalog, _now: LogTime) -> Value {
-        self.add_options(catalog, json_response::to_json(self))
-    }
-}
-
-macro_rules! resource {
-    ($spec:ty, $kind:literal, $table:ident, $put:ident, $delete:ident, $read:expr $(, $overrides:item)*) => {
-        impl Resource for $spec {
-            const KIND: &'static str = $kind;
-
-            fn name(&self) -> &Name {
-                &self.name
-            }
-
-            fn table(catalog: &Catalog) -> &BTreeMap<Name, Arc<Object<Self>>> {
-                catalog.$table()
-            }
-
-            fn put(expected: Expected, spec: Self) -> Change {
-                Change::$put { expected, spec }
-            }
-
-            fn delete(expected: Expected, name: Name) -> Change {
-                Change::$delete { expected, name }
-            }
-
-            fn read(body: JsonBody) -> Result<Self, AdminError> {
-                $read(body)
-            }
-
-            $($overrides)*
-        }
-    };
-}
-
-resource!(
-    ProviderSpec,
-    "provider",
-    providers,
-    PutProvider,
-    DeleteProvider,
-    |body: JsonBody| body.read().map(|ResolvedProvider(spec)| spec),
-    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
-        json_response::to_json(&self.masked())
-    }
-);
-resource!(
-    ModelSpec,
-    "model",
-    models,
-    PutModel,
-    DeleteModel,
-    |body: JsonBody| quorate_prices::read_model(body.normalized::<Self>()?).map_err(AdminError::Body),
-    fn to_json(&self, catalog: &Catalog, now: LogTime) -> Value {
-        let provider = catalog.providers().get(&self.provider);
-        quorate_prices::show(self, provider.map(|provider| &provider.spec), now)
-    }
-);
-resource!(RouteSpec, "route", routes, PutRoute, DeleteRoute, |body: JsonBody| quorate_prices::read_route(
-    body.normalized::<Self>()?
-)
-.map_err(AdminError::Body));
-resource!(
-    OrganisationSpec,
-    "organisation",
-    organisations,
-    PutOrganisation,
-    DeleteOrganisation,
-    JsonBody::read,
-    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Organisation);,
-    const HAS_OPTIONS: bool = true;
-);
-resource!(
-    TeamSpec,
-    "team",
-    teams,
-    PutTeam,
-    DeleteTeam,
-    JsonBody::read,
-    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Team);,
-    const HAS_OPTIONS: bool = true;
-);
-resource!(
-    UserSpec,
-    "user",
-    users,
-    PutUser,
-    DeleteUser,
-    JsonBody::read,
-    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::User);
-);
-resource!(
-    GuardrailSpec,
-    "guardrail",
-    guardrails,
-    PutGuardrail,
-    DeleteGuardrail,
-    JsonBody::read,
-    const SERVICE: Option<fn(Name) -> ObjectId> = Some(ObjectId::Guardrail);,
-    fn check_service_options(&self, options: &ServiceOptions) -> Result<(), String> {
-        self.check_options(options)
-    }
-);
-resource!(
-    McpServerSpec,
-    "mcp-server",
-    mcp_servers,
-    PutMcpServer,
-    DeleteMcpServer,
-    |body: JsonBody| body.read().and_then(|spec: Self| spec.check().map(|()| spec).map_err(AdminError::Body)),
-    const SERVICE: Option<fn(Name) -> ObjectId> = Some(ObjectId::McpServer);,
-    fn to_json(&self, catalog: &Catalog, _now: LogTime) -> Value {
-        self.add_options(catalog, json_response::to_json(&self.masked()))
-    }
-);
-resource!(
-    ReceiverSpec,
-    "receiver",
-    receivers,
-    PutReceiver,
-    DeleteReceiver,
-    JsonBody::read,
-    fn is_in(&self, scope: &Scope, catalog: &Catalog) -> bool {
-        self.team.clone().map_or(scope.is_cluster(), |team| scope.contains(catalog, &Subject::Team(team)))
-    },
-    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
-        json_response::to_json(&self.masked())
-    }
-);
 
 pub(crate) async fn list<R: Resource>(
     State(admin): State<Arc<Admin>>,
@@ -270,7 +88,7 @@ pub(crate) async fn create<R: Resource>(
     caller: Administrator,
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
-    let (spec, extra) = read_with_options::<R>(body)?;
+    let (spec, extra) = read_body::<R>(body)?;
     let name = spec.name().clone();
     complete_and_commit(&admin, &caller, vec![R::put(Expected::Absent, spec)], &extra).await?;
     Ok((warning::<R>(&admin, &name), respond::<R>(&admin, StatusCode::CREATED, &name)?))
@@ -283,7 +101,7 @@ pub(crate) async fn set<R: Resource>(
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
     let name = parse_name::<R>(&name)?;
-    let (spec, extra) = read_with_options::<R>(body.with_name(&name)?)?;
+    let (spec, extra) = read_body::<R>(body.with_name(&name)?)?;
     complete_and_commit(&admin, &caller, vec![R::put(precondition.into(), spec)], &extra).await?;
     let unconfirmed = match R::SUBJECT {
         Some(subject) => await_limits(&admin, subject(name.clone())).await?,
@@ -300,18 +118,6 @@ pub(crate) async fn remove<R: Resource>(
     let name = parse_name::<R>(&name)?;
     admin.commit_catalog(&caller, vec![R::delete(precondition.into(), name)]).await?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-fn read_with_options<R: Resource>(mut body: JsonBody) -> Result<(R, ExtraChanges), AdminError> {
-    let options = R::HAS_OPTIONS.then(|| body.take_options(Options::take)).transpose()?;
-    let of_service = R::SERVICE.map(|_| body.take_options(ServiceOptions::take)).transpose()?;
-    let spec = R::read(body)?;
-    let mut extra = ExtraChanges::from(spec.options_subject().zip(options));
-    if let Some((id, options)) = R::SERVICE.zip(of_service) {
-        spec.check_service_options(&options).map_err(AdminError::Body)?;
-        extra.services.insert(id(spec.name().clone()), options);
-    }
-    Ok((spec, extra))
 }
 
 /// Waits until all nodes have a tenant's limits, if it has any. Returns a warning if some may still serve its keys.
@@ -331,12 +137,8 @@ async fn await_limits(
     }
     let withdrawn = await_tenants(admin, &[tenant]).await?;
     let text =
-        format!("the unreachable nodes {} may still serve its keys as before", withdrawn["silent_nodes"]);
-    Ok(text
-        .try_into()
-        .ok()
-        .filter(|_| withdrawn["by"] == "may_go_on")
-        .map(|text| [("x-quorate-warning", text)]))
+        format!("the unreachable nodes {} may still serve its keys as before", json!(withdrawn.silent_nodes));
+    Ok(text.try_into().ok().filter(|_| withdrawn.may_go_on()).map(|text| [("x-quorate-warning", text)]))
 }
 
 /// A header, so that the body can still be written back as it is.

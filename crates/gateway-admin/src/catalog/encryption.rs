@@ -2,7 +2,6 @@
 
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::LocalAdmin;
-use crate::catalog::crud::Resource;
 use crate::error::{AccessError, AdminError};
 use crate::node_traits::encryption::NodeKeys;
 use crate::request::body::JsonBody;
@@ -11,9 +10,7 @@ use axum::Json;
 use axum::extract::State;
 use futures_util::future::join_all;
 use quorate_catalog::stored::LEVEL_JSON;
-use quorate_catalog::{
-    AccessChange, Catalog, Change, Expected, McpEdit, McpServerSpec, ProviderSpec, ReceiverSpec,
-};
+use quorate_catalog::{AccessChange, Catalog, Change, McpEdit};
 use quorate_domain::NodeId;
 use quorate_gateway_replica::Replica;
 use schemars::JsonSchema;
@@ -69,27 +66,16 @@ pub(crate) async fn encrypt(
 
 /// Returns the changes that write each object with credentials as it is.
 fn rewrites(catalog: &Catalog) -> Vec<Change> {
-    fn all<R: Resource>(catalog: &Catalog) -> impl Iterator<Item = Change> {
-        R::table(catalog).values().map(|it| R::put(Expected::Revision(it.revision), it.spec.clone()))
-    }
     let data_keys = catalog.mcp().grants.iter().map(|(name, it)| Change::EditMcpServer {
         name: name.clone(),
         edit: McpEdit::SetDataKey { previous: Some(it.data_key.clone()), data_key: it.data_key.clone() },
     });
-    all::<ProviderSpec>(catalog)
-        .chain(all::<ReceiverSpec>(catalog))
-        .chain(all::<McpServerSpec>(catalog))
-        .chain(data_keys)
-        .collect()
+    catalog.credential_rewrites().into_iter().chain(data_keys).collect()
 }
 
 /// Returns the id of the key in use, and the number of credentials that the catalogue holds.
 pub(crate) fn summary(catalog: &Catalog) -> Value {
-    let credentials = catalog.providers().values().flat_map(|provider| provider.spec.credentials());
-    let of_receivers = catalog.receivers().values().flat_map(|receiver| receiver.spec.credentials());
-    let credentials = credentials.chain(of_receivers.map(|(_, credential)| credential));
-    let credentials = credentials.chain(catalog.mcp_servers().values().flat_map(|it| it.spec.credentials()));
-    json!({ "key": catalog.access().encryption_key, "stored_credentials": credentials.filter(|it| it.is_in_catalog()).count() })
+    json!({ "key": catalog.access().encryption_key, "stored_credentials": catalog.stored_credential_count() })
 }
 
 async fn status(admin: &Admin) -> Result<Json<Value>, AdminError> {

@@ -16,6 +16,7 @@ use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::PathId;
 use crate::request::precondition::Precondition;
+use crate::responses::Withdrawn;
 use crate::state::Admin;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -111,9 +112,8 @@ pub(crate) async fn read_new_key(
     caller: &Administrator,
     body: JsonBody,
 ) -> Result<(Role, KeySpec, Vec<NewBudget>), AdminError> {
-    let (role, input, budgets) =
-        body.with_defaults(inherited_fields(&caller.rights)).read::<NewKeyInput>()?.split();
-    let mut spec = input.into_spec(admin.clock.wall())?;
+    let body = body.with_defaults(inherited_fields(&caller.rights));
+    let (role, mut spec, budgets) = NewKeyInput::read(body, admin.clock.wall())?;
     role.check(&spec).map_err(AdminError::Body)?;
     if caller.rights.role != Role::Admin {
         if role != Role::Client {
@@ -141,7 +141,7 @@ pub(crate) async fn set(
     let extra = ExtraChanges::from([(Subject::Key(id), body.take_options(Options::take_from_key)?)]);
     // An older client does not know `mcp`. Without its list, the key would get all that its tenants have.
     let keeps_mcp = !body.has("mcp");
-    let mut spec = body.read::<KeyInput>()?.into_spec(admin.clock.wall())?;
+    let mut spec = KeyInput::read(body, admin.clock.wall())?;
     if keeps_mcp {
         admin.catch_up().await?;
         if let Some(old) = admin.replica()?.catalog().read().key(id).filter(|it| it.spec.mcp.is_some()) {
@@ -305,7 +305,7 @@ fn digest(admin: &Admin, text: &ApiKeyText) -> Result<Digest, AdminError> {
 struct OneTimeFields<'a> {
     secret: Option<&'a ApiKeyText>,
     /// The result of waiting until no node accepts the old secret.
-    withdrawn: Option<Value>,
+    withdrawn: Option<Withdrawn>,
     /// The scope of the caller who has stopped the key. The response lists the keys that it created there.
     stopped_in: Option<&'a Scope>,
     /// Whether the request has written the key's settings, and so gets warnings about them.
@@ -328,7 +328,7 @@ fn respond(
             let created = CreatedKeys::of(&catalog, &[Subject::Key(id)].into(), admin.clock.wall());
             fields.extend(created.within(&catalog, scope).fields());
         }
-        fields.extend(extra.withdrawn.map(|barrier| ("withdrawn".to_owned(), barrier)));
+        fields.extend(extra.withdrawn.map(|barrier| ("withdrawn".to_owned(), json!(barrier))));
     }
     let is_cut =
         extra.is_written && key.spec.mcp.as_ref().is_some_and(|it| !catalog.mcp_access(&key).covers(it));

@@ -2,6 +2,7 @@
 
 use crate::budgets::parse_definition::NewBudget;
 use crate::error::AdminError;
+use crate::request::body::{JsonBody, deserialize};
 use quorate_catalog::internal::{QuorumMode, add_options_to_schema};
 use quorate_catalog::{
     AllowedModels, BoundPolicy, EndUserPolicy, KeyClass, KeySpec, McpAccess, OnRevocation, Owner, Role, Text,
@@ -11,13 +12,14 @@ use quorate_domain::{AddressRange, LogTime, Name, Span, Tags};
 use quorate_input::time;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// The body of a key update.
+/// The settings that a request gives a key.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[schemars(transform = add_options_to_schema)]
-pub(crate) struct KeyInput {
+struct KeySettings {
     label: Option<Text>,
     owner: Owner,
     allowed_models: AllowedModelsInput,
@@ -45,6 +47,15 @@ pub(crate) struct KeyInput {
     mcp: Option<McpAccess>,
     /// The priority at a provider's limits: `interactive` or `background`. See `docs/routing.md#background-keys`.
     class: KeyClass,
+}
+
+/// The body of a key update.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(transform = add_options_to_schema)]
+pub(crate) struct KeyInput {
+    #[serde(flatten)]
+    settings: KeySettings,
     /// Ignored, so that a key which was read can be written back.
     #[serde(rename = "created_by")]
     _created_by: Option<String>,
@@ -59,30 +70,8 @@ pub(crate) struct KeyInput {
 #[schemars(transform = add_options_to_schema)]
 pub(crate) struct NewKeyInput {
     role: Role,
-    label: Option<Text>,
-    owner: Owner,
-    allowed_models: AllowedModelsInput,
-    expires_at: Option<String>,
-    expires_in_ms: Option<Span>,
-    #[schemars(with = "QuorumMode")]
-    without_quorum: WithoutQuorum,
-    on_revocation: OnRevocation,
-    tags: Tags,
-    request_tags: Tags,
-    end_user: EndUserPolicy,
-    passthrough: BTreeSet<Name>,
-    region: Option<Name>,
-    zero_retention: bool,
-    bounds: BoundPolicy,
-    record_bodies: bool,
-    guardrails: BTreeSet<Name>,
-    read_bodies: bool,
-    allowed_addresses: BTreeSet<AddressRange>,
-    /// The only MCP servers and tools that the key may use, as `SERVER` or `SERVER/TOOL`. By default it gets those
-    /// of its team and organisation. See `docs/mcp.md#access`.
-    mcp: Option<McpAccess>,
-    /// The priority at a provider's limits: `interactive` or `background`. See `docs/routing.md#background-keys`.
-    class: KeyClass,
+    #[serde(flatten)]
+    settings: KeySettings,
     /// The key's own budgets. They are stored first, so that the key is never usable without them.
     budgets: Vec<NewBudget>,
 }
@@ -120,8 +109,8 @@ impl Default for RotateRequest {
     }
 }
 
-impl KeyInput {
-    pub(super) fn into_spec(self, now: LogTime) -> Result<KeySpec, AdminError> {
+impl KeySettings {
+    fn into_spec(self, now: LogTime) -> Result<KeySpec, AdminError> {
         let allowed_models = match self.allowed_models {
             AllowedModelsInput::Keyword(AllKeyword::All) => AllowedModels::All,
             AllowedModelsInput::Only(routes) => {
@@ -162,35 +151,33 @@ impl KeyInput {
     }
 }
 
-impl NewKeyInput {
-    pub(super) fn split(self) -> (Role, KeyInput, Vec<NewBudget>) {
-        let Self { role, label, owner, allowed_models, expires_at, expires_in_ms, budgets, .. } = self;
-        let (without_quorum, on_revocation) = (self.without_quorum, self.on_revocation);
-        let input = KeyInput {
-            label,
-            owner,
-            allowed_models,
-            expires_at,
-            expires_in_ms,
-            without_quorum,
-            on_revocation,
-            tags: self.tags,
-            request_tags: self.request_tags,
-            end_user: self.end_user,
-            passthrough: self.passthrough,
-            region: self.region,
-            zero_retention: self.zero_retention,
-            bounds: self.bounds,
-            record_bodies: self.record_bodies,
-            guardrails: self.guardrails,
-            read_bodies: self.read_bodies,
-            allowed_addresses: self.allowed_addresses,
-            mcp: self.mcp,
-            class: self.class,
-            ..KeyInput::default()
-        };
-        (role, input, budgets)
+impl KeyInput {
+    /// Reads a body whose options have been taken out.
+    pub(super) fn read(body: JsonBody, now: LogTime) -> Result<KeySpec, AdminError> {
+        let input = read_flattened::<Self>(body, &["created_by", "stopped_by"], |it| &mut it.settings)?;
+        input.settings.into_spec(now)
     }
+}
+
+impl NewKeyInput {
+    /// Reads a body whose options have been taken out.
+    pub(super) fn read(body: JsonBody, now: LogTime) -> Result<(Role, KeySpec, Vec<NewBudget>), AdminError> {
+        let input = read_flattened::<Self>(body, &["role", "budgets"], |it| &mut it.settings)?;
+        Ok((input.role, input.settings.into_spec(now)?, input.budgets))
+    }
+}
+
+/// Reads the settings apart from the body's own fields, because serde names no paths in a flattened struct.
+fn read_flattened<T: DeserializeOwned + JsonSchema>(
+    body: JsonBody,
+    own_fields: &[&str],
+    settings_of: fn(&mut T) -> &mut KeySettings,
+) -> Result<T, AdminError> {
+    let mut settings = body.normalized::<T>()?;
+    let own = own_fields.iter().filter_map(|name| settings.as_object_mut()?.remove_entry(*name)).collect();
+    let mut input: T = deserialize(Value::Object(own))?;
+    *settings_of(&mut input) = deserialize(settings)?;
+    Ok(input)
 }
 
 /// A key that expires on a date is valid for all of that day, in UTC.
