@@ -14,10 +14,10 @@ impl Rights {
     /// tenant that they name.
     ///
     /// # Errors
-    /// An option is loosened, or is the cluster's or a service's, and the caller is no admin.
+    /// The caller is no admin, and loosens an option or changes more than those of keys and tenants.
     pub fn check_extra_changes(&self, catalog: &Catalog, extra: &ExtraChanges) -> Result<(), Denied> {
-        let ExtraChanges { options, services } = extra;
-        if !services.is_empty() {
+        let ExtraChanges { options, services, declarations, secret_ids } = extra;
+        if !(services.is_empty() && declarations.is_empty() && secret_ids.is_empty()) {
             self.require(Permission::Configure)?;
         }
         options.iter().try_for_each(|(subject, new)| self.check_options(catalog, subject, new))

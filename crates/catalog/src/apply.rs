@@ -160,11 +160,28 @@ impl Transaction<'_> {
         self.revoke_dependent_keys()?;
         self.detach_revoked_keys();
         self.empty_unbounded_mcp_lists();
-        let ExtraChanges { options, services } = extra;
+        let ExtraChanges { options, services, declarations, secret_ids } = extra;
         options.into_iter().try_for_each(|(subject, options)| self.put_options(subject, options))?;
         services.into_iter().try_for_each(|(service, options)| self.put_service_options(service, options))?;
         self.check_encryption()?;
-        self.undo_log.iter().try_for_each(|before| self.catalog.check_changed(before))
+        self.undo_log.iter().try_for_each(|before| self.catalog.check_changed(before))?;
+        secret_ids.iter().try_for_each(|(id, key)| self.check_secret_id(*id, *key))?;
+        // No rejection can follow, so these tables need no rollback.
+        let files = &mut self.catalog.files;
+        declarations.into_iter().for_each(|(object, declaration)| files.declare(object, declaration));
+        if !secret_ids.is_empty() {
+            Arc::make_mut(&mut files.secret_ids).extend(secret_ids);
+        }
+        Ok(())
+    }
+
+    /// Checks that a secret's id stands for no other key, and that its key exists.
+    fn check_secret_id(&self, id: KeyId, key: KeyId) -> Result<(), Rejection> {
+        let (keys, secret_ids) = (&self.catalog.keys, &self.catalog.files.secret_ids);
+        if keys.contains_key(&id) || secret_ids.get(&id).is_some_and(|it| *it != key) {
+            return Err(Rejection::AlreadyExists { object: ObjectId::Key(id) });
+        }
+        if keys.contains_key(&key) { Ok(()) } else { Err(Rejection::Missing { object: ObjectId::Key(key) }) }
     }
 
     fn commit(mut self) -> Revision {
@@ -303,6 +320,9 @@ impl Transaction<'_> {
 
     fn create_key(&mut self, new: NewKey) -> Result<(), Rejection> {
         let key = new.id;
+        if self.catalog.files.secret_ids.contains_key(&key) {
+            return Err(Rejection::AlreadyExists { object: ObjectId::Key(key) });
+        }
         if let Some(existing) = self.catalog.keys.get(&key) {
             // A retry after a lost response repeats the same key, and changes nothing.
             let is_repeat =
@@ -395,6 +415,8 @@ impl Transaction<'_> {
     }
 }
 
+#[cfg(test)]
+mod file_state_tests;
 #[cfg(test)]
 mod guardrail_prompt_and_cache_purge_tests;
 #[cfg(test)]

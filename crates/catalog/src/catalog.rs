@@ -8,6 +8,7 @@ pub(crate) mod check_invariants;
 mod check_invitations;
 mod check_receivers;
 mod check_references;
+mod declarations;
 mod find_user_by_login_or_scim_id;
 mod indirectly_disabled_keys;
 mod inherited_options;
@@ -21,6 +22,7 @@ mod service_options;
 
 use crate::learning::LearningTable;
 use crate::options::{OptionTable, ServiceTable};
+use crate::tables::file_state::FileState;
 use crate::tables::keys_by_id_and_user::KeyTable;
 use crate::versioned_object::Table;
 use crate::{
@@ -61,6 +63,8 @@ pub struct Catalog {
     pub(crate) options: Arc<OptionTable>,
     #[serde(skip)]
     pub(crate) services: ServiceTable,
+    #[serde(skip)]
+    pub(crate) files: FileState,
 }
 
 /// The identity and the secret that a cluster was created with.
@@ -96,6 +100,7 @@ impl Catalog {
             learning: self.learning.clone(),
             options: Arc::clone(&self.options),
             services: self.services.clone(),
+            files: self.files.clone(),
         };
         move || Self { keys: keys.into(), ..rest }
     }

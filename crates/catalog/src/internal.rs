@@ -8,3 +8,4 @@ pub use crate::command::extra_changes::ExtraChanges;
 pub use crate::options::{BoundOptions, OptionTable, Options, QuorumMode, ServiceOptions, ServiceTable};
 pub use crate::options_as_fields::{ListedOptions, OptionKind, add_options_to_schema, option_names};
 pub use crate::receiver::alert_kinds;
+pub use crate::tables::file_state::{Declaration, FieldDigests, FileState};

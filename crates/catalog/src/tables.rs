@@ -2,6 +2,7 @@
 //! routes and tenants.
 
 pub(crate) mod accounts_and_logins;
+pub(crate) mod file_state;
 pub(crate) mod guardrails_prompts_purges;
 pub(crate) mod invitations;
 pub(crate) mod keys_by_id_and_user;

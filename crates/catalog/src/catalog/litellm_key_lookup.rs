@@ -27,14 +27,15 @@ impl Catalog {
     pub fn identify_hash(&self, hex: &str) -> Option<(KeyId, Digest)> {
         let is_hash = hex.len() == 64 && hex.bytes().all(|byte| byte.is_ascii_hexdigit());
         let digest = self.digest(&format!("sha256:{}", hex.to_ascii_lowercase())).filter(|_| is_hash)?;
-        Some((ApiKeyText::id_from_random(digest.first_word()), digest))
+        Some((self.files.key_of(ApiKeyText::id_from_random(digest.first_word())), digest))
     }
 
-    /// Returns the id and digest of a native or an imported key, whether it exists or not.
+    /// Returns the id and digest of a native or an imported key, whether it exists or not. For a secret that a
+    /// file gave to an existing key, the id is that key's.
     #[must_use]
     pub fn identify(&self, text: &str) -> Option<(KeyId, Digest)> {
         match ApiKeyText::parse_id(text) {
-            Ok(id) => Some((id, self.digest(text)?)),
+            Ok(id) => Some((self.files.key_of(id), self.digest(text)?)),
             Err(_) => self.identify_hash(&imported_key_hash(text)?),
         }
     }

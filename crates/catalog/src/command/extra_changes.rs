@@ -2,10 +2,11 @@
 
 use crate::cluster_level_constants::LEVEL_OPTIONS;
 use crate::options::{OptionTable, Options, ServiceTable};
+use crate::tables::file_state::Declaration;
 use crate::{Change, ObjectId};
-use quorate_domain::Subject;
+use quorate_domain::{KeyId, Subject};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The changes that follow those of an [`Apply`](crate::Apply), in the same transaction. The log stores them
 /// as JSON, so the type can gain fields.
@@ -20,6 +21,14 @@ pub struct ExtraChanges {
     #[serde(serialize_with = "write_pairs", deserialize_with = "read_pairs")]
     #[serde(skip_serializing_if = "ServiceTable::is_empty")]
     pub services: ServiceTable,
+    /// The declaration that replaces that of the same file, by object. It changes no revision, and its object
+    /// need not exist.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub declarations: BTreeMap<String, Declaration>,
+    /// The key to which each new secret belongs, by the secret's own id. The entry is permanent, so that a
+    /// replaced secret cannot come back as a new key.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub secret_ids: BTreeMap<KeyId, KeyId>,
 }
 
 impl ExtraChanges {
@@ -35,19 +44,26 @@ impl ExtraChanges {
         if self.is_empty() { 1 } else { LEVEL_OPTIONS }
     }
 
-    /// Returns the action and the object of each change, for logs.
+    /// Returns the action and the object of each change of options, for logs.
     pub fn descriptions(&self) -> impl Iterator<Item = String> {
         let objects =
             self.options.keys().map(ToString::to_string).chain(self.services.keys().map(ToString::to_string));
         objects.map(|object| format!("put the options of {object}"))
     }
 
-    /// Returns the part that belongs to the objects which `changes` write.
+    /// Returns the part that belongs to the objects which `changes` write or rotate. It has no declarations.
     #[must_use]
     pub fn of_written(&self, changes: &[Change]) -> Self {
+        let rotated: BTreeSet<_> = changes.iter().filter_map(rotated_key).collect();
+        let secret_ids = self.secret_ids.iter().take_while(|_| !rotated.is_empty());
         Self {
             options: select(&self.options, changes.iter().filter_map(options_subject)),
             services: select(&self.services, changes.iter().filter_map(written_service)),
+            declarations: BTreeMap::new(),
+            secret_ids: secret_ids
+                .map(|(id, key)| (*id, *key))
+                .filter(|(_, key)| rotated.contains(key))
+                .collect(),
         }
     }
 }
@@ -77,6 +93,10 @@ fn written_service(change: &Change) -> Option<ObjectId> {
         Change::PutMcpServer { spec, .. } => Some(ObjectId::McpServer(spec.name.clone())),
         _ => None,
     }
+}
+
+fn rotated_key(change: &Change) -> Option<KeyId> {
+    if let Change::RotateKey { id, .. } = change { Some(*id) } else { None }
 }
 
 fn select<K: Ord, V: Clone>(table: &BTreeMap<K, V>, keys: impl Iterator<Item = K>) -> BTreeMap<K, V> {

@@ -1,6 +1,6 @@
 //! The sections of a snapshot that hold JSON.
 
-use quorate_catalog::internal::{Options, ServiceOptions};
+use quorate_catalog::internal::{FileState, Options, ServiceOptions};
 use quorate_catalog::learning::{LearningTable, RouteLearning};
 use quorate_catalog::{McpTables, ObjectId, Receiver, TenancyTables};
 use quorate_domain::{Name, Subject};
@@ -33,6 +33,10 @@ pub(super) struct StoredOptions(
 pub(super) struct StoredServices(
     #[serde(with = "quorate_catalog::stored::json")] pub(super) Vec<(ObjectId, ServiceOptions)>,
 );
+
+/// What the cluster remembers of configuration files, also as JSON.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct StoredFiles(#[serde(with = "quorate_catalog::stored::json")] pub(super) FileState);
 
 /// What routes have learned, also as JSON.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]

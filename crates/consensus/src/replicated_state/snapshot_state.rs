@@ -1,7 +1,7 @@
 //! The state in the form that snapshots and backups store.
 
 use super::json_sections::{
-    StoredLearning, StoredMcp, StoredOptions, StoredReceivers, StoredServices, StoredTenancy,
+    StoredFiles, StoredLearning, StoredMcp, StoredOptions, StoredReceivers, StoredServices, StoredTenancy,
 };
 use super::leader_history::LeaderHistory;
 use super::log_digest::Fingerprint;
@@ -10,7 +10,7 @@ use super::snapshot_sections::{SectionWriter, Sections};
 use crate::codec::{self, CodecError, Kind, LogIdV1, Part};
 use quorate_alerts::{Alerts, Conditions};
 use quorate_audit::AuditLog;
-use quorate_catalog::internal::LEVEL_OPTIONS;
+use quorate_catalog::internal::{FileState, LEVEL_OPTIONS};
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_catalog::{AccessTables, Catalog};
 use quorate_domain::LogTime;
@@ -102,33 +102,7 @@ impl SnapshotState {
         if !alerts.soft_budget_zones().is_empty() {
             sections.put("soft_budget_zones", alerts.soft_budget_zones());
         }
-        if !catalog.receivers().is_empty() {
-            sections.put("receivers", StoredReceivers(catalog.receivers().clone()));
-        }
-        if !catalog.mcp_servers().is_empty() {
-            sections.put("mcp", StoredMcp(catalog.mcp().clone()));
-        }
-        if !catalog.learning().is_empty() {
-            sections.put("learning", StoredLearning::of(catalog.learning()));
-        }
-        if !catalog.options().is_empty() {
-            sections.put("options", StoredOptions(catalog.options().clone().into_iter().collect()));
-        }
-        if !catalog.service_options().is_empty() {
-            sections.put(
-                "service_options",
-                StoredServices(catalog.service_options().clone().into_iter().collect()),
-            );
-        }
-        if !catalog.content_tables().is_empty() {
-            sections.put("content", catalog.content_tables());
-        }
-        if *catalog.access() != AccessTables::default() {
-            sections.put("access", catalog.access());
-        }
-        if let Some(tables) = catalog.tenancy() {
-            sections.put("tenancy", StoredTenancy(tables.clone()));
-        }
+        put_catalog_tables(&mut sections, catalog);
         if !idempotency.tenants().is_empty() {
             sections.put("idempotency_tenants", idempotency.tenants());
         }
@@ -161,6 +135,7 @@ impl SnapshotState {
                     sections.take::<StoredOptions>("options")?.unwrap_or_default().0.into_iter().collect(),
                 )
                 .with_service_options(services.into_iter().collect())
+                .with_file_state(sections.take("files")?.map(|StoredFiles(it)| it).unwrap_or_default())
                 .with_content_tables(sections.take("content")?.unwrap_or_default())
                 .with_access_tables(sections.take("access")?.unwrap_or_default())
                 .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),
@@ -186,6 +161,37 @@ impl SnapshotState {
         }
         sections.finish()?;
         Ok(frozen)
+    }
+}
+
+fn put_catalog_tables<'a>(sections: &mut SectionWriter<'a>, catalog: &'a Catalog) {
+    if !catalog.receivers().is_empty() {
+        sections.put("receivers", StoredReceivers(catalog.receivers().clone()));
+    }
+    if !catalog.mcp_servers().is_empty() {
+        sections.put("mcp", StoredMcp(catalog.mcp().clone()));
+    }
+    if !catalog.learning().is_empty() {
+        sections.put("learning", StoredLearning::of(catalog.learning()));
+    }
+    if !catalog.options().is_empty() {
+        sections.put("options", StoredOptions(catalog.options().clone().into_iter().collect()));
+    }
+    if !catalog.service_options().is_empty() {
+        sections
+            .put("service_options", StoredServices(catalog.service_options().clone().into_iter().collect()));
+    }
+    if !catalog.content_tables().is_empty() {
+        sections.put("content", catalog.content_tables());
+    }
+    if *catalog.access() != AccessTables::default() {
+        sections.put("access", catalog.access());
+    }
+    if let Some(tables) = catalog.tenancy() {
+        sections.put("tenancy", StoredTenancy(tables.clone()));
+    }
+    if *catalog.file_state() != FileState::default() {
+        sections.put("files", StoredFiles(catalog.file_state().clone()));
     }
 }
 

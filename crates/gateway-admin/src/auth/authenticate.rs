@@ -119,9 +119,9 @@ impl Admin {
         now: LogTime,
     ) -> Result<Holder, AuthenticationFailure> {
         let id = ApiKeyText::parse_id(secret).map_err(|_| AuthenticationFailure::Malformed)?;
-        let digest = catalog.digest(secret).ok_or(AuthenticationFailure::Unknown)?;
+        let (key, digest) = catalog.identify(secret).ok_or(AuthenticationFailure::Unknown)?;
         let login = catalog.login(id, digest, now);
-        let principal = login.map_or(Principal::Key(id, digest), |login| login.principal.clone());
+        let principal = login.map_or(Principal::Key(key, digest), |login| login.principal.clone());
         let expires_at = login.map(|login| login.expires_at);
         let (key, roles) = match &principal {
             Principal::Key(id, digest) => {

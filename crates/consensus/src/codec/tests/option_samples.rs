@@ -1,4 +1,4 @@
-//! The commands and the snapshot sections of options, which need cluster level 5.
+//! The commands and the snapshot sections of options and files, which need cluster level 5.
 
 use super::compare_with_frozen_bytes::Samples;
 use super::guardrail_and_prompt_samples::{apply, founded, read};
@@ -9,7 +9,7 @@ use crate::replicated_state::SnapshotState;
 use bytes::Bytes;
 use quorate_audit::Note;
 use quorate_catalog::internal::{ExtraChanges, OptionTable};
-use quorate_catalog::{Change, Expected, KeySpec, NewKey, Role};
+use quorate_catalog::{ApiKeyText, Change, Expected, KeySpec, NewKey, Role};
 use quorate_domain::KeyId;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -53,6 +53,7 @@ pub(super) fn check(samples: &mut Samples) {
     assert_eq!(frozen.encode(), stored);
     assert_eq!(*frozen.catalog.options(), options());
     check_services(samples);
+    check_files(samples);
 }
 
 fn check_services(samples: &mut Samples) {
@@ -80,4 +81,27 @@ fn check_services(samples: &mut Samples) {
     let frozen = SnapshotState::decode(&stored).unwrap();
     assert_eq!(frozen.encode(), stored);
     assert_eq!(*frozen.catalog.service_options(), extra.services);
+}
+
+fn check_files(samples: &mut Samples) {
+    // A changed digest would make every stored field look edited.
+    let fields = json!({ "/name": u64::MAX, "/bounds/mode": founded().field_digest("strict") });
+    let extra: ExtraChanges = read(json!({
+        "declarations": { "team t": { "source": "teams.yaml", "fields": fields, "is_listed": true } },
+        "secret_ids": { "51": 50 },
+    }));
+    assert_eq!(extra.level(), 5);
+    let command = Command::ExtendedCatalog(apply(vec![]), extra.clone(), Note::default());
+    samples.check("v5_file_changes", Kind::Entry, &command);
+
+    let objects = commands().into_iter().map(|(_, command)| command);
+    let script = tenancy_samples::founding_at(5).chain(objects).chain([command]);
+    let sections: BTreeMap<String, Bytes> = samples
+        .read("v5_file_state", Kind::StateV4, || snapshot_state_samples::after(script).freeze().1.encode());
+    let stored = encode(Kind::StateV4, &sections);
+    let frozen = SnapshotState::decode(&stored).unwrap();
+    assert_eq!(frozen.encode(), stored);
+    assert_eq!(frozen.catalog.declarations()["team t"].first(), extra.declarations.get("team t"));
+    let secret = ApiKeyText::mint(KeyId::new(51), &[1; 32]);
+    assert_eq!(frozen.catalog.identify(secret.expose()).unwrap().0, KeyId::new(50));
 }
