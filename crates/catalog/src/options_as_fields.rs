@@ -49,6 +49,22 @@ pub struct ListedOptions {
     pub mcp_servers: Vec<ServiceOptions>,
 }
 
+impl OptionKind {
+    /// Returns the JSON pointers of the fields that the released spec lacks.
+    #[must_use]
+    pub fn pointers(self) -> Vec<String> {
+        match self {
+            Self::Absent => Vec::new(),
+            Self::Tenant => pointers_in(&SCHEMA, ""),
+            Self::Key => pointers_in(&SCHEMA, "")
+                .into_iter()
+                .filter(|it| it.strip_prefix('/') != Some(SHARED_FIELD.0))
+                .collect(),
+            Self::Service => pointers_in(&SERVICE_SCHEMA, ""),
+        }
+    }
+}
+
 impl ListedOptions {
     /// Removes the options from a document's objects, and returns them unvalidated, under the same paths.
     pub fn take(document: &mut Value) -> Value {
@@ -141,6 +157,12 @@ fn add_properties(schema: &mut Schema, from: &Value) {
 
 fn properties(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
     schema["properties"].as_object().into_iter().flatten()
+}
+
+fn pointers_in(schema: &Value, at: &str) -> Vec<String> {
+    let inner: Vec<_> =
+        properties(schema).flat_map(|(name, it)| pointers_in(it, &format!("{at}/{name}"))).collect();
+    if inner.is_empty() { vec![at.to_owned()] } else { inner }
 }
 
 fn take_fields<'a>(object: &mut Value, names: impl Iterator<Item = &'a str>) -> Fields {

@@ -10,6 +10,7 @@ pub(crate) mod key_request_bodies;
 pub(crate) mod kinds;
 mod list_filters;
 pub(crate) mod mcp_tools;
+pub(crate) mod older_clients;
 pub(crate) mod price_updates;
 mod prompt_diff;
 pub(crate) mod prompts;

@@ -18,7 +18,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use cost_bound_flags::{BoundFlags, restore_defaults};
 use quorate_input::Limit;
 use quorate_input::duration;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 /// The subcommands for API keys. A key is revoked rather than deleted, so its id is never reused.
 #[derive(Subcommand)]
@@ -362,7 +362,7 @@ impl KeyVerb {
                 output.show(&readable(&key, client, output).await);
             }
             Self::Set { key, fields } => {
-                let key = set(client, &key, fields.given().into_map()).await?;
+                let key = set(client, &key, &fields).await?;
                 output.show(&readable(&key, client, output).await);
                 fields.warn_if_not_closed(&key);
             }
@@ -448,7 +448,8 @@ async fn change_state(client: &Client, output: &Output, key: &KeyName, verb: &st
 }
 
 /// Reads the key, applies the given fields, and writes it back unless it was changed concurrently.
-async fn set(client: &Client, key: &KeyName, given: Map<String, Value>) -> Result<Value, CliError> {
+async fn set(client: &Client, key: &KeyName, flags: &KeyFields) -> Result<Value, CliError> {
+    let given = flags.given().into_map();
     if given.is_empty() {
         return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
     }
@@ -460,6 +461,8 @@ async fn set(client: &Client, key: &KeyName, given: Map<String, Value>) -> Resul
         fields.retain(|name, _| !["state", "old_secret_valid_until"].contains(&name.as_str()));
         overlay(fields, given);
         fields.get_mut("bounds").into_iter().for_each(restore_defaults);
+        // The server keeps an omitted option, so its `null` must stay.
+        overlay(fields, flags.options.given().into_map());
     }
     client.put(&format!("{path}?expected_revision={revision}"), &key).await
 }

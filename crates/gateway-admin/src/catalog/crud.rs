@@ -4,6 +4,7 @@
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::catalog::list_filters::{TeamQuery, UserQuery};
+use crate::catalog::older_clients::put_keeping;
 use crate::catalog::price_updates::complete_and_commit;
 use crate::catalog::resource::{Resource, read_body};
 use crate::catalog::revocation_barrier::await_tenants;
@@ -17,7 +18,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::response::IntoResponse;
 use http::{HeaderValue, StatusCode};
-use quorate_catalog::internal::Spec;
+use quorate_catalog::internal::{ExtraChanges, OptionKind, Spec};
 use quorate_catalog::{
     Catalog, Expected, McpServerSpec, Object, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };
@@ -101,8 +102,16 @@ pub(crate) async fn set<R: Resource>(
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
     let name = parse_name::<R>(&name)?;
-    let (spec, extra) = read_body::<R>(body.with_name(&name)?)?;
-    complete_and_commit(&admin, &caller, vec![R::put(precondition.into(), spec)], &extra).await?;
+    let body = body.with_name(&name)?;
+    let read =
+        |body: JsonBody| read_body::<R>(body).map(|(spec, extra)| (R::put(precondition.into(), spec), extra));
+    if R::OPTIONS == OptionKind::Absent {
+        let (change, extra) = read(body)?;
+        complete_and_commit(&admin, &caller, vec![change], &extra).await?;
+    } else {
+        let options = |catalog: &Catalog| R::add_options(&name, catalog, &ExtraChanges::default(), json!({}));
+        put_keeping(&admin, &caller, &body, options, read).await?;
+    }
     let unconfirmed = match R::SUBJECT {
         Some(subject) => await_limits(&admin, subject(name.clone())).await?,
         None => None,

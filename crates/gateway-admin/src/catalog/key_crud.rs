@@ -8,6 +8,7 @@ use crate::catalog::find_keys_by_creator::CreatedKeys;
 use crate::catalog::key_json::{EFFECTIVE_MODES, READ_ONLY, inherited_fields, search_text, to_json};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::list_filters::KeyQuery;
+use crate::catalog::older_clients::{kept_of_key, put_keeping};
 use crate::catalog::revocation_barrier::await_revocation;
 use crate::error::AdminError;
 use crate::json_response;
@@ -134,26 +135,17 @@ pub(crate) async fn set(
     mut body: JsonBody,
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
-    let mut read_at = take_read_only_fields(&admin, &caller, id, &mut body).await?;
+    let read_at = take_read_only_fields(&admin, &caller, id, &mut body).await?;
     for name in EFFECTIVE_MODES {
         body.take(name);
     }
-    let extra = ExtraChanges::from([(Subject::Key(id), body.take_options(Options::take_from_key)?)]);
-    // An older client does not know `mcp`. Without its list, the key would get all that its tenants have.
-    let keeps_mcp = !body.has("mcp");
-    let mut spec = KeyInput::read(body, admin.clock.wall())?;
-    if keeps_mcp {
-        admin.catch_up().await?;
-        if let Some(old) = admin.replica()?.catalog().read().key(id).filter(|it| it.spec.mcp.is_some()) {
-            spec.mcp.clone_from(&old.spec.mcp);
-            if read_at == Precondition::None {
-                read_at = Precondition::Revision(old.revision);
-            }
-        }
-    }
     let precondition = if precondition == Precondition::None { read_at } else { precondition };
-    let change = Change::UpdateKey { id, expected: precondition.into(), spec };
-    admin.commit_extended(&caller, vec![change], &extra).await?;
+    let now = admin.clock.wall();
+    let read = |mut body: JsonBody| -> Result<_, AdminError> {
+        let extra = ExtraChanges::from([(Subject::Key(id), body.take_options(Options::take_from_key)?)]);
+        Ok((Change::UpdateKey { id, expected: precondition.into(), spec: KeyInput::read(body, now)? }, extra))
+    };
+    put_keeping(&admin, &caller, &body, |catalog: &Catalog| kept_of_key(catalog, id, &body), read).await?;
     respond(&admin, StatusCode::OK, id, OneTimeFields { is_written: true, ..OneTimeFields::default() })
 }
 

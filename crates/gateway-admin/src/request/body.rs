@@ -20,6 +20,7 @@ const SHORT_BYTES_MAX: usize = 64 << 10;
 const SHORT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A JSON object that has not been validated yet. An empty body counts as an empty object.
+#[derive(Clone)]
 pub(crate) struct JsonBody(Map<String, Value>);
 
 /// The same for content that is passed on, whose numbers stay numbers.
@@ -69,6 +70,11 @@ impl JsonBody {
     /// Returns whether it has a field, even if that is `null`.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.contains_key(name)
+    }
+
+    /// Returns the fields as the client wrote them.
+    pub(crate) const fn fields_mut(&mut self) -> &mut Map<String, Value> {
+        &mut self.0
     }
 
     /// Removes a field, and returns its value.
