@@ -134,7 +134,7 @@ tests/js/node_modules/ready: tests/js/package-lock.json | .node/ready
 .npm-agents/ready: tests/agents/package-lock.json | .node/ready
 	@$(make_npm)
 
-# For tests/access: an identity provider, the console's linters, and two conformance testers.
+# For tests/access: an identity provider, the console's linters and type generator, and two conformance testers.
 .npm-access/ready: tests/access/package-lock.json | .node/ready
 	@$(make_npm)
 
@@ -336,10 +336,10 @@ golden: ## write anew what the golden cases of dialects expect; read what change
 	git diff --stat crates/dialect/tests/golden
 
 .PHONY: references
-references: gate-binaries .venv/ready ## generate the configuration's schema, and the references for it, the CLI, the admin API and metrics
+references: gate-binaries .venv/ready .npm-access/ready ## generate the console's types, the configuration's schema, and the references for it, the CLI, the admin API and metrics
 	$(GATE_BIN)/quorate config schema > docs/config.schema.json
 	UPDATE_EXPECT=1 QUORATE_BIN=$(GATE_BIN)/quorate QUORATE_FAKE_PROVIDER_BIN=$(GATE_BIN)/quorate-fake-provider \
-	  .venv/bin/python -m pytest --quiet tests/manual/test_reference.py -k generated
+	  .venv/bin/python -m pytest --quiet tests/manual/test_reference.py tests/access/test_console_types.py -k generated
 
 .PHONY: fuzz
 fuzz: ## put mistakes into the golden cases, ever new ones (SECONDS=600); prints what breaks as a case
@@ -381,10 +381,11 @@ python-lint: .venv-lint/ready ## Ruff and mypy
 	  | awk '/\.py$$/ && !/(^|\/)tests\/|^cluster\/checks\// || /^tests\/campaign\// && !/\/test_|plugin/'); \
 	if [ -n "$$files" ]; then .venv-lint/bin/mypy --cache-dir $(CACHE)/mypy $$files; fi
 
+# The package `typescript` is the older release that openapi-typescript needs as a library.
 .PHONY: console-lint
 console-lint: .npm-access/ready ## Biome, and TypeScript's check of the console's JSDoc types
 	.npm-access/node_modules/.bin/biome ci --error-on-warnings
-	.npm-access/node_modules/.bin/tsc --project crates/console
+	.npm-access/node_modules/typescript-native/bin/tsc --project crates/console
 
 .PHONY: screenshots
 screenshots: gate-binaries test-tools ## every console page into target/screenshots, and the README's picture; needs root

@@ -25,7 +25,7 @@ const ASSETS: &[(&str, &str)] = assets! {
     "api.js" "app.js" "change.js" "charts.js" "chat.js" "dom.js" "format.js" "location.js" "objects.js"
     "period.js" "picker.js" "snippets.js" "widgets.js"
     "forms/controls.js" "forms/editor.js" "forms/errors.js" "forms/inputs.js" "forms/layouts.js"
-    "forms/limit.js" "forms/schema.js" "forms/slot.js" "forms/summary.js" "forms/tools.js"
+    "forms/limit.js" "forms/managed.js" "forms/schema.js" "forms/slot.js" "forms/summary.js" "forms/tools.js"
     "pages/alerts.js" "pages/audit.js" "pages/bills.js" "pages/budget.js" "pages/budgets.js" "pages/cache.js"
     "pages/cluster.js" "pages/connect.js" "pages/guardrails.js" "pages/invitations.js" "pages/jobs.js"
     "pages/keys.js" "pages/learning.js" "pages/login.js" "pages/mcp.js" "pages/overview.js" "pages/playground.js"

@@ -47,7 +47,7 @@ async function loadCaller() {
       return loadCaller();
     }
     // While the node is unreachable, the pages stay and say so.
-    if (hasStatus(error, 401, 403)) session.caller = null;
+    if (hasStatus(error, 401, 403)) Object.assign(session, { caller: null });
   }
   if (lastActor && lastActor !== session.caller?.actor) await forgetSecrets();
   lastActor = session.caller?.actor;
@@ -142,7 +142,7 @@ function account() {
   const selector = field({
     name: "role",
     label: "Act as",
-    options: [...new Set(/** @type {string[]} */ (roles))],
+    options: [...new Set(roles)],
     value: sessionStorage.getItem("role") ?? "",
   });
   selector.onchange = ({ target }) => {

@@ -6,18 +6,19 @@ import { keyName, quoted } from "./format.js";
 import { go } from "./location.js";
 import { button, copyable, field, form, toast, valuesOf } from "./widgets.js";
 
-/** @import { Json } from "./api.js" */
+/** @import { Api, Json, Method, Path } from "./api.js" */
 /** @import { Child } from "./dom.js" */
-/** @typedef {[method: string, path: string, body?: Json]} Call */
 /**
+ * @template {Method} M
+ * @template {Path<M>} P
  * @typedef {object} Change
  * @property {string} title
  * @property {string} verb The text of the confirming button.
  * @property {Child} [intro]
  * @property {(import("./widgets.js").Field | false)[]} [fields]
- * @property {(values: Record<string, string>) => Call | Promise<Call>} request
+ * @property {(values: Record<string, string>) => [M, P, Json?] | Promise<[M, P, Json?]>} request Its method, path and body.
  * @property {(values: Record<string, string>) => string} command
- * @property {(result: Json) => void} [done] By default the page is drawn again.
+ * @property {(result: Api["Responses"][M][P]) => void} [done] By default the page is drawn again.
  * @property {boolean} [isRefused]
  */
 
@@ -39,7 +40,7 @@ export function changeButton(text, permission, begin, style) {
   return can(permission) && element;
 }
 
-/** @type {(text: string, permission: string, describe: () => Change | Promise<Change>, style?: string) => Child} */
+/** @type {<M extends Method, P extends Path<M>>(text: string, permission: string, describe: () => Change<M, P> | Promise<Change<M, P>>, style?: string) => Child} */
 export const action = (text, permission, describe, style) =>
   changeButton(text, permission, async () => confirm(await describe()), style);
 
@@ -55,7 +56,7 @@ export function openDialog(title, content) {
   return dialog;
 }
 
-/** @type {(change: Change) => void} */
+/** @type {<M extends Method, P extends Path<M>>(change: Change<M, P>) => void} */
 function confirm({ title, verb, intro, fields = [], request, command, done = () => go(), isRefused }) {
   const submit = async (/** @type {Record<string, string>} */ values) => {
     const [method, target, body] = await request(values);
@@ -64,13 +65,11 @@ function confirm({ title, verb, intro, fields = [], request, command, done = () 
     done(result);
     // A dialog with the result speaks for itself.
     if (!document.querySelector("dialog[open]")) toast(`${title}: done`);
-    if (result.withdrawn?.by === "may_go_on") {
+    const { withdrawn } = /** @type {Pick<Api["Key"], "withdrawn">} */ (result);
+    if (withdrawn?.by === "may_go_on") {
       inform(
         "Not yet on every node",
-        h(
-          "p.notice.warn",
-          `The unreachable nodes ${result.withdrawn.silent_nodes} may accept the key until they reconnect.`,
-        ),
+        h("p.notice.warn", `The unreachable nodes ${withdrawn.silent_nodes} may accept the key until they reconnect.`),
       );
     }
   };
@@ -110,10 +109,10 @@ export function inform(title, content, target) {
 
 /**
  * Shows the keys that a stopped key or account created, if any of them stop too or keep working.
- * @type {(stopped: Json) => void}
+ * @type {(stopped: Api["Key"] | Api["Account"]) => void}
  */
 export function listCreatedKeys({ dependent_keys = [], running_keys = [] }) {
-  const list = (/** @type {string} */ text, /** @type {Json[]} */ keys) =>
+  const list = (/** @type {string} */ text, /** @type {Api["KeySummary"][]} */ keys) =>
     keys.length > 0 && h("p", `${text}: ${keys.map(keyName).join(", ")}.`);
   if (dependent_keys.length + running_keys.length === 0) go();
   else
@@ -122,7 +121,7 @@ export function listCreatedKeys({ dependent_keys = [], running_keys = [] }) {
 
 /**
  * Drops the empty values of a form, and the reason, which goes in a header.
- * @type {(values: Record<string, Json>) => Record<string, Json>}
+ * @type {(values: Record<string, string>) => Record<string, string>}
  */
 export const given = (values) =>
   Object.fromEntries(

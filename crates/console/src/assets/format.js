@@ -1,14 +1,21 @@
 // Formats numbers, times, names and command lines.
 
+/** @import { Api } from "./api.js" */
+
+/**
+ * A number, or a decimal text as the API writes dollars.
+ * @typedef {number | string | null | undefined} Figure
+ */
+
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
 
-/** @type {(value: number | string) => string} */
+/** @type {(value: Figure) => string} */
 export const count = (value) =>
   Number(value) < 1e6
     ? Number(value).toLocaleString("en", { maximumFractionDigits: 1 })
     : compact.format(Number(value));
 
-/** @type {(value: number | string) => string} */
+/** @type {(value: Figure) => string} */
 export function dollars(value) {
   const size = Math.abs(Number(value));
   const digits = size > 0 && size < 0.01 ? { maximumSignificantDigits: 2 } : {};
@@ -23,18 +30,18 @@ export const afterCacheCost = (cost) => (Number(cost) ? `after ${dollars(cost)} 
 
 /**
  * Formats a limit or a price, which must not be rounded.
- * @type {(value: number | string) => string}
+ * @type {(value: Figure) => string}
  */
 export const exactDollars = (value) =>
   Number(value)
     .toLocaleString("en", { style: "currency", currency: "USD", maximumFractionDigits: 9 })
     .replace(/\.00$/, "");
 
-/** @type {(unit: string, value: number | string) => string} */
+/** @type {(unit: string, value: Figure) => string} */
 export const amount = (unit, value) => (unit === "usd" ? dollars(value) : count(value));
 
-/** @type {(part: number, whole: number) => string} */
-export const percent = (part, whole) => `${count(whole ? (100 * part) / whole : 0)}%`;
+/** @type {(part: Figure, whole: Figure) => string} */
+export const percent = (part, whole) => `${count(Number(whole) ? (100 * Number(part)) / Number(whole) : 0)}%`;
 
 /** @type {(ms: number) => string} */
 export const duration = (ms) =>
@@ -44,9 +51,12 @@ export const duration = (ms) =>
       ? `${count(ms / 1e3)} s`
       : `${count(ms / 6e4)} min`;
 
-/** @type {(options: Intl.DateTimeFormatOptions) => (at: string | number | null) => string} */
+/** @type {(options: Intl.DateTimeFormatOptions) => (at?: string | number | null) => string} */
 export const timeFormat = (options) => (at) =>
   at ? new Date(at).toLocaleString("en", { hourCycle: "h23", ...options }) : "";
+
+/** @type {(at?: string | null) => number} */
+export const epochMs = (at) => Date.parse(at ?? "");
 
 export const clock = timeFormat({ timeStyle: "medium" });
 export const time = timeFormat({ month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" });
@@ -59,26 +69,31 @@ export const words = (name) => name.charAt(0).toUpperCase() + name.slice(1).repl
 /** @type {(text: string) => string} */
 export const sentence = (text) => text.replace(/^[a-z]+\b(?![.:/-])/, words) + (/[.!?]$/.test(text) ? "" : ".");
 
-/** @type {(number: number, noun: string) => string} */
+/** @type {(number: Figure, noun: string) => string} */
 export const plural = (number, noun) =>
   `${Number(number).toLocaleString("en")} ${noun}${Number(number) === 1 ? "" : "s"}`;
 
 /**
  * Formats a duration without rounding, so that the API reads the same value back.
- * @type {(ms: number) => string}
+ * @type {(span: number | string) => string}
  */
-export function exactDuration(ms) {
+export function exactDuration(span) {
+  const ms = Number(span);
   const units = Object.entries({ day: 864e5, hour: 36e5, minute: 6e4, second: 1e3 });
   const [unit, size] = units.find(([, size]) => ms > 0 && ms % size === 0) ?? [];
   return size ? `${ms / size} ${unit}${ms === size ? "" : "s"}` : `${ms} ms`;
 }
 
-/** @type {(key: {id: number | string, label?: string, role?: string}) => string} */
+/** @type {(key: {id: number | string, label?: string | null, role?: string}) => string} */
 export const keyName = ({ id, label, role = "client" }) =>
   label || `${role === "client" ? "Unnamed" : words(role)} key …${`${id}`.slice(-4)}`;
 
-/** @type {(owner: Record<string, string>) => string} */
+/** @type {(owner: Api["Owner"]) => string} */
 export const ownerName = ({ user, team, organisation }) => user ?? team ?? organisation ?? "";
+
+/** @type {(route: Api["Route"]) => string[]} */
+export const targetNames = ({ targets }) =>
+  targets.map((target) => (typeof target === "string" ? target : target.model));
 
 /**
  * Turns a subject such as `team:search` into words.
@@ -94,13 +109,21 @@ export const subjectName = (subject) =>
     .replace("/model:", " on ");
 
 /**
- * Returns the name of a report's row, which for a key is its label.
- * @type {(row: import("./api.js").Json, field: string) => string}
+ * Returns a row's value of a field that its report is grouped by. The query decides which fields those are.
+ * @type {(row: Record<string, unknown>, field: string) => string}
  */
-export const groupName = (row, field) =>
-  !row[field] ? `No ${field}` : field === "key" ? keyName({ id: row.key, label: row.key_label }) : row[field];
+export const groupOf = (row, field) => `${row[field] ?? ""}`;
 
-/** @type {(budget: import("./api.js").Json) => string} */
+/**
+ * Returns the name of a report's row, which for a key is its label.
+ * @type {(row: Api["Spend"] | Api["Record"], field: string) => string}
+ */
+export function groupName(row, field) {
+  const group = groupOf(row, field);
+  return !group ? `No ${field}` : field === "key" ? keyName({ id: group, label: row.key_label }) : group;
+}
+
+/** @type {(budget: Pick<Api["Budget"], "unit" | "limit" | "window"> & Partial<Pick<Api["Budget"], "bucket">>) => string} */
 export function limitText({ unit, limit, window, bucket }) {
   if (unit === "permits") return `${plural(limit, "request")} at once`;
   const period = bucket ?? window ?? "lifetime";
@@ -142,6 +165,7 @@ export function cli(command, options = {}) {
 
 /**
  * Formats a log entry's time, with its date unless that is today.
- * @type {(at: string) => string}
+ * @type {(at?: string | null) => string}
  */
-export const logTime = (at) => (new Date(at).toDateString() === new Date().toDateString() ? clock(at) : fullTime(at));
+export const logTime = (at) =>
+  new Date(epochMs(at)).toDateString() === new Date().toDateString() ? clock(at) : fullTime(at);

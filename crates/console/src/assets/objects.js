@@ -1,6 +1,6 @@
 // Links to the named objects of the catalogue, and creates, shows, edits and deletes them.
 
-import { can, get, path } from "./api.js";
+import { atRevision, can, get, path } from "./api.js";
 import { action, changeButton } from "./change.js";
 import { h } from "./dom.js";
 import { cli } from "./format.js";
@@ -11,9 +11,11 @@ import { describe } from "./forms/summary.js";
 import { go, href } from "./location.js";
 import { card, facts, link } from "./widgets.js";
 
-/** @import { Json } from "./api.js" */
+/** @import { Api } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Editor } from "./forms/editor.js" */
+/** @typedef {"organisation" | "team" | "user"} TenantKind */
+/** @typedef {TenantKind | "provider" | "model" | "route" | "guardrail" | "prompt" | "receiver" | "mcp-server"} Kind */
 
 /**
  * The kinds that are a tab of a page. Any other has a page of its own.
@@ -32,7 +34,7 @@ const PAGES = {
 export const objectHref = (kind, name = "") =>
   PAGES[kind] ? href(PAGES[kind], name, { tab: `${kind}s` }) : href(kind === "mcp-server" ? "mcp" : `${kind}s`, name);
 
-/** @type {(kind: string, name: string, text?: Child) => Child} */
+/** @type {(kind: string, name?: string | null, text?: Child) => Child} */
 export function objectLink(kind, name, text = name) {
   const isReadable = can("read_cluster") || !["provider", "model", "guardrail", "prompt", "mcp-server"].includes(kind);
   return name && isReadable ? link(text, objectHref(kind, name)) : text;
@@ -52,31 +54,37 @@ export const layoutOf = (kind, ...hidden) => ({
   fields: { ...LAYOUTS[kind](), ...Object.fromEntries(hidden.map((name) => [name, { isHidden: true }])) },
 });
 
-/** @type {(kind: string, options?: Partial<Editor>) => Promise<void>} */
+/** @type {<K extends Kind | "key">(kind: K, options?: Partial<Editor<Api["Responses"]["POST"][`/${K}s`]>>) => Promise<void>} */
 export const createObject = (kind, options) =>
   openEditor({
     title: `New ${kindText(kind)}`,
     operation: `post /${kind}s`,
     layout: layoutOf(kind),
     save: (send, body) => send("POST", `/${kind}s`, body),
-    done: ({ name }) => go(objectHref(kind, name)),
+    done: (created) => go(objectHref(kind, "name" in created ? created.name : `${created.id}`)),
     ...options,
   });
 
-/** @type {(kind: string, name: string, options?: Partial<Editor>) => Promise<void>} */
+/** @type {(kind: Kind | "key", name: string) => `/${Kind}s/{name}` | "/keys/{id}"} */
+const objectPath = (kind, name) => path(kind === "key" ? "/keys/{id}" : `/${kind}s/{name}`, name);
+
+/** @type {(kind: Kind | "key", name: string, options?: Partial<Editor>) => Promise<void>} */
 export const editObject = (kind, name, options) =>
   openEditor({
     title: `Edit ${kindText(kind)} ${name}`,
     operation: `put /${kind}s/{name}`,
     layout: layoutOf(kind, "name"),
-    load: () => get(path`/${kind}s/${name}`),
-    // With `completed`, a model's unchanged prices keep following the catalogue. Only `null` removes `mcp`.
-    save: (send, body, { revision, completed, mcp }) =>
-      send("PUT", path`/${kind}s/${name}?expected_revision=${revision}`, { mcp: mcp && null, ...body, completed }),
+    load: () => get(objectPath(kind, name)),
+    object: `${kind} ${name}`,
+    // A model's omitted price or limit is the catalogue's, which is not the schema's default.
+    sendsCleared: kind !== "model",
+    // With `completed`, a model's unchanged prices keep following the catalogue.
+    save: (send, body, { revision, completed }) =>
+      send("PUT", atRevision(objectPath(kind, name), revision), { ...body, completed }),
     ...options,
   });
 
-/** @type {(kind: string, object: Json, permission?: string, options?: Partial<Editor>) => Child} */
+/** @type {(kind: Kind, object: {name: string, revision: number}, permission?: string, options?: Partial<Editor>) => Child} */
 export const editAndDelete = (kind, { name, revision }, permission = "configure", options = {}) => [
   changeButton("Edit", permission, () => editObject(kind, name, options), "primary"),
   action(
@@ -86,7 +94,7 @@ export const editAndDelete = (kind, { name, revision }, permission = "configure"
       title: `Delete ${kindText(kind)} ${name}`,
       verb: "Delete",
       intro: h("p", "This cannot be undone."),
-      request: () => ["DELETE", path`/${kind}s/${name}?expected_revision=${revision}`],
+      request: () => ["DELETE", atRevision(path(`/${kind}s/{name}`, name), revision)],
       command: () => cli([shortKind(kind), "delete", name]),
       done: () => go(objectHref(kind)),
     }),
@@ -94,7 +102,7 @@ export const editAndDelete = (kind, { name, revision }, permission = "configure"
   ),
 ];
 
-/** @type {(kind: string, object: Json, hidden?: string[], more?: Record<string, Child>) => Promise<Child>} */
+/** @type {(kind: string, object: object, hidden?: string[], more?: Record<string, Child>) => Promise<Child>} */
 export async function settingsCard(kind, object, hidden = [], more = {}) {
   await loadSchemas();
   const settings = describe(requestShape(`post /${kind}s`), layoutOf(kind, "name", "budgets", ...hidden), object);

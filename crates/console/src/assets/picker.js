@@ -5,20 +5,21 @@ import { h, update } from "./dom.js";
 import { keyName, ownerName } from "./format.js";
 import { optionsOf, toast } from "./widgets.js";
 
-/** @typedef {{path: string, options: string[][], isComplete: boolean}} Choices */
+/** @typedef {`/${import("./objects.js").Kind | "key" | "vendor"}s`} ChoicePath */
+/** @typedef {{path: ChoicePath, options: string[][], isComplete: boolean}} Choices */
 
 const CHOICES_MAX = 100;
 
 /**
  * Returns the first choices of a list, or `null` if the user's role may not read it.
- * @type {(path: string, search?: string) => Promise<Choices | null>}
+ * @type {(path: ChoicePath, search?: string) => Promise<Choices | null>}
  */
 export async function loadChoices(path, search = "") {
   const isKeys = path === "/keys";
   try {
     const page = await get(path, { limit: CHOICES_MAX, search: isKeys ? `client ${search}` : search });
-    const options = [...page.items].map((item) => {
-      if (!isKeys) return [item.name, item.name];
+    const options = page.items.map((item) => {
+      if ("name" in item) return [item.name, item.name];
       const notes = [ownerName(item.owner), item.state !== "active" && item.state].filter(Boolean);
       return [`${item.id}`, keyName(item) + (notes.length ? ` (${notes.join(", ")})` : "")];
     });

@@ -5,9 +5,12 @@ import { h, update } from "./dom.js";
 import { keyName, limitText, sentence, subjectName, words } from "./format.js";
 import { go, here, href, refined } from "./location.js";
 
-/** @import { Json } from "./api.js" */
+/** @import { Api, Item, ListPath } from "./api.js" */
 /** @import { Child } from "./dom.js" */
-/** @typedef {[heading: string, cell: (row: Json) => Child, style?: "right" | "wide" | "wrap"]} Column */
+/**
+ * @template Row
+ * @typedef {[heading: string, cell: (row: Row) => Child, style?: "right" | "wide" | "wrap"]} Column
+ */
 /**
  * @typedef {object} Field
  * @property {string} name
@@ -74,10 +77,10 @@ export const facts = (pairs) =>
 /** @type {(error: unknown) => HTMLElement} */
 export const failure = (error) => h("p.notice.bad", sentence(`${error instanceof Error ? error.message : error}`));
 
-/** @type {(result: Json) => Child} */
+/** @type {(result: Partial<Pick<Api["SpendReport"], "partial" | "missing_records">> & {items?: unknown[]}) => Child} */
 export const partial = (result) => [
   result.partial && h("p.notice.warn", "Some nodes did not respond, so their requests are missing here."),
-  result.missing_records > 0 &&
+  Boolean(result.missing_records) &&
     h("p.notice.warn", `This lacks up to ${result.missing_records} requests, whose records have expired or are lost.`),
 ];
 
@@ -100,7 +103,7 @@ export function copyable(text) {
   return h("div.copy", block, copy);
 }
 
-/** @type {(columns: (Column | false)[], rows: Json[], whenEmpty: Child) => HTMLElement} */
+/** @type {<Row>(columns: (Column<NoInfer<Row>> | false)[], rows: Row[], whenEmpty: Child) => HTMLElement} */
 export function table(columns, rows, whenEmpty) {
   if (!rows.length) return h("p.empty", whenEmpty);
   const shown = columns.filter((column) => column !== false);
@@ -115,7 +118,7 @@ export function table(columns, rows, whenEmpty) {
   return h("div.scroll", { tabindex: 0 }, h("table", h("thead", h("tr", head)), h("tbody", body)));
 }
 
-/** @type {(page: Json) => Child} */
+/** @type {(page: {items: unknown[], next_cursor?: string | null}) => Child} */
 export function pager({ next_cursor }) {
   const first = here().query.cursor && h("a.button", { href: refined({}) }, "First page");
   const next = next_cursor && h("a.button", { href: refined({ cursor: next_cursor }) }, "Next page");
@@ -124,19 +127,23 @@ export function pager({ next_cursor }) {
 
 /**
  * Returns a searchable, paged table of a list of the API.
- * @type {(path: string, columns: (Column | false)[], whenEmpty: Child, limit?: number) => Promise<Child>}
+ * @type {<P extends ListPath>(path: P, columns: (Column<Item<P>> | false)[], whenEmpty: Child, limit?: number) => Promise<Child>}
  */
 export async function listing(path, columns, whenEmpty, limit = 50) {
   const { tab, search, cursor, ...filter } = here().query;
   const page = await get(path, { ...filter, search, cursor, limit });
-  const rows = table(columns, page.items, search ? "Nothing matches this search." : whenEmpty);
+  const rows = table(
+    columns,
+    /** @type {Item<typeof path>[]} */ (page.items),
+    search ? "Nothing matches this search." : whenEmpty,
+  );
   const searchBox = (search || page.items.length > 0) && filters([{ name: "search", type: "search" }], "Search");
   return [searchBox, await chips(filter), partial(page), card("", [rows, pager(page)])];
 }
 
 /**
  * Returns the tab that the URL selects, and the links to all.
- * @type {(names: string[]) => [string, HTMLElement]}
+ * @type {<Name extends string>(names: Name[]) => [Name, HTMLElement]}
  */
 export function tabs(names) {
   const current = names.find((name) => name === here().query.tab) ?? names[0];
@@ -226,12 +233,9 @@ export function filters(fields, action = "Apply") {
  * @type {(name: string, value: string) => Promise<string>}
  */
 export async function filterText(name, value) {
-  const object = ["key", "budget"].includes(name) && (await get(path`/${name}s/${value}`).catch(() => null));
-  return !object
-    ? value
-    : name === "key"
-      ? keyName(object)
-      : `${subjectName(object.subject_label)}, ${limitText(object)}`;
+  if (name === "key") return get(path("/keys/{id}", value)).then(keyName, () => value);
+  const budget = name === "budget" && (await get(path("/budgets/{id}", value)).catch(() => null));
+  return budget ? `${subjectName(budget.subject_label ?? budget.subject)}, ${limitText(budget)}` : value;
 }
 
 /**

@@ -27,13 +27,14 @@ const CHECKBOXES_MAX = 24;
 
 /**
  * Returns the controls that edit `draft` in place. The element fires `change` whenever it is drawn again.
- * @type {(shape: Shape, layout: Layout, draft: Json) => Promise<{element: HTMLElement, form: FormState}>}
+ * @type {(shape: Shape, layout: Layout, draft: Json, files?: FormState["files"]) => Promise<{element: HTMLElement, form: FormState}>}
  */
-export async function controls(shape, layout, draft) {
+export async function controls(shape, layout, draft, files = []) {
   const element = h("div.stack");
   /** @type {FormState} */
   const form = {
     draft,
+    files,
     unfolded: new Set(),
     lists: new Map(),
     redraw(focusPath) {
@@ -48,7 +49,7 @@ export async function controls(shape, layout, draft) {
   return { element, form };
 }
 
-/** @type {(layout: Layout) => string[]} */
+/** @type {(layout: Layout) => import("../picker.js").ChoicePath[]} */
 const listsIn = ({ from, fields = {}, item, isHidden }) =>
   isHidden ? [] : [...(from ? [from] : []), ...[...Object.values(fields), ...(item ? [item] : [])].flatMap(listsIn)];
 

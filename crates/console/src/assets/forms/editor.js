@@ -7,14 +7,16 @@ import { go } from "../location.js";
 import { button, failure, field, form, switcher, toast } from "../widgets.js";
 import { controls } from "./controls.js";
 import { clearErrors, markInvalid, placeError } from "./errors.js";
+import { managingFiles } from "./managed.js";
 import { loadSchemas, namedShape, requestShape } from "./schema.js";
-import { differences, isSame } from "./summary.js";
+import { changeList, differences, isSame } from "./summary.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 /** @import { Shape } from "./schema.js" */
-/** @typedef {(method: string, path: string, body?: Json) => Promise<Json>} Send */
+/** @typedef {typeof call} Send */
 /**
+ * @template [Result=unknown]
  * @typedef {object} Editor
  * @property {string} title
  * @property {string} [verb]
@@ -25,12 +27,14 @@ import { differences, isSame } from "./summary.js";
  * @property {import("./slot.js").Layout} layout
  * @property {Json} [initial] The values that the form proposes.
  * @property {() => Promise<Json>} [load] Reads an existing object.
- * @property {(send: Send, body: Json, stored: Json) => Promise<Json>} save
+ * @property {string} [object] Its name in the audit log, by which the form finds the files that manage it.
+ * @property {boolean} [sendsCleared] The operation keeps some omitted fields, so the body names the removed ones.
+ * @property {(send: Send, body: Json, stored: Json) => Promise<Result>} save
  * @property {[string, (body: Json) => Promise<Child>]} [test] A button that tries the values without saving them.
- * @property {(result: Json) => unknown} [done] By default the page is drawn again.
+ * @property {(result: Result) => unknown} [done] By default the page is drawn again.
  */
 
-/** @type {(editor: Editor) => Shape} */
+/** @type {(editor: Omit<Editor, "done">) => Shape} */
 function shapeFor({ operation, documentedIn, hasLimits }) {
   const { fields = {} } = requestShape(operation);
   const documented = documentedIn ? namedShape(documentedIn).fields : {};
@@ -57,14 +61,21 @@ function rebased(base, mine, theirs) {
   return Object.fromEntries(names.map((name) => [name, rebased(base[name], mine[name], theirs[name])]));
 }
 
-/** @type {(changes: ReturnType<typeof differences>) => HTMLElement} */
-const changeList = (changes) =>
-  h(
-    "ul",
-    changes.map(({ label, from = "Not set", to = "Not set" }) =>
-      h("li", `${label}: `, h("span.muted", from), " → ", h("strong", to)),
-    ),
-  );
+/**
+ * Returns a body in which each field that the user has removed is `null`, or else has its default.
+ * @type {(shape: Shape, stored: Json, body: Json) => Json}
+ */
+function withCleared(shape, stored, body) {
+  if (stored == null) return body;
+  if (body === undefined && shape.isNullable) return null;
+  if (!shape.fields) return body === undefined ? shape.default : body;
+  if (body !== undefined && body?.constructor !== Object) return body;
+  const fields = Object.entries(shape.fields).map(([name, field]) => [
+    name,
+    withCleared(field, stored[name], body?.[name]),
+  ]);
+  return { ...body, ...Object.fromEntries(fields) };
+}
 
 /**
  * Returns the tabs "Form" and "JSON", which edit the same draft.
@@ -97,12 +108,16 @@ function views({ element: fields, form: state }) {
   return { element: h("div.stack", tabs, content), refresh };
 }
 
-/** @type {(editor: Editor) => Promise<void>} */
+/** @type {<Result>(editor: Editor<Result>) => Promise<void>} */
 export async function openEditor(editor) {
   const { title, intro, layout, load, save, test, verb = load ? "Save" : "Create", done = () => go() } = editor;
-  let [stored] = await Promise.all([load?.() ?? {}, loadSchemas()]);
+  let [stored, files] = await Promise.all([
+    load?.() ?? {},
+    editor.object ? managingFiles(editor.object) : [],
+    loadSchemas(),
+  ]);
   const shape = shapeFor(editor);
-  const fields = await controls(shape, layout, writable(shape, { ...stored, ...editor.initial }));
+  const fields = await controls(shape, layout, writable(shape, { ...stored, ...editor.initial }), files);
   const [state, view] = [fields.form, views(fields)];
   const [result, preview] = [h("div", { role: "alert" }), h("div.changes", { role: "status", tabindex: 0 })];
 
@@ -124,7 +139,8 @@ export async function openEditor(editor) {
     update(result, outcome ?? null);
   };
   const submit = (/** @type {Record<string, string>} */ { reason }) =>
-    attempt(async (body) => {
+    attempt(async (draft) => {
+      const body = editor.sendsCleared ? withCleared(shape, stored, draft) : draft;
       const saved = await save((method, path, body) => call(method, path, body, reason), body, stored);
       dialog.close();
       toast("Saved");

@@ -4,6 +4,7 @@ import { h } from "../dom.js";
 import { exactDuration } from "../format.js";
 import { picker } from "../picker.js";
 import { optionsOf } from "../widgets.js";
+import { managedNote } from "./managed.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Attributes, Child } from "../dom.js" */
@@ -16,11 +17,14 @@ export const idOf = (slot) => `form-${encodeURIComponent(slot.path)}`;
 export const attributesOf = (slot) => ({
   id: idOf(slot),
   required: slot.isRequired,
-  "aria-describedby": slot.hint ? `${idOf(slot)}-hint` : null,
+  "aria-describedby": slot.hint || managedNote(slot) ? `${idOf(slot)}-hint` : null,
 });
 
 /** @type {(slot: Slot) => Child} */
-export const hintOf = (slot) => slot.hint && h("small", { id: `${idOf(slot)}-hint` }, slot.hint);
+export function hintOf(slot) {
+  const note = managedNote(slot);
+  return (slot.hint || note) && h("small", { id: `${idOf(slot)}-hint` }, note && h("div.warn", note), slot.hint);
+}
 
 /**
  * Returns a control with its label and hint. An error finds its field by `data-path`.
@@ -125,7 +129,7 @@ export function choiceInput(slot) {
 /** @type {(slot: Slot) => HTMLElement} */
 export function objectPicker(slot) {
   const { from = "", unset = slot.isRequired ? "Choose…" : "None" } = slot.layout;
-  const oninput = (/** @type {Json} */ { target }) => slot.set(target.value.trim() || undefined);
+  const oninput = (/** @type {{target: HTMLInputElement}} */ { target }) => slot.set(target.value.trim() || undefined);
   const onchange = (/** @type {Event} */ { target }) => target instanceof HTMLSelectElement && slot.form.redraw();
   return labelled(
     slot,

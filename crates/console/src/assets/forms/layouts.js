@@ -5,13 +5,16 @@ import { ALERT_KINDS } from "../format.js";
 import { LIMITS } from "./limit.js";
 import { toolAccess } from "./tools.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api, Json } from "../api.js" */
 /** @import { Layout } from "./slot.js" */
 
 const HIDDEN = { isHidden: true };
 const NAME = { hint: "Use letters, digits and . _ : / @ + - without spaces. It cannot be changed later." };
+/** @type {Layout} */
 const MODELS = { label: "Models", from: "/routes", unset: "All models", hint: "" };
+/** @type {Layout} */
 const GUARDRAILS = { from: "/guardrails", hint: "", item: { label: "Guardrail" } };
+/** @type {Layout} */
 const FALLBACK = { from: "/models", isOrdered: true, item: { label: "Model" } };
 
 /** @type {Record<string, string>} */
@@ -24,7 +27,7 @@ export const STRATEGIES = {
   consistent: "The same target for a whole conversation",
   learned: "Learned: the cheapest that is good enough",
 };
-/** @type {(route: Json) => boolean} */
+/** @type {(route: Api["Route"]) => boolean} */
 export const learns = ({ strategy, learning }) => strategy === "learned" || Boolean(learning?.shadow);
 /** @type {Record<string, string>} */
 export const DETECTORS = {

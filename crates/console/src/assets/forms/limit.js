@@ -127,7 +127,7 @@ function limitControl(place) {
   return labelled(slot, h("div.inline", amount, unit, budget.unit !== "permits" && period));
 }
 
-/** @type {[name: string, pattern: string, list?: string][]} */
+/** @type {[name: string, pattern: string, list?: import("../picker.js").ChoicePath][]} */
 const SUBJECTS = [
   ["A team", "team:%", "/teams"],
   ["A user", "user:%", "/users"],
@@ -156,7 +156,8 @@ function subjectControl(slot) {
     "aria-label": "Kind of subject",
   });
   if (!pattern.includes("%")) return labelled(slot, Object.assign(kind, { id: attributesOf(slot).id }));
-  const oninput = (/** @type {Json} */ { target }) => slot.set(pattern.replace("%", () => target.value.trim()));
+  const oninput = (/** @type {{target: HTMLInputElement}} */ { target }) =>
+    slot.set(pattern.replace("%", () => target.value.trim()));
   const unset = list ? "Choose…" : pattern === "%" ? "end-user:acme/customer-42" : "";
   const name = h("div.field");
   const draw = async () => {
@@ -212,7 +213,7 @@ export const LIMITS = {
 
 /**
  * Saves the limits that have an amount. An error about one of them gets the number of its row in the form.
- * @type {(rows: Json[] | undefined, save: (budgets: Json[]) => Promise<Json>) => Promise<Json>}
+ * @type {<Result>(rows: Json[] | undefined, save: (budgets: Json[]) => Promise<Result>) => Promise<Result>}
  */
 export function withFilledLimits(rows, save) {
   const filled = (rows ?? []).filter((row) => typeof row === "string" || row.limit !== undefined);

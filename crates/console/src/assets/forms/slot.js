@@ -15,7 +15,7 @@ import { words } from "../format.js";
  * @property {boolean} [isHidden] The server or another control sets it.
  * @property {boolean} [isRare] It is folded away, like the fields that have no layout.
  * @property {boolean} [isOrdered]
- * @property {string} [from] The API's list of choices.
+ * @property {import("../picker.js").ChoicePath} [from] The API's list of choices.
  * @property {Record<string, string>} [choices] The choices with their names. The schema may have more.
  * @property {string[]} [only] The choices that are open to this user.
  * @property {Json} [initial] The value with which it is turned on or added.
@@ -30,6 +30,7 @@ import { words } from "../format.js";
  * @property {Json} draft
  * @property {Set<string>} unfolded The paths of the open sections.
  * @property {Map<string, import("../picker.js").Choices | null>} lists
+ * @property {import("./managed.js").Files} files
  * @property {(focusPath?: string) => void} redraw
  */
 
@@ -139,7 +140,7 @@ export class Slot {
 }
 
 /** @type {(name: string) => string} */
-const fieldName = (name) =>
+export const fieldName = (name) =>
   words(
     name
       .replace(/_ms$/, "")

@@ -1,12 +1,14 @@
 // Describes an object, or the difference between two, in the words of its form.
 
+import { h } from "../dom.js";
 import { exactDollars, exactDuration, fullTime } from "../format.js";
-import { isEmpty, Slot } from "./slot.js";
+import { fieldName, isEmpty, Slot } from "./slot.js";
 
 /** @import { Json } from "../api.js" */
 /** @import { Shape } from "./schema.js" */
 /** @import { Layout } from "./slot.js" */
 /** @typedef {{slot: Slot, label: string, text: string, value: Json}} Line */
+/** @typedef {{label: string, from?: string, to?: string}} Difference */
 
 /** @type {(slot: Slot, value: Json) => string} */
 function textOf(slot, value) {
@@ -59,7 +61,7 @@ function lines(slot, above) {
 
 /** @type {(shape: Shape, layout: Layout, draft: Json) => Map<string, Line>} */
 function linesByPath(shape, layout, draft) {
-  const root = new Slot({ draft, unfolded: new Set(), lists: new Map(), redraw() {} }, shape, layout);
+  const root = new Slot({ draft, files: [], unfolded: new Set(), lists: new Map(), redraw() {} }, shape, layout);
   return new Map(lines(root, []).map((line) => [line.slot.path, line]));
 }
 
@@ -90,7 +92,7 @@ export function describe(shape, layout, object) {
   return Object.fromEntries(shown.map(({ label, text }) => [label, text]));
 }
 
-/** @type {(shape: Shape, layout: Layout, before: Json, after: Json) => {label: string, from?: string, to?: string}[]} */
+/** @type {(shape: Shape, layout: Layout, before: Json, after: Json) => Difference[]} */
 export function differences(shape, layout, before, after) {
   // The JSON tab can change hidden fields too.
   const fields = Object.entries(layout.fields ?? {}).map(([name, field]) => [name, { ...field, isHidden: false }]);
@@ -103,3 +105,35 @@ export function differences(shape, layout, before, after) {
     return isUnchanged ? [] : { label: line.label, from: from?.text, to: to?.text };
   });
 }
+
+/**
+ * Returns the differences between two values that have no form, such as the sides of an audit entry.
+ * @type {(before: Json, after: Json, names?: string[]) => Difference[]}
+ */
+export function plainDifferences(before, after, names = []) {
+  if (isSame(before, after)) return [];
+  const inner = Object.keys({ ...before, ...after });
+  if (inner.length > 0 && [before, after].every((side) => side == null || side.constructor === Object))
+    return inner.flatMap((name) => plainDifferences(before?.[name], after?.[name], [...names, name]));
+  const [from, to] = [before, after].map((side) => (side == null ? undefined : plainText(side, names.at(-1))));
+  return [{ label: names.map(fieldName).join(" › "), from, to }];
+}
+
+/** @type {(value: Json, name?: string) => string} */
+function plainText(value, name) {
+  if (Array.isArray(value)) return value.map((entry) => plainText(entry)).join(", ") || "None";
+  if (typeof value === "boolean") return value ? "Yes" : "No";
+  if (typeof value === "number" && name?.endsWith("_ms")) return exactDuration(value);
+  if (value?.constructor !== Object) return `${value}`;
+  const fields = Object.entries(value).filter(([, field]) => field != null);
+  return `(${fields.map(([name, field]) => `${fieldName(name)}: ${plainText(field, name)}`).join("; ") || "Empty"})`;
+}
+
+/** @type {(changes: Difference[]) => HTMLElement} */
+export const changeList = (changes) =>
+  h(
+    "ul",
+    changes.map(({ label, from = "Not set", to = "Not set" }) =>
+      h("li", `${label}: `, h("span.muted", from), " → ", h("strong", to)),
+    ),
+  );

@@ -27,7 +27,7 @@ export function toolInput(value, attributes) {
     const servers = (await loadChoices("/mcp-servers", server))?.options.map(([name]) => name) ?? [];
     show(servers);
     if (!servers.includes(server)) return;
-    const tools = await items(path`/mcp-servers/${server}/tools`);
+    const tools = await items(path("/mcp-servers/{name}/tools", server));
     show([...servers, ...tools.map(({ name }) => `${server}/${name}`)]);
   };
   for (const event of ["focus", "input"]) input.addEventListener(event, () => suggest().catch(() => {}));
@@ -42,7 +42,7 @@ export const toolAccess = (unset) => ({
   item: {
     label: "Server or tool",
     control(slot) {
-      const oninput = (/** @type {import("../api.js").Json} */ { target }) => slot.set(target.value.trim());
+      const oninput = (/** @type {{target: HTMLInputElement}} */ { target }) => slot.set(target.value.trim());
       return labelled(slot, toolInput(slot.value ?? "", { ...attributesOf(slot), oninput }));
     },
   },

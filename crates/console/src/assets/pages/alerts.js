@@ -9,7 +9,7 @@ import { createObject, editAndDelete, objectLink, settingsCard } from "../object
 import { badge, card, heading, link, listing, table, tabs } from "../widgets.js";
 import { subjectOf } from "./budgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 /** @import { Column } from "../widgets.js" */
 
@@ -18,14 +18,14 @@ const NO_RECEIVER = "There is no receiver yet, so alerts appear only in this con
 /** @type {(kind: string) => string} */
 const kindName = (kind) => ALERT_KINDS[kind] ?? words(kind);
 
-/** @type {(alert: Json) => Child} */
+/** @type {(alert: Api["Alert"]) => Child} */
 function about(alert) {
   const name = alert.subject.replace(/^\w+:/, "");
   if (["route_retreated", "samples_failing"].includes(alert.kind)) return objectLink("route", name, `Route ${name}`);
   return alert.kind === "mcp_tool_changed" ? objectLink("mcp-server", name, subjectOf(alert)) : subjectOf(alert);
 }
 
-/** @type {Column[]} */
+/** @type {Column<Api["Alert"]>[]} */
 export const ALERT_COLUMNS = [
   ["Time", (row) => time(row.at)],
   ["Alert", (row) => [kindName(row.kind), " ", row.state !== "event" && badge(row.state)]],
@@ -33,7 +33,7 @@ export const ALERT_COLUMNS = [
   ["Message", (row) => sentence(row.message), "wrap"],
 ];
 
-/** @type {Column[]} */
+/** @type {Column<Api["Receiver"]>[]} */
 const RECEIVER_COLUMNS = [
   ["Receiver", (row) => objectLink("receiver", row.name)],
   ["Sends by", (row) => words(row.kind) + (row.to?.length ? ` to ${row.to.join(", ")}` : "")],
@@ -50,9 +50,9 @@ export async function alerts({ id }) {
     tab === "alerts"
       ? listing("/alerts", ALERT_COLUMNS, "No alert has fired.")
       : listing("/receivers", RECEIVER_COLUMNS, "Get alerts by email, in Slack or at a webhook."),
-    seesReceivers && get("/receivers", { limit: 1 }),
+    seesReceivers ? get("/receivers", { limit: 1 }) : null,
   ]);
-  const inFiles = [...(receivers.file_receivers ?? [])].map(({ name }) => name);
+  const inFiles = receivers?.file_receivers.map(({ name }) => name) ?? [];
   return [
     heading(
       "Alerts",
@@ -60,7 +60,8 @@ export async function alerts({ id }) {
       testAlert("operate", "/alerts/test", ["alerts", "test"], "Every receiver of the cluster gets it."),
       newReceiver(session.caller.owner.team, "primary"),
     ),
-    receivers.items?.length + inFiles.length === 0 &&
+    receivers &&
+      receivers.items.length + inFiles.length === 0 &&
       h("p.notice", can("read_cluster") ? NO_RECEIVER : "Add a receiver to get these alerts yourself."),
     links,
     list,
@@ -68,7 +69,7 @@ export async function alerts({ id }) {
   ];
 }
 
-/** @type {(team?: string, style?: string) => Child} */
+/** @type {(team?: string | null, style?: string) => Child} */
 function newReceiver(team, style) {
   const create = async () => {
     const needsServer = can("configure") && !(await items("/receivers")).some((one) => one.smtp && !one.team);
@@ -77,7 +78,7 @@ function newReceiver(team, style) {
   return changeButton("New receiver", "write_tenants", create, style);
 }
 
-/** @type {(permission: string, target: string, command: string[], intro: string) => Child} */
+/** @type {(permission: string, target: "/alerts/test" | "/receivers/{name}/test", command: string[], intro: string) => Child} */
 const testAlert = (permission, target, command, intro) =>
   action("Send a test alert", permission, () => ({
     title: "Send a test alert",
@@ -88,10 +89,10 @@ const testAlert = (permission, target, command, intro) =>
     done: showDeliveries,
   }));
 
-/** @type {(result: {deliveries: Json[]}) => void} */
+/** @type {(result: {deliveries: Api["TestDelivery"][]}) => void} */
 function showDeliveries({ deliveries }) {
   const delivered = deliveries.filter((one) => one.delivered).length;
-  /** @type {Column[]} */
+  /** @type {Column<Api["TestDelivery"]>[]} */
   const columns = [
     ["Receiver", (row) => row.receiver],
     ["Result", (row) => badge(row.delivered ? "delivered" : "not_delivered")],
@@ -105,13 +106,13 @@ function showDeliveries({ deliveries }) {
 
 /** @type {(name: string) => Promise<Child>} */
 async function receiver(name) {
-  const object = await get(path`/receivers/${name}`);
+  const object = await get(path("/receivers/{name}", name));
   const permission = object.team ? "write_tenants" : "configure";
   return [
     heading(
       `Receiver ${name}`,
       "It gets a message when an alert fires, and another when it is resolved.",
-      testAlert(permission, path`/receivers/${name}/test`, ["receiver", "test", name], `Only ${name} gets it.`),
+      testAlert(permission, path("/receivers/{name}/test", name), ["receiver", "test", name], `Only ${name} gets it.`),
       editAndDelete("receiver", object, permission),
     ),
     await settingsCard("receiver", object),

@@ -1,8 +1,15 @@
-// The audit log.
+// The audit log, and the undo of its entries.
 
+import { call, can, hasStatus, path } from "../api.js";
+import { action, inform } from "../change.js";
 import { h } from "../dom.js";
-import { fullTime, subjectName } from "../format.js";
-import { badge, heading, listing } from "../widgets.js";
+import { cli, fullTime, sentence, subjectName, words } from "../format.js";
+import { changeList, plainDifferences } from "../forms/summary.js";
+import { go } from "../location.js";
+import { badge, button, failure, heading, listing } from "../widgets.js";
+
+/** @import { Api, Json } from "../api.js" */
+/** @import { Child } from "../dom.js" */
 
 /** @type {import("../location.js").Page} */
 export async function audit() {
@@ -19,6 +26,7 @@ export async function audit() {
         ],
         ["Object", (row) => (row.object_label ?? row.object).replace(/^login \d+$/, "login")],
         ["Details", details, "wrap"],
+        can("write_keys") && ["Actions", undoButton, "right"],
       ],
       "Nothing has been changed yet.",
       25,
@@ -26,17 +34,61 @@ export async function audit() {
   ];
 }
 
-/** @type {(entry: import("../api.js").Json) => import("../dom.js").Child} */
+/** @type {(entry: Api["AuditEntry"]) => Child} */
 function details({ before, after, reason }) {
-  const names = Object.keys({ ...before, ...after });
+  /** @type {Json[]} */
+  const sides = [before, after].filter(Boolean);
+  const names = Object.keys(Object.assign({}, ...sides));
   const change = (/** @type {string} */ name) =>
-    `${name}: ${[before, after]
-      .filter(Boolean)
-      .map((side) => JSON.stringify(side[name]))
-      .join(" → ")}`;
+    `${name}: ${sides.map((side) => JSON.stringify(side[name])).join(" → ")}`;
   const summary = names.length > 3 ? `${names.length} fields` : names.join(", ");
   return [
     reason && h("p", reason),
     names.length > 0 && h("details", h("summary", summary), h("pre", names.map(change).join("\n"))),
   ];
+}
+
+/** @type {(entry: Api["AuditEntry"]) => Child} */
+function undoButton(entry) {
+  const { irreversible } = entry;
+  if (!irreversible) return action("Undo", "write_keys", () => undoing(entry));
+  return button("Irreversible", () => inform("This cannot be undone", h("p", sentence(irreversible))), "muted");
+}
+
+/** @type {(warning: string) => HTMLElement} */
+const warningNotice = (warning) => h("p.notice.warn", sentence(warning));
+
+/** @type {(entry: Api["AuditEntry"]) => Promise<import("../change.js").Change<"POST", "/audit/{id}/undo">>} */
+async function undoing(entry) {
+  const target = path("/audit/{id}/undo", entry.number);
+  /** @type {Child} */
+  let refusal;
+  const plan = await call("POST", target, { dry_run: true }).catch((error) => {
+    refusal = [hasStatus(error, 409) && h("p", "The undo conflicts with the cluster's current state."), failure(error)];
+    return null;
+  });
+  const steps = plan?.changes.map(({ action, object, before, after }) =>
+    h(
+      "div.field",
+      h("h3", `${words(action)} ${object === entry.object ? entry.object_label : object}`),
+      action !== "delete" && changeList(plainDifferences(before, after)),
+    ),
+  );
+  return {
+    title: `Undo: ${entry.action} ${entry.object_label}`,
+    verb: "Undo",
+    intro: refusal ?? [
+      h("p", "The undo makes these changes, and is written to the audit log."),
+      steps,
+      plan?.warnings.map(warningNotice),
+    ],
+    isRefused: !plan,
+    request: () => ["POST", target, { dry_run: false }],
+    command: () => cli(["audit", "undo", entry.number]),
+    done({ warnings }) {
+      const unseen = warnings.filter((warning) => !plan?.warnings.includes(warning));
+      if (unseen.length) inform("Undone, with a warning", unseen.map(warningNotice));
+      else go();
+    },
+  };
 }

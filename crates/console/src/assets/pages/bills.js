@@ -6,7 +6,7 @@ import { cli, count, dollars, utcDay, words } from "../format.js";
 import { href } from "../location.js";
 import { badge, card, facts, failure, filters, heading, link, stat, table } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 
 /** @type {Record<string, string>} */
 const TONES = { agrees: "good", explained: "accent", differs: "bad", failed: "bad", partial: "warn" };
@@ -34,12 +34,12 @@ export async function bills({ id, query: { from = "7d", rows = "open" } }) {
         ],
       },
     ]),
-    [...report.warnings].map((warning) => h("p.notice.warn", warning)),
+    report.warnings.map((warning) => h("p.notice.warn", warning)),
     report.error ? failure(`The bill cannot be checked: ${report.error}`) : comparison(report, rows === "all"),
   ];
 }
 
-/** @type {(result: Json) => HTMLElement} */
+/** @type {(result: Api["BillReport"] | Api["BillRow"]) => HTMLElement} */
 const status = (result) => badge(result.status, TONES[result.status]);
 
 /** @type {(usd: string) => string} */
@@ -69,7 +69,7 @@ async function list() {
   return [heading("Bills", "Select a bill to compare it with the gateway's spend."), card("", rows)];
 }
 
-/** @type {(report: Json, showsAll: boolean) => import("../dom.js").Child} */
+/** @type {(report: Api["BillReport"], showsAll: boolean) => import("../dom.js").Child} */
 function comparison(report, showsAll) {
   const rows = table(
     [
@@ -82,7 +82,7 @@ function comparison(report, showsAll) {
       ["Difference", (row) => signed(row.difference_usd), "right"],
       ["Running sum", (row) => signed(row.running_difference_usd), "right"],
     ],
-    [...report.rows].filter((row) => showsAll || row.status !== "agrees"),
+    report.rows.filter((row) => showsAll || row.status !== "agrees"),
     showsAll ? "Neither side has any spend in this period." : "No difference exceeds the tolerance.",
   );
   const causes = Object.entries(report.causes).map(([cause, sentence]) => [words(cause), sentence]);
@@ -100,8 +100,8 @@ function comparison(report, showsAll) {
   ];
 }
 
-/** @type {(side: Json) => import("../dom.js").Child} */
+/** @type {(side: Api["BillSide"]) => import("../dom.js").Child} */
 const side = ({ usd, tokens, usd_per_million_tokens: price }) => [
   dollars(usd),
-  price && [h("br"), h("small", `${count(tokens.total)} tokens at $${price}/M`)],
+  price && [h("br"), h("small", `${count(tokens?.total)} tokens at $${price}/M`)],
 ];

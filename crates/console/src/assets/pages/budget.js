@@ -1,22 +1,22 @@
 // One budget: what is spent, what remains, how long it lasts, and which nodes hold it.
 
-import { can, get, path, session } from "../api.js";
+import { atRevision, can, get, path, session } from "../api.js";
 import { action } from "../change.js";
 import { colour, legend, lines, meter } from "../charts.js";
 import { h } from "../dom.js";
-import { amount, cli, limitText, percent, time } from "../format.js";
+import { amount, cli, epochMs, limitText, percent, time } from "../format.js";
 import { go, href } from "../location.js";
 import { badge, card, copyable, heading, link, live, partial, stat, table } from "../widgets.js";
 import { accumulates, editBudget, increaseText, spentOf, subjectOf } from "./budgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 const HOUR_MS = 36e5;
 
 /** @type {import("../location.js").Page} */
 export async function budget({ id }) {
-  const budget = await get(path`/budgets/${id}`);
+  const budget = await get(path("/budgets/{id}", id));
   const { unit, increase } = budget;
   const actions = budget.editable && [
     editBudget(budget, "primary"),
@@ -24,7 +24,7 @@ export async function budget({ id }) {
       action("End the increase", "write_tenants", () => ({
         title: "End the increase",
         verb: "End it",
-        request: () => ["DELETE", path`/budgets/${id}/increase`],
+        request: () => ["DELETE", path("/budgets/{id}/increase", id)],
         command: () => cli(["budget", "increase", id, "--end"]),
       })),
     budget.window_end &&
@@ -33,7 +33,7 @@ export async function budget({ id }) {
         verb: "Increase",
         intro: increase && h("p", `This replaces the increase of ${amount(unit, increase.amount)}.`),
         fields: [{ name: "amount", required: true, hint: unit === "usd" ? "In US dollars." : `In ${unit}.` }],
-        request: ({ amount }) => ["PUT", path`/budgets/${id}/increase`, { amount }],
+        request: ({ amount }) => ["PUT", path("/budgets/{id}/increase", id), { amount }],
         command: ({ amount }) => cli(["budget", "increase", id, unit === "usd" ? amount.replace(/^\$?/, "$") : amount]),
       })),
     action(
@@ -43,7 +43,7 @@ export async function budget({ id }) {
         title: `Delete the limit: ${subjectOf(budget)}`,
         verb: "Delete",
         intro: h("p", `The limit of ${limitText(budget)} stops applying at once.`),
-        request: () => ["DELETE", path`/budgets/${id}?expected_revision=${budget.revision}`],
+        request: () => ["DELETE", atRevision(path("/budgets/{id}", id), budget.revision)],
         command: () => cli(["budget", "delete", id]),
         done: () => go(href("budgets")),
       }),
@@ -72,7 +72,7 @@ export async function budget({ id }) {
   ];
 }
 
-/** @type {(budget: Json) => [string, string]} */
+/** @type {(budget: Api["Budget"]) => [string, string]} */
 function forecastText({ forecast, remaining, unit, window_end }) {
   if (Number(remaining) === 0) return ["Used up", `Until ${time(window_end)}`];
   if (!forecast) return ["None yet", "It needs some spending over a fifth of a period of at least a day"];
@@ -82,7 +82,7 @@ function forecastText({ forecast, remaining, unit, window_end }) {
 
 /** @type {(id: string) => Promise<Child>} */
 async function balance(id) {
-  const budget = await get(path`/budgets/${id}`);
+  const budget = await get(path("/budgets/{id}", id));
   const { unit, limit, remaining, end_users } = budget;
   if (end_users != null) return stat("End users with this budget", end_users, `Of at most ${budget.end_users_max}`);
   if (!accumulates(budget)) return budget.bucket && stat("Available now", amount(unit, remaining));
@@ -100,10 +100,10 @@ async function balance(id) {
 
 /** @type {(id: string) => Promise<Child>} */
 async function grants(id) {
-  const budget = await get(path`/budgets/${id}/explain`);
-  const show = (/** @type {number} */ value) => amount(budget.unit, value);
+  const budget = await get(path("/budgets/{id}/explain", id));
+  const show = (/** @type {number | string} */ value) => amount(budget.unit, value);
   const [limit, doubt, free, granted] = [budget.limit, budget.in_doubt, budget.free, budget.granted].map(Number);
-  const reserved = [...budget.holdings].reduce((sum, holding) => sum + Number(holding.reserved), 0);
+  const reserved = budget.holdings.reduce((sum, holding) => sum + Number(holding.reserved), 0);
   const held = Number(budget.held);
   const spent = budget.bucket
     ? Math.max(limit - free - granted, 0)
@@ -157,11 +157,11 @@ async function grants(id) {
  * @type {(id: string) => Promise<Child>}
  */
 async function burnDown(id) {
-  const budget = await get(path`/budgets/${id}`);
+  const budget = await get(path("/budgets/{id}", id));
   if (!budget.window_end || !accumulates(budget)) return null;
   const [start, end, limit, left] = [
-    Date.parse(budget.window_start),
-    Date.parse(budget.window_end),
+    epochMs(budget.window_start),
+    epochMs(budget.window_end),
     Number(budget.limit),
     Number(budget.remaining),
   ];
@@ -176,7 +176,7 @@ async function burnDown(id) {
       : { items: [] };
   const history = [[now, left]];
   for (const row of report.items.toReversed()) {
-    const [from, after] = [Date.parse(row.start), history[0][1]];
+    const [from, after] = [epochMs(row.start), history[0][1]];
     const spent = Number(
       budget.unit === "usd" ? row.cost_usd : budget.unit === "tokens" ? row.total_tokens : row.requests - row.errors,
     );
@@ -187,7 +187,11 @@ async function burnDown(id) {
       );
   }
   const { exhausted_at, spent_at_end } = budget.forecast ?? {};
-  const last = exhausted_at ? [Date.parse(exhausted_at), 0] : spent_at_end ? [end, limit - spent_at_end] : [now, left];
+  const last = exhausted_at
+    ? [epochMs(exhausted_at), 0]
+    : spent_at_end
+      ? [end, limit - Number(spent_at_end)]
+      : [now, left];
   const scaled = (/** @type {number[][]} */ points) =>
     points.map(([at, value]) => [(at - start) / (end - start), value]);
   const format = (/** @type {number} */ value) => amount(budget.unit, value);

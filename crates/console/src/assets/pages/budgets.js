@@ -1,6 +1,6 @@
 // The lists of hard limits and soft budgets, and their forms.
 
-import { ApiError, can, get, hasStatus, items, path, session } from "../api.js";
+import { ApiError, atRevision, can, get, hasStatus, items, path, session } from "../api.js";
 import { action, changeButton } from "../change.js";
 import { colour, meter } from "../charts.js";
 import { h } from "../dom.js";
@@ -11,37 +11,40 @@ import { href } from "../location.js";
 import { badge, card, heading, link, listing, table, tabs } from "../widgets.js";
 import { JOBS_SUMMARY, jobs } from "./jobs.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 /** @import { Column } from "../widgets.js" */
+/** @typedef {Api["Budget"] | Api["SoftBudget"]} Limit */
 
 const END_USERS_BY_DEFAULT = 2_000_000;
 const HARD = "A request that would exceed a hard limit is refused, on every node.";
 const SOFT = "A soft budget sends alerts, and never refuses a request.";
 
-/** @type {(budget: Json) => string} */
+/** @type {(budget: Limit | Api["Alert"]) => string} */
 export const subjectOf = (budget) => subjectName(budget.subject_label ?? budget.subject);
 
 /**
  * Returns whether spending adds up in a limit. In a rate limit, a concurrency limit or a template it does not.
- * @type {(budget: Json) => boolean}
+ * @type {(budget: Limit) => boolean}
  */
-export const accumulates = ({ bucket, unit, subject }) => !bucket && unit !== "permits" && !subject.endsWith("/*");
+export const accumulates = (budget) => !bucketOf(budget) && budget.unit !== "permits" && !budget.subject.endsWith("/*");
 
-/** @type {(budget: Json) => boolean} */
+/** @param {Limit} budget @returns {budget is Api["SoftBudget"]} */
 const isSoft = (budget) => !("reserve" in budget);
-/** @type {(budget: Json) => number} */
-export const spentOf = (budget) => Number(budget.spent ?? budget.used);
+/** @type {(budget: Limit) => Api["Budget"]["bucket"]} */
+const bucketOf = (budget) => (isSoft(budget) ? null : budget.bucket);
+/** @type {(budget: Limit) => number} */
+export const spentOf = (budget) => Number(isSoft(budget) ? budget.used : budget.spent);
 
-/** @type {(budget: Json) => HTMLElement} */
+/** @type {(budget: Limit) => HTMLElement} */
 export const usageMeter = (budget) =>
-  meter([[spentOf(budget), colour(spentOf(budget) / budget.limit >= 0.9 ? 3 : 0)]], Number(budget.limit));
+  meter([[spentOf(budget), colour(spentOf(budget) / Number(budget.limit) >= 0.9 ? 3 : 0)]], Number(budget.limit));
 
-/** @type {(budget: Json) => string} */
+/** @type {(budget: Api["Budget"]) => string} */
 export const increaseText = ({ unit, increase }) =>
-  `Includes an increase of ${amount(unit, increase.amount)} until ${time(increase.until)}.`;
+  increase ? `Includes an increase of ${amount(unit, increase.amount)} until ${time(increase.until)}.` : "";
 
-/** @returns {(Column | false)[]} */
+/** @returns {(Column<Limit> | false)[]} */
 const columns = () => [
   ["Applies to", subjectOf],
   [
@@ -59,14 +62,16 @@ const columns = () => [
   ],
   [
     "Remaining",
-    (row) => (accumulates(row) || row.bucket) && amount(row.unit, row.remaining ?? Math.max(row.limit - row.used, 0)),
+    (row) =>
+      (accumulates(row) || bucketOf(row)) &&
+      amount(row.unit, (isSoft(row) ? null : row.remaining) ?? Math.max(Number(row.limit) - Number(row.used), 0)),
     "right",
   ],
   ["Resets", (row) => time(row.window_end), "right"],
   can("write_tenants") && ["Actions", (row) => (isSoft(row) ? softActions(row) : editBudget(row)), "right"],
 ];
 
-/** @type {(budgets: Json[]) => HTMLElement} */
+/** @type {(budgets: Limit[]) => HTMLElement} */
 export const limitsTable = (budgets) => table(columns(), budgets, "No budget or rate limit is set.");
 
 /** @type {import("../location.js").Page} */
@@ -83,7 +88,7 @@ export async function budgets() {
 
 /**
  * Returns the subjects of an owner's tenants.
- * @type {(owner: Json) => string[]}
+ * @type {(owner: Api["Owner"]) => string[]}
  */
 export const subjectsOf = ({ user, team, organisation }) =>
   Object.entries({ user, team, org: organisation }).flatMap(([kind, name]) => (name ? `${kind}:${name}` : []));
@@ -102,6 +107,7 @@ export async function limitsCard(subjects) {
   // A key can have limits on single routes, and an MCP server on single tools.
   const search = subject.startsWith("key:") ? `${subject}/model:` : subject.startsWith("mcp:") && `${subject}/`;
   const narrower = search ? items("/budgets", { search }) : [];
+  /** @type {(Limit[] | null)[]} */
   const lists = await Promise.all([...subjects.map(read), narrower, soft]);
   const hidden = subjects.filter((_, at) => !lists[at]).map(subjectName);
   const isOwn = subject === session.caller.scope;
@@ -145,12 +151,12 @@ export const newBudget = (subject, style, text = "New limit") =>
     style,
   );
 
-/** @type {(budget: Json) => import("../forms/slot.js").Layout} */
+/** @type {(budget: Limit) => import("../forms/slot.js").Layout} */
 const amountField = (budget) => ({
   isRequired: true,
   hint: [
     `It is now ${limitText(budget)}.`,
-    budget.increase && `${increaseText(budget)} A new limit ends that.`,
+    !isSoft(budget) && budget.increase && `${increaseText(budget)} A new limit ends that.`,
     accumulates(budget) &&
       !isSoft(budget) &&
       spentOf(budget) > 0 &&
@@ -160,13 +166,13 @@ const amountField = (budget) => ({
     .join(" "),
   // People repeat the unit and the period, which cannot change.
   onChange(draft) {
-    const own = budget.bucket ?? budget.window;
+    const own = bucketOf(budget) ?? budget.window;
     const { amount, unit = budget.unit, period = own } = splitLimit(draft.limit ?? "");
     if (unit === budget.unit && period === own) draft.limit = amount;
   },
 });
 
-/** @type {(budget: Json, style?: string) => Child} */
+/** @type {(budget: Api["Budget"], style?: string) => Child} */
 export function editBudget(budget, style) {
   const fields = Object.entries(BUDGET_FIELDS).map(([name, { when, ...rest }]) => [
     name,
@@ -178,10 +184,11 @@ export function editBudget(budget, style) {
       operation: "put /budgets/{id}",
       documentedIn: "BudgetInput",
       layout: { fields: { ...Object.fromEntries(fields), limit: amountField(budget) } },
-      load: () => get(path`/budgets/${budget.id}`),
+      load: () => get(path("/budgets/{id}", budget.id)),
+      object: `budget ${budget.id}`,
       // This route keeps an omitted field, so a cleared one needs its default.
       save: (send, body, { revision, limit, end_users_max }) =>
-        send("PUT", path`/budgets/${budget.id}?expected_revision=${revision}`, {
+        send("PUT", atRevision(path("/budgets/{id}", budget.id), revision), {
           reserve: "bound",
           auto_resolve: { rule: "never" },
           end_users_max: end_users_max && END_USERS_BY_DEFAULT,
@@ -214,11 +221,11 @@ const newSoftBudget = (style) =>
     style,
   );
 
-/** @type {(budget: Json) => Promise<Json>} */
+/** @type {(budget: Api["SoftBudget"]) => Promise<Api["SoftBudget"] | undefined>} */
 const findSoftBudget = async ({ subject, unit, window }) =>
   (await items("/soft-budgets", { subject })).find((other) => other.unit === unit && other.window === window);
 
-/** @type {(budget: Json) => Child} */
+/** @type {(budget: Api["SoftBudget"]) => Child} */
 function softActions(budget) {
   const load = async () => (await findSoftBudget(budget)) ?? Promise.reject(new Error("This soft budget was deleted."));
   const edit = () =>
@@ -242,7 +249,7 @@ function softActions(budget) {
     () => ({
       title: `Delete the soft budget: ${subjectOf(budget)}`,
       verb: "Delete",
-      request: () => ["DELETE", path`/soft-budgets/${budget.id}`],
+      request: () => ["DELETE", path("/soft-budgets/{id}", budget.id)],
       command: () => cli(["soft-budget", "delete", budget.id]),
     }),
     "danger",

@@ -3,12 +3,12 @@
 import { can, get } from "../api.js";
 import { action, changeButton } from "../change.js";
 import { h } from "../dom.js";
-import { afterCacheCost, cli, count, dollars, exactDuration, percent } from "../format.js";
+import { afterCacheCost, cli, count, dollars, exactDuration, groupOf, percent } from "../format.js";
 import { href } from "../location.js";
 import { editObject, layoutOf, objectLink } from "../objects.js";
 import { badge, failure, heading, link, listing, partial, stat } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 /** @type {(route?: string) => Child} */
@@ -20,7 +20,7 @@ const purge = (route) =>
     command: () => (route ? cli(["cache", "purge"], { route }) : cli(["cache", "purge", "--all"])),
   }));
 
-/** @type {(route: Json) => Child} */
+/** @type {(route: Api["Route"]) => Child} */
 function configure(route) {
   const { fields = {} } = layoutOf("route", "name", "targets", "strategy", "guardrails");
   const initial = route.cache ? {} : { cache: fields.cache.initial };
@@ -30,41 +30,38 @@ function configure(route) {
 
 /** @type {import("../location.js").Page} */
 export async function cache() {
-  const report = await get("/spend", { from: "7d", group_by: "route" }).catch((error) => ({
-    error,
-    total: {},
-    items: [],
-  }));
-  const { cache_hits, requests, net_saved_usd, cache_cost_usd } = report.total;
-  const cached = [...report.items].filter((row) => row.cache_hits || Number(row.cache_cost_usd));
-  const usage = new Map(cached.map((row) => [row.route, row]));
-  const hits = (/** @type {Json} */ row) =>
+  const report = await get("/spend", { from: "7d", group_by: "route" }).catch(failure);
+  const rows = report instanceof HTMLElement ? [] : report.items;
+  const cached = rows.filter((row) => row.cache_hits || Number(row.cache_cost_usd));
+  const usage = new Map(cached.map((row) => [groupOf(row, "route"), row]));
+  const hits = (/** @type {Api["Spend"] | undefined} */ row) =>
     row &&
     link(
       `${count(row.cache_hits)} (${percent(row.cache_hits, row.requests)})`,
-      href("requests", "", { route: row.route, cache: "hit,semantic-hit" }),
+      href("requests", "", { route: groupOf(row, "route"), cache: "hit,semantic-hit" }),
     );
   return [
     heading("Cache", "A route can answer a repeated request without calling the provider.", purge()),
-    partial(report),
-    report.error
-      ? failure(report.error)
-      : h(
-          "div.stats",
-          stat("Hits in 7 days", count(cache_hits)),
-          stat("Of all requests", percent(cache_hits, requests)),
-          stat("Saved", dollars(net_saved_usd), afterCacheCost(cache_cost_usd)),
-        ),
+    report instanceof HTMLElement ? report : [partial(report), savings(report.total)],
     await listing(
       "/routes",
       [
         ["Route", (route) => objectLink("route", route.name)],
         ["Cache", ({ cache }) => (cache ? [badge("on", "good"), ` for ${exactDuration(cache.ttl_ms)}`] : badge("off"))],
         ["Hits", ({ name }) => hits(usage.get(name)), "right"],
-        ["Saved", ({ name }) => usage.has(name) && dollars(usage.get(name).net_saved_usd), "right"],
+        ["Saved", ({ name }) => usage.has(name) && dollars(usage.get(name)?.net_saved_usd), "right"],
         can("operate") && ["Actions", (route) => [route.cache && purge(route.name), configure(route)], "right"],
       ],
       "There are no routes yet.",
     ),
   ];
 }
+
+/** @type {(total: Api["Spend"]) => HTMLElement} */
+const savings = ({ cache_hits, requests, net_saved_usd, cache_cost_usd }) =>
+  h(
+    "div.stats",
+    stat("Hits in 7 days", count(cache_hits)),
+    stat("Of all requests", percent(cache_hits, requests)),
+    stat("Saved", dollars(net_saved_usd), afterCacheCost(cache_cost_usd)),
+  );

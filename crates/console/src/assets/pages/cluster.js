@@ -1,15 +1,14 @@
 // Who leads, how far the others lag, and how many may fail. Every change shows its plan first.
 
-import { call, get, items, path } from "../api.js";
+import { call, get, items, path, withQuery } from "../api.js";
 import { action, changeButton, inform } from "../change.js";
 import { h } from "../dom.js";
 import { cli, count, duration, fullTime, percent, words } from "../format.js";
 import { openEditor } from "../forms/editor.js";
-import { queryString } from "../location.js";
 import { layoutOf } from "../objects.js";
 import { badge, card, copyable, facts, failure, filterText, heading, live, stat, table } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 /** The names of the events' actors, which for keys take a call each. */
@@ -37,7 +36,7 @@ export async function cluster() {
       done: ({ token }) =>
         inform("Join token", [
           h("p", "It is shown only once. Save it as join-token on the new machine, and start the node."),
-          copyable(token),
+          copyable(token ?? ""),
           copyable("quorate serve --config node.toml --join-token-file join-token"),
         ]),
     }),
@@ -62,6 +61,8 @@ async function settings() {
       operation: "put /cluster/settings",
       layout: layoutOf("cluster"),
       load,
+      object: "cluster",
+      sendsCleared: true,
       save: (send, body) => send("PUT", "/cluster/settings", body),
     });
   const { bounds, without_quorum } = await load();
@@ -74,12 +75,12 @@ async function settings() {
 
 /**
  * A single node tolerates no failure, and that is its normal state.
- * @type {(status: Json) => boolean}
+ * @type {(status: Api["Cluster"]) => boolean}
  */
 const isHealthy = ({ verdict, members, tolerance }) =>
   verdict === "healthy" || (verdict === "no_tolerance" && members.length === 1 && tolerance === 0);
 
-/** @type {(status: Json) => HTMLElement} */
+/** @type {(status: Api["Cluster"]) => HTMLElement} */
 export const healthText = (status) =>
   isHealthy(status) ? h("span.good", "Healthy") : h("span.warn", words(status.verdict));
 
@@ -139,16 +140,17 @@ async function state() {
   ];
 }
 
-/** @type {(node: Json, status: Json) => HTMLElement} */
+/** @type {(node: Api["Node"], status: Api["Cluster"]) => HTMLElement} */
 function nodeCard(node, status) {
-  const member = status.members.find((/** @type {Json} */ member) => member.node === node.id) ?? {};
+  /** @type {Partial<Api["Member"]>} */
+  const member = status.members.find((member) => member.node === node.id) ?? {};
   const isOwn = node.id === status.node;
   const disk = isOwn ? status.disk : member.disk;
   // Without a leader, only this node's own contacts tell.
   const isReachable = node.is_reachable ?? (isOwn || (member.silent_ms ?? Infinity) < status.revocation_bound_ms);
   const isServing = node.standing.state === "serving";
   const change = (/** @type {string} */ verb) =>
-    planned(words(verb), node, [path`/nodes/${node.name}/${verb}`, {}], ["node", verb, node.name]);
+    planned(words(verb), node, [path("/nodes/{node}/{action}", node.name, verb), {}], ["node", verb, node.name]);
   return h(
     `section.card.${node.role}`,
     { "aria-label": node.name },
@@ -188,11 +190,11 @@ function nodeCard(node, status) {
 
 /**
  * Returns a button that fetches a plan, and applies exactly that plan.
- * @type {(verb: string, node: Json, request: [string, Json], command: string[]) => Child}
+ * @type {(verb: string, node: Api["Node"], request: ["/nodes/{node}/{action}" | "/cluster/transfer-leader", object], command: string[]) => Child}
  */
 function planned(verb, node, [target, body], command) {
   return action(verb, "operate", async () => {
-    const { plan } = await call("POST", `${target}?dry_run=true`, body);
+    const { plan } = await call("POST", withQuery(target, { dry_run: true }), body);
     const { before, during, after } = plan.tolerance;
     const summary = facts({
       Voters: `${plan.voters_before.join(", ")} → ${plan.voters_after.join(", ")}`,
@@ -200,7 +202,7 @@ function planned(verb, node, [target, body], command) {
       "Failure tolerance": `${before} now, ${during} during the change, ${after} after it`,
       "Requests to finish": plan.in_flight?.requests,
     });
-    const checks = plan.checks.map((/** @type {Json} */ check) => h("li", badge(check.verdict), " ", check.text));
+    const checks = plan.checks.map((check) => h("li", badge(check.verdict), " ", check.text));
     return {
       title: `${verb}: ${node.name}`,
       verb: "Apply this plan",
@@ -208,7 +210,7 @@ function planned(verb, node, [target, body], command) {
       isRefused: plan.is_refused,
       request: () => [
         "POST",
-        target + queryString({ expected_revision: plan.revision, expected_voters: plan.voters_after.join() }),
+        withQuery(target, { expected_revision: plan.revision, expected_voters: plan.voters_after.join() }),
         body,
       ],
       command: () => cli(command),

@@ -9,13 +9,30 @@ import { go } from "../location.js";
 import { createObject, layoutOf } from "../objects.js";
 import { button, failure, field, form, toast } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api, Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
+/** @import { Figure } from "../format.js" */
+/** @typedef {Pick<Api["ProviderTest"], "ok" | "message" | "models">} Test */
+/**
+ * A model that can be added, with the user's input and what has been saved of it.
+ * @typedef {Pick<Api["VendorModel"], "id"> & Partial<Api["VendorModel"] & OfferState>} Offer
+ */
+/**
+ * @typedef {object} OfferState
+ * @property {boolean} isFree
+ * @property {boolean} isServed
+ * @property {boolean} isListed
+ * @property {boolean} isChosen
+ * @property {boolean} hasContext
+ * @property {HTMLElement} row
+ * @property {Api["Model"]} saved
+ * @property {Api["Route"]} route
+ */
 
 const POPULAR_VENDORS = ["openai", "anthropic", "gemini", "azure", "bedrock", "mistral", "openrouter"];
 const ROWS_MAX = 100;
 
-/** @type {(price: Json) => string} */
+/** @type {(price?: {input?: Figure, output?: Figure}) => string} */
 export const priceText = ({ input, output, ...others } = {}) =>
   Number(input) || Number(output)
     ? `${exactDollars(input)} in, ${exactDollars(output)} out`
@@ -23,16 +40,16 @@ export const priceText = ({ input, output, ...others } = {}) =>
       ? ""
       : "Free";
 
-/** @type {(provider: Json) => Promise<Json>} */
+/** @type {(provider: Api["Provider"]) => Promise<Api["ProviderTest"]>} */
 const runTest = ({ revision, created_at, updated_at, ...definition }) => call("POST", "/provider-test", definition);
 
-/** @type {(result: Json) => HTMLElement} */
+/** @type {(result: Test) => HTMLElement} */
 const verdict = ({ ok, message }) => h(`p.notice.${ok ? "good" : ok === false ? "bad" : "warn"}`, sentence(message));
 
-/** @type {[string, (provider: Json) => Promise<Child>]} */
+/** @type {[string, (provider: Api["Provider"]) => Promise<Child>]} */
 export const CONNECTION_TEST = ["Test the connection", (provider) => runTest(provider).then(verdict)];
 
-/** @type {(provider: Json) => Child} */
+/** @type {(provider: Api["Provider"]) => Child} */
 export const testProvider = (provider) =>
   changeButton(CONNECTION_TEST[0], "configure", async () =>
     inform("Connection test", verdict(await runTest(provider))),
@@ -80,37 +97,44 @@ export const addModels = (provider, style) =>
 
 /**
  * Returns the models that a provider lists, and those of the catalogue, without the ones that were added already.
- * @type {(provider: Json) => Promise<{test: Json, models: Json[]}>}
+ * @type {(provider: Api["Provider"]) => Promise<{test: Test, models: Offer[]}>}
  */
 async function offersOf(provider) {
   const [test, catalogue, vendors, added] = await Promise.all([
     runTest(provider).catch(({ message }) => ({ ok: false, message, models: [] })),
-    provider.vendor ? items(path`/vendors/${provider.vendor}/models`) : [],
+    provider.vendor ? items(path("/vendors/{name}/models", provider.vendor)) : [],
     items("/vendors"),
     items("/models", { search: provider.name }),
   ]);
   const isFree = vendors.some(({ name, self_hosted }) => name === provider.vendor && self_hosted);
   // Ollama also sells hosted models, for which the server requires a price.
   const isSold = (/** @type {string} */ id) =>
-    provider.vendor === "ollama" && (provider.base_url.includes("ollama.com") || /[:-]cloud$/.test(id));
+    provider.vendor === "ollama" && (provider.base_url?.includes("ollama.com") || /[:-]cloud$/.test(id));
+  /** @type {Map<string, Offer>} */
   const offers = new Map(
-    [...test.models].map((model) => [model.id, { ...model, isFree: isFree && !isSold(model.id), isServed: true }]),
+    test.models.map((model) => [model.id, { ...model, isFree: isFree && !isSold(model.id), isServed: true }]),
   );
   for (const model of isFree ? [] : catalogue)
-    offers.set(model.id, { ...offers.get(model.id), ...model, isListed: true, hasContext: model.context_tokens });
+    offers.set(model.id, {
+      ...offers.get(model.id),
+      ...model,
+      isListed: true,
+      hasContext: Boolean(model.context_tokens),
+    });
   for (const model of added) if (model.provider === provider.name) offers.delete(model.upstream_model);
-  const rank = (/** @type {Json} */ model) => (model.isServed ? 0 : 2) + (model.chat && !model.deprecated ? 0 : 1);
+  const rank = (/** @type {Offer} */ model) => (model.isServed ? 0 : 2) + (model.chat && !model.deprecated ? 0 : 1);
   return { test, models: [...offers.values()].sort((a, b) => rank(a) - rank(b) || a.id.localeCompare(b.id)) };
 }
 
 /**
  * Returns a model's checkbox. Once it is chosen, it asks for what neither the catalogue nor the server knows.
- * @type {(model: Json) => HTMLElement}
+ * @type {(model: Offer) => HTMLElement}
  */
 function offerRow(model) {
   const ask = (/** @type {string} */ name, /** @type {string} */ label, /** @type {string} */ placeholder) =>
     Object.assign(field({ name, label, placeholder, required: true }), {
-      oninput: (/** @type {Json} */ { target }) => Object.assign(model, { [name]: target.value.trim() }),
+      oninput: (/** @type {{target: HTMLInputElement}} */ { target }) =>
+        Object.assign(model, { [name]: target.value.trim() }),
     });
   const questions = [
     !model.context_tokens && ask("context_tokens", "Context window", "In tokens, such as 32k"),
@@ -140,7 +164,7 @@ function offerRow(model) {
 
 /**
  * Adds a model, and a route of its name.
- * @type {(provider: string, model: Json) => Promise<string>}
+ * @type {(provider: string, model: Offer) => Promise<string>}
  */
 async function addModel(provider, model) {
   const { id, isListed, isFree, context_tokens, input, output } = model;
@@ -163,7 +187,7 @@ async function addModel(provider, model) {
 
 /**
  * Adds a route to one model. If its name is taken, it gets the model's.
- * @type {(name: string, model: string) => Promise<Json>}
+ * @type {(name: string, model: string) => Promise<Api["Route"]>}
  */
 function addRoute(name, model) {
   const retry = (/** @type {Error} */ error) =>
@@ -173,9 +197,9 @@ function addRoute(name, model) {
 
 /** @type {(wanted: string) => Promise<void>} */
 async function pickModels(wanted) {
-  const providers = wanted ? [await get(path`/providers/${wanted}`)] : await items("/providers");
+  const providers = wanted ? [await get(path("/providers/{name}", wanted))] : await items("/providers");
   if (!providers.length) throw new Error("Connect a provider first.");
-  /** @type {Json[]} */
+  /** @type {Offer[]} */
   let models = [];
   const [status, list] = [h("div", { role: "status" }), h("div.offers")];
   const filter = () => {
@@ -190,7 +214,7 @@ async function pickModels(wanted) {
     ]);
   };
   const load = async () => {
-    const provider = providers.find(({ name }) => name === element.provider.value);
+    const provider = providers[element.provider.selectedIndex];
     models = [];
     update(list, h("p.empty", "Asking the provider for its models…"));
     const offers = await offersOf(provider).catch((error) => update(list, failure(error)));

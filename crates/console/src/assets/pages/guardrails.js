@@ -1,6 +1,6 @@
 // The guardrails, and what each one screens.
 
-import { get, items, path } from "../api.js";
+import { atRevision, get, items, path } from "../api.js";
 import { action, changeButton } from "../change.js";
 import { h } from "../dom.js";
 import { cli, words } from "../format.js";
@@ -9,7 +9,6 @@ import { href } from "../location.js";
 import { createObject, editAndDelete, kindText, objectLink, settingsCard } from "../objects.js";
 import { badge, card, heading, link, listing, table } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 /** @type {import("../location.js").Page} */
@@ -38,13 +37,16 @@ export async function guardrails({ id }) {
 
 /** @type {(name: string) => Promise<Child>} */
 async function detail(name) {
-  const usersOf = async (/** @type {string} */ kind) =>
+  const usersOf = async (/** @type {"route" | "mcp-server" | "team" | "organisation"} */ kind) =>
     (await items(`/${kind}s`, { search: name }))
       .filter((one) => one.guardrails?.includes(name))
       .map((one) => ({ kind, name: one.name }));
   const [guardrail, ...users] = await Promise.all([
-    get(path`/guardrails/${name}`),
-    ...["route", "mcp-server", "team", "organisation"].map(usersOf),
+    get(path("/guardrails/{name}", name)),
+    usersOf("route"),
+    usersOf("mcp-server"),
+    usersOf("team"),
+    usersOf("organisation"),
   ]);
   const rows = table(
     [
@@ -81,7 +83,7 @@ const turnOn = (name) =>
         updated_at,
         guardrails = [],
         ...spec
-      } = routes.find((route) => route.name === chosen);
+      } = routes.filter((route) => route.name === chosen)[0];
       return { revision, spec: { ...spec, guardrails: [...guardrails, name] } };
     };
     return {
@@ -90,7 +92,7 @@ const turnOn = (name) =>
       fields: [{ name: "route", options: routes.map((route) => route.name) }],
       request: ({ route }) => [
         "PUT",
-        path`/routes/${route}?expected_revision=${changed(route).revision}`,
+        atRevision(path("/routes/{name}", route), changed(route).revision),
         changed(route).spec,
       ],
       command: ({ route }) => cli(["route", "set", route], { guardrail: changed(route).spec.guardrails }),

@@ -8,7 +8,7 @@ import { openEditor } from "../forms/editor.js";
 import { href } from "../location.js";
 import { badge, card, copyable, form, heading, link, table } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 const ROLES = { member: "Member: makes their own keys", team_admin: "Team admin: leads the team" };
@@ -41,17 +41,17 @@ export const invite = (team) =>
     }),
   );
 
-/** @type {(invitations: Json[]) => Child} */
+/** @type {(invitations: Api["Invitation"][]) => Child} */
 export function openInvitations(invitations) {
   const open = invitations.filter(({ state }) => state !== "used");
-  const withdraw = (/** @type {Json} */ { id, user }) =>
+  const withdraw = (/** @type {Api["Invitation"]} */ { id, user }) =>
     action("Withdraw", "write_tenants", () => ({
       title: `Withdraw the invitation of ${user}`,
       verb: "Withdraw",
-      request: () => ["DELETE", path`/invitations/${id}`],
+      request: () => ["DELETE", path("/invitations/{id}", id)],
       command: () => cli(["invitation", "delete", id]),
     }));
-  /** @type {import("../widgets.js").Column[]} */
+  /** @type {import("../widgets.js").Column<Api["Invitation"]>[]} */
   const columns = [
     ["Invited", (row) => row.user],
     ["Invitation", (row) => badge(row.state)],

@@ -5,6 +5,7 @@ import { action, changeButton, inform, listCreatedKeys } from "../change.js";
 import { h } from "../dom.js";
 import { cli, fullTime, keyName, ownerName, subjectName, time, words } from "../format.js";
 import { USUAL_LIMITS, withFilledLimits } from "../forms/limit.js";
+import { managingFiles, sourcesOf } from "../forms/managed.js";
 import { href } from "../location.js";
 import { createObject, editObject, layoutOf, settingsCard } from "../objects.js";
 import { badge, copyable, heading, link, listing } from "../widgets.js";
@@ -12,17 +13,23 @@ import { limitsCard, ownLimits, subjectsOf } from "./budgets.js";
 import { toolsCard } from "./mcp.js";
 import { monthTotals } from "./spend.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 const EFFECTS = {
   disable: "No node accepts the key until it is enabled again.",
   enable: "The key works again, with the same secret.",
-  rotate: "The key gets a new secret and keeps its budgets. The old secret stops working at once.",
   revoke: "No node accepts the key any more. This cannot be undone.",
 };
+const OVERLAPS = {
+  "": "At once",
+  "1h": "After 1 hour",
+  "1d": "After 1 day",
+  "7d": "After 7 days",
+  "30d": "After 30 days",
+};
 
-/** @type {import("../widgets.js").Column[]} */
+/** @type {import("../widgets.js").Column<Api["Key"]>[]} */
 export const KEY_COLUMNS = [
   ["Key", (key) => link(keyName(key), href("keys", key.id))],
   ["State", (key) => badge(key.state)],
@@ -48,26 +55,49 @@ export async function keys({ id }) {
   ]);
 }
 
-/** @type {(key: Json, target?: string) => void} */
+/** @type {(key: Api["Key"], target?: string) => void} */
 function showSecret(key, target = href("keys", key.id)) {
-  const isClient = key.role === "client";
+  const [secret, isClient] = [key.secret ?? "", key.role === "client"];
   // The next steps of that page use the key.
-  if (isClient && target === href("start")) session.clientKey = key.secret;
+  if (isClient && target === href("start")) session.clientKey = secret;
   const content = [
     h("p", "The gateway does not keep it, so you cannot look it up later."),
-    copyable(key.secret),
+    copyable(secret),
     isClient &&
       h(
         "p",
         "Use it as the API key of an OpenAI client, with the base URL ",
         h("code", `${session.caller.client_url}/v1`),
       ),
+    key.state === "rotating" && h("p", `The old secret works until ${fullTime(key.old_secret_valid_until)}.`),
     key.warning && h("p.notice.warn", key.warning),
   ];
   inform("Copy the secret now", content, target);
 }
 
-/** @type {(options: {style?: string, owner?: Json, staysHere?: boolean}) => Child} */
+/** @type {(key: Api["Key"]) => Promise<import("../change.js").Change<"POST", "/keys/{id}/rotate">>} */
+async function rotation(key) {
+  const sources = sourcesOf(await managingFiles(`key ${key.id}`), (field) => field === "secret");
+  const note = `Its secret comes from ${sources}. Put the new one there too. Applying the file does not bring the old one back.`;
+  return {
+    title: `Rotate ${keyName(key)}`,
+    verb: "Rotate",
+    intro: [h("p", "The key gets a new secret, and keeps its budgets and spend."), sources && h("p.notice.warn", note)],
+    fields: [
+      {
+        name: "overlap",
+        label: "The old secret stops working",
+        options: Object.entries(OVERLAPS),
+        hint: "An overlap gives applications time to switch. End a leaked secret at once.",
+      },
+    ],
+    request: ({ overlap }) => ["POST", path("/keys/{id}/rotate", key.id), { overlap_ms: overlap || 0 }],
+    command: ({ overlap }) => cli(["key", "rotate", key.id], { overlap }),
+    done: showSecret,
+  };
+}
+
+/** @type {(options: {style?: string, owner?: Api["Owner"], staysHere?: boolean}) => Child} */
 export function newKey({ style, owner = session.caller.owner, staysHere }) {
   const { fields = {} } = layoutOf("key");
   fields.label.isRequired = true;
@@ -84,27 +114,28 @@ export function newKey({ style, owner = session.caller.owner, staysHere }) {
 
 /**
  * Adds the team and the organisation that an owner implies.
- * @type {(owner: Json) => Promise<Json>}
+ * @type {(owner: Api["Owner"]) => Promise<Api["Owner"]>}
  */
 export async function completeOwner({ user, team, organisation }) {
   // A tenant outside the user's scope is one of their own.
-  const read = (/** @type {string} */ target) =>
+  /** @type {(target: "/users/{name}" | "/teams/{name}") => Promise<Partial<Api["Owner"]>>} */
+  const read = (target) =>
     get(target).catch((error) => (hasStatus(error, 403, 404) ? session.caller.owner : Promise.reject(error)));
-  const ofUser = user ? await read(path`/users/${user}`) : {};
+  const ofUser = user ? await read(path("/users/{name}", user)) : {};
   team ??= ofUser.team;
-  organisation ??= ofUser.organisation ?? (team && (await read(path`/teams/${team}`)).organisation);
+  organisation ??= ofUser.organisation ?? (team && (await read(path("/teams/{name}", team))).organisation);
   return { user, team, organisation };
 }
 
-/** @type {(subject?: string) => Promise<Child>} */
+/** @type {(subject?: string | null) => Promise<Child>} */
 async function actorName(subject) {
   const [, id] = subject?.match(/^key:(\d+)$/) ?? [];
-  return id ? get(path`/keys/${id}`).then(keyName, () => "An admin above you") : subject && subjectName(subject);
+  return id ? get(path("/keys/{id}", id)).then(keyName, () => "An admin above you") : subject && subjectName(subject);
 }
 
 /** @type {(id: string) => Promise<Child>} */
 async function detail(id) {
-  const key = await get(path`/keys/${id}`);
+  const key = await get(path("/keys/{id}", id));
   const [name, isClient] = [keyName(key), key.role === "client"];
   const change = (/** @type {keyof typeof EFFECTS} */ verb) =>
     action(
@@ -114,9 +145,9 @@ async function detail(id) {
         title: `${words(verb)} ${name}`,
         verb: words(verb),
         intro: h("p", EFFECTS[verb]),
-        request: () => ["POST", path`/keys/${id}/${verb}`, {}],
+        request: () => ["POST", path(`/keys/{id}/${verb}`, id), {}],
         command: () => cli(["key", verb, id]),
-        done: verb === "rotate" ? showSecret : listCreatedKeys,
+        done: listCreatedKeys,
       }),
       verb === "revoke" ? "danger" : "",
     );
@@ -140,7 +171,7 @@ async function detail(id) {
       key.state !== "revoked" && [
         changeButton("Edit", "write_keys", edit, "primary"),
         change(key.disabled_by ? "enable" : "disable"),
-        change("rotate"),
+        action("Rotate", "write_keys", () => rotation(key)),
         change("revoke"),
       ],
     ),
@@ -149,6 +180,7 @@ async function detail(id) {
     settingsCard("key", key, ["label"], {
       "Cost bounds in effect": key.effective_bounds_mode && words(key.effective_bounds_mode),
       "Without quorum, in effect": key.effective_without_quorum && words(key.effective_without_quorum),
+      "Old secret works until": key.state === "rotating" && fullTime(key.old_secret_valid_until),
       "Stopped by": stopper,
       Created: fullTime(key.created_at),
       "Created by": creator,

@@ -4,11 +4,11 @@ import { get, items, path } from "../api.js";
 import { action } from "../change.js";
 import { colour, lines } from "../charts.js";
 import { h } from "../dom.js";
-import { cli, count, dollars, percent, plural, sentence, time } from "../format.js";
+import { cli, count, dollars, percent, plural, sentence, targetNames, time } from "../format.js";
 import { badge, card, facts, stat, table } from "../widgets.js";
 import { limitsTable, newBudget } from "./budgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 const FILE_MEGABYTES_MAX = 32;
@@ -18,17 +18,17 @@ const share = (fraction) => percent(fraction, 1);
 
 /**
  * Returns the sections that a route's page has if the route learns.
- * @type {(route: Json) => Promise<Child>}
+ * @type {(route: Api["Route"]) => Promise<Child>}
  */
 export async function evidence(route) {
   const [report, budgets] = await Promise.all([
-    get(path`/learned-routes/${route.name}`),
+    get(path("/learned-routes/{name}", route.name)),
     items("/budgets", { subject: `learning:${route.name}` }),
   ]);
   const state = [
     h("div.row", badge(report.state), report.shadow && badge("shadow_mode", "accent")),
     h("p.lead", report.summary),
-    [...report.warnings].map((warning) => h("p.notice.warn", warning)),
+    report.warnings.map((warning) => h("p.notice.warn", warning)),
   ];
   return [
     card(
@@ -38,15 +38,15 @@ export async function evidence(route) {
       action("Train", "configure", () => training(route)),
     ),
     saving(report),
-    card("Cost and quality", report.expected ? plot(report) : h("p.empty", "The route has no router to plot.")),
+    card("Cost and quality", plot(report)),
     card("Samples", [samples(report), limitsTable(budgets)]),
     report.versions.length > 0 && card("Versions of the router", versions(report)),
   ];
 }
 
-/** @type {(report: Json) => Child} */
+/** @type {(report: Api["LearningReport"]) => Child} */
 function saving({ shadow, totals }) {
-  const learningCost = totals.learning_cost_usd;
+  const learningCost = Number(totals.learning_cost_usd);
   const net = (/** @type {string} */ label, /** @type {string} */ saved) =>
     stat(label, dollars(Number(saved) - learningCost), `${dollars(saved)} before the cost of learning`);
   return h(
@@ -62,14 +62,16 @@ function saving({ shadow, totals }) {
   );
 }
 
-/** @type {(report: Json) => Child} */
+/** @type {(report: Api["LearningReport"]) => Child} */
 function plot({ curve, expected, quality_min, pacing_quality_min, confidence, best_target }) {
+  if (!expected) return h("p.empty", "The route has no router to plot.");
   const settings = [...curve];
   // Both axes end at a tenth, so that their labels are round.
-  const highest = (/** @type {string} */ name) => Math.ceil(10 * Math.max(1, ...settings.map((it) => it[name]))) / 10;
+  const highest = (/** @type {keyof Api["CurvePoint"]} */ name) =>
+    Math.ceil(10 * Math.max(1, ...settings.map((it) => it[name]))) / 10;
   const lowest = Math.min(pacing_quality_min ?? quality_min, ...settings.map((it) => it.quality_low));
   const [right, bottom] = [highest("cost"), Math.max(Math.ceil(10 * lowest - 1) / 10, 0)];
-  const along = (/** @type {string} */ name, rows = settings) =>
+  const along = (/** @type {keyof Api["CurvePoint"]} */ name, rows = settings) =>
     rows.map((it) => [it.cost / right, Math.max(it[name], 0)]);
   const level = (/** @type {number} */ floor) => [0, 1].map((x) => [x, floor]);
   const chosen = `Chosen: ${share(expected.quality)} of the quality for ${share(expected.cost)} of the cost`;
@@ -84,7 +86,7 @@ function plot({ curve, expected, quality_min, pacing_quality_min, confidence, be
     { name: "Expected quality", colour: colour(0), points: along("quality") },
     { name: `Floor: ${share(quality_min)}`, colour: colour(3), dashes: "6 4", points: level(quality_min) },
   ];
-  if (pacing_quality_min !== null) {
+  if (pacing_quality_min != null) {
     const name = `Floor with pacing: ${share(pacing_quality_min)}`;
     series.push({ name, colour: colour(2), dashes: "2 4", points: level(pacing_quality_min) });
   }
@@ -100,7 +102,7 @@ function plot({ curve, expected, quality_min, pacing_quality_min, confidence, be
   ];
 }
 
-/** @type {(report: Json) => Child} */
+/** @type {(report: Api["LearningReport"]) => Child} */
 const samples = ({ examples, ratings, totals }) =>
   facts({
     "Judged samples": count(totals.samples),
@@ -109,17 +111,17 @@ const samples = ({ examples, ratings, totals }) =>
     Stored: `${plural(examples, "example")} and ${plural(ratings, "rating")}`,
   });
 
-/** @type {(report: Json) => Child} */
+/** @type {(report: Api["LearningReport"]) => Child} */
 function versions(report) {
   const rollBack = (/** @type {number} */ version) =>
     action(version > (report.version ?? version) ? "Use" : "Roll back", "configure", () => ({
       title: `Use version ${version} for ${report.route}`,
       verb: "Use this version",
       intro: h("p", "No newer version replaces it until you train the route again, or the route retreats."),
-      request: () => ["POST", path`/learned-routes/${report.route}/rollback`, { version }],
+      request: () => ["POST", path("/learned-routes/{name}/rollback", report.route), { version }],
       command: () => cli(["route", "rollback", report.route], { to: `${version}` }),
     }));
-  const use = (/** @type {Json} */ { version, usable }) => {
+  const use = (/** @type {Api["RouterSummary"]} */ { version, usable }) => {
     if (version === report.version) return [badge("in_use", "good"), report.pinned && [" ", badge("pinned", "warn")]];
     return usable ? rollBack(version) : badge("for_other_targets");
   };
@@ -138,11 +140,12 @@ function versions(report) {
   );
 }
 
-/** @type {(route: Json) => import("../change.js").Change} */
-function training({ name, targets }) {
+/** @type {(route: Api["Route"]) => import("../change.js").Change<"POST", "/learned-routes/{name}/train">} */
+function training(route) {
+  const { name } = route;
   /** @type {HTMLInputElement} */
   let input;
-  const scores = Object.fromEntries([...targets].map(({ model }) => [model, 1]));
+  const scores = Object.fromEntries(targetNames(route).map((model) => [model, 1]));
   return {
     title: `Train route ${name}`,
     verb: "Train",
@@ -159,7 +162,7 @@ function training({ name, targets }) {
     ],
     async request() {
       const file = input.files?.[0];
-      return ["POST", path`/learned-routes/${name}/train`, { examples: file && (await readText(file)) }];
+      return ["POST", path("/learned-routes/{name}/train", name), { examples: file && (await readText(file)) }];
     },
     command: () => cli(["route", "train", name], { examples: input.files?.[0]?.name }),
   };

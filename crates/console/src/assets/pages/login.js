@@ -5,6 +5,8 @@ import { h } from "../dom.js";
 import { go, here } from "../location.js";
 import { card, failure, field, form, heading } from "../widgets.js";
 
+/** @import { Api } from "../api.js" */
+
 /** @type {import("../location.js").Page} */
 export async function login({ page, query }) {
   /** @type {unknown} */
@@ -16,6 +18,7 @@ export async function login({ page, query }) {
       return hasStatus(error, 401) ? "This link has expired or was used. `quorate console` prints a new one." : error;
     });
   }
+  /** @type {Partial<Api["LoginMethods"]> & {error?: unknown}} */
   const methods = await call("GET", "/login").catch((error) => ({ error }));
   problem ??= methods.error ?? (!methods.initialised && "This node is in no cluster yet. Run `quorate cluster init`.");
   const remember = () => page !== "login" && sessionStorage.setItem("after-login", location.hash);

@@ -13,16 +13,16 @@ import { badge, button, card, failure, heading, link, listing, table, toast } fr
 import { limitsCard, newBudget } from "./budgets.js";
 import { monthTotals, topSpenders } from "./spend.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api, Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 const KIND = "mcp-server";
 const SUMMARY_CHARACTERS_MAX = 160;
 
-/** @type {(price?: string) => string} */
-const priceText = (price = "") => (Number(price) ? exactDollars(price) : "Free");
+/** @type {(price: Api["McpServer"]["price"]) => string} */
+const priceText = (price) => (Number(price) ? exactDollars(price) : "Free");
 
-/** @type {(server: Json) => string} */
+/** @type {(server: Api["McpServer"]) => string} */
 function authentication({ oauth, forward_headers, credential, headers }) {
   if (oauth) return OAUTH_GRANTS[oauth.grant];
   return forward_headers ? "The caller's headers" : credential || headers ? "A shared secret" : "None";
@@ -55,7 +55,7 @@ export async function mcp({ id }) {
 
 /** @type {(name: string) => Promise<Child>} */
 async function detail(name) {
-  const [server, subject] = [await get(path`/mcp-servers/${name}`), `mcp:${name}`];
+  const [server, subject] = [await get(path("/mcp-servers/{name}", name)), `mcp:${name}`];
   // A server that hangs must not hold up the page on which it is repaired.
   const tools = h("div.stack", card("Tools", h("p.empty.loading", "Asking the server…")));
   /** @type {() => Promise<void>} */
@@ -90,15 +90,15 @@ async function detail(name) {
 const visible = (text) =>
   text.replace(/(?![\n\t])[\p{C}\p{DI}]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
 
-/** @type {(value: Json) => string} */
+/** @type {(value: unknown) => string} */
 const jsonText = (value) => visible(JSON.stringify(value, null, 2));
 
-/** @type {(tool: Json) => boolean} */
+/** @type {(tool: Api["McpTool"]) => boolean} */
 const isPending = ({ state }) => state === "new" || state === "changed";
 
-/** @type {(server: Json, check: () => Promise<void>) => Promise<Child>} */
+/** @type {(server: Api["McpServer"], check: () => Promise<void>) => Promise<Child>} */
 async function toolCards({ name, pin_tools, oauth, forward_headers }, check) {
-  const { items: tools, error, unlisted } = await get(path`/mcp-servers/${name}/tools`);
+  const { items: tools, error, unlisted } = await get(path("/mcp-servers/{name}/tools", name));
   const needsCaller = Boolean(forward_headers || (oauth && oauth.grant !== "client_credentials"));
   const problem = [
     error && sentence(error),
@@ -122,7 +122,7 @@ async function toolCards({ name, pin_tools, oauth, forward_headers }, check) {
       "Tools",
       [
         error && h(needsCaller ? "p.notice" : "p.notice.warn", problem),
-        unlisted?.length > 0 &&
+        unlisted.length > 0 &&
           h("p.notice.warn", `These have a price, a limit or a grant, but are not tools: ${unlisted.join(", ")}`),
         rows,
       ],
@@ -132,9 +132,10 @@ async function toolCards({ name, pin_tools, oauth, forward_headers }, check) {
   ];
 }
 
-/** @type {(tool: Json) => Child} */
+/** @type {(tool: Api["McpTool"]) => Child} */
 function definitionOf({ definition }) {
-  const text = typeof definition?.description === "string" ? visible(definition.description) : "";
+  const { description } = Object(definition);
+  const text = typeof description === "string" ? visible(description) : "";
   return [
     h("p", text.slice(0, SUMMARY_CHARACTERS_MAX), text.length > SUMMARY_CHARACTERS_MAX && "…"),
     h("details", h("summary", "Definition"), h("pre", jsonText(definition))),
@@ -153,21 +154,21 @@ function changedLines(before, after, place = []) {
   }
   if (typeof before === typeof after && isSame(before, after)) return [];
   const label = jsonText(place.join(".")).slice(1, -1);
-  const line = (/** @type {string} */ tag, /** @type {string} */ sign, /** @type {Json} */ value) =>
+  const line = (/** @type {string} */ tag, /** @type {string} */ sign, /** @type {unknown} */ value) =>
     value === undefined ? [] : [h(tag, `${sign} ${label}: ${jsonText(value).replaceAll("\n", `\n${sign} `)}\n`)];
   return [...line("span.bad", "-", before), ...line("span.good", "+", after)];
 }
 
-/** @type {(server: string, pending: Json[]) => Child} */
+/** @type {(server: string, pending: Api["McpTool"][]) => Child} */
 function review(server, pending) {
-  const approve = (/** @type {string} */ text, /** @type {Json[]} */ tools) =>
+  const approve = (/** @type {string} */ text, /** @type {Api["McpTool"][]} */ tools) =>
     action(text, "configure", () => ({
       title: `Approve ${tools.length > 1 ? plural(tools.length, "tool") : visible(tools[0].name)}`,
       verb: "Approve",
       intro: h("p", "Agents get exactly the version that this page shows. A later change is hidden again."),
       request: () => [
         "POST",
-        path`/mcp-servers/${server}/approve`,
+        path("/mcp-servers/{name}/approve", server),
         { tools: Object.fromEntries(tools.map(({ name, digest }) => [name, digest])) },
       ],
       command() {
@@ -176,7 +177,7 @@ function review(server, pending) {
         return cli(["mcp", "approve", server, ...separator, ...tools.map(({ name, digest }) => `${name}@${digest}`)]);
       },
     }));
-  const change = (/** @type {Json} */ tool) => {
+  const change = (/** @type {Api["McpTool"]} */ tool) => {
     const [name, lines] = [visible(tool.name), changedLines(tool.approved_definition ?? {}, tool.definition)];
     return h(
       "div.field",
@@ -195,12 +196,12 @@ function review(server, pending) {
 
 /** @type {(server: string) => Promise<Child>} */
 async function logins(server) {
-  const logOut = (/** @type {Json} */ { key, user }) =>
+  const logOut = (/** @type {Api["McpLogin"]} */ { key, user }) =>
     action("Log out", "configure", () => ({
       title: `Log ${user ?? "this key"} out of ${server}`,
       verb: "Log out",
       intro: h("p", "The gateway deletes this key's tokens. The user can log in again."),
-      request: () => ["POST", path`/mcp-servers/${server}/logout`, { key }],
+      request: () => ["POST", path("/mcp-servers/{name}/logout", server), { key }],
       command: () => cli(["mcp", "logout", server, key]),
     }));
   const rows = table(
@@ -210,7 +211,7 @@ async function logins(server) {
       ["Logged in or refreshed", (row) => time(row.updated_at)],
       ["Actions", logOut, "right"],
     ],
-    await items(path`/mcp-servers/${server}/logins`),
+    await items(path("/mcp-servers/{name}/logins", server)),
     "No user has logged in yet. Their agent gets the link when it connects.",
   );
   return card("Users' logins", rows);
@@ -239,16 +240,18 @@ export function toolsCard(entries = []) {
 
 /**
  * Returns what both a complete owner's team and its organisation allow.
- * @type {(owner: Json) => Promise<string[]>}
+ * @type {(owner: Api["Owner"]) => Promise<string[]>}
  */
 export async function allowedTools({ user, team, organisation }) {
   if (user && user === session.caller.owner.user && !can("read_cluster")) return session.caller.mcp;
   // A tenant outside the user's scope is one of their own, so their own access reflects its list.
-  const read = (/** @type {string} */ target) =>
+  const read = (/** @type {"/teams/{name}" | "/organisations/{name}"} */ target) =>
     get(target).catch((error) => (hasStatus(error, 403, 404) ? session.caller : Promise.reject(error)));
-  const tenants = [team && read(path`/teams/${team}`), organisation && read(path`/organisations/${organisation}`)];
-  /** @type {string[][]} */
-  const lists = (await Promise.all(tenants)).map((tenant) => tenant?.mcp).filter(Boolean);
+  const tenants = await Promise.all([
+    team ? read(path("/teams/{name}", team)) : null,
+    organisation ? read(path("/organisations/{name}", organisation)) : null,
+  ]);
+  const lists = tenants.flatMap((tenant) => (tenant?.mcp ? [tenant.mcp] : []));
   const isAllowed = (/** @type {string} */ entry) =>
     lists.every((list) => list.includes(entry) || list.includes(serverOf(entry)));
   return [...new Set(lists.flat())].filter(isAllowed).sort();

@@ -2,8 +2,8 @@
 
 import { can, get, items, session } from "../api.js";
 import { bars, colour } from "../charts.js";
-import { h } from "../dom.js";
-import { amount, clock, count, dollars, duration, percent } from "../format.js";
+import { h, update } from "../dom.js";
+import { amount, clock, count, dollars, duration, percent, sentence } from "../format.js";
 import { href } from "../location.js";
 import { objectLink } from "../objects.js";
 import { card, heading, link, live, partial, stat, table } from "../widgets.js";
@@ -14,6 +14,7 @@ import { healthBadge } from "./routing.js";
 import { topSpenders } from "./spend.js";
 import { start } from "./start.js";
 
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 const LATEST_REQUESTS = 48;
@@ -26,6 +27,7 @@ export async function overview(place) {
   }
   const { scope } = session.caller;
   const parts = await Promise.all([
+    can("read_cluster") && fileDifferences(),
     can("read_cluster") && live(10000, failingProviders),
     live(5000, totals),
     live(2000, traffic),
@@ -36,6 +38,29 @@ export async function overview(place) {
     heading("Overview", `The last 24 hours of ${scope === "cluster" ? "the whole cluster" : scope.replace(":", " ")}.`),
     parts,
   ];
+}
+
+/**
+ * Returns a place for the warnings about nodes' files. It is filled later, because a silent node delays them.
+ * @returns {HTMLElement}
+ */
+function fileDifferences() {
+  const element = h("div.stack", { role: "status" });
+  const warning = (/** @type {Api["NodeDifferences"]} */ { node, file, differences }) =>
+    h(
+      "div.notice.warn.field",
+      h("p", h("strong", `The file of node ${node} differs from the cluster: `), h("code", file)),
+      h(
+        "ul",
+        differences.map((text) => h("li", sentence(text))),
+      ),
+      h("p", "Correct the file and reload the node, or run ", h("code", "quorate apply"), " with the file."),
+    );
+  get("/file-differences").then(
+    ({ nodes }) => update(element, nodes.map(warning)),
+    ({ message }) => update(element, h("small", sentence(`The nodes' files were not checked: ${message}`))),
+  );
+  return element;
 }
 
 /** @returns {Promise<Child>} */
@@ -74,12 +99,12 @@ async function traffic() {
   if (!latest.length)
     return card("Live traffic", h("p.empty", "No request has come in yet. ", link("Get started", href("start"))));
   const kinds = latest.map((request) =>
-    request.error ? 3 : request.attempts.length > 1 ? 2 : request.cache?.endsWith("hit") ? 1 : 0,
+    request.error ? 3 : request.attempts?.[1] ? 2 : request.cache?.endsWith("hit") ? 1 : 0,
   );
   const series = ["Served", "From the cache", "Served after a retry", "Failed"].map((name, kind) => ({
     name,
     colour: colour(kind),
-    values: latest.map((request, at) => (kinds[at] === kind ? request.duration_ms : 0)),
+    values: latest.map((request, at) => (kinds[at] === kind ? Number(request.duration_ms) : 0)),
   }));
   const label = `Duration of the latest ${latest.length} requests`;
   return card(
@@ -99,9 +124,9 @@ async function breakdown() {
 /** @returns {Promise<Child>} */
 async function limits() {
   const [usage, alerts] = await Promise.all([get("/budgets", { limit: 100 }), items("/alerts", { limit: 4 })]);
-  const fullest = [...usage.items]
+  const fullest = usage.items
     .filter(accumulates)
-    .sort((a, b) => spentOf(b) / b.limit - spentOf(a) / a.limit)
+    .sort((a, b) => spentOf(b) / Number(b.limit) - spentOf(a) / Number(a.limit))
     .slice(0, 4);
   const budgets = table(
     [

@@ -3,7 +3,7 @@
 import { call, can, get, path, recordOf, session, usableRoutes } from "../api.js";
 import { streamChat } from "../chat.js";
 import { h, update } from "../dom.js";
-import { count, dollars, duration } from "../format.js";
+import { count, dollars, duration, epochMs } from "../format.js";
 import { controls } from "../forms/controls.js";
 import { clearErrors, markInvalid } from "../forms/errors.js";
 import { shapeOf } from "../forms/schema.js";
@@ -11,9 +11,9 @@ import { go, href } from "../location.js";
 import { curl } from "../snippets.js";
 import { button, card, copyable, failure, field, form, heading, link, toast } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api, Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
-/** @typedef {{messages: Json[], log: HTMLElement}} Conversation */
+/** @typedef {{messages: Api["PromptMessage"][], log: HTMLElement}} Conversation */
 
 const TEMPORARY_KEY = { label: "playground", expires_in_ms: 36e5, budgets: [{ unit: "usd", limit: "1" }] };
 const [TEXT, NUMBER] = [{ type: "string" }, { type: "number" }];
@@ -39,7 +39,7 @@ const SETTINGS = shapeOf({
 
 /**
  * It outlives a visit to another page, such as an answer's record. Each route has its own conversation.
- * @type {{settings: Json, conversations: Map<string, Conversation>, routes?: string, temporaryKey?: Json, running?: AbortController}}
+ * @type {{settings: Json, conversations: Map<string, Conversation>, routes?: string, temporaryKey?: Api["Key"], running?: AbortController}}
  */
 const state = { settings: {}, conversations: new Map() };
 
@@ -63,9 +63,9 @@ const chosenRoutes = () => [...new Set([state.settings.route, state.settings.oth
 async function loadVariables() {
   const { template, version } = state.settings;
   if (!template || !can("read_cluster")) return;
-  const [released = "latest"] = Object.keys((await get(path`/prompts/${template}`)).labels.production ?? {});
-  const { variables, defaults } = await get(path`/prompts/${template}/versions/${version ?? released}`);
-  state.settings.variables = Object.fromEntries([...variables].map((name) => [name, defaults[name] ?? ""]));
+  const [released = "latest"] = Object.keys((await get(path("/prompts/{name}", template))).labels.production ?? {});
+  const { variables, defaults } = await get(path("/prompts/{name}/versions/{version}", template, version ?? released));
+  state.settings.variables = Object.fromEntries(variables.map((name) => [name, defaults[name] ?? ""]));
 }
 
 /** @type {(routes: string[]) => Promise<HTMLElement>} */
@@ -183,12 +183,12 @@ function composer(options) {
 
 /** @returns {Promise<string>} */
 async function temporaryKey() {
-  if (!(Date.parse(state.temporaryKey?.expires_at) > Date.now() + 6e4))
+  if (!state.temporaryKey || epochMs(state.temporaryKey.expires_at) <= Date.now() + 6e4)
     state.temporaryKey = await call("POST", "/keys", TEMPORARY_KEY);
-  return state.temporaryKey.secret;
+  return state.temporaryKey.secret ?? "";
 }
 
-/** @type {(model: string, messages: Json[]) => Json} */
+/** @type {(model: string, messages: Api["PromptMessage"][]) => object} */
 function requestFor(model, messages) {
   const { route, other, key, system, template, version, variables, ...parameters } = state.settings;
   const selector = { [/^\d+$/.test(version) ? "version" : "label"]: version };
@@ -206,6 +206,7 @@ function requestFor(model, messages) {
  */
 async function ask(route, message, key, signal) {
   const { messages, log } = conversationWith(route);
+  /** @type {Conversation["messages"]} */
   const question = message ? [{ role: "user", content: message }] : [];
   const request = requestFor(route, [...messages, ...question]);
   /** @type {import("../chat.js").Reply} */
@@ -245,7 +246,7 @@ async function ask(route, message, key, signal) {
  */
 async function figuresOf(headers, timing) {
   const id = headers["x-request-id"];
-  const record = id && (await recordOf(id).catch(() => null));
+  const record = id ? await recordOf(id).catch(() => null) : null;
   const parts = [
     record ? dollars(record.cost_usd) : "Cost unknown",
     ...timing,

@@ -8,7 +8,6 @@ import { go, href } from "../location.js";
 import { createObject, editAndDelete, objectHref, objectLink } from "../objects.js";
 import { card, facts, filters, heading, listing, table } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 /** @type {(weights: Record<string, number>) => string} */
@@ -50,12 +49,12 @@ export async function prompts({ id, query }) {
 async function prompt(name, selected = "latest") {
   const load = async () => {
     // The revision is read first, so that it is never newer than the messages.
-    const summary = await get(path`/prompts/${name}`);
-    return { ...summary, ...(await get(path`/prompts/${name}/versions/${selected}`)) };
+    const summary = await get(path("/prompts/{name}", name));
+    return { ...summary, ...(await get(path("/prompts/{name}/versions/{version}", name, selected))) };
   };
   const template = await load();
   const { versions, latest, labels, description, version, messages, variables, defaults, model } = template;
-  const released = labels.production ?? { [latest]: 1 };
+  const released = labels.production ?? { [`${latest}`]: 1 };
   const edit = editAndDelete("prompt", template, "configure", {
     intro: h(
       "p",
@@ -67,19 +66,19 @@ async function prompt(name, selected = "latest") {
   const tryIt = h("a.button", { href: href("playground", "", { template: name, version, route: model }) }, "Try it");
   const variable = (/** @type {string} */ one) => (one in defaults ? `${one} (by default ${defaults[one]})` : one);
   const before = versions[versions.indexOf(version) - 1];
-  const changes = before && (await get(path`/prompts/${name}/diff/${before}/${version}`));
+  const changes = before && (await get(path("/prompts/{name}/diff/{from}/{to}", name, before, version)));
   const setLabel = action("Label this version", "configure", () => ({
     title: `Point a label to version ${version}`,
     verb: "Save",
     fields: [{ name: "label", value: "production", required: true }],
-    request: ({ label }) => ["PUT", path`/prompts/${name}/labels/${label}`, { version }],
+    request: ({ label }) => ["PUT", path("/prompts/{name}/labels/{label}", name, label), { version }],
     command: ({ label }) => cli(["prompt", "label", name, label, version]),
   }));
-  const rollBack = (/** @type {string[]} */ [label]) =>
+  const rollBack = (/** @type {[string, unknown]} */ [label]) =>
     action("Roll back", "configure", () => ({
       title: `Roll ${label} back`,
       verb: "Roll back",
-      request: () => ["POST", path`/prompts/${name}/labels/${label}/rollback`],
+      request: () => ["POST", path("/prompts/{name}/labels/{label}/rollback", name, label)],
       command: () => cli(["prompt", "rollback", name, label]),
     }));
   const diffLine = (/** @type {string} */ line) =>
@@ -94,7 +93,7 @@ async function prompt(name, selected = "latest") {
     filters([{ name: "version", value: `${version}`, options: versions.map(String) }], "Show"),
     card(`Version ${version}`, [
       facts({ Variables: variables.map(variable).join(", "), Model: model }),
-      messages.map((/** @type {Json} */ message) => [h("h3", words(message.role)), h("pre", message.content)]),
+      messages.map((message) => [h("h3", words(message.role)), h("pre", message.content)]),
     ]),
     changes && card(`Changes since version ${before}`, h("pre", changes.diff.trimEnd().split("\n").map(diffLine))),
     card(

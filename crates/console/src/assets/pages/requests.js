@@ -3,7 +3,7 @@
 import { can, get, path, recordOf } from "../api.js";
 import { colour, meter } from "../charts.js";
 import { h, update } from "../dom.js";
-import { count, dollars, duration, fullTime, groupName, logTime, sentence, subjectName } from "../format.js";
+import { count, dollars, duration, epochMs, fullTime, groupName, logTime, sentence, subjectName } from "../format.js";
 import { href, refined } from "../location.js";
 import { objectLink } from "../objects.js";
 import { periodFilter } from "../period.js";
@@ -26,10 +26,12 @@ import {
   table,
 } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
-/** @type {Record<string, (choice: string) => string>} */
+const PICKED = /** @type {const} */ (["key", "route", "model", "team"]);
+
+/** @type {Record<string, (choice: Api["Record"]["routing_choice"]) => string>} */
 const ROUTING_REASONS = {
   predicted: (choice) => `The router chose ${choice} as the cheapest target that keeps the quality floor.`,
   pacing: (choice) => `The router chose ${choice} by a lower quality floor, because a budget was being spent too fast.`,
@@ -41,23 +43,23 @@ const ROUTING_REASONS = {
   shadow: (choice) => `The route would have chosen ${choice}. Shadow mode only records that choice.`,
 };
 
-/** @type {(row: Json) => HTMLElement} */
+/** @type {(row: Pick<Api["Record"], "status" | "error">) => HTMLElement} */
 const result = ({ status, error }) =>
   badge([status, error?.replace(/^mcp/, "MCP")].filter(Boolean).join(" "), error ? "bad" : "good");
 
-/** @type {(request: Json) => boolean} */
+/** @type {(request: Pick<Api["Record"], "api">) => boolean} */
 const isMcp = ({ api }) => api === "mcp";
-/** @type {(request: Json) => string} */
+/** @type {(request: Api["Record"]) => string | undefined} */
 const serverName = ({ provider }) => provider?.replace("mcp:", "");
-/** @type {(request: Json) => Child} */
+/** @type {(request: Api["Record"]) => Child} */
 const serverLink = (request) => objectLink("mcp-server", serverName(request));
 /**
  * A tool that the server may not have is named only in the attempt.
- * @type {(request: Json) => string | undefined}
+ * @type {(request: Api["Record"]) => string | null | undefined}
  */
-const toolName = ({ model, attempts }) => model?.replace(/^.*?\//, "") ?? attempts[0]?.upstream_model;
-/** @type {(request: Json) => string} */
-const callName = (request) => toolName(request) ?? request.operation;
+const toolName = ({ model, attempts }) => model?.replace(/^.*?\//, "") ?? attempts?.[0]?.upstream_model;
+/** @type {(request: Api["Record"]) => string} */
+const callName = (request) => toolName(request) ?? request.operation ?? "";
 
 /** @type {import("../location.js").Page} */
 export async function requests({ id, query: { live: isLive, ...query } }) {
@@ -88,14 +90,14 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
                   : row.model && [
                       row.model,
                       " ",
-                      row.attempts.length > 1 && badge(`${row.attempts.length} attempts`, "warn"),
+                      row.attempts?.[1] && badge(`${row.attempts.length} attempts`, "warn"),
                     ],
           "wrap",
         ],
         ["Key", (row) => row.key && [groupName(row, "key"), h("br"), h("small", row.user ?? row.team)]],
         ["Tokens", (row) => !isMcp(row) && count(row.total_tokens), "right"],
         ["Cost", (row) => dollars(row.cost_usd), "right"],
-        ["Duration", (row) => duration(row.duration_ms), "right"],
+        ["Duration", (row) => duration(Number(row.duration_ms)), "right"],
       ],
       page.items,
       page.searched_to ? "No match so far." : "No request matches.",
@@ -107,7 +109,7 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
   };
   const [rows, ...pickers] = await Promise.all([
     isLive ? live(1500, list) : list().catch(failure),
-    ...["key", "route", "model", "team"].map((name) => pickerField(name, filter[name])),
+    ...PICKED.map((name) => pickerField(name, filter[name])),
   ]);
   return [
     heading(
@@ -137,7 +139,7 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
   ];
 }
 
-/** @type {(name: string, chosen?: string) => Promise<import("../widgets.js").Field>} */
+/** @type {(name: (typeof PICKED)[number], chosen?: string) => Promise<import("../widgets.js").Field>} */
 async function pickerField(name, chosen) {
   const choices = await loadChoices(`/${name}s`);
   if (chosen && !choices?.options.some(([value]) => value === chosen))
@@ -145,18 +147,20 @@ async function pickerField(name, chosen) {
   return { name, control: (attributes, value) => picker(choices, value, "Any", attributes) };
 }
 
-/** @type {(request: Json) => string} */
-const reason = ({ failure, error }) => sentence(failure?.summary ?? error.replaceAll("_", " "));
+/** @type {(request: Api["Record"]) => string} */
+const reason = ({ failure, error }) => sentence(failure?.summary ?? error?.replaceAll("_", " ") ?? "");
 
-/** @type {(request: Json, target: string) => HTMLElement} */
+/** @type {(request: Api["Record"], target: "/requests/{request_id}") => HTMLElement} */
 function whyItFailed(request, target) {
   const { limit, model, provider_code, has_provider_message } = request.failure ?? {};
   const isTooLarge = request.error === "request_exceeds_budget";
   const isFinal =
-    request.error === "provider_error" && [400, 404, 422].includes(request.status) && request.attempts.length === 1;
-  const subject = limit?.subject.replace(/(?<=^key:)\d+/, () => request.key_label ?? request.key);
-  const render = (/** @type {Json} */ { failure }) =>
-    h("pre", { tabindex: -1 }, failure.provider_message ?? "It has expired.");
+    request.error === "provider_error" &&
+    [400, 404, 422].includes(request.status ?? 0) &&
+    request.attempts?.length === 1;
+  const subject = limit?.subject.replace(/(?<=^key:)\d+/, () => request.key_label ?? `${request.key}`) ?? "";
+  const render = (/** @type {Api["RecordDetails"]} */ { failure }) =>
+    h("pre", { tabindex: -1 }, failure?.provider_message ?? "It has expired.");
   const show = async () => update(message, await get(target, { bodies: true }).then(render, failure));
   const message = h(
     "div.row",
@@ -191,16 +195,18 @@ function whyItFailed(request, target) {
 
 /** @type {(id: string) => Promise<Child>} */
 async function detail(id) {
-  const target = path`/requests/${id}`;
+  const target = path("/requests/{request_id}", id);
   const request = await recordOf(id);
-  const similar = (/** @type {string} */ name, text = request[name]) =>
+  /** @type {(name: "route" | "model" | "provider" | "user" | "team" | "organisation" | "end_user" | "session", text?: Child) => Child} */
+  const similar = (name, text = request[name]) =>
     request[name] && link(text, href("requests", "", { [name]: request[name] }));
-  const list = (/** @type {Json[]} */ rows, /** @type {(row: Json) => string} */ text) => rows.map(text).join("; ");
+  /** @type {<Row>(rows: Row[] | undefined, text: (row: Row) => string) => Child} */
+  const list = (rows, text) => rows?.map(text).join("; ");
   const serving = facts({
     ...(isMcp(request)
       ? { "MCP server": serverLink(request), Tool: similar("model", toolName(request)) ?? toolName(request) }
       : { Route: similar("route"), Model: similar("model"), Provider: similar("provider") }),
-    "Why this model": ROUTING_REASONS[request.routing_reason]?.(request.routing_choice) ?? request.routing_reason,
+    "Why this model": ROUTING_REASONS[request.routing_reason ?? ""]?.(request.routing_choice) ?? request.routing_reason,
     Router: request.routing_version && objectLink("route", request.route, `Version ${request.routing_version}`),
     Node: request.node,
     Operation: `${request.operation} (${request.api}${request.stream ? ", streamed" : ""})`,
@@ -216,8 +222,8 @@ async function detail(id) {
     Organisation: similar("organisation"),
     "End user": similar("end_user"),
     Session: similar("session"),
-    Tags: request.tags.join(", "),
-    Properties: list(Object.entries(request.properties), (pair) => pair.join(" = ")),
+    Tags: request.tags?.join(", "),
+    Properties: list(Object.entries(request.properties ?? {}), (pair) => pair.join(" = ")),
     Feedback: list(request.feedback, (row) => `${row.score} ${row.comment ?? ""}`),
   });
   return [
@@ -235,7 +241,7 @@ async function detail(id) {
       stat("Cost", dollars(request.cost_usd)),
       stat(
         "Duration",
-        duration(request.duration_ms),
+        duration(Number(request.duration_ms)),
         request.first_token_ms && `First token after ${duration(request.first_token_ms)}`,
       ),
       !isMcp(request) && [
@@ -249,7 +255,7 @@ async function detail(id) {
   ];
 }
 
-/** @type {(whole: number) => import("../widgets.js").Column[]} */
+/** @type {(whole: number) => import("../widgets.js").Column<Pick<Api["Record"], "api" | "error" | "cost_usd" | "duration_ms"> & {start_ms: number}>[]} */
 const timelineColumns = (whole) => [
   [
     `0 to ${duration(whole)}`,
@@ -257,25 +263,25 @@ const timelineColumns = (whole) => [
       meter(
         [
           [row.start_ms, "transparent"],
-          [row.duration_ms, colour(row.error ? 3 : isMcp(row) ? 1 : 0)],
+          [Number(row.duration_ms), colour(row.error ? 3 : isMcp(row) ? 1 : 0)],
         ],
         whole,
       ),
     "wide",
   ],
   ["Start", (row) => duration(row.start_ms), "right"],
-  ["Duration", (row) => duration(row.duration_ms), "right"],
+  ["Duration", (row) => duration(Number(row.duration_ms)), "right"],
   ["Cost", (row) => dollars(row.cost_usd), "right"],
 ];
 
 /**
  * Returns the model and tool calls of a session in the order of their start.
- * @type {(records: Json[]) => HTMLElement}
+ * @type {(records: Api["Record"][]) => HTMLElement}
  */
 function sessionTimeline(records) {
-  const first = Math.min(...records.map((row) => Date.parse(row.started_at)));
-  const rows = records.toReversed().map((row) => ({ ...row, start_ms: Date.parse(row.started_at) - first }));
-  const name = (/** @type {Json} */ row) =>
+  const first = Math.min(...records.map((row) => epochMs(row.started_at)));
+  const rows = records.toReversed().map((row) => ({ ...row, start_ms: epochMs(row.started_at) - first }));
+  const name = (/** @type {Api["Record"]} */ row) =>
     isMcp(row) ? [serverName(row), callName(row)].filter(Boolean).join("/") : (row.model ?? row.route ?? row.operation);
   return table(
     [
@@ -283,22 +289,22 @@ function sessionTimeline(records) {
       ["Kind", (row) => (!isMcp(row) ? "Model" : row.operation === "tools/call" ? "Tool" : "MCP")],
       ["Call", (row) => link(name(row), href("requests", row.request_id))],
       ["Result", result],
-      ...timelineColumns(Math.max(...rows.map((row) => row.start_ms + row.duration_ms))),
+      ...timelineColumns(Math.max(...rows.map((row) => row.start_ms + Number(row.duration_ms)))),
     ],
     rows.sort((a, b) => a.start_ms - b.start_ms),
     "",
   );
 }
 
-/** @type {(request: Json) => HTMLElement} */
+/** @type {(request: Api["RecordDetails"]) => HTMLElement} */
 function waterfall(request) {
   // Another request can have the same id, but it is no part of this one.
-  const records = [request, ...request.related.filter((/** @type {Json} */ record) => record.kind !== "request")];
-  const attempts = records.flatMap(({ attempts, kind, started_at }) => {
-    const offset = Date.parse(started_at) - Date.parse(request.started_at);
-    return [...attempts].map((attempt) => ({ ...attempt, kind, start_ms: attempt.start_ms + offset }));
+  const records = [request, ...request.related.filter((record) => record.kind !== "request")];
+  const attempts = records.flatMap(({ attempts = [], kind, started_at }) => {
+    const offset = epochMs(started_at) - epochMs(request.started_at);
+    return attempts.map((attempt) => ({ ...attempt, kind, start_ms: attempt.start_ms + offset }));
   });
-  const whole = Math.max(request.duration_ms, ...attempts.map((row) => row.start_ms + row.duration_ms));
+  const whole = Math.max(Number(request.duration_ms), ...attempts.map((row) => row.start_ms + Number(row.duration_ms)));
   return table(
     [
       [
@@ -317,9 +323,9 @@ function waterfall(request) {
   );
 }
 
-/** @type {(target: string) => HTMLElement} */
+/** @type {(target: "/requests/{request_id}") => HTMLElement} */
 function bodies(target) {
-  const render = (/** @type {Json} */ { bodies }) =>
+  const render = (/** @type {Api["RecordDetails"]} */ { bodies }) =>
     bodies
       ? [
           bodies.truncated && h("p.notice.warn", "They were cut at the size limit."),

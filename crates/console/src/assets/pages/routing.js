@@ -3,7 +3,7 @@
 import { can, get, items, mayUse, path } from "../api.js";
 import { changeButton } from "../change.js";
 import { h } from "../dom.js";
-import { count, duration, exactDuration, percent, time, words } from "../format.js";
+import { count, duration, exactDuration, percent, targetNames, time, words } from "../format.js";
 import { learns, STRATEGIES } from "../forms/layouts.js";
 import { href } from "../location.js";
 import { createObject, editAndDelete, objectLink, settingsCard } from "../objects.js";
@@ -14,73 +14,78 @@ import { addModels, CONNECTION_TEST, newProvider, priceText, testProvider } from
 import { evidence } from "./learning.js";
 import { monthTotals } from "./spend.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 /** @import { Column } from "../widgets.js" */
-/** @typedef {{report: Json, of: (name: string) => Json}} Health */
+/** @typedef {"model" | "provider"} Upstream */
+/** @typedef {{report: Pick<Api["HealthList"], "items" | "window_ms">, of: (name: string) => Partial<Api["ModelHealth"]>}} Health */
 
 const FOLLOWS_CATALOGUE =
   "Prices and limits from the catalogue follow it until you change them, also to another provider or model.";
 
-/** @type {(by: string) => Promise<Health>} */
+/** @type {(by: Upstream) => Promise<Health>} */
 async function loadHealth(by) {
-  const report = can("read_cluster") ? await get("/health", { by: by === "provider" && by }) : { items: [] };
-  const rows = new Map([...report.items].map((row) => [row[by], row]));
+  const report = can("read_cluster")
+    ? await get("/health", { by: by === "provider" && by })
+    : { items: [], window_ms: 0 };
+  const rows = new Map(report.items.map((row) => [row[by], row]));
   return { report, of: (name) => rows.get(name) ?? {} };
 }
 
-/** @type {(health: Json) => Child} */
+/** @type {(health: Partial<Api["ModelHealth"]>) => Child} */
 export const healthBadge = ({ state, credentials_rejected }) =>
   credentials_rejected ? badge("key_rejected", "bad") : state && badge(state === "unused" ? "no_recent_calls" : state);
 
-/** @type {(ms?: number) => string} */
+/** @type {(ms?: number | null) => string} */
 const latency = (ms) => (ms == null ? "–" : duration(ms));
 
-/** @type {(route: Json) => Child} */
+/** @type {(route: Api["Route"]) => Child} */
 const strategy = (route) => [
   STRATEGIES[route.strategy]?.split(":")[0],
   route.learning?.shadow && [" ", badge("learns_in_shadow_mode", "accent")],
 ];
 
-/** @type {(kind: string, health: Health) => Column[]} */
-function columns(kind, { of }) {
-  /** @type {Column[]} */
-  const status = [
-    ["Health", (row) => healthBadge(of(row.name))],
-    [
-      "Failed",
-      ({ name }) => of(name).requests > 0 && `${count(of(name).errors)} of ${count(of(name).requests)}`,
-      "right",
-    ],
-    ["Latency (p95)", (row) => latency(of(row.name).latency_p95_ms), "right"],
-  ];
-  const target = (/** @type {Json} */ { model }) => h("li", model, " ", healthBadge(of(model)));
-  /** @type {Record<string, Column[]>} */
-  const byKind = {
-    route: [
-      ["Targets", (route) => h("ul.field", route.targets.map(target))],
-      ["Strategy", (route) => route.targets.length > 1 && strategy(route)],
-      ["Cache", (route) => route.cache && exactDuration(route.cache.ttl_ms)],
-      ["Guardrails", (route) => route.guardrails?.join(", ")],
-    ],
-    model: [
-      ...status,
-      ["Price per million tokens", (model) => priceText(model.price), "right"],
-      ["Context", (model) => model.context_tokens && count(model.context_tokens), "right"],
-    ],
-    provider: [...status, ["Vendor", (provider) => provider.vendor], ["Address", (provider) => provider.base_url]],
-  };
-  return [
-    [
-      words(kind),
-      (row) => [
-        objectLink(kind, row.name),
-        kind === "route" && !mayUse(row.name) && [" ", badge("not_allowed_for_you")],
-      ],
-    ],
-    ...byKind[kind],
-  ];
-}
+/** @type {(kind: Upstream, health: Health) => Column<{name: string}>[]} */
+const healthColumns = (kind, { of }) => [
+  [words(kind), (row) => objectLink(kind, row.name)],
+  ["Health", (row) => healthBadge(of(row.name))],
+  [
+    "Failed",
+    ({ name }) => Boolean(of(name).requests) && `${count(of(name).errors)} of ${count(of(name).requests)}`,
+    "right",
+  ],
+  ["Latency (p95)", (row) => latency(of(row.name).latency_p95_ms), "right"],
+];
+
+/** @type {(health: Health) => Column<Api["Route"]>[]} */
+const routeColumns = ({ of }) => [
+  ["Route", ({ name }) => [objectLink("route", name), !mayUse(name) && [" ", badge("not_allowed_for_you")]]],
+  [
+    "Targets",
+    (route) =>
+      h(
+        "ul.field",
+        targetNames(route).map((model) => h("li", model, " ", healthBadge(of(model)))),
+      ),
+  ],
+  ["Strategy", (route) => route.targets.length > 1 && strategy(route)],
+  ["Cache", (route) => route.cache && exactDuration(route.cache.ttl_ms)],
+  ["Guardrails", (route) => route.guardrails?.join(", ")],
+];
+
+/** @type {(health: Health) => Column<Api["Model"]>[]} */
+const modelColumns = (health) => [
+  ...healthColumns("model", health),
+  ["Price per million tokens", (model) => priceText(model.price), "right"],
+  ["Context", (model) => model.context_tokens && count(model.context_tokens), "right"],
+];
+
+/** @type {(health: Health) => Column<Api["Provider"]>[]} */
+const providerColumns = (health) => [
+  ...healthColumns("provider", health),
+  ["Vendor", (provider) => provider.vendor],
+  ["Address", (provider) => provider.base_url],
+];
 
 /** @type {(style?: string) => Child} */
 export const newRoute = (style) =>
@@ -89,11 +94,16 @@ export const newRoute = (style) =>
 /** @type {import("../location.js").Page} */
 export async function routing({ id }) {
   const [tab, links] = tabs(can("read_cluster") ? ["routes", "models", "providers"] : ["routes"]);
-  const kind = tab.slice(0, -1);
+  const kind = /** @type {Upstream | "route"} */ (tab.slice(0, -1));
   if (id) return kind === "route" ? route(id) : upstream(kind, id);
   const health = await loadHealth(kind === "provider" ? kind : "model");
   const style = (/** @type {string} */ own) => (own === kind ? "primary" : "");
   const whenEmpty = [`There are no ${tab} yet.`, can("configure") && " Connect a provider, and pick its models."];
+  const lists = {
+    route: () => listing("/routes", routeColumns(health), whenEmpty, 25),
+    model: () => listing("/models", modelColumns(health), whenEmpty, 25),
+    provider: () => listing("/providers", providerColumns(health), whenEmpty, 25),
+  };
   return [
     heading(
       "Routes and models",
@@ -104,7 +114,7 @@ export async function routing({ id }) {
     ),
     links,
     partial(health.report),
-    await listing(`/${tab}`, columns(kind, health), whenEmpty, 25),
+    await lists[kind](),
     health.report.items.length > 0 &&
       h("small", `Health covers the last ${exactDuration(health.report.window_ms)} on all nodes.`),
   ];
@@ -113,11 +123,11 @@ export async function routing({ id }) {
 /** @type {(name: string) => Promise<Child>} */
 async function route(name) {
   const [object, health, totals] = await Promise.all([
-    get(path`/routes/${name}`),
+    get(path("/routes/{name}", name)),
     loadHealth("model"),
     monthTotals({ route: name }),
   ]);
-  const targets = [...object.targets].map(({ model }) => ({ name: model }));
+  const targets = targetNames(object).map((model) => ({ name: model }));
   return [
     heading(
       `Route ${name}`,
@@ -127,7 +137,7 @@ async function route(name) {
     ),
     totals,
     learns(object) && can("read_cluster") && (await evidence(object).catch(failure)),
-    can("read_cluster") && card("Targets", table(columns("model", health).slice(0, 4), targets, "")),
+    can("read_cluster") && card("Targets", table(healthColumns("model", health), targets, "")),
     await settingsCard("route", object),
     card("Call it", snippets(name)),
   ];
@@ -135,16 +145,16 @@ async function route(name) {
 
 /**
  * Returns the page of a model or a provider.
- * @type {(kind: string, name: string) => Promise<Child>}
+ * @type {(kind: Upstream, name: string) => Promise<Child>}
  */
 async function upstream(kind, name) {
-  const isProvider = kind === "provider";
   const [object, health, related, limits] = await Promise.all([
-    get(path`/${kind}s/${name}`),
+    get(path(`/${kind}s/{name}`, name)),
     loadHealth(kind),
-    isProvider ? modelsAt(name) : routesTo(name),
+    kind === "provider" ? modelsAt(name) : routesTo(name),
     limitsCard([`${kind}:${name}`]),
   ]);
+  const isProvider = !("provider" in object);
   const own = health.of(name);
   const { requests = 0, errors = 0, last_error: error } = own;
   const failures = link("See the failed requests", href("requests", "", { [kind]: name, failed: true }));
@@ -190,12 +200,12 @@ async function upstream(kind, name) {
 async function modelsAt(provider) {
   const [models, health] = await Promise.all([items("/models", { search: provider }), loadHealth("model")]);
   const own = models.filter((model) => model.provider === provider);
-  return card("Models", table(columns("model", health), own, "It has no models yet."), addModels(provider));
+  return card("Models", table(modelColumns(health), own, "It has no models yet."), addModels(provider));
 }
 
 /** @type {(model: string) => Promise<Child>} */
 async function routesTo(model) {
   const [routes, health] = await Promise.all([items("/routes", { search: model }), loadHealth("model")]);
-  const own = routes.filter((route) => [...route.targets].some((target) => target.model === model));
-  return card("Routes", table(columns("route", health), own, "No route has it as a target yet."), newRoute());
+  const own = routes.filter((route) => targetNames(route).includes(model));
+  return card("Routes", table(routeColumns(health), own, "No route has it as a target yet."), newRoute());
 }

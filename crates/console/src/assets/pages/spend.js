@@ -1,9 +1,20 @@
 // Spend over time. Each row leads one level deeper, down to its requests.
 
-import { get } from "../api.js";
+import { get, getFile } from "../api.js";
 import { bars, colour, meter } from "../charts.js";
 import { h, update } from "../dom.js";
-import { afterCacheCost, count, dollars, groupName, percent, sentence, timeFormat, words } from "../format.js";
+import {
+  afterCacheCost,
+  count,
+  dollars,
+  epochMs,
+  groupName,
+  groupOf,
+  percent,
+  sentence,
+  timeFormat,
+  words,
+} from "../format.js";
 import { href, refined } from "../location.js";
 import { periodFilter } from "../period.js";
 import {
@@ -21,8 +32,10 @@ import {
   toast,
 } from "../widgets.js";
 
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
-/** @import { Json } from "../api.js" */
+/** @import { Figure } from "../format.js" */
+/** @typedef {"cost_usd" | "requests" | "total_tokens"} Metric */
 
 /** In the order of the drill-down. */
 const GROUPS = ["team", "model", "key", "user", "route", "provider", "organisation", "tag", "operation"];
@@ -30,7 +43,8 @@ const HOURS_KEPT_MS = 60 * 864e5;
 const SERIES_MAX = 5;
 
 /** @type {import("../location.js").Page} */
-export async function spend({ query: { group_by: chosen, metric = "cost_usd", cursor, ...query } }) {
+export async function spend({ query: { group_by: chosen, metric: wanted, cursor, ...query } }) {
+  const metric = wanted === "requests" || wanted === "total_tokens" ? wanted : "cost_usd";
   const { range, fields, others: filter } = periodFilter(query, "this_month", "date");
   const selection = { ...filter, ...range };
   const unfiltered = GROUPS.filter((name) => !filter[name]);
@@ -38,20 +52,24 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
   const report = await get("/spend", { ...selection, group_by, cursor, limit: 25, compare: true }).catch((error) => ({
     error,
   }));
-  if (report.error) return [heading("Spend", ""), filters(fields), await chips(filter), failure(report.error)];
-  const { total, previous } = report;
+  if ("error" in report) return [heading("Spend", ""), filters(fields), await chips(filter), failure(report.error)];
+  const { total } = report;
+  const previous = /** @type {Api["PreviousPeriod"]} */ (report.previous);
   const assumed = Number(total.assumed_cost_usd);
-  const deeper = (/** @type {Json} */ row) =>
-    refined({ [group_by]: row[group_by], group_by: unfiltered.find((name) => name !== group_by) });
+  const deeper = (/** @type {Api["Spend"]} */ row) =>
+    refined({ [group_by]: groupOf(row, group_by), group_by: unfiltered.find((name) => name !== group_by) });
   const rows = table(
     [
-      [words(group_by), (row) => (row[group_by] ? link(groupName(row, group_by), deeper(row)) : `No ${group_by}`)],
+      [
+        words(group_by),
+        (row) => (groupOf(row, group_by) ? link(groupName(row, group_by), deeper(row)) : `No ${group_by}`),
+      ],
       ["Share", (row) => meter([[Number(row[metric]), colour(0)]], Number(total[metric])), "wide"],
       [
         "Requests",
         (row) =>
-          row[group_by]
-            ? link(count(row.requests), href("requests", "", { ...selection, [group_by]: row[group_by] }))
+          groupOf(row, group_by)
+            ? link(count(row.requests), href("requests", "", { ...selection, [group_by]: groupOf(row, group_by) }))
             : count(row.requests),
         "right",
       ],
@@ -59,15 +77,15 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
       ["Tokens", (row) => count(row.total_tokens), "right"],
       ["Spend", (row) => dollars(row.cost_usd), "right"],
       assumed > 0 && ["Assumed", (row) => dollars(row.assumed_cost_usd), "right"],
-      ["Period before", (row) => dollars(row.previous.cost_usd), "right"],
-      ["Change", (row) => change(row.cost_usd, row.previous.cost_usd), "right"],
+      ["Period before", (row) => dollars(row.previous?.cost_usd), "right"],
+      ["Change", (row) => change(row.cost_usd, row.previous?.cost_usd), "right"],
       total.charge_usd !== total.cost_usd && ["With mark-up", (row) => dollars(row.charge_usd), "right"],
     ],
     report.items,
     "No requests in this period.",
   );
   const download = async () => {
-    const url = URL.createObjectURL(await get("/spend", { ...selection, group_by, format: "csv" }));
+    const url = URL.createObjectURL(await getFile("/spend", { ...selection, group_by, format: "csv" }));
     h("a", {
       href: url,
       download: `spend-by-${group_by}-${report.from.slice(0, 10)}.csv`,
@@ -80,7 +98,7 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
     chart(report, selection, metric)
       .catch(failure)
       .then((drawn) => update(overTime, drawn));
-  const compared = (/** @type {string} */ name, /** @type {typeof count} */ format) =>
+  const compared = (/** @type {Metric} */ name, /** @type {typeof count} */ format) =>
     Number(previous.total[name])
       ? `${change(total[name], previous.total[name])} from ${format(previous.total[name])} in the period before`
       : "None in the period before";
@@ -111,7 +129,7 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
       assumed > 0 &&
         stat("Assumed", dollars(assumed), `${percent(assumed, total.cost_usd)} of the spend had no usage report`),
       stat("Requests", count(total.requests), compared("requests", count)),
-      stat("Per request", dollars(total.cost_usd / (total.requests || 1))),
+      stat("Per request", dollars(Number(total.cost_usd) / (total.requests || 1))),
       stat("Saved by the cache", dollars(total.net_saved_usd), afterCacheCost(total.cache_cost_usd)),
     ),
     overTime,
@@ -119,29 +137,29 @@ export async function spend({ query: { group_by: chosen, metric = "cost_usd", cu
   ];
 }
 
-/** @type {(report: Json, filter: Record<string, string>, metric: string) => Promise<HTMLElement>} */
+/** @type {(report: Api["SpendReport"], filter: Record<string, string>, metric: Metric) => Promise<HTMLElement>} */
 async function chart({ items, from, to, group_by: [group_by] }, filter, metric) {
-  const days = (Date.parse(to) - Date.parse(from)) / 864e5;
+  const days = (epochMs(to) - epochMs(from)) / 864e5;
   const interval =
-    days < 3 && Date.now() - Date.parse(from) < HOURS_KEPT_MS
+    days < 3 && Date.now() - epochMs(from) < HOURS_KEPT_MS
       ? "hour"
       : days < 100
         ? "day"
         : days < 360
           ? "week"
           : "month";
-  const top = [...items].filter((row) => row[group_by] && row.requests).slice(0, SERIES_MAX);
+  const top = items.filter((row) => groupOf(row, group_by) && row.requests).slice(0, SERIES_MAX);
   const [all, parts] = await Promise.all([
     get("/spend", { ...filter, interval }),
-    get("/spend", { ...filter, interval, group_by, [group_by]: top.map((row) => row[group_by]).join() }),
+    get("/spend", { ...filter, interval, group_by, [group_by]: top.map((row) => groupOf(row, group_by)).join() }),
   ]);
-  const starts = [...all.starts].map(Date.parse);
-  const values = (/** @type {Json[]} */ rows) =>
-    starts.map((start) => Number(rows.find((row) => Date.parse(row.start) === start)?.[metric] ?? 0));
+  const starts = (all.starts ?? []).map(epochMs);
+  const values = (/** @type {Api["Spend"][]} */ rows) =>
+    starts.map((start) => Number(rows.find((row) => epochMs(row.start) === start)?.[metric] ?? 0));
   const series = top.map((group, at) => ({
     name: groupName(group, group_by),
     colour: colour(at),
-    values: values([...parts.items].filter((row) => row[group_by] === group[group_by])),
+    values: values(parts.items.filter((row) => groupOf(row, group_by) === groupOf(group, group_by))),
   }));
   const rest = values(all.items).map((sum, at) =>
     Math.max(
@@ -151,7 +169,9 @@ async function chart({ items, from, to, group_by: [group_by] }, filter, metric) 
   );
   if (items.length > top.length)
     series.push({
-      name: [...items].some((row) => row[group_by] && row.requests && !top.includes(row)) ? "Other" : `No ${group_by}`,
+      name: items.some((row) => groupOf(row, group_by) && row.requests && !top.includes(row))
+        ? "Other"
+        : `No ${group_by}`,
       colour: colour(SERIES_MAX),
       values: rest,
     });
@@ -165,13 +185,15 @@ async function chart({ items, from, to, group_by: [group_by] }, filter, metric) 
   return card(label, bars({ label, x: starts.map(tick), format: metric === "cost_usd" ? dollars : count }, series));
 }
 
-/** @type {(now: number, before: number) => string} */
-const change = (now, before) =>
-  Number(before) ? `${now - before < 0 ? "−" : "+"}${percent(Math.abs(now - before), Number(before))}` : "";
+/** @type {(now: Figure, before: Figure) => string} */
+function change(now, before) {
+  const growth = Number(now) - Number(before);
+  return Number(before) ? `${growth < 0 ? "−" : "+"}${percent(Math.abs(growth), before)}` : "";
+}
 
 /** @type {(range: {from: string, to: string}, timeZone: string) => string} */
 const rangeText = ({ from, to }, timeZone) =>
-  new Intl.DateTimeFormat("en", { dateStyle: "medium", timeZone }).formatRange(Date.parse(from), Date.parse(to) - 1);
+  new Intl.DateTimeFormat("en", { dateStyle: "medium", timeZone }).formatRange(epochMs(from), epochMs(to) - 1);
 
 /**
  * Returns this month's figures of an object, such as `{team: "search"}`.
@@ -179,7 +201,7 @@ const rangeText = ({ from, to }, timeZone) =>
  */
 export function monthTotals(filter, hasTokens = true) {
   const query = { ...filter, period: "this_month" };
-  const render = (/** @type {Json} */ report) => {
+  const render = (/** @type {Api["SpendReport"]} */ report) => {
     const { cost_usd, requests, errors, total_tokens } = report.total;
     return [
       partial(report),
@@ -202,11 +224,11 @@ export function monthTotals(filter, hasTokens = true) {
 /** @type {(group_by: string, query: Record<string, string>, noun?: string) => Promise<Child>} */
 export async function topSpenders(group_by, query, noun = group_by) {
   const { items, total } = await get("/spend", { ...query, group_by, limit: noun === "tool" ? 10 : 4 });
-  const name = (/** @type {Json} */ row) =>
-    row[group_by]
+  const name = (/** @type {Api["Spend"]} */ row) =>
+    groupOf(row, group_by)
       ? link(
-          noun === "tool" ? row.model.replace(/^.*?\//, "") : groupName(row, group_by),
-          href("spend", "", { ...query, [group_by]: row[group_by] }),
+          noun === "tool" ? groupOf(row, group_by).replace(/^.*?\//, "") : groupName(row, group_by),
+          href("spend", "", { ...query, [group_by]: groupOf(row, group_by) }),
         )
       : `No ${noun}`;
   const rows = table(

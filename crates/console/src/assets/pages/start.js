@@ -9,11 +9,12 @@ import { addModels, newProvider } from "./connect.js";
 import { newKey } from "./keys.js";
 import { newTenant } from "./tenants.js";
 
+/** @import { ListPath } from "../api.js" */
 /** @import { Child } from "../dom.js" */
 
 /** @type {import("../location.js").Page} */
 export async function start() {
-  /** @type {(path: string, query?: import("../location.js").Query) => Promise<import("../api.js").Json>} */
+  /** @type {(path: ListPath, query?: import("../location.js").Query) => Promise<unknown>} */
   const first = async (path, query) => (await items(path, { limit: 1, ...query }))[0];
   const [provider, [route], key, team, request] = await Promise.all([
     can("configure") && first("/providers"),

@@ -15,16 +15,18 @@ import { allowedTools, toolsCard } from "./mcp.js";
 import { monthTotals, topSpenders } from "./spend.js";
 import { permissionFor, tenantColumns } from "./tenants.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api } from "../api.js" */
 /** @import { Child } from "../dom.js" */
+/** @import { TenantKind } from "../objects.js" */
+/** @import { Tenant } from "./tenants.js" */
 
 const ROWS_MAX = 10;
 
 /** @type {import("../location.js").Page} */
 export async function tenant({ id: name, query }) {
-  const kind = ["user", "organisation"].find((kind) => query.tab === `${kind}s`) ?? "team";
+  const kind = query.tab === "users" ? "user" : query.tab === "organisations" ? "organisation" : "team";
   const [filter, permission] = [{ [kind]: name }, permissionFor(kind)];
-  const [object, owner] = await Promise.all([get(path`/${kind}s/${name}`), completeOwner(filter)]);
+  const [object, owner] = await Promise.all([get(path(`/${kind}s/{name}`, name)), completeOwner(filter)]);
   const [totals, limits, people, keys, settings, byModel, alerts, tools] = await Promise.all([
     monthTotals(filter),
     limitsCard(subjectsOf(owner)),
@@ -68,9 +70,9 @@ async function members(team) {
     Promise.all(
       ["member", "team_admin"].map((role) => items("/keys", { team, search: `${role} active user:`, limit: 1000 })),
     ),
-    Promise.all([...users.items].map(({ name }) => items("/accounts", { search: name, limit: ROWS_MAX }))),
+    Promise.all(users.items.map(({ name }) => items("/accounts", { search: name, limit: ROWS_MAX }))),
   ]);
-  const login = (/** @type {Json} */ { name, disabled }) => {
+  const login = (/** @type {Tenant} */ { name, disabled }) => {
     const account = accounts.flat().find(({ user }) => user === name);
     if (disabled || account?.active === false) return badge("disabled");
     const key = keys.flat().findLast(({ owner, role }) => owner.user === name && role !== "client");
@@ -92,10 +94,11 @@ async function teamsOf(organisation) {
   return card("Teams", table(tenantColumns("team"), teams.items, "It has no teams yet."), all);
 }
 
-/** @type {(kind: string, name: string, permission: string) => Child} */
+/** @type {(kind: TenantKind, name: string, permission: string) => Child} */
 function offboard(kind, name, permission) {
   const subject = `${shortKind(kind)}:${name}`;
-  const keys = (/** @type {Json[]} */ list) => list.map(keyName).join(", ");
+  const keys = (/** @type {Api["KeySummary"][]} */ list) => list.map(keyName).join(", ");
+  /** @type {() => Promise<import("../change.js").Change<"POST", "/offboard">>} */
   const describe = async () => {
     const plan = await call("POST", "/offboard", { subject, dry_run: true });
     const steps = facts({
@@ -114,7 +117,7 @@ function offboard(kind, name, permission) {
       title: `Offboard ${kind} ${name}`,
       verb: "Offboard",
       intro: [h("p", "This cannot be undone. Records and spend are kept."), steps],
-      request: () => /** @type {[string, string, Json]} */ (["POST", "/offboard", { subject }]),
+      request: () => ["POST", "/offboard", { subject }],
       command: () => cli(["offboard", subject, "--yes"]),
       done: () => go(objectHref(kind)),
     };

@@ -1,6 +1,6 @@
 // The lists of teams, users, organisations, and the accounts of single sign-on.
 
-import { can, path, session } from "../api.js";
+import { atRevision, can, path, session } from "../api.js";
 import { action, changeButton, listCreatedKeys } from "../change.js";
 import { h } from "../dom.js";
 import { cli, time, words } from "../format.js";
@@ -8,14 +8,16 @@ import { USUAL_LIMITS, withFilledLimits } from "../forms/limit.js";
 import { createObject, objectLink, shortKind } from "../objects.js";
 import { badge, heading, listing, tabs } from "../widgets.js";
 
-/** @import { Json } from "../api.js" */
+/** @import { Api, Json, Path } from "../api.js" */
 /** @import { Child } from "../dom.js" */
+/** @import { TenantKind } from "../objects.js" */
+/** @typedef {Api["Organisation"] | Api["Team"] | Api["User"]} Tenant */
 
-/** @type {(kind: string) => string} */
+/** @type {(kind: TenantKind) => string} */
 export const permissionFor = (kind) =>
   kind === "organisation" || (kind === "team" && session.caller.owner.team) ? "configure" : "write_tenants";
 
-/** @type {(kind: string) => import("../widgets.js").Column[]} */
+/** @type {(kind: TenantKind) => import("../widgets.js").Column<Tenant>[]} */
 export const tenantColumns = (kind) => [
   ["Name", (row) => [objectLink(kind, row.name), " ", h("small", row.display_name)]],
   ["State", (row) => badge(row.disabled ? "disabled" : "active")],
@@ -29,20 +31,20 @@ export async function teams() {
   const title = (/** @type {Child} */ create) =>
     heading("Teams and users", "A key spends the budgets of its user, its team and its organisation.", create);
   if (tab === "accounts") return [title(null), links, await accounts()];
-  const kind = tab.slice(0, -1);
+  const kind = /** @type {TenantKind} */ (tab.slice(0, -1));
   const list = await listing(
     `/${tab}`,
     [
       ...tenantColumns(kind),
-      kind === "user" && ["Team", (row) => row.team],
-      kind !== "organisation" && ["Organisation", (row) => row.organisation],
+      kind === "user" && ["Team", (row) => "team" in row && row.team],
+      kind !== "organisation" && ["Organisation", (row) => "organisation" in row && row.organisation],
     ],
     kind === "user" ? "There are no users yet. Invite one on their team's page." : `There are no ${tab} yet.`,
   );
   return [title(newTenant(kind, "primary")), links, list];
 }
 
-/** @type {(kind: string, style?: string) => Child} */
+/** @type {(kind: TenantKind, style?: string) => Child} */
 export const newTenant = (kind, style) =>
   changeButton(
     `New ${kind}`,
@@ -59,11 +61,12 @@ export const newTenant = (kind, style) =>
 
 /**
  * Creates a tenant and then its limits. If a limit is refused, it removes them again, so that no tenant lacks one.
- * @type {(send: import("../forms/editor.js").Send, kind: string, spec: Json, budgets: Json[]) => Promise<Json>}
+ * @type {(send: import("../forms/editor.js").Send, kind: TenantKind, spec: Json, budgets: Json[]) => Promise<Tenant>}
  */
 async function createWithLimits(send, kind, spec, budgets) {
   const tenant = await send("POST", `/${kind}s`, spec);
-  const created = [path`/${kind}s/${tenant.name}?expected_revision=${tenant.revision}`];
+  /** @type {Path<"DELETE">[]} */
+  const created = [atRevision(path(`/${kind}s/{name}`, tenant.name), tenant.revision)];
   const subject = `${shortKind(kind)}:${tenant.name}`;
   for (const [at, budget] of budgets.entries()) {
     const { id } = await send("POST", "/budgets", { ...budget, subject }).catch(async ({ message }) => {
@@ -74,33 +77,37 @@ async function createWithLimits(send, kind, spec, budgets) {
       }
       throw new Error(`budgets[${at}].limit: ${message.replace(/^invalid request body: (limit: )?/, "")}`);
     });
-    created.unshift(path`/budgets/${id}`);
+    created.unshift(path("/budgets/{id}", id));
   }
   return tenant;
 }
 
-/** @type {(account: Json) => Child} */
+/** @type {(account: Api["Account"]) => Child} */
 function linkPerson({ user, subject }) {
   return action("Link", "manage_secrets", () => ({
     title: `Link ${user} to a person`,
     verb: "Save",
     fields: [
-      { name: "subject", value: subject, hint: "Their id at the provider. Without one, their next login links them." },
+      {
+        name: "subject",
+        value: subject ?? "",
+        hint: "Their id at the provider. Without one, their next login links them.",
+      },
     ],
-    request: (values) => ["PUT", path`/accounts/${user}`, { subject: values.subject }],
+    request: (values) => ["PUT", path("/accounts/{name}", user), { subject: values.subject }],
     command: (values) => cli(values.subject ? ["account", "link", user, values.subject] : ["account", "unlink", user]),
   }));
 }
 
 /** @returns {Promise<Child>} */
 function accounts() {
-  const toggle = (/** @type {{user: string, active: boolean}} */ { user, active }) => {
+  const toggle = (/** @type {Api["Account"]} */ { user, active }) => {
     const verb = active ? "deactivate" : "activate";
     return action(words(verb), "provision", () => ({
       title: `${words(verb)} ${user}`,
       verb: words(verb),
       intro: active && h("p", "All of the user's keys, logins and tokens stop working on every node."),
-      request: () => ["PUT", path`/accounts/${user}`, { active: !active }],
+      request: () => ["PUT", path("/accounts/{name}", user), { active: !active }],
       command: () => cli(["account", verb, user]),
       done: listCreatedKeys,
     }));
