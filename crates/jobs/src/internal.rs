@@ -2,7 +2,7 @@
 
 pub use crate::file_notes::{FileFacts, FileNotes};
 pub use crate::input_index::InputIndex;
-pub use crate::lines::{JobLines, LineIds, LineParts, parent_of};
+pub use crate::lines::{JobLines, LineId, LineParts, parent_of};
 pub use crate::lost_batch::{Search, SearchStep};
 pub use crate::outline::ResultOutlines;
 pub use crate::output_limits::{LimitRange, LimitSteps, N_STEPS, ORDINARY_ANSWER};

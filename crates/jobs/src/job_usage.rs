@@ -316,9 +316,8 @@ mod tests {
         let (mut details, mut lines) = (JobDetails::of(&job()).unwrap(), JobLines::default());
         details.groups.iter_mut().for_each(|group| group.ids.clear());
         for (group, end_user, id) in [(0, "ann", "a"), (0, "bob", "b"), (1, "bob", "c")] {
-            let mut ids = crate::lines::LineIds::default();
-            ids.push(id);
-            lines.add(group, quorate_domain::EndUserId::parse(end_user).ok().as_ref(), &ids);
+            let ids = [crate::lines::LineId::of(id)];
+            lines.add(group, quorate_domain::EndUserId::parse(end_user).ok().as_ref(), ids);
         }
         (details, lines)
     }

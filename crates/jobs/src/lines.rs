@@ -17,9 +17,9 @@ const PART_BYTES: usize = 480 << 10;
 /// The hash of a line's id. Its first four bytes are the hash that level 4 stores.
 pub(crate) type LineHash = [u8; 6];
 
-/// The ids of the lines that have the same group and end user.
-#[derive(Clone, Debug, Default)]
-pub struct LineIds(Vec<LineHash>);
+/// The id of a line, as the table stores it.
+#[derive(Clone, Copy, Debug)]
+pub struct LineId(LineHash);
 
 /// The table of one batch.
 #[derive(Debug, Default)]
@@ -29,17 +29,18 @@ pub struct JobLines(String);
 #[derive(Debug)]
 pub struct LineParts(Vec<Arc<Job>>);
 
-impl LineIds {
-    /// Adds a line's `custom_id`. In Gemini's API the id is the line's position, from 0.
-    pub fn push(&mut self, id: &str) {
-        self.0.push(hash(id));
+impl LineId {
+    /// Hashes a line's `custom_id`. In Gemini's API the id is the line's position, from 0.
+    #[must_use]
+    pub fn of(id: &str) -> Self {
+        Self(hash(id))
     }
 }
 
 impl JobLines {
     /// Adds an end user's lines in the group with this index.
-    pub fn add(&mut self, group: usize, end_user: Option<&EndUserId>, ids: &LineIds) {
-        let hashes = BASE64_STANDARD.encode(ids.0.as_flattened());
+    pub fn add(&mut self, group: usize, end_user: Option<&EndUserId>, ids: impl IntoIterator<Item = LineId>) {
+        let hashes = BASE64_STANDARD.encode(ids.into_iter().flat_map(|id| id.0).collect::<Vec<u8>>());
         let end_user = end_user.map_or("", EndUserId::as_str);
         writeln!(self.0, "{group} {end_user} {hashes}").expect("a string takes any text");
     }
@@ -116,10 +117,9 @@ mod tests {
 
     #[test]
     fn the_stored_form_of_a_part_never_changes() {
-        let (mut lines, mut ids) = (JobLines::default(), LineIds::default());
-        ids.push("a");
-        lines.add(0, Some(&EndUserId::parse("ann").unwrap()), &ids);
-        lines.add(1, None, &ids);
+        let (mut lines, ids) = (JobLines::default(), [LineId::of("a")]);
+        lines.add(0, Some(&EndUserId::parse("ann").unwrap()), ids);
+        lines.add(1, None, ids);
         let parts: Vec<_> = lines.parts("17-3".parse().unwrap()).collect();
         assert_eq!(parts, ["lines of 17-3\n0 ann 6Le+Q80g\n1  6Le+Q80g\n"]);
     }

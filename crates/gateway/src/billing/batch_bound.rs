@@ -3,10 +3,11 @@
 use crate::error::RequestError;
 use crate::request::{Inference, add_costs, max_costs};
 use quorate_catalog::{Model, ModelSpec};
-use quorate_domain::{EndUserId, Name, ServiceTier};
-use quorate_jobs::internal::{LimitRange, LimitSteps, LineIds, N_STEPS};
+use quorate_domain::{EndUserId, Name, NanoUsd, ServiceTier, Tokens};
+use quorate_jobs::internal::{LimitRange, LimitSteps, LineId, N_STEPS};
 use quorate_wallet::Cost;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::slice::ChunkBy;
 use std::sync::Arc;
 
 /// Each kind is decided on its own, and takes room in the job.
@@ -17,6 +18,10 @@ pub(super) const TOO_MIXED: RequestError = RequestError::Unsupported(
 
 /// A bound at each step.
 pub(super) type StepCosts = [Cost; N_STEPS];
+/// [`StepCosts`] in a form that a set can hold.
+type SharedCosts = Arc<[(Tokens, NanoUsd); N_STEPS]>;
+/// The runs of lines that have the same kind and end user.
+type Groups<'a> = ChunkBy<'a, KeptLine, fn(&KeptLine, &KeptLine) -> bool>;
 
 /// What one line may cost, and to whom.
 pub(crate) struct LineBound {
@@ -48,8 +53,9 @@ pub(crate) struct LineRoute {
 #[derive(Default)]
 pub(crate) struct BatchBound {
     pub(super) kinds: Vec<KindTotal>,
-    /// By the index of their kind and by end user. They are boxed, because a tree's nodes are half empty.
-    pub(super) groups: BTreeMap<(usize, Option<EndUserId>), Box<GroupTotal>>,
+    lines: Vec<KeptLine>,
+    /// Lines of the same size have the same costs, so a large batch has far fewer of these than lines.
+    costs: BTreeSet<SharedCosts>,
 }
 
 pub(super) struct KindTotal {
@@ -59,12 +65,14 @@ pub(super) struct KindTotal {
     pub(super) largest: StepCosts,
 }
 
-#[derive(Default)]
-pub(super) struct GroupTotal {
-    pub(super) first_line: usize,
-    pub(super) count: u64,
-    pub(super) costs: StepCosts,
-    pub(super) ids: LineIds,
+/// What a batch keeps of each line.
+pub(super) struct KeptLine {
+    /// The index among the batch's kinds.
+    pub(super) kind: usize,
+    pub(super) end_user: Option<EndUserId>,
+    pub(super) number: usize,
+    pub(super) id: LineId,
+    costs: SharedCosts,
 }
 
 impl Inference {
@@ -114,11 +122,24 @@ impl BatchBound {
             self.kinds.len() - 1
         });
         self.kinds[index].largest = combine(&self.kinds[index].largest, &costs, max_costs);
-        let start = || Box::new(GroupTotal { first_line: number, ..GroupTotal::default() });
-        let group = self.groups.entry((index, line.end_user)).or_insert_with(start);
-        (group.count, group.costs) = (group.count + 1, combine(&group.costs, &costs, add_costs));
-        group.ids.push(id);
+        let costs: SharedCosts = Arc::new(costs.map(|it| (it.tokens, it.money)));
+        let costs = self.costs.get(&costs).cloned().unwrap_or(costs);
+        self.costs.insert(Arc::clone(&costs));
+        self.lines.push(KeptLine { kind: index, end_user: line.end_user, number, id: LineId::of(id), costs });
         if index < KINDS_MAX { Ok(()) } else { Err(TOO_MIXED) }
+    }
+
+    /// Brings the lines of each group together. It must be called after the last line is added.
+    pub(crate) fn sort(&mut self) {
+        self.lines.sort_unstable_by(|one, other| {
+            (one.kind, &one.end_user, one.number).cmp(&(other.kind, &other.end_user, other.number))
+        });
+    }
+
+    pub(super) fn groups(&self) -> Groups<'_> {
+        let is_same: fn(&KeptLine, &KeptLine) -> bool =
+            |one, other| one.kind == other.kind && one.end_user == other.end_user;
+        self.lines.chunk_by(is_same)
     }
 
     pub(crate) fn routes(&self) -> impl Iterator<Item = &LineRoute> {
@@ -126,16 +147,20 @@ impl BatchBound {
     }
 
     pub(crate) fn end_users(&self) -> impl Iterator<Item = Option<&str>> {
-        self.groups.keys().map(|(_, end_user)| end_user.as_ref().map(EndUserId::as_str))
+        self.lines.iter().map(|line| line.end_user.as_ref().map(EndUserId::as_str))
     }
 
     /// Returns the route and the whole bound of each kind of line.
     pub(crate) fn shares(&self, step: usize) -> impl Iterator<Item = (&LineRoute, Cost)> {
-        self.kinds.iter().enumerate().map(move |(index, total)| {
-            let groups = self.groups.range((index, None)..(index + 1, None));
-            (&total.kind.routes[0], groups.map(|(_, it)| it.costs[step]).fold(Cost::NOTHING, add_costs))
-        })
+        let kinds = self.lines.chunk_by(|one, other| one.kind == other.kind);
+        kinds.map(move |lines| (&self.kinds[lines[0].kind].kind.routes[0], total_cost(lines, step)))
     }
+}
+
+/// Returns the bound of these lines at a step.
+pub(super) fn total_cost(lines: &[KeptLine], step: usize) -> Cost {
+    let costs = lines.iter().map(|line| line.costs[step]);
+    costs.map(|(tokens, money)| Cost { tokens, money }).fold(Cost::NOTHING, add_costs)
 }
 
 fn combine(one: &StepCosts, other: &StepCosts, by: fn(Cost, Cost) -> Cost) -> StepCosts {

@@ -1,6 +1,6 @@
 //! Finds what a batch needs of each budget, reserves that, and describes it for the batch's job.
 
-use super::batch_bound::{BatchBound, KindTotal, TOO_MIXED};
+use super::batch_bound::{BatchBound, KindTotal, TOO_MIXED, total_cost};
 use super::provider_budget_lookup;
 use super::reserve::Reserver;
 use crate::admission::{Admission, through_outage};
@@ -57,12 +57,14 @@ impl BatchBudgets {
         bound: &BatchBound,
     ) -> Result<Self, BatchError> {
         let (node, mut found) = (&admission.keys.node, Self::default());
-        for ((index, end_user), group) in &bound.groups {
-            let (kind, line) = (&bound.kinds[*index], group.first_line);
+        for group in bound.groups() {
+            let (index, end_user, line) = (group[0].kind, &group[0].end_user, group[0].number);
+            let kind = &bound.kinds[index];
             let budgets = through_outage(node, payer.headers.expose(), || {
                 budgets_of(admission, payer, kind, end_user.as_ref())
             });
             let budgets = budgets.await.map_err(|error| BatchError::at(line, error))?;
+            let costs: [Cost; N_STEPS] = std::array::from_fn(|step| total_cost(group, step));
             for &(budget, unit) in &budgets {
                 if let Some(error) = kind.unbounded.clone().filter(|_| unit != Unit::Requests) {
                     return Err(BatchError::at(line, error));
@@ -70,17 +72,17 @@ impl BatchBudgets {
                 let start =
                     || Demand { amounts: [0; N_STEPS], line: is_end_users(node, budget).then_some(line) };
                 for (amount, cost) in
-                    found.demands.entry(budget).or_insert_with(start).amounts.iter_mut().zip(group.costs)
+                    found.demands.entry(budget).or_insert_with(start).amounts.iter_mut().zip(costs)
                 {
                     *amount = amount.saturating_add(if unit == Unit::Requests {
-                        group.count
+                        group.len() as u64
                     } else {
                         cost.to_reserve(unit).get()
                     });
                 }
             }
             let next = found.job_groups.len();
-            found.by_group.push(*found.job_groups.entry((*index, budgets)).or_insert(next));
+            found.by_group.push(*found.job_groups.entry((index, budgets)).or_insert(next));
             if found.demands.len() * HOLD_BYTES_MAX > JOB_BYTES_MAX {
                 return Err(TOO_MIXED.into());
             }
@@ -171,11 +173,11 @@ impl BatchBudgets {
         }
         details.routes.extend(bound.routes().map(|route| route.name.clone()));
         let mut lines = JobLines::default();
-        for (((_, end_user), total), index) in bound.groups.iter().zip(&self.by_group) {
-            let (group, Cost { tokens, money }) = (&mut details.groups[*index], total.costs[step]);
-            group.count += total.count;
+        for (own, index) in bound.groups().zip(&self.by_group) {
+            let (group, Cost { tokens, money }) = (&mut details.groups[*index], total_cost(own, step));
+            group.count += own.len() as u64;
             group.bound = (group.bound.0.saturating_add(tokens), group.bound.1.saturating_add(money));
-            lines.add(*index, end_user.as_ref(), &total.ids);
+            lines.add(*index, own[0].end_user.as_ref(), own.iter().map(|line| line.id));
         }
         for RequestGroup { request_bound, bound, .. } in &mut details.groups {
             *request_bound = (request_bound.0.min(bound.0), request_bound.1.min(bound.1));

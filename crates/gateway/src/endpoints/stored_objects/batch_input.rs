@@ -163,6 +163,7 @@ impl<'a> BatchInput<'a> {
             stages.placement.model = (self.api == JobApi::GeminiBatch).then(|| batch.model().name.clone());
             tokio::task::yield_now().await;
         }
+        batch.bound.sort();
         Ok(batch)
     }
 
