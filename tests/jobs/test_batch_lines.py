@@ -184,6 +184,15 @@ def test_a_legacy_completion_keeps_its_vendors_default_limit(team, inbox, usd):
     assert LIMIT not in created.headers and len(inbox.files) == 1
 
 
+def test_a_tight_budget_does_not_raise_the_default_limit_of_a_single_legacy_completion(team, inbox):
+    own = team(usd="0.004")
+    body = {"model": own.name, "prompt": "hi"}
+    response = post(own, "/v1/completions", json=body)
+    assert response.is_success and inbox.call()["max_tokens"] == 16 and LIMIT not in response.headers
+    response = post(own, "/v1/completions", json=body | {"max_tokens": 4_000})
+    assert 16 < inbox.call()["max_tokens"] == int(response.headers[LIMIT]) < 4_000
+
+
 def test_a_file_of_release_0_3_gets_todays_parameters_and_limit(team, inbox):
     own = team(usd="0.4")
     file = upload(own, file_of([question(own)]))

@@ -63,14 +63,23 @@ impl LimitRange {
             return None;
         }
         let (least, most) = (chat.output_limit_min(), model.output_tokens_max.min(model.context_tokens));
-        let is_legacy = chat.operation() == Operation::Completions;
-        if is_legacy && vendor.is_some_and(|it| LEGACY_VENDORS.contains(&it.name)) {
+        if let Some(default) = Self::vendor_default(chat, vendor) {
             // The default is sent, so that the hold does not depend on it (I16).
-            return Some(Self { least, most: most.min(LEGACY_DEFAULT), is_required: true });
+            return Some(Self { least, most: most.min(default), is_required: true });
         }
+        let is_legacy = chat.operation() == Operation::Completions;
         let is_required =
             chat.bound_options().rules.lacks_output_max && !is_legacy && most < model.context_tokens;
         Some(Self { least, most, is_required })
+    }
+
+    /// Returns the limit that the vendor gives this request because it states none, if the vendor has one.
+    #[must_use]
+    pub fn vendor_default(chat: &ChatRequest, vendor: Option<&Vendor>) -> Option<Tokens> {
+        let has_default = chat.operation() == Operation::Completions
+            && chat.output_limit().is_none()
+            && vendor.is_some_and(|it| LEGACY_VENDORS.contains(&it.name));
+        has_default.then_some(LEGACY_DEFAULT)
     }
 
     /// Returns the limit to write into the line at this step, if it needs one.
