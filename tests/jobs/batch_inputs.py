@@ -60,8 +60,9 @@ class Handler(BaseHTTPRequestHandler):
             response = {"id": "resp_1", "object": "response", "status": "completed", "output": [ITEM]}
             return self.reply(200, json.dumps(response, indent=2).encode())
         if self.path == "/v1/completions":
-            choice, usage = {"index": 0, "text": "a", "finish_reason": "length"}, {"prompt_tokens": 1, "completion_tokens": 16}
-            return self.reply(200, json.dumps({"object": "text_completion", "choices": [choice], "usage": usage}).encode())
+            choices = [{"index": 0, "text": "a", "finish_reason": "length"}]
+            usage = {"prompt_tokens": 1, "completion_tokens": 16}
+            return self.reply(200, json.dumps({"choices": choices, "usage": usage}).encode())
         if named := re.search(r"file-\d+", self.path):
             file = dict(self.server.files[named[0]])
             content = file.pop("content")
