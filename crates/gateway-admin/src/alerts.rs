@@ -8,7 +8,7 @@ pub(crate) mod render;
 mod report_findings;
 mod soft_budget_window;
 pub(crate) mod soft_budgets;
-mod spend_totals;
+pub(crate) mod spend_totals;
 
 use crate::error::AdminError;
 use crate::state::Admin;

@@ -287,7 +287,7 @@ fn prompt(catalog: &Catalog, name: &Name, edit: Option<&PromptEdit>) -> Option<D
     }
 }
 
-fn key_fields(spec: &KeySpec) -> Fields {
+pub(crate) fn key_fields(spec: &KeySpec) -> Fields {
     let mut all = fields(spec)?;
     all.remove("disabled_by");
     all.remove("created_by");

@@ -2,6 +2,7 @@
 
 use crate::node_traits::cluster_setup::SetupError;
 use crate::open_jobs::USED_BY_JOBS;
+use crate::responses::{ErrorDetails, ErrorResponse};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use quorate_access::Denied;
@@ -217,6 +218,10 @@ const EXTERNAL_STORE_FAILED: ErrorInfo = (
     "external_store_failed",
     "check the ClickHouse server, or query with source=nodes",
 );
+pub(crate) const UNDO_CONFLICT: ErrorInfo =
+    (StatusCode::CONFLICT, "undo_conflict", "undo the later change first, or change the object directly");
+pub(crate) const IRREVERSIBLE: ErrorInfo =
+    (StatusCode::UNPROCESSABLE_ENTITY, "irreversible", "see docs/audit.md#undo-a-change");
 
 impl AdminError {
     /// Returns the stable code that scripts can match on.
@@ -559,15 +564,19 @@ fn setup_info(error: &SetupError) -> ErrorInfo {
 
 impl IntoResponse for AdminError {
     fn into_response(self) -> Response {
-        let (status, code, next) = self.info();
-        let body = json!({ "error": { "code": code, "message": self.to_string(), "next": next } });
-        let mut response = (status, axum::Json(body)).into_response();
-        if status == StatusCode::UNAUTHORIZED {
-            response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-        }
-        if status == StatusCode::TOO_MANY_REQUESTS {
-            response.headers_mut().insert(header::RETRY_AFTER, crate::login_limit::WINDOW.as_secs().into());
-        }
-        response
+        error_response(self.info(), &self.to_string())
     }
+}
+
+pub(crate) fn error_response((status, code, next): ErrorInfo, message: &str) -> Response {
+    let [code, message, next] = [code, message, next].map(str::to_owned);
+    let body = ErrorResponse { error: ErrorDetails { code, message, next } };
+    let mut response = (status, axum::Json(body)).into_response();
+    if status == StatusCode::UNAUTHORIZED {
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+    }
+    if status == StatusCode::TOO_MANY_REQUESTS {
+        response.headers_mut().insert(header::RETRY_AFTER, crate::login_limit::WINDOW.as_secs().into());
+    }
+    response
 }

@@ -1,13 +1,16 @@
-//! `quorate audit`: lists the audit log, and verifies it and its exports.
+//! `quorate audit`: lists the audit log, verifies it and its exports, and undoes an entry.
 
-use crate::admin_client::{Client, escaped};
+use crate::admin_client::{Client, decode, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
+use crate::support::change_diff::describe;
+use crate::support::confirm_plan::PlanOptions;
 use crate::support::find_key::{KeyName, NamedSubject};
 use crate::support::key_labels::with_labels;
+use crate::support::revocation_output::check_revocation;
 use clap::Subcommand;
-use quorate_audit::{Change, Entry};
-use quorate_domain::LogTime;
+use quorate_audit::Entry;
+use quorate_gateway_admin::internal::{AuditEntry, Undone};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -51,6 +54,15 @@ pub(crate) enum AuditVerb {
         /// Also check an earlier export, and that the cluster's log continues it.
         #[arg(long)]
         file: Option<PathBuf>,
+    },
+    /// Undo the change of one entry, after showing what that does.
+    ///
+    /// The command exits with 8 if a later change is in the way, and with 7 if the change can never be undone.
+    Undo {
+        /// The entry's number, from `quorate audit list`.
+        number: u64,
+        #[command(flatten)]
+        options: PlanOptions,
     },
 }
 
@@ -98,9 +110,36 @@ impl AuditVerb {
                     &json!({ "first": first, "last": last, "hash": log.last().map(|it| &it.hash) }),
                 );
             }
+            Self::Undo { number, options } => undo(client, output, number, options).await?,
         }
         Ok(())
     }
+}
+
+async fn undo(client: &Client, output: &Output, number: u64, options: PlanOptions) -> Result<(), CliError> {
+    let path = format!("/audit/{number}/undo");
+    let plan = client.post(&path, &json!({ "dry_run": true })).await?;
+    let planned = effects(&decode(&plan)?);
+    let text = format!("PLAN undo entry {number}\n{planned}");
+    if options.is_dry_run() {
+        output.sentence(&text, &plan);
+        return Ok(());
+    }
+    tell(&text);
+    options.confirm()?;
+    let done = client.post(&path, &json!({})).await?;
+    let made = effects(&decode(&done)?);
+    if made != planned {
+        tell(&format!("the result differs from the plan:\n{made}"));
+    }
+    let sentence = format!("entry {number} is undone");
+    output.sentence(&sentence, &done);
+    check_revocation(&done, format!("{sentence}, which restricts a key"))
+}
+
+fn effects(undone: &Undone) -> String {
+    let warnings = undone.warnings.iter().map(|it| format!("warning: {it}\n"));
+    undone.changes.iter().map(describe).chain(warnings).collect::<String>().trim_end().to_owned()
 }
 
 /// Puts the key's id into `key:LABEL`, `key LABEL` or `budget key:LABEL`.
@@ -185,10 +224,10 @@ fn read(file: &Path) -> Result<Vec<Value>, CliError> {
 
 /// Returns the entries oldest first, if they are one chain.
 fn chain(source: &str, items: &[Value]) -> Result<Vec<Entry>, CliError> {
-    let entries: Option<Vec<_>> = items.iter().map(entry).collect();
-    let mut entries = entries.ok_or_else(|| {
+    let items: Vec<AuditEntry> = serde_json::from_value(items.into()).map_err(|_| {
         CliError::Unverified(format!("{source} has an entry with a missing or malformed field"))
     })?;
+    let mut entries: Vec<_> = items.iter().cloned().map(Entry::from).collect();
     entries.sort_by_key(|entry| entry.number);
     entries.dedup();
     if let Some(pair) = entries.windows(2).find(|pair| pair[1].number > pair[0].number + 1) {
@@ -198,40 +237,18 @@ fn chain(source: &str, items: &[Value]) -> Result<Vec<Entry>, CliError> {
         )));
     }
     quorate_audit::verify(&entries).map_err(|error| CliError::Unverified(format!("in {source}, {error}")))?;
-    let has_other_time =
-        |item: &&Value| item["at_ms"].as_u64().is_none_or(|at| !is_same_time(item["at"].as_str(), at));
-    match items.iter().find(has_other_time) {
+    match items.iter().find(|item| !is_same_time(&item.at, item.at_ms)) {
         Some(item) => Err(CliError::Unverified(format!(
             "in {source}, entry {} was altered: at differs from at_ms",
-            item["number"]
+            item.number
         ))),
         None => Ok(entries),
     }
 }
 
 /// Returns whether the text `at` matches `at_ms`. Only `at_ms` is hashed, but people read `at`.
-fn is_same_time(text: Option<&str>, millis: u64) -> bool {
-    text.and_then(|text| text.parse::<jiff::Timestamp>().ok())
-        .is_some_and(|at| u64::try_from(at.as_millisecond()) == Ok(millis))
-}
-
-fn entry(item: &Value) -> Option<Entry> {
-    let text = |name: &str| item[name].as_str().or(item[name].is_null().then_some("")).map(str::to_owned);
-    let fields = |name: &str| if item[name].is_null() { String::new() } else { item[name].to_string() };
-    Some(Entry {
-        number: item["number"].as_u64()?,
-        at: LogTime::from_millis(item["at_ms"].as_u64()?),
-        actor: text("actor")?,
-        reason: text("reason")?,
-        change: Change {
-            action: text("action")?,
-            object: text("object")?,
-            before: fields("before"),
-            after: fields("after"),
-        },
-        previous_hash: text("previous_hash")?,
-        hash: item["hash"].as_str()?.to_owned(),
-    })
+fn is_same_time(text: &str, millis: u64) -> bool {
+    text.parse::<jiff::Timestamp>().is_ok_and(|at| u64::try_from(at.as_millisecond()) == Ok(millis))
 }
 
 /// Checks that the log has the export's last entry, or the one after it. That entry's hash covers all earlier

@@ -1,4 +1,4 @@
-//! Reads from the spend totals what soft budgets and the anomaly rule compare.
+//! Reads from the spend totals what soft budgets and the anomaly rule compare, and what a restored budget counts.
 
 use super::soft_budget_window::WindowedBudget;
 use crate::records::restrict_queries_to_tenant::keep_to_owner;
@@ -16,7 +16,7 @@ const DAY_MS: u64 = 86_400_000;
 type Values = Vec<Option<Text>>;
 
 /// Returns the fields and values that select a subject's requests, or `None` if totals lack them.
-pub(super) fn selector(subject: &Subject) -> Option<(Vec<Field>, Values)> {
+pub(crate) fn selector(subject: &Subject) -> Option<(Vec<Field>, Values)> {
     let text = |value: &dyn ToString| Some(Text::copy(&value.to_string()));
     let one = |field, value: &dyn ToString| Some((vec![field], vec![text(value)]));
     match subject {
@@ -49,35 +49,59 @@ pub(super) async fn soft_budget_spend(
     let mut reports: Vec<(SpendQuery, BTreeMap<Values, Amounts>)> = Vec::new();
     let (mut spent, mut is_partial) = (Vec::new(), false);
     for WindowedBudget { budget: SoftBudget { subject, unit, .. }, window, .. } in budgets {
-        let (mut group_by, mut values) = selector(subject).unwrap_or_default();
-        // What was spent under the same name in another organisation does not count.
-        if let Some(organisation) =
-            organisation_of(replica, subject).filter(|_| group_by != [Field::Organisation])
-        {
-            group_by.push(Field::Organisation);
-            values.push(organisation);
-        }
-        let range = range(*window);
-        let filter = without_earlier_organisation(replica, subject, range.from);
-        let query = SpendQuery { filter, range, group_by, interval: None, starts: Vec::new() };
+        let (query, values) = query_of(replica, subject, range(*window));
         if reports.iter().all(|(known, _)| *known != query) {
-            let report = records.report(&query, TIMEOUT).await;
-            is_partial |= !report.missing.is_empty() || report.value.is_too_large;
-            // The totals of the last release have no half hours.
-            is_partial |= report.value.undivided().next().is_some();
-            reports.push((
-                query.clone(),
-                report.value.into_rows().into_iter().map(|row| (row.values, row.amounts)).collect(),
-            ));
+            let (rows, is_complete) = totals(records, &query).await;
+            is_partial |= !is_complete;
+            reports.push((query.clone(), rows));
         }
         let found = reports.iter().find(|(known, _)| *known == query).and_then(|(_, rows)| rows.get(&values));
-        spent.push(Amount::new(found.map_or(0, |amounts| match unit {
-            Unit::NanoUsd => amounts.usage.cost_nano_usd,
-            Unit::Tokens => amounts.usage.total_tokens,
-            Unit::Requests | Unit::Permits => amounts.requests.saturating_sub(amounts.errors),
-        })));
+        spent.push(amount_of(*unit, found));
     }
     (spent, is_partial)
+}
+
+/// Returns what a subject has spent in a range of time, or `None` if a node's part may be missing.
+pub(crate) async fn spend_in(
+    records: &ClusterRecords,
+    replica: &dyn Replica,
+    (subject, unit): (&Subject, Unit),
+    range: TimeRange,
+) -> Option<Amount> {
+    let (query, values) = query_of(replica, subject, range);
+    let (rows, is_complete) = totals(records, &query).await;
+    is_complete.then(|| amount_of(unit, rows.get(&values)))
+}
+
+/// Returns the query for a subject's spend, and the values of its row.
+fn query_of(replica: &dyn Replica, subject: &Subject, range: TimeRange) -> (SpendQuery, Values) {
+    let (mut group_by, mut values) = selector(subject).unwrap_or_default();
+    // What was spent under the same name in another organisation does not count.
+    if let Some(organisation) =
+        organisation_of(replica, subject).filter(|_| group_by != [Field::Organisation])
+    {
+        group_by.push(Field::Organisation);
+        values.push(organisation);
+    }
+    let filter = without_earlier_organisation(replica, subject, range.from);
+    (SpendQuery { filter, range, group_by, interval: None, starts: Vec::new() }, values)
+}
+
+/// Returns the rows of a report, and whether they are complete.
+async fn totals(records: &ClusterRecords, query: &SpendQuery) -> (BTreeMap<Values, Amounts>, bool) {
+    let report = records.report(query, TIMEOUT).await;
+    // The totals of the last release have no half hours.
+    let is_complete =
+        report.missing.is_empty() && !report.value.is_too_large && report.value.undivided().next().is_none();
+    (report.value.into_rows().into_iter().map(|row| (row.values, row.amounts)).collect(), is_complete)
+}
+
+fn amount_of(unit: Unit, row: Option<&Amounts>) -> Amount {
+    Amount::new(row.map_or(0, |amounts| match unit {
+        Unit::NanoUsd => amounts.usage.cost_nano_usd,
+        Unit::Tokens => amounts.usage.total_tokens,
+        Unit::Requests | Unit::Permits => amounts.requests.saturating_sub(amounts.errors),
+    }))
 }
 
 /// Returns the spend of each team and of the whole cluster, on the last days and then today.

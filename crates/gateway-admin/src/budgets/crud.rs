@@ -197,7 +197,7 @@ pub(crate) async fn store(
 }
 
 /// A new budget has `spent` from its first entry on. One that exists keeps its own total.
-async fn store_with_spend(
+pub(crate) async fn store_with_spend(
     admin: &Admin,
     caller: &Administrator,
     definition: BudgetDefinition,
@@ -265,12 +265,23 @@ pub(crate) async fn delete(
     // The budget may have been created through another node a moment ago.
     admin.catch_up().await?;
     let old = report(admin, budget).ok();
-    let change =
-        old.and_then(|old| audit_entries::difference(audit_name(&old.spec), audit_fields(&old), None));
+    let change = old.and_then(|old| {
+        let mut fields = audit_fields(&old)?;
+        // An undo starts the budget with at least this much.
+        if !old.used.is_zero() && keeps_total(&old.spec) {
+            fields.insert("spent".to_owned(), enum_names::describe_amount(old.spec.unit, old.used).into());
+        }
+        audit_entries::difference(audit_name(&old.spec), Some(fields), None)
+    });
     admin
         .commit_ledger(caller, (description, change), Command::RemoveBudget { budget, expected })
         .await
         .map(|_| ())
+}
+
+/// Returns whether a budget adds up spend, unlike a rate limit or a concurrency limit.
+pub(crate) fn keeps_total(spec: &BudgetSpec) -> bool {
+    spec.unit != Unit::Permits && spec.kind.refill().is_none()
 }
 
 fn audit_fields(report: &BudgetReport) -> audit_entries::Fields {

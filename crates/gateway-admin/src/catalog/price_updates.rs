@@ -29,7 +29,7 @@ pub(crate) struct PriceUpdateRequest {
     dry_run: bool,
 }
 
-pub(super) async fn complete_and_commit(
+pub(crate) async fn complete_and_commit(
     admin: &Admin,
     caller: &Administrator,
     changes: Vec<Change>,
