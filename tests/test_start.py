@@ -155,7 +155,7 @@ def test_the_file_that_the_readme_shows_can_be_used_and_is_not_without_its_key(t
     assert refused.returncode == 78 and "QUORATE_KEY is not set" in refused.stderr, refused
 
 
-def test_a_file_that_contradicts_the_cluster_is_refused_at_every_start(folder):
+def test_a_file_that_contradicts_the_cluster_is_reported_at_every_start(folder):
     file = NodeFile(folder / "contradicting", found=True)
     tenants = 'organisations = [{ name = "acme" }, { name = "other" }]\nteams = [{ name = "search", organisation = "acme" }]\n'
     minted = json.loads(subprocess.check_output([file.command[0], "key", "mint", "-o", "json"], text=True, timeout=20))
@@ -167,8 +167,13 @@ def test_a_file_that_contradicts_the_cluster_is_refused_at_every_start(folder):
     assert process.stop()
     file.objects = f'[[keys]]\nlabel = "k"\norganisation = "acme"\nteam = "search"\nsecret = "${{file:{folder}/minted}}"'
     for _ in range(2):
-        said = refused(file, "the configuration file cannot be applied")
-        assert "two organisations" in said
+        process = file.start()
+        try:
+            file.wait_for(process, "/readyz")
+            [node] = admin_of(file).call("GET", "/file-differences")["nodes"]
+            assert "the configuration file cannot be applied" in node["differences"][0] and "two organisations" in node["differences"][0]
+        finally:
+            assert process.stop()
 
 
 def test_the_file_of_a_node_that_joined_is_not_used_and_a_warning_says_so(folder):
@@ -182,7 +187,7 @@ def test_the_file_of_a_node_that_joined_is_not_used_and_a_warning_says_so(folder
                 file.join_by(admin_of(founder).join_token())
             processes.append(file.start())
             file.wait_for(processes[-1], "/readyz")
-        assert "in the configuration file: this node did not found the cluster" in processes[1].log.read_text()
+        eventually(lambda: "user ann is in the file, but not in the cluster" in processes[1].log.read_text(), what="the warning")
         assert admin_of(founder).items("/users") == []
     finally:
         for process in processes:

@@ -129,18 +129,18 @@ def test_a_scoped_role_only_tightens_a_key(cluster, admin, org, role):
     caller.call("POST", f"/keys/{admin.key(**own)['id']}/rotate", {})
     caller.call("PUT", path, own | STRICT)
     caller.call("POST", f"{path}/rotate", {})
-    for looser in (ESTIMATE, {}, {"bounds": {"mode": None}}):
+    for looser in (ESTIMATE, {"bounds": {}}, {"bounds": {"mode": None}}):
         refuses(caller, "PUT", path, own | looser)
 
 
 def test_a_scoped_role_cannot_loosen_a_team(org):
     place = {"organisation": org.name}
     refuses(org.admin, "POST", "/teams", {"name": unique("new")} | place | ESTIMATE)
-    refuses(org.admin, "PUT", f"/teams/{org.strict}", place)
+    refuses(org.admin, "PUT", f"/teams/{org.strict}", place | {"bounds": {}})
     refuses(org.admin, "DELETE", f"/teams/{org.strict}")
     refuses(org.admin, "POST", "/offboard", {"subject": f"team:{org.strict}"}, error="403 .*offboard a team whose")
     org.admin.call("POST", "/offboard", {"subject": f"team:{org.loose}"})
-    assert "bounds" not in org.admin.call("PUT", f"/teams/{org.loose}", place)
+    assert "bounds" not in org.admin.call("PUT", f"/teams/{org.loose}", place | {"bounds": {}})
 
 
 def test_a_scoped_role_cannot_loosen_by_moving_users(admin, org):
@@ -191,7 +191,7 @@ def test_a_restart_only_warns_of_modes_that_differ(tmp_path):
     with running(file) as node:
         assert run("config", "validate", file.path).returncode == 0
         node.admin.call("PUT", "/cluster/settings", {})
-        node.admin.call("PUT", "/organisations/acme", {})
+        node.admin.call("PUT", "/organisations/acme", {"bounds": {}})
     with running(file) as node:
         warns_of(file, "cluster")
         warns_of(file, "org:acme")
@@ -261,7 +261,7 @@ def test_only_the_mode_waits_for_finalize(tmp_path):
     file = NodeFile(tmp_path, found=True)
     file.env, file.before = {**os.environ, "QUORATE_LEVELS": "1-4"}, FILE
     ended = file.refused()
-    assert ended.returncode == 78 and "needs level 5" in ended.stderr and "bounds.mode of " in ended.stderr
+    assert ended.returncode == 78 and "needs format level 5" in ended.stderr and "line " in ended.stderr
     file.env, file.before = None, ""
     writes = [
         ("POST", "/keys", {"budgets": [BUDGET], **ESTIMATE}),

@@ -77,11 +77,11 @@ def test_a_scoped_role_cannot_make_a_key_inherit_a_looser_mode(node):
     in_support = {"owner": {"team": "support"}}
     pinned = [admin.key(without_quorum=mode, **in_support) for mode in ("grant_only", "always_closed")]
     for call in (
-        ("PUT", "/teams/exact", {"organisation": "acme"}),
+        ("PUT", "/teams/exact", {"organisation": "acme", "without_quorum": None}),
         ("PUT", "/users/ann", {"team": "support"}),
         ("POST", "/users", {"name": "gone", "team": "support"}),
         ("POST", "/keys", {"owner": {"user": "ann", "team": "support"}}),
-        *(("PUT", f"/keys/{key['id']}", in_support) for key in pinned),
+        *(("PUT", f"/keys/{key['id']}", in_support | {"without_quorum": "closed"}) for key in pinned),
     ):
         with pytest.raises(Refused, match=r"403 .*without_quorum"):
             lead.call(*call)

@@ -100,6 +100,12 @@ def test_a_declaration_is_a_field_of_its_service(node, server, command, table):
     assert declared(admin.get(path)) == EU
 
 
+def test_an_omitted_declaration_stays_as_long_as_the_guardrail_can_have_it(node):
+    steps = [(EU, EU), ({}, EU), ({"zero_retention": None}, {"region": "eu"}), ({"kind": "pii", "provider": None}, {})]
+    for fields, stored in steps:
+        assert declared(node.admin.call("PUT", "/guardrails/it", HOOK | fields)) == stored
+
+
 def test_a_built_in_guardrail_declares_nothing(node, tmp_path):
     spec, path = {"name": "cards", "kind": "pii", "action": "mask", "region": "eu"}, tmp_path / "node.json"
     for call in (("/guardrails", spec), ("/apply?dry_run=true", {"guardrails": [spec]})):
@@ -283,7 +289,7 @@ def test_finalize_needs_declarations_or_consent_for_the_keys_that_it_would_refus
     file = NodeFile(tmp_path, found=True)
     file.env, file.before = {**os.environ, "QUORATE_LEVELS": "1-4"}, FILE.replace("URL", server.url)
     ended = file.refused()
-    assert ended.returncode == 78 and "of guardrail hook needs level 5" in ended.stderr
+    assert ended.returncode == 78 and "guardrails[0]: the cluster is at level 4, but this change needs format level 5" in ended.stderr
     file.env, file.before = None, ""
     declare, finalize = ("mcp", "set", "wiki", "--region", "eu"), ("upgrade", "finalize", "-m", "all nodes upgraded")
     with running(file) as node:

@@ -16,6 +16,7 @@ use crate::error::CliError;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use quorate_domain::Secret;
 use reqwest::{Method, RequestBuilder};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use server_failover::Servers;
 use std::collections::BTreeMap;
@@ -64,6 +65,8 @@ pub(crate) struct Client {
     token: Option<Secret<String>>,
     reason: Option<String>,
     role: Option<String>,
+    /// The URL-encoded name of the file that is applied.
+    source: Option<String>,
     bootstrap_secret: Option<Secret<String>>,
 }
 
@@ -86,6 +89,7 @@ impl Client {
             token,
             reason: connection.reason,
             role: connection.selected_role,
+            source: None,
             bootstrap_secret: None,
         })
     }
@@ -99,6 +103,11 @@ impl Client {
     pub(crate) async fn only_responding(&self) -> Result<Self, CliError> {
         self.get("/me").await?;
         Ok(self.only(self.servers.in_order().next().unwrap_or_default()))
+    }
+
+    /// Returns a client that applies the file with this name.
+    pub(crate) fn with_source(&self, name: &str) -> Self {
+        Self { source: Some(escaped(name)), ..self.clone() }
     }
 
     pub(crate) fn with_bootstrap_secret(&self, bootstrap_secret: Option<Secret<String>>) -> Self {
@@ -312,9 +321,12 @@ impl Client {
             request = request.bearer_auth(token.expose());
         }
         let secret = self.bootstrap_secret.as_ref().map(Secret::expose);
-        for (name, value) in
-            [("reason", self.reason.as_ref()), ("role", self.role.as_ref()), ("bootstrap-secret", secret)]
-        {
+        for (name, value) in [
+            ("reason", self.reason.as_ref()),
+            ("role", self.role.as_ref()),
+            ("source", self.source.as_ref()),
+            ("bootstrap-secret", secret),
+        ] {
             if let Some(value) = value {
                 request = request.header(format!("x-quorate-{name}"), value.as_bytes());
             }
@@ -390,6 +402,11 @@ async fn parse_response(server: &str, response: reqwest::Response) -> Result<Val
     let part = |name: &str| body["error"][name].as_str().map(str::to_owned).ok_or_else(foreign);
     let (code, message, next) = (part("code")?, part("message")?, part("next")?);
     Err(CliError::Refused { status: status.as_u16(), code, message, next })
+}
+
+/// Reads a response as its type. The caller keeps the JSON for `--output`, with any fields of a later release.
+pub(crate) fn decode<T: DeserializeOwned>(response: &Value) -> Result<T, CliError> {
+    T::deserialize(response).map_err(CliError::Undecodable)
 }
 
 /// Escapes a text for a query string.

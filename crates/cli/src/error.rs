@@ -31,6 +31,9 @@ pub(crate) enum CliError {
     /// The server that responded is not a node's admin API.
     #[error("{server} returned status {status}, but not a response of Quorate's admin API")]
     NotANode { server: String, status: u16 },
+    /// A response lacks the form that this release knows.
+    #[error("cannot read the node's response: {0}")]
+    Undecodable(serde_json::Error),
     /// A probe failed.
     #[error("{body}")]
     NotReady { body: String },
@@ -82,6 +85,9 @@ pub(crate) enum CliError {
     /// An import printed a configuration that lacks this many models.
     #[error("the configuration was written, but {0} of the models are left out")]
     ModelsLeftOut(usize),
+    /// Applying a file would change the cluster.
+    #[error("the cluster differs from the file")]
+    Drift,
     /// A node stopped because of a fault, or its data cannot be used.
     #[error("{message}")]
     Node { message: String, next: &'static str, exit: u8 },
@@ -147,6 +153,7 @@ impl CliError {
             Self::TimedOut { .. } => "check whether the change was made before you repeat it",
             Self::CutOff { .. } => "try again, or choose another node with --server",
             Self::NotANode { .. } => "--server takes the admin address of a node, by default port 8081",
+            Self::Undecodable(_) => "use the command of the node's release; a change may have been made",
             Self::StillDraining { .. } => {
                 "the drain continues: follow it with quorate node watch, or cancel it with quorate node undrain"
             }
@@ -165,6 +172,7 @@ impl CliError {
             Self::ModelsLeftOut(_) => {
                 "look for `left out` in the report, correct those entries, and import again"
             }
+            Self::Drift => "apply the file, or copy the cluster's values into it",
             Self::Usage(_) => "see --help",
             Self::Config(_) => "correct the file, then run `quorate config validate FILE`",
             Self::Io { .. } | Self::NotReady { .. } | Self::BillCheck(..) => "",
@@ -188,9 +196,10 @@ impl CliError {
             Self::NotReady { .. } => 7,
             Self::DoctorFindings(exit, _) | Self::BillCheck(exit, _) => *exit,
             Self::ModelsLeftOut(_) => 14,
+            Self::Drift => 15,
             Self::Config(_) => 78,
             Self::Node { exit, .. } => *exit,
-            Self::NotANode { .. } | Self::CutOff { .. } | Self::Io { .. } => 1,
+            Self::NotANode { .. } | Self::Undecodable(_) | Self::CutOff { .. } | Self::Io { .. } => 1,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod affected_keys;
 pub(crate) mod budget_calendar_flags;
+pub(crate) mod change_diff;
 pub(crate) mod confirm_plan;
 pub(crate) mod convert_and_describe_budget_limit;
 pub(crate) mod crud_subcommands;

@@ -1,12 +1,12 @@
 //! Changes that a node makes without a caller, because a file on its machine asks for them.
 
-use crate::apply_and_export_endpoints::apply::{ApplyQuery, apply_document};
 use crate::audit_entries::action;
 use crate::auth::caller::Administrator;
+use crate::configuration::apply::{ApplyQuery, apply_document};
 use crate::error::AdminError;
-use crate::request::body::JsonBody;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use futures_util::future::BoxFuture;
+use quorate_catalog::internal::Declaration;
 use quorate_catalog::{ApiKeyText, Change, KeySpec, NewKey, Role, Text};
 use quorate_domain::{LogTime, Secret};
 use serde_json::{Map, Value, json};
@@ -15,6 +15,64 @@ use serde_json::{Map, Value, json};
 const OBJECTS_FILE: &str = "objects-file";
 /// The fewest newer entries at which its entry is repeated. The log holds 500 of the largest kind.
 const RENEWAL_DISTANCE_MIN: usize = 200;
+
+/// The file of `[apply]`.
+#[derive(Clone)]
+pub struct ObjectsFile {
+    /// The name by which the cluster knows the file.
+    pub source: String,
+    /// The body of `POST /apply`.
+    pub objects: Map<String, Value>,
+    /// Whether the objects that it does not list are deleted.
+    pub prune: bool,
+}
+
+impl ObjectsFile {
+    /// Applies the file like [`Admin::apply_objects_file`].
+    #[inline(never)]
+    pub fn apply<'a>(self, admin: &'a Admin, digest: &'a str) -> BoxFuture<'a, Result<Value, AdminError>> {
+        Box::pin(async move {
+            let caller = Administrator::of_node(&**admin.replica()?, "the objects file changed")?;
+            let query = ApplyQuery { prune: self.prune, ..ApplyQuery::default() };
+            let response = apply_document(admin, &caller, self.source, query, self.objects.into()).await?;
+            let applied = action("apply", OBJECTS_FILE, &json!({ "sha256": digest }));
+            admin.commit_note(caller.note([applied]), CONSENSUS_TIMEOUT).await?;
+            Ok(response.warnings.into())
+        })
+    }
+
+    /// Returns whether a key has a secret that the cluster lacks, although it has applied the file.
+    #[inline(never)]
+    pub fn has_new_secret(mut self, admin: &Admin) -> BoxFuture<'_, Result<bool, AdminError>> {
+        let is_new = |key: &Value| {
+            let catalog = admin.replica().ok()?.catalog().read();
+            Some(catalog.key(catalog.identify(key["secret"].as_str()?.trim())?.0).is_none())
+        };
+        let mut keys = self.objects.get("keys").and_then(Value::as_array).into_iter().flatten();
+        if !keys.any(|key| is_new(key) == Some(true)) {
+            return Box::pin(std::future::ready(Ok(false)));
+        }
+        // A key that has expired is never created, so only the plan can tell.
+        self.objects.retain(|table, _| table == "keys");
+        Box::pin(async move {
+            let caller = Administrator::of_node(&**admin.replica()?, "")?;
+            let is_own = |it: &Declaration| it.source == self.source;
+            // Otherwise an older release has applied the file, and the new secret would become a second key.
+            let is_remembered =
+                admin.replica()?.catalog().read().declarations().values().flatten().any(is_own);
+            let query = ApplyQuery { dry_run: true, ..ApplyQuery::default() };
+            let plan = apply_document(admin, &caller, self.source, query, self.objects.into()).await?;
+            let mut of_keys = plan.changes.iter().filter(|it| it.object.starts_with("key "));
+            match of_keys.find(|it| ["create", "rotate"].contains(&it.action.as_str())) {
+                Some(change) if !is_remembered => Err(AdminError::Unsafe(format!(
+                    "{} has a new secret: add the `id` of the key whose secret it replaces to the file",
+                    change.object
+                ))),
+                change => Ok(change.is_some()),
+            }
+        })
+    }
+}
 
 impl Admin {
     /// Applies the objects of a file as `POST /apply` does, and notes the file's digest in the audit log.
@@ -28,30 +86,7 @@ impl Admin {
         digest: &str,
         prune: bool,
     ) -> Result<Value, AdminError> {
-        #[inline(never)]
-        fn boxed<'a>(
-            admin: &'a Admin,
-            objects: Map<String, Value>,
-            digest: &'a str,
-            prune: bool,
-        ) -> BoxFuture<'a, Result<Value, AdminError>> {
-            Box::pin(admin.apply_and_note(objects, digest, prune))
-        }
-        boxed(self, objects, digest, prune).await
-    }
-
-    async fn apply_and_note(
-        &self,
-        objects: Map<String, Value>,
-        digest: &str,
-        prune: bool,
-    ) -> Result<Value, AdminError> {
-        let caller = Administrator::of_node(&**self.replica()?, "the objects file changed")?;
-        let query = ApplyQuery { prune, ..ApplyQuery::default() };
-        let mut response = apply_document(self, &caller, query, JsonBody::from(objects)).await?;
-        let applied = action("apply", OBJECTS_FILE, &json!({ "sha256": digest }));
-        self.commit_note(caller.note([applied]), CONSENSUS_TIMEOUT).await?;
-        Ok(response["warnings"].take())
+        ObjectsFile { source: String::new(), objects, prune }.apply(self, digest).await
     }
 
     /// Returns the digests of the applied files that the audit log still has, with their times, newest first.

@@ -2,20 +2,21 @@
 //!
 //! Start with `routes`, which lists every route with its permission, and with [`Admin`] and its [`router`](Admin::router).
 //!
-//! Imports run from `routes` and `scim` to the handlers (`catalog`, `budgets`, `cluster`, `apply_and_export_endpoints`,
-//! `records`, `jobs`, `alerts`, `bills`, `logins`, `offboard`), then to `raft_commit`, `auth`, `request` and `state`.
+//! Imports run from `routes` and `scim` to the handlers (`catalog`, `budgets`, `cluster`, `configuration`,
+//! `records`, `jobs`, `alerts`, `bills`, `logins`, `offboard`, `undo`), then to `raft_commit`, `auth`, `request` and `state`.
 
 mod alerts;
-mod apply_and_export_endpoints;
 mod audit_entries;
 mod audit_log;
 mod auth;
 mod bills;
+mod blocking;
 mod budgets;
 mod catalog;
 mod changes_by_node;
 mod client_url;
 mod cluster;
+mod configuration;
 mod deprecated_rust_aliases;
 mod error;
 mod health;
@@ -38,23 +39,25 @@ mod raft_commit;
 mod random;
 mod records;
 mod request;
+mod responses;
 mod router;
 mod routes;
 mod scim;
 mod state;
 mod subject_labels;
 pub mod time_zones;
+mod undo;
 
 #[cfg(test)]
 mod tests;
 
 pub use alerts::render::{alert_json, alert_json_in};
-pub use apply_and_export_endpoints::document::Document;
-pub use apply_and_export_endpoints::key_entry::{KeyEntry, ResolvedKey};
 pub use audit_entries::audit_note;
 pub use budgets::parse_definition::{BudgetDefinition, BudgetInput, NewBudget};
 pub use catalog::resolve_provider_definition::{ProviderInput, deserialize_providers};
 pub use client_url::ClientUrl;
+pub use configuration::document::Document;
+pub use configuration::key_entry::{KeyEntry, ResolvedKey};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Wanted, providers};
 pub use error::{AccessError, AdminError};

@@ -6,8 +6,8 @@
 mod plan;
 
 use crate::alerts::soft_budgets;
-use crate::apply_and_export_endpoints::apply::blocking;
 use crate::auth::caller::Administrator;
+use crate::blocking::blocking;
 use crate::budgets::crud as budgets;
 use crate::catalog::find_keys_by_creator::summaries;
 use crate::catalog::revocation_barrier::await_tenants;
@@ -81,7 +81,7 @@ pub(crate) async fn offboard(
     if !dry_run {
         commit(&admin, &caller, &plan.stop).await?;
         // Before the budgets go: a node that has not heard of the revocations would serve the keys without them.
-        response["withdrawn"] = await_tenants(&admin, &[tenant]).await?;
+        response["withdrawn"] = json!(await_tenants(&admin, &[tenant]).await?);
         for (budget, _) in hard {
             budgets::delete(&admin, &caller, budget, Expected::Any).await?;
         }

@@ -5,8 +5,7 @@
 //! A route's doc comment is written for users. It goes into that document, and from there into the manual.
 
 use crate::alerts::{list_and_test as alerts, receivers, soft_budgets};
-use crate::apply_and_export_endpoints::document::ApplyRequest;
-use crate::apply_and_export_endpoints::{apply, export};
+use crate::audit_log::AuditEntry;
 use crate::bills::list_and_check as bills;
 use crate::budgets::parse_definition::{BudgetInput, BudgetUpdate};
 use crate::budgets::{crud as budgets, expire_session, explain_balance, increase, resolve_in_doubt};
@@ -22,17 +21,20 @@ use crate::cluster::{
     format_upgrade as upgrade, init_and_join, join_tokens, list_nodes, membership_history, node_actions,
     node_diagnostics, status, transfer_leader,
 };
+use crate::configuration::document::ApplyRequest;
+use crate::configuration::responses::{Applied, FileDifferences, ManagedFields};
+use crate::configuration::{apply, export, managed_fields, node_file};
 use crate::learning::endpoints as learning;
 use crate::learning::report::LearningReport;
 use crate::log_filter::{self, LogFilter};
 use crate::logins::{accounts, invitations, sessions, single_sign_on as sso};
 use crate::node_traits::provider_test::ProviderTest;
-use crate::openapi::document::{self, Operation};
+use crate::openapi::document::{self, File, Operation};
 use crate::openapi::parameters::Parameters;
-use crate::openapi::response_schemas::*;
 use crate::records::{reconcile, requests, spend};
+use crate::responses::*;
 use crate::state::Admin;
-use crate::{audit_log, jobs, offboard, playground, provider_health};
+use crate::{audit_log, jobs, offboard, playground, provider_health, undo};
 use axum::extract::DefaultBodyLimit;
 use axum::handler::Handler;
 use axum::response::IntoResponse;
@@ -294,9 +296,13 @@ pub(crate) static ROUTES: &[Row] = routes! {
     /// The node waits up to 10 seconds. It allows each scope 20 tests a minute.
     WriteTenants  post   "/receivers/{name}/test", "Send a test alert to a receiver":
         receivers::test, [] () => 200 Deliveries;
-    /// Lists the newest first, 100 by default.
+    /// Lists the newest first, 100 by default. `irreversible` says why an entry can never be undone.
     ReadCluster   get    "/audit", "List the audit log":
         audit_log::list, [Paged, ByChange] () => 200 List<AuditEntry>;
+    /// It needs the rights of the opposite change. With `dry_run`, it only returns the preview. See
+    /// `docs/audit.md#undo-a-change`.
+    WriteKeys     post   "/audit/{id}/undo", "Undo the change of an entry":
+        undo::undo, [] undo::UndoRequest => 200 undo::Undone;
     /// The request is served as a chat completion on the client port would be. With `request.stream`, a
     /// successful response is the event stream itself, with its `x-request-id` and `x-quorate-*` headers.
     ReadUsage     post   "/playground", "Send a chat request with a client key":
@@ -378,12 +384,20 @@ pub(crate) static ROUTES: &[Row] = routes! {
     Configure     post   "/mcp-servers/{name}/logout", "Delete a user's login at a server":
         mcp_tools::log_out, [] mcp_tools::McpLogout => 204 ();
     /// A key's `secret` is the key itself. `spent` maps subjects or hashes to the dollars that their budgets
-    /// have used at least. `keep_existing` is for a repeated import. Returns `changes` and `warnings`.
+    /// have used at least. `keep_existing` is for a repeated import. Returns `changes`, `warnings` and `drift`.
+    /// `X-Quorate-Source` is the URL-encoded name of the file, whose fields the cluster remembers. Without it, each
+    /// object is replaced. See `docs/apply.md`.
     Configure     post   "/apply", "Write many objects at once":
         apply::apply, [Apply] ApplyRequest => 200 Applied;
     /// The result is a body for `/apply`.
     ReadCluster   get    "/export", "Read the configuration as one document":
         export::export, [Read] () => 200 ApplyRequest;
+    /// `object` is named as in the audit log, such as `team search` or `key 17`, but a budget as `budget ID`.
+    ReadUsage     get    "/managed-fields", "List the files that set an object's fields":
+        managed_fields::show, [Read, OfObject] () => 200 ManagedFields;
+    /// Lists only the nodes whose files differ. A node that does not respond within a second is in `silent_nodes`.
+    ReadCluster   get    "/file-differences", "Compare each node's file with the cluster":
+        node_file::differences, [Read] () => 200 FileDifferences;
     ReadCluster   get    "/vendors", "List vendors":
         vendors::list, [Paged] () => 200 List<Vendor>;
     /// These models of the built-in catalogue need only their name. Prices are dollars per million tokens.

@@ -9,6 +9,8 @@ use crate::node_traits::cluster_setup::Setup;
 use crate::node_traits::encryption::PeerKeys;
 use crate::node_traits::log_level::LogLevel;
 use crate::node_traits::proxy_state::RequestPath;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use quorate_catalog::Keyring;
 use quorate_domain::Clock;
 use quorate_gateway_funds::Funds;
@@ -22,6 +24,10 @@ use std::time::Duration;
 /// The timeout of one proposal or read barrier. It outlasts an election, so that a change requested during
 /// one still succeeds.
 pub(crate) const CONSENSUS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Returns the path of this node's file, and its differences from the cluster.
+type FileComparison =
+    Arc<dyn for<'a> Fn(&'a Admin) -> BoxFuture<'a, Result<(String, Vec<String>), AdminError>> + Send + Sync>;
 
 /// The shared state of the admin API.
 pub struct Admin {
@@ -40,6 +46,7 @@ pub struct Admin {
     pub(crate) peer_keys: OnceLock<Arc<dyn PeerKeys>>,
     pub(crate) login_limit: LoginLimit,
     pub(crate) client_url: OnceLock<ClientUrl>,
+    pub(crate) file_comparison: Mutex<Option<FileComparison>>,
 }
 
 /// A node's identity provider and encryption keys.
@@ -97,6 +104,7 @@ impl Admin {
             peer_keys: OnceLock::new(),
             login_limit: LoginLimit::default(),
             client_url: OnceLock::new(),
+            file_comparison: Mutex::default(),
         }
     }
 

@@ -3,7 +3,7 @@
 use quorate_domain::ClusterId;
 use std::path::PathBuf;
 
-/// The error for objects in the configuration file that conflict with a later change in the cluster.
+/// The error for objects in the configuration file that the cluster rejects.
 #[derive(Debug, thiserror::Error)]
 #[error("the configuration file cannot be applied: {0}")]
 pub(crate) struct InitialStateRejected(pub(crate) String);

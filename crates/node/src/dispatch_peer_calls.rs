@@ -4,6 +4,7 @@ use crate::bootstrap_secret_and_encryption::encryption_key_check_and_scrub::{Enc
 use quorate_cache::{Cache, is_cache_message};
 use quorate_consensus::Replica;
 use quorate_gateway::admin::Admin;
+use quorate_gateway::admin::internal::{FILE_DIFFERENCES_REQUEST, own_differences};
 use quorate_records::ClusterRecords;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use std::sync::Arc;
 enum PeerCall {
     EncryptionKeys,
     ProviderHealth,
+    FileDifferences,
     Cache(Vec<u8>),
     Records(Vec<u8>),
 }
@@ -22,6 +24,7 @@ impl PeerCall {
         match message.as_slice() {
             KEYS_REQUEST => Self::EncryptionKeys,
             Admin::PROVIDER_HEALTH_REQUEST => Self::ProviderHealth,
+            FILE_DIFFERENCES_REQUEST => Self::FileDifferences,
             bytes if is_cache_message(bytes) => Self::Cache(message),
             _ => Self::Records(message),
         }
@@ -46,6 +49,12 @@ pub(crate) fn serve(
         }
         PeerCall::ProviderHealth => {
             Some(Box::pin(std::future::ready(admin.upgrade()?.provider_health_reply())))
+        }
+        PeerCall::FileDifferences => {
+            let admin = admin.upgrade()?;
+            Some(Box::pin(
+                async move { serde_json::to_vec(&own_differences(&admin).await).unwrap_or_default() },
+            ))
         }
         PeerCall::Cache(message) => {
             let cache = cache.upgrade()?;

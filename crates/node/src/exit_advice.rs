@@ -123,7 +123,7 @@ pub fn next_step(error: &anyhow::Error) -> &'static str {
         return step;
     }
     if error.is::<InitialStateRejected>() {
-        return "the file conflicts with a later change in the cluster: correct one of them";
+        return "the new cluster cannot store that: correct the file, and start again";
     }
     if error.is::<SeedsOfOtherCluster>() {
         return "give the node its own data directory or an empty one, or correct cluster.seeds";

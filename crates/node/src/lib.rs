@@ -3,6 +3,7 @@
 //!
 //! This crate makes no decisions about requests or budgets. Start reading at [`serve`].
 
+mod atomic_file;
 mod auto_join;
 mod background;
 mod bootstrap;
@@ -26,6 +27,7 @@ mod logging;
 mod offline_recovery;
 mod recover_admin_key;
 mod response_cache_wiring;
+mod seen_objects;
 mod tasks;
 mod wallet_tally_file;
 

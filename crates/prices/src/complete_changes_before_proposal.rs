@@ -9,7 +9,7 @@ use quorate_catalog::{
     RequiredField,
 };
 use quorate_domain::{LogTime, Name, PicoUsdPerToken};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The error for a model that cannot be completed.
@@ -124,6 +124,17 @@ fn attach(
     let mut spec = with_completion(spec, completion, provider)?;
     fit_to_level(&mut spec, level);
     Ok(spec)
+}
+
+/// Removes what [`prepare`] has set for its vendor from a rendered model, unless the operator has `written` it too.
+/// Another vendor might ignore that output limit.
+pub fn remove_vendor_settings(catalog: &Catalog, model: &mut Value, written: &Value) {
+    const FIELD: &str = "output_limit_parameter";
+    let provider = model["provider"].as_str().and_then(|name| catalog.provider(name));
+    let is_implied = provider.is_some_and(|it| Seller::of(&it.spec).wants_max_completion_tokens());
+    if is_implied && model[FIELD] == "max_completion_tokens" && written.get(FIELD).is_none() {
+        crate::json::remove(model, FIELD);
+    }
 }
 
 /// Removes the entry from a model that can do without it, if a cluster at this level cannot store it.

@@ -1,6 +1,7 @@
 //! `quorate doctor`: checks a machine and a cluster for problems, and suggests fixes.
 
 mod cluster_checks;
+mod file_checks;
 mod findings;
 mod machine_checks;
 

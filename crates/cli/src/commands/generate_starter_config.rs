@@ -92,7 +92,7 @@ impl InitOptions {
         });
         let budgets = toml::Value::from(self.budget.clone());
         Ok(format!(
-            "{text}\n# Each start creates those of these objects that are missing. To change one: quorate apply {FILE}\n{}\n\
+            "{text}\n# On a single node, edits of these objects take effect at a restart. In a cluster: quorate apply {FILE}\n{}\n\
              [[keys]]\nlabel = \"first\"\nsecret = \"${{file:{DATA_DIR}/{KEY_FILE}}}\"\nbudgets = {budgets}  # such as [\"$50/month\", \"60 rpm\"]\n",
             providers()?
         ))
@@ -126,8 +126,8 @@ fn providers() -> Result<String, CliError> {
 
 /// Fails if `settings` differ from those of the first start, and otherwise saves them.
 ///
-/// A restart changes no stored object. It would therefore ignore a new limit, and send a new server's key to
-/// the old server.
+/// A restart in a cluster, or after an upgrade, changes no stored object. It would therefore ignore a new limit,
+/// and send a new server's key to the old server.
 fn check_unchanged(name: &str, settings: &str) -> Result<(), CliError> {
     let path = Path::new(DATA_DIR).join(format!("first-{name}"));
     let has_started = Path::new(DATA_DIR).join("admin-token").exists();

@@ -85,7 +85,7 @@ pub(crate) const fn unit_name(unit: Unit) -> &'static str {
 }
 
 /// Returns the name of a budget's window, or `None` for a rate limit.
-pub(super) const fn window_name(kind: &Kind) -> Option<&'static str> {
+pub(crate) const fn window_name(kind: &Kind) -> Option<&'static str> {
     match kind {
         Kind::Lifetime => Some("lifetime"),
         Kind::Fixed(period) => Some(period_name(*period)),
@@ -95,7 +95,7 @@ pub(super) const fn window_name(kind: &Kind) -> Option<&'static str> {
 }
 
 /// Returns the name of a rate limit's refill period, or `None` for other budgets.
-pub(super) fn bucket_name(kind: &Kind) -> Option<&'static str> {
+pub(crate) fn bucket_name(kind: &Kind) -> Option<&'static str> {
     kind.refill().map(refill_name)
 }
 
@@ -108,7 +108,7 @@ const fn refill_name(refill: Refill) -> &'static str {
     }
 }
 
-pub(super) const fn reserve_name(reserve: Reserve) -> &'static str {
+pub(crate) const fn reserve_name(reserve: Reserve) -> &'static str {
     match reserve {
         Reserve::Bound => "bound",
         Reserve::Estimate => "estimate",

@@ -54,7 +54,7 @@ impl WindowInput<'_> {
 }
 
 /// Returns the calendar of a windowed budget, or `None` for a lifetime budget or a rate limit.
-pub(super) fn calendar(kind: &Kind) -> Option<Calendar> {
+pub(crate) fn calendar(kind: &Kind) -> Option<Calendar> {
     match kind {
         Kind::Lifetime | Kind::Bucket(_) => None,
         Kind::Fixed(period) => Some(Calendar::new(*period, ZoneName::utc(), Weekday::Monday)),

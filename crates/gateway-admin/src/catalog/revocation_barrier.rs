@@ -1,24 +1,24 @@
 //! Waits until a key's revocation or rotation has taken effect on all nodes.
 
 use crate::error::AdminError;
+use crate::responses::Withdrawn;
 use crate::state::Admin;
 use quorate_domain::{KeyId, LogTime, Subject};
 use quorate_gateway_replica::Unavailable;
 use quorate_lease::RevocationStatus;
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Waits until no node accepts the key's old secret, and returns the response's `withdrawn` field.
 ///
 /// If the key works without a quorum, the result lists the nodes that may still accept it. This node must
 /// already have applied the revocation or rotation.
-pub(super) async fn await_revocation(admin: &Admin, id: KeyId) -> Result<Value, AdminError> {
+pub(crate) async fn await_revocation(admin: &Admin, id: KeyId) -> Result<Withdrawn, AdminError> {
     let key = admin.replica()?.catalog().read().key(id);
     await_all_nodes(admin, key.filter(|key| key.may_serve_without_quorum()).map(|key| key.created_at)).await
 }
 
 /// The same for all keys and logins of some organisations, teams and users.
-pub(crate) async fn await_tenants(admin: &Admin, tenants: &[Subject]) -> Result<Value, AdminError> {
+pub(crate) async fn await_tenants(admin: &Admin, tenants: &[Subject]) -> Result<Withdrawn, AdminError> {
     let oldest = {
         let catalog = admin.replica()?.catalog().read();
         let keys = catalog.keys().values().filter(|key| key.may_serve_without_quorum());
@@ -33,7 +33,7 @@ pub(crate) async fn await_tenants(admin: &Admin, tenants: &[Subject]) -> Result<
 pub(crate) async fn await_all_nodes(
     admin: &Admin,
     without_quorum_since: Option<LogTime>,
-) -> Result<Value, AdminError> {
+) -> Result<Withdrawn, AdminError> {
     let since = admin.clock.mono();
     let replica = admin.replica()?;
     let standing = replica.everywhere(since).await;
@@ -48,10 +48,14 @@ pub(crate) async fn await_all_nodes(
     if let Some(since) = without_quorum_since {
         silent.extend(replica.membership().read().removed_undrained(since));
     }
-    let how = match without_quorum_since {
+    let by = match without_quorum_since {
         Some(_) if !silent.is_empty() => "may_go_on",
         Some(_) | None if is_acknowledged => "acknowledged",
         Some(_) | None => "waited_out",
     };
-    Ok(json!({ "by": how, "waited_ms": waited_ms, "silent_nodes": silent }))
+    Ok(Withdrawn {
+        by: by.to_owned(),
+        waited_ms,
+        silent_nodes: silent.iter().map(|node| node.get()).collect(),
+    })
 }

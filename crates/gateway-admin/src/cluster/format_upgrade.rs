@@ -1,10 +1,10 @@
 //! The cluster's format level: `GET /upgrade` and `POST /upgrade/finalize` (docs/adr/0025-levels.md).
 
 use super::affected_keys;
-use crate::apply_and_export_endpoints::apply::blocking;
 use crate::audit_entries::action;
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::ConsistentReader;
+use crate::blocking::blocking;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::state::Admin;

@@ -79,7 +79,7 @@ pub(crate) async fn set(
     let catalog = lock.read();
     let mut shown = to_json(&catalog, &user, catalog.access().accounts.get(&user).ok_or_else(missing)?);
     if active == Some(false) {
-        (shown["withdrawn"], shown["other_users"]) = (withdrawn, json!(others));
+        (shown["withdrawn"], shown["other_users"]) = (json!(withdrawn), json!(others));
         let created = CreatedKeys::of(&catalog, &as_creators(&catalog, &users), admin.clock.wall());
         created.fields().into_iter().for_each(|(name, keys)| shown[name] = keys);
     }

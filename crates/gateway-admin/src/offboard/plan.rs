@@ -1,11 +1,12 @@
 //! Plans an offboarding by trying it on a copy of the catalogue, so that one which would fail changes nothing. Pure.
 
-use crate::apply_and_export_endpoints::plan_catalog::apply;
 use crate::catalog::find_keys_by_creator::CreatedKeys;
+use crate::configuration::plan::try_changes;
 use crate::error::AdminError;
 use crate::logins::match_users_to_scim_profile::other_users;
 use crate::open_jobs::OpenJobs;
 use quorate_access::{Rights, Scope};
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::{
     AccessChange, ApiKey, Catalog, Change, Expected, OrganisationSpec, Owner, TeamSpec, UserSpec,
 };
@@ -75,7 +76,8 @@ impl Plan {
             [&plan.disable, &plan.stop, &plan.delete].into_iter().flat_map(|it| it.chunks(CHANGES_PER_ENTRY))
         {
             batch.iter().try_for_each(|change| rights.check_change(&catalog, change))?;
-            apply(&mut catalog, batch.to_vec(), now).map_err(AdminError::Catalog)?;
+            try_changes(&mut catalog, batch.to_vec(), ExtraChanges::default(), now)
+                .map_err(AdminError::Catalog)?;
         }
         plan.cancelled_jobs = jobs.take_orphans(&catalog);
         jobs.0.retain(|(.., it)| it.record.key.is_some_and(|key| plan.own_keys.contains(&KeyId::new(key))));

@@ -18,6 +18,7 @@ pub(crate) enum Parameters {
     ByUserAndLabel,
     Spent,
     ByChange,
+    OfObject,
     HealthBy,
     Records,
     ByRecord,
@@ -54,6 +55,11 @@ impl Parameters {
             Self::ByUserAndLabel => vec![text("user"), text("label")],
             Self::Spent => vec![text("spent")],
             Self::ByChange => vec![text("object"), text("actor")],
+            Self::OfObject => {
+                vec![
+                    json!({ "name": "object", "in": "query", "required": true, "schema": { "type": "string" } }),
+                ]
+            }
             Self::HealthBy => vec![choice("by", &["model", "provider"])],
             Self::Records => {
                 vec![number("timeout_ms", 100, 10_000), choice("source", &["nodes", "clickhouse"])]
@@ -63,7 +69,10 @@ impl Parameters {
                 .map(|field| text(&field.to_string()))
                 .chain(["response_id", "from", "to", "period", "time_zone", "week_starts"].map(text))
                 .collect(),
-            Self::Apply => vec![flag("dry_run"), flag("prune"), flag("revoke_keys"), flag("keep_existing")],
+            Self::Apply => {
+                let flags = ["dry_run", "prune", "revoke_keys", "keep_existing", "replace"].map(flag);
+                flags.into_iter().chain([text("X-Quorate-Source")]).collect()
+            }
             Self::Scan => vec![number("scan_ms", 0, 10_000)],
             Self::Bodies => vec![flag("bodies")],
             Self::Report => vec![

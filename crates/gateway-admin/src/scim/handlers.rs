@@ -23,7 +23,7 @@ use http::{HeaderValue, StatusCode};
 use quorate_catalog::{AccessChange, Change, Rejection, Role};
 use quorate_domain::{Name, Subject};
 use quorate_identity::Settings;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -244,9 +244,9 @@ impl Call {
             await_tenants(&self.admin, &Vec::from_iter(users.iter().cloned().map(Subject::User))).await?;
         let detail = format!(
             "the unreachable nodes {} may still accept a key of this user; for a removed one, run `quorate node confirm-off`",
-            withdrawn["silent_nodes"]
+            json!(withdrawn.silent_nodes)
         );
-        if withdrawn["by"] == "may_go_on" {
+        if withdrawn.may_go_on() {
             Err(ScimError::new(StatusCode::SERVICE_UNAVAILABLE, detail))
         } else {
             Ok(self.not_reached(user, &users)?)

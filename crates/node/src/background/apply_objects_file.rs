@@ -1,11 +1,13 @@
 //! Applies the file of `[apply]` whenever it changes. Only the leader does, because the nodes' copies of a
 //! ConfigMap change at different times.
 
-use crate::{ApplySettings, ConfigFile};
+use crate::{ApplySettings, ConfigFile, resolve};
+use anyhow::anyhow;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use quorate_domain::{LogTime, Span};
+use quorate_domain::{LogTime, Secret, Span};
 use quorate_gateway::admin::Admin;
+use quorate_gateway::admin::internal::{ObjectsFile, source_of};
 use quorate_gateway::replica::Replica;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -36,7 +38,7 @@ pub(crate) async fn run(
         tokio::time::sleep(POLL_INTERVAL).await;
         let is_leader = replica.status().leader == Some(replica.node());
         let result = if is_leader {
-            apply_if_changed(&settings, &admin, &mut handled).await
+            apply_if_changed(&settings, &admin, &mut handled).await.map_err(|error| error.to_string())
         } else {
             handled = None;
             Ok(())
@@ -52,31 +54,49 @@ pub(crate) async fn run(
     }
 }
 
-/// `handled` is the digest and the modification time of the file that this leader has last dealt with.
+/// The file that this leader has last dealt with.
+struct Handled {
+    /// Its digest and modification time.
+    version: (String, LogTime),
+    /// The reference of each key's secret, with its value then.
+    secrets: Vec<(String, Option<Secret<String>>)>,
+}
+
 async fn apply_if_changed(
     settings: &ApplySettings,
     admin: &Admin,
-    handled: &mut Option<(String, LogTime)>,
-) -> Result<(), String> {
-    let version = version(settings).map_err(|error| error.to_string())?;
-    if handled.as_ref() == Some(&version) {
-        return admin.renew_objects_file_entry().await.map_err(|error| error.to_string());
+    handled: &mut Option<Handled>,
+) -> anyhow::Result<()> {
+    let version = version(settings)?;
+    let is_current = |it: &Handled| {
+        it.version == version && it.secrets.iter().all(|(reference, value)| resolve(reference).ok() == *value)
+    };
+    if handled.as_ref().is_some_and(is_current) {
+        return Ok(admin.renew_objects_file_entry().await?);
     }
-    let applied = admin.applied_objects_files().await.map_err(|error| error.to_string())?;
-    let was_replaced = handled.as_ref().is_some_and(|(digest, _)| *digest != version.0);
-    if is_new(&version, &applied, was_replaced) {
-        let objects = ConfigFile::read(&settings.file).and_then(|file| file.objects());
-        let Value::Object(objects) = objects.map_err(|error| error.to_string())? else { return Ok(()) };
-        let done = Box::pin(admin.apply_objects_file(objects, &version.0, settings.prune)).await;
-        let warnings = done.map_err(|error| error.to_string())?;
-        tracing::info!(sha256 = version.0, %warnings, "applied the objects file");
-    } else if applied[0].0 != version.0 {
+    let applied = admin.applied_objects_files().await?;
+    let was_replaced = handled.as_ref().is_some_and(|it| it.version.0 != version.0);
+    let (is_new, mut secrets) = (is_new(&version, &applied, was_replaced), Vec::new());
+    if is_new || applied[0].0 == version.0 {
+        let text = ConfigFile::read(&settings.file)?;
+        let keys = text.tables().get("keys").and_then(Value::as_array).into_iter().flatten();
+        secrets.extend(
+            keys.filter_map(|key| key["secret"].as_str()).map(|it| (it.to_owned(), resolve(it).ok())),
+        );
+        let objects = serde_json::from_value(text.objects()?)?;
+        let file = ObjectsFile { source: source_of(&settings.file), objects, prune: settings.prune };
+        if is_new || file.clone().has_new_secret(admin).await? {
+            let warnings =
+                file.apply(admin, &version.0).await.map_err(|it| anyhow!(text.locate(&it.to_string())))?;
+            tracing::info!(sha256 = version.0, %warnings, "applied the objects file");
+        }
+    } else {
         tracing::warn!(
             sha256 = version.0,
             "the objects file is an earlier version: touch it to apply it again"
         );
     }
-    *handled = Some(version);
+    *handled = Some(Handled { version, secrets });
     Ok(())
 }
 

@@ -1,15 +1,15 @@
 //! Keeps the prompt overheads that the node has learned in a file, so that a restart does not repeat their overruns.
 
+use crate::atomic_file;
 use anyhow::Result;
 use quorate_gateway::Proxy;
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Write};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 const FILE: &str = "prompt-overheads.json";
-const TEMPORARY_FILE: &str = "prompt-overheads.json.new";
 /// The most that is read. It holds about a hundred thousand overheads.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
@@ -37,17 +37,10 @@ pub(crate) async fn run(proxy: Arc<Proxy>, data_dir: PathBuf, stop: Cancellation
             () = stop.cancelled() => return Ok(()),
         };
         let data_dir = data_dir.clone();
-        if let Err(error) = tokio::task::spawn_blocking(move || write(&data_dir, &overheads)).await? {
+        if let Err(error) =
+            tokio::task::spawn_blocking(move || atomic_file::replace(&data_dir, FILE, &overheads)).await?
+        {
             tracing::warn!(%error, "cannot save the learned prompt overheads");
         }
     }
-}
-
-/// Replaces the file atomically, so that a power failure cannot leave part of it.
-fn write(data_dir: &Path, overheads: &[u8]) -> io::Result<()> {
-    let temporary = data_dir.join(TEMPORARY_FILE);
-    let mut file = File::create(&temporary)?;
-    file.write_all(overheads)?;
-    file.sync_all()?;
-    fs::rename(&temporary, data_dir.join(FILE))
 }

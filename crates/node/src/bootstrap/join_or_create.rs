@@ -2,7 +2,7 @@
 //! operator.
 
 use crate::auto_join::find_cluster::ClusterSearch;
-use crate::bootstrap::seed_admin_key_and_objects::Founder;
+use crate::bootstrap::founding::Founder;
 use crate::bootstrap::setup_call_channel::{SetupCall, SetupCalls};
 use crate::bootstrap_errors::TokenFileError;
 use crate::bootstrap_secret_and_encryption::bootstrap_secret;

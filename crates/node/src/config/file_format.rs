@@ -84,8 +84,8 @@ pub struct Config {
     /// The guardrails that the cluster begins with. See `docs/guardrails.md`. A key that belongs to another
     /// kind of guardrail is an error.
     pub guardrails: Vec<GuardrailSpec>,
-    /// The prompt templates that the cluster begins with. See `docs/prompts.md`. A node's file creates a
-    /// template only if it is missing, whereas `quorate apply` adds a version.
+    /// The prompt templates that the cluster begins with. See `docs/prompts.md`. A changed template
+    /// becomes a new version.
     pub prompts: Vec<PromptDraft>,
     /// The alert receivers that the cluster begins with. See `docs/alerts.md`.
     pub receivers: Vec<ReceiverSpec>,

@@ -5,8 +5,9 @@ use crate::config::node_options::NodeOptions;
 use crate::config::{expand_route_patterns, secret_reference};
 use crate::{Config, ConfigError, Settings};
 use quorate_catalog::internal::{ListedOptions, Options, option_names};
+use quorate_gateway::admin::AdminError;
+use quorate_gateway::admin::internal::NodeFile;
 use quorate_input::{Document, Problem, find_problems, normalize};
-use serde::de::Error as _;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -42,6 +43,7 @@ pub fn is_applied(table: &str) -> bool {
 /// checked.
 pub struct ConfigFile {
     path: PathBuf,
+    is_on_disk: bool,
     document: Document,
     tables: Map<String, Value>,
     /// Maps the path of each object in `tables`, such as `routes[7]`, to its path in the file.
@@ -67,7 +69,7 @@ impl ConfigFile {
     /// # Errors
     /// The file cannot be read or parsed.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
-        Self::new(path, Document::read(path))
+        Ok(Self { is_on_disk: true, ..Self::new(path, Document::read(path))? })
     }
 
     /// Builds a file from the result of parsing. `path` is only used in messages.
@@ -88,7 +90,15 @@ impl ConfigFile {
         let problems = normalize(&mut value, schemars::schema_for!(Config).as_value());
         let Value::Object(written) = value else { return Err(failed("it must be a table of settings")) };
         let (tables, file_paths, lacks_objects) = Default::default();
-        let mut file = Self { path: path.to_owned(), document, tables, file_paths, lacks_objects, problems };
+        let mut file = Self {
+            path: path.to_owned(),
+            is_on_disk: false,
+            document,
+            tables,
+            file_paths,
+            lacks_objects,
+            problems,
+        };
         for (name, value) in &written {
             match value.as_array().filter(|_| OBJECT_TABLES.contains(&name.as_str())) {
                 Some(items) if name == "routes" => {
@@ -152,10 +162,10 @@ impl ConfigFile {
     /// for it. Use [`Self::settings_and_options`] for such a file.
     pub fn settings(&self) -> Result<Settings, ConfigError> {
         let (settings, options) = self.settings_and_options()?;
-        let problem = match options.is_empty() {
-            true if options.node == NodeOptions::default() => return Ok(settings),
-            true => NODE_OPTIONS_WOULD_BE_LOST,
-            false => OPTIONS_WOULD_BE_LOST,
+        let problem = match take_object_options(&mut self.tables.clone().into()) {
+            true => OPTIONS_WOULD_BE_LOST,
+            false if options.node == NodeOptions::default() => return Ok(settings),
+            false => NODE_OPTIONS_WOULD_BE_LOST,
         };
         Err(ConfigError { path: self.path.clone(), problems: vec![problem.to_owned()] })
     }
@@ -165,8 +175,7 @@ impl ConfigFile {
     /// # Errors
     /// Every problem in the file.
     pub fn settings_and_options(&self) -> Result<(Settings, InitialOptions), ConfigError> {
-        let config = self.config().map_err(|error| vec![error.to_string()]);
-        let mut more = match config.and_then(|(config, options)| Ok((Settings::check(config)?, options))) {
+        let mut more = match self.check() {
             Ok(settings) if self.problems.is_empty() => return Ok(settings),
             checked => checked.err().unwrap_or_default(),
         };
@@ -180,15 +189,16 @@ impl ConfigFile {
         Err(self.error(&more))
     }
 
-    fn config(&self) -> serde_json::Result<(Config, InitialOptions)> {
+    fn check(&self) -> Result<(Settings, InitialOptions), Vec<String>> {
         let mut tables = Value::from(self.tables.clone());
-        let cluster = serde_json::from_value(Options::take(&mut tables))?;
-        let listed = serde_json::from_value(ListedOptions::take(&mut tables))?;
-        let node = serde_json::from_value(NodeOptions::take(&mut tables))?;
-        let config = serde_json::from_value(tables)?;
-        let options =
-            InitialOptions::new(&config, node, cluster, listed).map_err(serde_json::Error::custom)?;
-        Ok((config, options))
+        take_object_options(&mut tables);
+        let malformed = |error: serde_json::Error| vec![error.to_string()];
+        let node = serde_json::from_value(NodeOptions::take(&mut tables)).map_err(malformed)?;
+        let settings = Settings::check(serde_json::from_value(tables).map_err(malformed)?)?;
+        let file = NodeFile::new(&self.path, self.resolve_objects()?).map_err(|error| {
+            vec![if let AdminError::Body(problem) = error { problem } else { error.to_string() }]
+        })?;
+        Ok((settings, InitialOptions { node, file: Some(file), can_reload: self.is_on_disk }))
     }
 
     /// Returns the body of `POST /apply`, with the secrets of keys resolved.
@@ -196,18 +206,42 @@ impl ConfigFile {
     /// # Errors
     /// A value has a wrong shape, or a secret cannot be found.
     pub fn objects(&self) -> Result<Value, ConfigError> {
+        match self.resolve_objects() {
+            Ok(objects) if self.problems.is_empty() => Ok(objects),
+            resolved => Err(self.error(&resolved.err().unwrap_or_default())),
+        }
+    }
+
+    /// Adds the line to a cluster's message about an entry, which it names by its path or as `KIND NAME`. This
+    /// method is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn locate(&self, message: &str) -> String {
+        let words: Vec<_> = message.split(' ').map(|word| word.trim_end_matches([':', ','])).collect();
+        let by_path = words.iter().find_map(|word| self.file_paths.get(word.split('.').next()?));
+        let by_name = |pair: &[&str]| {
+            let table = format!("{}s", pair[0].replace('-', "_"));
+            let at = self.tables.get(&table)?.as_array()?.iter().position(|it| it["name"] == pair[1])?;
+            self.file_paths.get(&format!("{table}[{at}]"))
+        };
+        let path = by_path.or_else(|| words.windows(2).find_map(by_name));
+        let line = path.and_then(|path| self.document.line_of(path));
+        line.map_or_else(|| message.to_owned(), |line| format!("line {line}: {message}"))
+    }
+
+    fn resolve_objects(&self) -> Result<Value, Vec<String>> {
         let mut objects: Value =
             self.tables.clone().into_iter().filter(|(name, _)| is_applied(name)).collect();
         let mut more = Vec::new();
         let keys = objects.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten();
         for (index, key) in keys.enumerate() {
-            match key["secret"].as_str().map(secret_reference::resolve) {
+            match key["secret"].as_str().filter(|it| !it.is_empty()).map(secret_reference::resolve) {
                 Some(Ok(secret)) => key["secret"] = json!(secret.expose()),
                 Some(Err(cause)) => more.push(format!("keys[{index}].secret: {cause}")),
                 None => {}
             }
         }
-        if self.problems.is_empty() && more.is_empty() { Ok(objects) } else { Err(self.error(&more)) }
+        if more.is_empty() { Ok(objects) } else { Err(more) }
     }
 
     /// Combines the file's problems with `more`, sorted by line. Each item of `more` has the form `PATH:
@@ -227,4 +261,17 @@ impl ConfigFile {
         };
         ConfigError { path: self.path.clone(), problems: all.iter().map(render).collect() }
     }
+}
+
+/// Removes the options of the cluster and of all objects, and returns whether any was set.
+fn take_object_options(tables: &mut Value) -> bool {
+    fn is_set(value: &Value) -> bool {
+        match value {
+            Value::Null => false,
+            Value::Array(items) => items.iter().any(is_set),
+            Value::Object(fields) => fields.values().any(is_set),
+            Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
+        }
+    }
+    [Options::take(tables), ListedOptions::take(tables)].iter().any(is_set)
 }

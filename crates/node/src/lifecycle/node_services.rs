@@ -4,13 +4,14 @@ use super::open_listeners::spawn_server;
 use crate::auto_join::find_cluster::ClusterSearch;
 use crate::auto_join::set_aside_data_dir;
 use crate::background::alert_sender::Sender;
+use crate::background::own_file::OwnFile;
 use crate::background::remove_absent_pods;
 use crate::background::save_cache_calibrations::CalibrationFiles;
 use crate::background::start_request_records::RunningRecords;
 use crate::background::{
     apply_objects_file, check_and_deliver_alerts, check_bills_daily, log_time_ticker, save_prompt_overheads,
 };
-use crate::bootstrap::seed_admin_key_and_objects::ClusterInit;
+use crate::bootstrap::founding::{ClusterInit, Founder};
 use crate::bootstrap_secret_and_encryption::encryption_key_check_and_scrub::Encryption;
 use crate::config::initial_options::InitialOptions;
 use crate::data_dir_guards::copy_detection::DirLocation;
@@ -20,6 +21,7 @@ use crate::tasks::{OnEnd, Tasks};
 use crate::wallet_tally_file::TallyFile;
 use crate::{Settings, environment, recover_admin_key};
 use anyhow::{Context, Result};
+use futures_util::TryFutureExt;
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_cache::Cache;
 use quorate_consensus::{Journal, Replica, Runner};
@@ -33,11 +35,16 @@ use quorate_identity::{ClientTokens, Issuer};
 use quorate_upstream::{Credentials, PoolSettings, Upstream};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::signal::unix::Signal;
+use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 /// The timeout for returning grants, which takes a few log entries. Without a quorum it cannot finish, and
 /// the journal settles the grants instead.
 pub(super) const RETURN_GRANTS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a restarted single node waits for the edits of its file before it serves.
+const EDITS_WAIT: Duration = Duration::from_secs(10);
 
 /// Starts the task that runs the replica.
 ///
@@ -165,17 +172,65 @@ impl Node {
         }
     }
 
-    pub(super) fn cluster_init(&self, replica: &Arc<dyn GatewayReplica>, cluster: ClusterId) -> ClusterInit {
-        ClusterInit {
+    /// Completes the founding of the cluster, and starts to follow the objects in the node's file.
+    ///
+    /// A new founder and a single node return once the objects are stored, so that no request meets an old limit or
+    /// secret. Only a new founder fails if they are rejected.
+    pub(super) fn load_objects(
+        &self,
+        replica: &Arc<dyn GatewayReplica>,
+        founder: Option<Founder>,
+        is_new: bool,
+        hangups: Option<Signal>,
+        tasks: &mut Tasks,
+    ) -> impl Future<Output = Result<()>> + use<> {
+        let (cluster, data_dir) = (replica.status().cluster, self.settings.data_dir.clone());
+        let founding = ClusterInit {
             replica: Arc::clone(replica),
             cluster,
             clock: Arc::clone(&self.clock),
-            data_dir: self.settings.data_dir.clone(),
+            data_dir: data_dir.clone(),
             admin_key_file: self.settings.cluster.admin_key_file.clone(),
-            initial_state: self.settings.beginning.clone(),
-            initial_options: self.initial_options.clone(),
             keyring: self.settings.security.keyring.clone(),
-        }
+        };
+        let (options, fallback) = (self.initial_options.clone(), self.settings.beginning.clone());
+        let file = OwnFile {
+            admin: Arc::clone(&self.admin),
+            cluster,
+            data_dir,
+            is_founder: founder.is_some(),
+            options,
+            fallback,
+        };
+        let wait = match is_new {
+            true if file.is_founder => Duration::MAX,
+            false if replica.membership().read().iter().count() <= 1 => EDITS_WAIT,
+            true | false => Duration::ZERO,
+        };
+        let (loaded, on_loaded) = oneshot::channel();
+        let follow = async move {
+            let applied = match founder {
+                Some(founder) if is_new => {
+                    if let Err(error) = founding.initialise(founder).and_then(|()| file.apply()).await {
+                        return loaded.send(Err(error)).or_else(|unsent| unsent);
+                    }
+                    Ok(())
+                }
+                Some(founder) => {
+                    founding.complete_after_restart(founder).await?;
+                    file.apply().await
+                }
+                None => file.apply().await,
+            };
+            drop(loaded.send(Ok(())));
+            file.follow(applied, hangups).await;
+            Ok(())
+        };
+        let stop = tasks.stop();
+        tasks.spawn("foundation", OnEnd::Ignore, async move {
+            stop.run_until_cancelled(follow).await.unwrap_or(Ok(()))
+        });
+        async move { tokio::time::timeout(wait, on_loaded).await.ok().and_then(Result::ok).unwrap_or(Ok(())) }
     }
 
     pub(super) fn follow_encryption(&self, replica: &Arc<dyn GatewayReplica>, tasks: &mut Tasks) {

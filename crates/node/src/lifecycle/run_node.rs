@@ -18,7 +18,7 @@ use crate::config::initial_options::InitialOptions;
 use crate::data_dir_guards::copy_detection;
 use crate::data_dir_guards::{ballast_file, rejection_marker};
 use crate::gateway_consensus_adapter::ReplicaAdapter;
-use crate::tasks::{ClientThreads, OnEnd, Tasks};
+use crate::tasks::{ClientThreads, Tasks};
 use crate::{
     ExitCode, Settings, SystemClock, dispatch_peer_calls, exit_code, fetch_vendor_bills, logging,
     response_cache_wiring,
@@ -53,7 +53,7 @@ pub fn serve_with_options(settings: Settings, options: InitialOptions) -> BoxFut
 
 async fn start_and_run(settings: Settings, initial_options: InitialOptions) -> Result<()> {
     let filter = logging::start(&settings.log_level)?;
-    let mut stop = StopSignal::listen()?;
+    let mut stop = StopSignal::listen(initial_options.can_reload)?;
     settings.egress.clone().install();
     warn_of_unresolved_credentials(&settings);
     make_private(&settings.data_dir)?;
@@ -165,24 +165,13 @@ impl Node {
         admit_nodes::start(&self.settings, &peers, &replica)?;
 
         let mut background = Tasks::new(CancellationToken::new());
-        if let Some(founder) = member.founder {
-            let cluster_init = self.cluster_init(&replica, cluster);
-            if member.is_new {
-                // A client that sees this node ready must find the objects of its configuration file.
-                tokio::select! {
-                    initialised = cluster_init.initialise(founder) => initialised?,
-                    // The next start completes the initialisation.
-                    ended = raft.first_fatal() => return Err(failure(ended)),
-                    () = stop.received() => return Ok(()),
-                }
-            } else {
-                background.spawn("foundation", OnEnd::Ignore, cluster_init.complete_after_restart(founder));
-            }
-        } else if !self.settings.beginning.is_empty() || !self.initial_options.is_empty() {
-            tracing::warn!(
-                "ignoring the objects, keys and budgets in the configuration file: this node did not found \
-                 the cluster"
-            );
+        let loading =
+            self.load_objects(&replica, member.founder, member.is_new, stop.hangups.take(), &mut background);
+        tokio::select! {
+            loaded = loading => loaded?,
+            // The next start completes the initialisation.
+            ended = raft.first_fatal() => return Err(failure(ended)),
+            () = stop.received() => return Ok(()),
         }
         self.follow_encryption(&replica, &mut background);
         self.start_auto_join(&replica, cluster, &mut background)?;

@@ -1,4 +1,4 @@
-//! Listens for SIGTERM and SIGINT, which stop a node.
+//! Listens for SIGTERM and SIGINT, which stop a node, and for SIGHUP.
 
 use anyhow::{Context, Result};
 use futures_util::future::BoxFuture;
@@ -9,15 +9,21 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 pub(crate) struct StopSignal {
     terminate: Signal,
     interrupt: Signal,
+    /// The requests to read the configuration file again. A node without a file does not handle SIGHUP.
+    pub(super) hangups: Option<Signal>,
     is_received: bool,
     preparation: Option<BoxFuture<'static, ()>>,
 }
 
 impl StopSignal {
-    pub(crate) fn listen() -> Result<Self> {
+    pub(crate) fn listen(can_reload: bool) -> Result<Self> {
         let terminate = signal(SignalKind::terminate()).context("cannot listen for SIGTERM")?;
         let interrupt = signal(SignalKind::interrupt()).context("cannot listen for SIGINT")?;
-        Ok(Self { terminate, interrupt, is_received: false, preparation: None })
+        let hangups = can_reload
+            .then(|| signal(SignalKind::hangup()))
+            .transpose()
+            .context("cannot listen for SIGHUP")?;
+        Ok(Self { terminate, interrupt, hangups, is_received: false, preparation: None })
     }
 
     /// Sets work that runs after the signal, while the node still serves.

@@ -140,6 +140,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "audit",
             "bills",
             "membership",
+            "gateway-admin",
             "node",
             "fake-provider",
         ],

@@ -1,6 +1,7 @@
 //! The checks of a cluster. Each node is queried directly, so the checks work without a leader and show which
 //! nodes reach each other.
 
+use super::file_checks;
 use super::findings::{Findings, Severity, severity_of};
 use crate::admin_client::Client;
 use crate::error::CliError;
@@ -49,6 +50,7 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
     responses.insert(own, first.clone());
     check_responses(&first, &responses, &silent, findings);
     keys(client, findings).await;
+    file_checks::examine(client, findings).await;
 }
 
 /// Names the keys whose own rules refuse some of their calls.

@@ -1,12 +1,13 @@
 //! Compares the budgets of a document with the ledger's. Pure.
 
+use super::entries::base_spec;
 use crate::audit_entries::difference;
 use crate::budgets::enum_names::describe_amount;
 use crate::budgets::parse_definition::BudgetDefinition;
 use crate::budgets::report_json::{audit_name, settings_json};
 use quorate_audit::Change as Described;
 use quorate_domain::{Amount, BudgetId, Subject, Unit};
-use quorate_ledger::{BudgetReport, BudgetSpec, Kind, Ledger};
+use quorate_ledger::{BudgetSpec, Kind, Ledger};
 use std::collections::BTreeSet;
 
 #[derive(Default)]
@@ -14,19 +15,18 @@ pub(super) struct BudgetPlan {
     /// Each with the least that it has used.
     pub(super) writes: Vec<(BudgetDefinition, Amount, Described)>,
     pub(super) removals: Vec<(BudgetId, Described)>,
-    /// The names of those whose limit differs, and is kept.
-    pub(super) kept: Vec<String>,
     declared: BTreeSet<(Subject, Unit, Kind)>,
 }
 
 impl BudgetPlan {
+    /// Returns the name of a budget that differs, and is kept.
     pub(super) fn add(
         &mut self,
         ledger: &Ledger,
         mut new: BudgetDefinition,
         spent_usd: Amount,
         keeps_existing: bool,
-    ) -> Result<(), String> {
+    ) -> Result<Option<String>, String> {
         let (identity, name) = (identity_of(&new.spec), audit_name(&new.spec));
         let old = ledger
             .budgets_of(&identity.0)
@@ -34,11 +34,15 @@ impl BudgetPlan {
             .filter_map(|id| ledger.report(*id))
             .find(|old| identity_of(&old.spec) == identity);
         if !self.declared.insert(identity) {
-            return Err(format!("{name} is defined twice"));
+            return Err(format!(
+                "{} has a budget of this unit and window already",
+                new.spec.subject.for_logs()
+            ));
         }
+        let mut kept = None;
         if let Some(old) = old.as_ref().filter(|_| keeps_existing) {
             let stored = base_spec(ledger, old);
-            self.kept.extend((stored != new.spec).then(|| name.clone()));
+            kept = (stored != new.spec).then(|| name.clone());
             (new.spec, new.end_users_max) = (stored, None);
         }
         let old_max = old.as_ref().and_then(|old| Some(old.end_users?.most));
@@ -61,7 +65,7 @@ impl BudgetPlan {
         }
         let spent = if takes_spend { spent_usd } else { Amount::ZERO };
         self.writes.extend(difference(name, before, after).map(|described| (new, spent, described)));
-        Ok(())
+        Ok(kept)
     }
 
     /// Removes the budgets of these subjects that the document does not have. The flag says whether it has any of a subject.
@@ -79,12 +83,6 @@ impl BudgetPlan {
             Some((id, difference(audit_name(spec), settings_json(spec, None), None)?))
         }));
     }
-}
-
-/// Returns a budget without its temporary increase.
-pub(super) fn base_spec(ledger: &Ledger, report: &BudgetReport) -> BudgetSpec {
-    let increase = ledger.increases().of(report.budget).map(|it| it.amount).unwrap_or_default();
-    BudgetSpec { limit: report.spec.limit.saturating_sub(increase), ..report.spec.clone() }
 }
 
 fn identity_of(spec: &BudgetSpec) -> (Subject, Unit, Kind) {

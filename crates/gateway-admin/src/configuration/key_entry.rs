@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use std::fmt;
 
-/// A virtual key for clients. Each has exactly one of `secret`, `sha256` and `id`. See `docs/budgets.md`, and
+/// A virtual key for clients. Each has a `secret`, a `sha256` or an `id`. See `docs/budgets.md`, and
 /// `docs/bounds.md` for the settings under `bounds`.
 #[derive(Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -28,7 +28,7 @@ pub struct KeyEntry {
     pub secret: String,
     /// LiteLLM's hash of an `sk-` key, in place of `secret`. See `docs/litellm.md`.
     pub sha256: Option<String>,
-    /// The id of an existing key, in place of `secret`. It is for `quorate apply`.
+    /// The id of an existing key, in place of `secret`. Beside a new `secret`, it names the key to rotate.
     pub id: Option<u64>,
     /// The organisation that owns the key. The key spends the budgets of its user, team and organisation.
     pub organisation: Option<Name>,
@@ -42,7 +42,7 @@ pub struct KeyEntry {
     pub allowed_models: Option<Vec<Name>>,
     /// The time at which the key stops working. By default, it does not expire.
     pub expires_at: Option<String>,
-    /// Whether the key is disabled. If this is omitted, an existing key stays enabled or disabled.
+    /// Whether the key is disabled. If the file never sets this, an existing key stays enabled or disabled.
     pub disabled: Option<bool>,
     /// Whether a node that has lost its quorum still serves the key. With `grant_only`, it serves as far as its
     /// grants cover, and with `open` it may overspend. `closed` takes the mode of the key's team, organisation
@@ -108,13 +108,13 @@ impl KeyEntry {
         let with_digest = |(id, digest)| (id, Some(digest));
         let (id, digest) = match (self.secret.trim(), &self.sha256, self.id) {
             ("", None, Some(id)) => (KeyId::new(id), None),
-            ("", Some(hash), None) => {
+            ("", Some(hash), _) => {
                 with_digest(catalog.identify_hash(hash).ok_or("sha256: must be 64 hexadecimal digits")?)
             }
-            (text, None, None) if !text.is_empty() => {
+            (text, None, _) if !text.is_empty() => {
                 with_digest(catalog.identify(text).ok_or_else(|| format!("secret: {MalformedKey}"))?)
             }
-            _ => return Err("secret: give exactly one of secret, sha256 and id".to_owned()),
+            _ => return Err("secret: give either secret or sha256, or the id of an existing key".to_owned()),
         };
         let budgets: Result<_, _> =
             self.budgets.iter().map(|budget| budget.spec_for(Subject::Key(id))).collect();
@@ -126,7 +126,7 @@ impl KeyEntry {
         })
     }
 
-    fn spec(&self) -> Result<KeySpec, String> {
+    pub(super) fn spec(&self) -> Result<KeySpec, String> {
         let label = (!self.label.is_empty()).then(|| Text::parse(&self.label)).transpose();
         let only = |routes: &Vec<Name>| AllowedModels::Only(routes.iter().cloned().collect());
         Ok(KeySpec {

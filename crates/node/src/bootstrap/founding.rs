@@ -1,20 +1,16 @@
-//! Initialises a new cluster with its pepper, its first admin key and the objects of the configuration file.
+//! Initialises a new cluster with its pepper, its first admin key and its encryption key.
 
 use crate::bootstrap_errors::{AdminKeyFileError, InitialStateRejected};
-use crate::config::initial_options::InitialOptions;
 use crate::generate_api_keys_and_random_secrets::random_bytes;
-use crate::{InitialState, mint_key};
+use crate::{mint_key, seen_objects};
 use anyhow::{Context, bail};
-use quorate_audit::Note;
-use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::{
     AccessChange, Actor, ApiKeyText, Apply, Change, Command, Founding, Keyring, Outcome, Pepper,
 };
-use quorate_domain::{Clock, ClusterId, LogTime, Revision, Secret};
-use quorate_gateway::admin::{Initialised, SetupError};
+use quorate_domain::{Clock, ClusterId, Revision, Secret};
+use quorate_gateway::admin::internal::FileDigests;
+use quorate_gateway::admin::{AdminError, Initialised, SetupError};
 use quorate_gateway::replica::{Replica, Unavailable};
-use quorate_gateway::time_zones;
-use quorate_ledger::{Expected, Rejection};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
@@ -48,8 +44,6 @@ pub(crate) struct ClusterInit {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) data_dir: PathBuf,
     pub(crate) admin_key_file: Option<PathBuf>,
-    pub(crate) initial_state: InitialState,
-    pub(crate) initial_options: InitialOptions,
     pub(crate) keyring: Keyring,
 }
 
@@ -63,14 +57,14 @@ impl ClusterInit {
             Err(error) if error.is::<InitialStateRejected>() || error.is::<AdminKeyFileError>() => Err(error),
             Err(error) => {
                 let error = format!("{error:#}");
-                tracing::error!(error, "cannot create the objects listed in the configuration file");
+                tracing::error!(error, "cannot complete the founding of the cluster");
                 Ok(())
             }
             Ok(()) => Ok(()),
         }
     }
 
-    /// Creates the first admin key and the objects of the configuration file, where they are missing.
+    /// Creates the first admin key and turns encryption on, unless that is done.
     pub(crate) async fn initialise(self, founder: Founder) -> anyhow::Result<()> {
         // There is no deadline, because a restarted founder must wait for a quorum like any other node.
         while let Err(unavailable) = self.replica.read_barrier(TIMEOUT).await {
@@ -85,44 +79,16 @@ impl ClusterInit {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         let is_new = self.replica.catalog().read().foundation().is_none();
+        if is_new {
+            // Every entry of the file is then an edit, even after a crash.
+            seen_objects::write(&self.data_dir, self.cluster, &FileDigests::new())?;
+        }
         match founder {
             Founder::Unattended if is_new => self.found_catalog(&self.first_admin_key()?).await?,
             Founder::Unattended => {}
             Founder::Caller(caller) => drop(caller.send(self.found_for_caller().await)),
         }
-        self.encrypt_new_cluster().await?;
-        if is_new {
-            self.seed_cluster_options().await?;
-        }
-        create_missing_objects(
-            &*self.replica,
-            &self.initial_state,
-            &self.initial_options,
-            &self.keyring,
-            self.clock.wall(),
-        )
-        .await?;
-        let differing = self.initial_options.differing_in(&self.replica.catalog().read());
-        for subject in differing {
-            tracing::warn!(
-                %subject,
-                "ignoring a bounds.mode or without_quorum, or a service's region or zero_retention, in the \
-                 configuration file that differs from the stored one: to change it, run `quorate apply` \
-                 with the file"
-            );
-        }
-        Ok(())
-    }
-
-    /// Writes the options of a new cluster, if its level can store them.
-    ///
-    /// A restart must not repeat this, because it cannot tell whether an operator has unset them.
-    async fn seed_cluster_options(&self) -> anyhow::Result<()> {
-        let (extra, level) = (self.initial_options.of_cluster(), self.replica.membership().read().level());
-        if extra.level() > level {
-            return Ok(());
-        }
-        apply_changes(&*self.replica, Vec::new(), extra, level).await
+        self.encrypt_new_cluster().await
     }
 
     /// Returns the first admin key, which is in a file before it is committed. A key that is stored nowhere,
@@ -150,13 +116,17 @@ impl ClusterInit {
         };
         let is_untouched = is_alone && self.replica.catalog().read().revision() == Revision::default().next();
         let Some(key) = self.keyring.ids().into_iter().next().filter(|_| is_untouched) else { return Ok(()) };
-        apply_changes(
-            &*self.replica,
-            vec![AccessChange::RequireEncryption(key).into()],
-            ExtraChanges::default(),
-            level,
-        )
-        .await
+        let change = Change::from(AccessChange::RequireEncryption(key));
+        if change.level() > level {
+            let error = AdminError::Level { level, needs: change.level() };
+            return Err(InitialStateRejected(format!("secrets.keys: {error}")).into());
+        }
+        let (actor, reason) = (Actor::Node(self.replica.node()), Some("configuration file".to_owned()));
+        let command = Command::Apply(Apply { actor, reason, changes: vec![change] });
+        match self.replica.propose_catalog(command, TIMEOUT).await? {
+            Outcome::Applied { .. } => Ok(()),
+            Outcome::Rejected(rejection) => Err(InitialStateRejected(rejection.to_string()).into()),
+        }
     }
 
     async fn found_for_caller(&self) -> Result<Initialised, SetupError> {
@@ -201,72 +171,4 @@ fn generate_admin_key(path: &Path) -> anyhow::Result<Secret<String>> {
     file.sync_all()?;
     tracing::info!(path = %path.display(), "the first admin key is in this file: set QUORATE_TOKEN_FILE");
     Ok(token)
-}
-
-/// Creates the objects of the configuration file that the cluster lacks.
-///
-/// Existing objects stay as they are, because an operator may have changed them since the file was written.
-async fn create_missing_objects(
-    replica: &dyn Replica,
-    initial_state: &InitialState,
-    initial_options: &InitialOptions,
-    keyring: &Keyring,
-    now: LogTime,
-) -> anyhow::Result<()> {
-    let level = replica.membership().read().level();
-    let mut changes = initial_state.missing_in(&replica.catalog().read(), level, now);
-    keyring.encrypt_changes(&replica.catalog().read(), &mut changes)?;
-    let extra = initial_options.of_created(&replica.catalog().read(), &changes);
-    check_level(&changes, &extra, level)?;
-    // The file was read for the newest level, at which a self-hosted model needs no price.
-    quorate_prices::prepare(&replica.catalog().read(), &changes, level)
-        .map_err(|error| InitialStateRejected(format!("at the cluster's level {level}, {error}")))?;
-    // Budgets come first, so that a new key is never usable without them.
-    let budgets = initial_state.budgets_in(&replica.catalog().read());
-    for wanted in budgets {
-        time_zones::tell(replica, &wanted.spec.kind, now, TIMEOUT).await?;
-        let put = wanted.for_new_budget(level).command(Expected::Absent);
-        if let quorate_ledger::Outcome::Rejected(rejection) = replica.propose_ledger(put, TIMEOUT).await?
-            && !matches!(rejection, Rejection::BudgetExists(_))
-        {
-            return Err(InitialStateRejected(rejection.to_string()).into());
-        }
-    }
-    apply_changes(replica, changes, extra, level).await
-}
-
-async fn apply_changes(
-    replica: &dyn Replica,
-    changes: Vec<Change>,
-    extra: ExtraChanges,
-    level: u32,
-) -> anyhow::Result<()> {
-    check_level(&changes, &extra, level)?;
-    if !changes.is_empty() || !extra.is_empty() {
-        let reason = Some("configuration file".to_owned());
-        let apply = Apply { actor: Actor::Node(replica.node()), reason, changes };
-        let proposed =
-            replica.propose_extended_catalog(Command::Apply(apply), extra, Note::default(), TIMEOUT);
-        if let Outcome::Rejected(rejection) = proposed.await? {
-            return Err(InitialStateRejected(rejection.to_string()).into());
-        }
-    }
-    Ok(())
-}
-
-/// Rejects a file that uses a setting which the cluster cannot store before `upgrade finalize`.
-fn check_level(changes: &[Change], extra: &ExtraChanges, level: u32) -> Result<(), InitialStateRejected> {
-    let released = changes.iter().map(|change| (format!("`{change}` uses a setting that"), change.level()));
-    let options = extra.options.iter().map(|(subject, options)| {
-        let name = if options.bounds.mode.is_some() { "bounds.mode" } else { "without_quorum" };
-        (format!("{name} of {subject}"), extra.level())
-    });
-    let services =
-        extra.services.keys().map(|id| (format!("region or zero_retention of {id}"), extra.level()));
-    let mut all = released.chain(options).chain(services);
-    let Some((setting, needs)) = all.find(|(_, needs)| *needs > level) else { return Ok(()) };
-    Err(InitialStateRejected(format!(
-        "{setting} needs level {needs}, and the cluster is at level {level}; leave the setting out \
-         until all nodes run this release and you have run `quorate upgrade finalize`"
-    )))
 }

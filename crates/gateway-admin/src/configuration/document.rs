@@ -4,18 +4,15 @@ use super::key_entry::KeyEntry;
 use crate::budgets::parse_definition::{AmountInput, BudgetInput};
 use crate::error::AdminError;
 use crate::request::body::{JsonBody, deserialize};
-use quorate_catalog::internal::{
-    ExtraChanges, ListedOptions, OptionTable, Options, ServiceTable, add_options_to_schema, option_names,
-};
+use quorate_catalog::internal::{ListedOptions, Options, QuorumMode, add_options_to_schema};
 use quorate_catalog::{
-    Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, ObjectId, OrganisationSpec, PromptDraft,
-    ProviderSpec, ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
+    Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec,
+    ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
 };
-use quorate_domain::Subject;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The objects of a configuration file or of `POST /admin/v1/apply`. Other objects are left unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -52,38 +49,6 @@ pub struct Document {
 }
 
 impl Document {
-    /// Pairs the tenants of a document or a node's file with their options. This function is unstable.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn tenant_options(
-        organisations: &[OrganisationSpec],
-        teams: &[TeamSpec],
-        listed: &ListedOptions,
-    ) -> OptionTable {
-        let organisations = organisations.iter().map(|it| Subject::Organisation(it.name.clone()));
-        let teams = teams.iter().map(|it| Subject::Team(it.name.clone()));
-        organisations.zip(listed.organisations.clone()).chain(teams.zip(listed.teams.clone())).collect()
-    }
-
-    /// Pairs the guardrails and MCP servers of a document or a node's file with their options. This function is
-    /// unstable.
-    ///
-    /// # Errors
-    /// A built-in guardrail sets an option. The message starts with its path.
-    #[doc(hidden)]
-    pub fn service_options(
-        guardrails: &[GuardrailSpec],
-        servers: &[McpServerSpec],
-        listed: &ListedOptions,
-    ) -> Result<ServiceTable, String> {
-        for (at, (guardrail, options)) in guardrails.iter().zip(&listed.guardrails).enumerate() {
-            guardrail.check_options(options).map_err(|problem| format!("guardrails[{at}]: {problem}"))?;
-        }
-        let guardrails = guardrails.iter().map(|it| ObjectId::Guardrail(it.name.clone()));
-        let servers = servers.iter().map(|it| ObjectId::McpServer(it.name.clone()));
-        Ok(guardrails.zip(listed.guardrails.clone()).chain(servers.zip(listed.mcp_servers.clone())).collect())
-    }
-
     /// Returns the changes that make the catalogue match the document. Objects that already match do not
     /// change.
     #[must_use]
@@ -117,47 +82,87 @@ impl Document {
 #[schemars(transform = add_options_to_schema)]
 pub(crate) struct ApplyRequest {
     #[serde(flatten)]
-    pub(super) objects: Document,
+    objects: Document,
     #[serde(flatten)]
-    pub(super) limits: KeysAndBudgets,
-    /// The options of the objects, and those of the cluster if the body has any of their tables.
-    #[serde(skip)]
-    pub(super) extra: ExtraChanges,
-    /// The tables and the cluster's options that the body has, even if they are empty.
-    #[serde(skip)]
-    pub(super) tables: BTreeSet<String>,
+    limits: KeysAndBudgets,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
-pub(super) struct KeysAndBudgets {
-    pub(super) keys: Vec<KeyEntry>,
-    /// The options of each key.
-    #[serde(skip)]
-    pub(super) key_options: Vec<Options>,
-    pub(super) budgets: Vec<BudgetInput>,
+struct KeysAndBudgets {
+    keys: Vec<KeyEntry>,
+    budgets: Vec<BudgetInput>,
     /// Dollars that were spent elsewhere in the open window, by subject or by a key's `sha256`.
+    spent: BTreeMap<String, AmountInput>,
+}
+
+/// The normalised entries of a document, with only the fields that their author wrote. Each is valid by itself.
+pub(super) struct Entries {
+    tables: Value,
+    /// The options of the cluster.
+    pub(super) cluster: Value,
+    pub(super) keys: Vec<KeyEntry>,
+    pub(super) receivers: Vec<ReceiverSpec>,
     pub(super) spent: BTreeMap<String, AmountInput>,
 }
 
 impl ApplyRequest {
     /// Reads the two parts separately, because serde names neither paths nor unknown fields of flattened structs.
-    pub(super) fn read(body: JsonBody) -> Result<Self, AdminError> {
-        let named: Vec<_> = option_names().filter(|name| body.has(name)).map(str::to_owned).collect();
-        let names_cluster = !named.is_empty();
-        let mut body = body.normalized::<Self>()?;
-        let cluster: Options = deserialize(Options::take(&mut body))?;
-        let listed: ListedOptions = deserialize(ListedOptions::take(&mut body))?;
-        let fields: Map<_, _> = deserialize(body)?;
-        let tables = fields.keys().cloned().chain(named).collect();
-        let (limits, objects) =
-            fields.into_iter().partition(|(name, _)| ["keys", "budgets", "spent"].contains(&name.as_str()));
+    fn read(mut tables: Value) -> Result<Self, AdminError> {
+        let listed: ListedOptions = deserialize(ListedOptions::take(&mut tables))?;
+        let (limits, objects) = deserialize::<Map<_, _>>(tables)?
+            .into_iter()
+            .partition(|(name, _)| ["keys", "budgets", "spent"].contains(&name.as_str()));
         let objects: Document = deserialize(Value::Object(objects))?;
-        let tenants = Document::tenant_options(&objects.organisations, &objects.teams, &listed).into_iter();
-        let services = Document::service_options(&objects.guardrails, &objects.mcp_servers, &listed)
-            .map_err(AdminError::Body)?;
-        let limits = KeysAndBudgets { key_options: listed.keys, ..deserialize(Value::Object(limits))? };
-        let options = tenants.chain(names_cluster.then_some((Subject::Cluster, cluster))).collect();
-        Ok(Self { objects, limits, extra: ExtraChanges { options, services }, tables })
+        for (at, (guardrail, options)) in objects.guardrails.iter().zip(&listed.guardrails).enumerate() {
+            guardrail
+                .check_options(options)
+                .map_err(|it| AdminError::Body(format!("guardrails[{at}]: {it}")))?;
+        }
+        for (table, all) in [("organisations", &listed.organisations), ("teams", &listed.teams)] {
+            all.iter()
+                .enumerate()
+                .try_for_each(|(at, it)| check_inherited(&format!("{table}[{at}]."), it))?;
+        }
+        Ok(Self { objects, limits: deserialize(Value::Object(limits))? })
     }
+}
+
+impl Entries {
+    pub(super) fn read(body: JsonBody) -> Result<Self, AdminError> {
+        let mut tables = body.normalized::<ApplyRequest>()?;
+        let cluster = Options::take(&mut tables);
+        check_inherited("", &deserialize(cluster.clone())?)?;
+        let ApplyRequest { objects, limits } = ApplyRequest::read(tables.clone())?;
+        let lists =
+            tables.as_object_mut().into_iter().flat_map(Map::values_mut).filter_map(Value::as_array_mut);
+        // A header is stored in lower case, and must be the same field here.
+        for headers in lists.flatten().filter_map(|entry| entry.get_mut("headers")?.as_object_mut()) {
+            *headers = std::mem::take(headers)
+                .into_iter()
+                .map(|(name, it)| (name.to_ascii_lowercase(), it))
+                .collect();
+        }
+        Ok(Self { tables, cluster, keys: limits.keys, receivers: objects.receivers, spent: limits.spent })
+    }
+
+    /// Returns whether the document has a table, even an empty one.
+    pub(super) fn has(&self, table: &str) -> bool {
+        self.tables.get(table).is_some()
+    }
+
+    /// Returns the entries of a table with their paths.
+    pub(super) fn table(&self, table: &'static str) -> impl Iterator<Item = (String, &Value)> {
+        let entries = self.tables[table].as_array().into_iter().flatten().enumerate();
+        entries.map(move |(at, entry)| (format!("{table}[{at}]"), entry))
+    }
+}
+
+fn check_inherited(path: &str, options: &Options) -> Result<(), AdminError> {
+    if options.without_quorum == Some(QuorumMode::AlwaysClosed) {
+        return Err(AdminError::Body(format!(
+            "{path}without_quorum: only a key can be always_closed; write closed"
+        )));
+    }
+    Ok(())
 }

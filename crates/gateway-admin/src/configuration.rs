@@ -1,0 +1,27 @@
+//! Configuration as code (docs/apply.md).
+//!
+//! A file's [`document`] is [`merge`]d with the stored objects. The result is tried on a copy of the catalogue
+//! ([`plan`]), and then committed ([`mod@write`]). `POST /apply`, a node's own file and `quorate config validate` all
+//! use that one plan.
+
+pub(crate) mod apply;
+mod batches;
+pub(crate) mod document;
+mod entries;
+pub(crate) mod export;
+mod fields;
+pub(crate) mod key_entry;
+pub(crate) mod managed_fields;
+mod merge;
+pub(crate) mod node_file;
+pub(crate) mod plan;
+mod plan_budgets;
+mod plan_file;
+mod plan_keys;
+mod plan_objects;
+mod problem;
+mod prune;
+pub(crate) mod responses;
+mod rotation;
+pub(crate) mod validate;
+mod write;
