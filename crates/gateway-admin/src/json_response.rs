@@ -30,17 +30,16 @@ pub(crate) fn with_metadata(
 ) -> Value {
     if let Value::Object(fields) = &mut spec {
         fields.insert("revision".to_owned(), json!(revision));
-        fields.insert("created_at".to_owned(), time(created));
-        fields.insert("updated_at".to_owned(), time(updated));
+        fields.insert("created_at".to_owned(), time(created).into());
+        fields.insert("updated_at".to_owned(), time(updated).into());
     }
     spec
 }
 
-/// Formats log time as RFC 3339 in UTC.
-pub(crate) fn time(at: LogTime) -> Value {
-    let millis = i64::try_from(at.millis()).ok();
-    let timestamp = millis.and_then(|millis| jiff::Timestamp::from_millisecond(millis).ok());
-    timestamp.map_or(Value::Null, |at| Value::String(at.to_string()))
+/// Formats log time as RFC 3339 in UTC. A time after the year 9999 is shown as the end of that year.
+pub(crate) fn time(at: LogTime) -> String {
+    let millis = i64::try_from(at.millis()).unwrap_or(i64::MAX);
+    jiff::Timestamp::from_millisecond(millis).unwrap_or(jiff::Timestamp::MAX).to_string()
 }
 
 /// Formats log time as RFC 3339 with a UTC offset.

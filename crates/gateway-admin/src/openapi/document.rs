@@ -1,10 +1,10 @@
 //! Renders operations as an OpenAPI 3.1 document.
 
 use super::parameters::{self, Parameters};
-use super::response_schemas::ErrorResponse;
+use crate::responses::ErrorResponse;
 use quorate_access::Permission;
 use schemars::generate::SchemaSettings;
-use schemars::{Schema, SchemaGenerator};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Value, json};
 
 /// What the table of routes says about one.
@@ -21,6 +21,11 @@ pub(crate) struct Operation {
     pub(crate) status: u16,
     pub(crate) response: SchemaOf,
 }
+
+/// A body that is not JSON.
+#[derive(JsonSchema)]
+#[schemars(inline, with = "String", extend("contentMediaType" = "application/octet-stream"))]
+pub(crate) enum File {}
 
 /// Returns the schema of a body. That of `()` stands for none.
 type SchemaOf = fn(&mut SchemaGenerator) -> Schema;

@@ -3,10 +3,10 @@
 //! A cursor is the id or name of the last item, so pages stay correct while items come and go.
 
 use crate::error::AdminError;
-use axum::Json;
-use schemars::JsonSchema;
+use crate::json_response::to_json;
+use crate::responses::List;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::fmt::Display;
 use std::str::FromStr;
 
@@ -30,16 +30,6 @@ pub(crate) struct Search(Vec<String>);
 pub(crate) enum Order {
     Ascending,
     Descending,
-}
-
-/// The items of a page.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct Selection<T> {
-    items: Vec<T>,
-    /// It is absent from a list without parameters.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
-    next_cursor: Option<Value>,
 }
 
 impl Search {
@@ -74,7 +64,7 @@ impl Page {
         order: Order,
         items: impl IntoIterator<Item = (K, T)>,
         text: impl Fn(&T) -> String,
-    ) -> Result<Selection<T>, AdminError> {
+    ) -> Result<List<T>, AdminError> {
         if self.limit.is_some_and(|limit| !(1..=LIMIT_MAX).contains(&limit)) {
             return Err(AdminError::Request(format!("limit: must be from 1 to {LIMIT_MAX}")));
         }
@@ -86,37 +76,22 @@ impl Page {
         let search = Search::parse(self.search.as_deref())?;
         let mut rest = items.into_iter().filter(|(id, item)| is_later(id) && search.matches(|| text(item)));
         let (ids, items): (Vec<_>, _) = rest.by_ref().take(self.limit.unwrap_or(usize::MAX)).unzip();
-        let next_cursor = json!(rest.next().and(ids.last()).map(K::to_string));
-        Ok(Selection { items, next_cursor: (*self != Self::default()).then_some(next_cursor) })
+        let next_cursor = rest.next().and(ids.last()).map(K::to_string);
+        Ok(List { items, next_cursor: (*self != Self::default()).then_some(next_cursor) })
     }
 
-    /// Responds with a page of a short list, by the field that identifies an item.
-    pub(crate) fn of_json<K: Ord + FromStr + Display>(
+    /// Selects from a short list in any order. A search looks at all values of an item.
+    pub(crate) fn of<K: Ord + FromStr + Display, T: Serialize>(
         &self,
         order: Order,
-        field: &str,
-        items: Vec<Value>,
-    ) -> Result<Json<Value>, AdminError> {
-        let with_id = |item: Value| Some((values_text(&item[field]).parse::<K>().ok()?, item));
-        let mut items: Vec<_> = items.into_iter().filter_map(with_id).collect();
+        id: impl Fn(&T) -> K,
+        items: impl IntoIterator<Item = T>,
+    ) -> Result<List<T>, AdminError> {
+        let mut items: Vec<_> = items.into_iter().map(|item| (id(&item), item)).collect();
         if *self != Self::default() {
             items.sort_by(|(a, _), (b, _)| if order == Order::Ascending { a.cmp(b) } else { b.cmp(a) });
         }
-        Ok(self.select(order, items, values_text)?.respond(|item| item))
-    }
-}
-
-impl<T> Selection<T> {
-    pub(crate) fn filter_map<U>(self, convert: impl FnMut(T) -> Option<U>) -> Selection<U> {
-        Selection {
-            items: self.items.into_iter().filter_map(convert).collect(),
-            next_cursor: self.next_cursor,
-        }
-    }
-
-    pub(crate) fn respond(self, render: impl FnMut(T) -> Value) -> Json<Value> {
-        let items = ("items", self.items.into_iter().map(render).collect::<Value>());
-        Json([items].into_iter().chain(self.next_cursor.map(|cursor| ("next_cursor", cursor))).collect())
+        self.select(order, items, |item| values_text(&to_json(item)))
     }
 }
 
