@@ -63,6 +63,10 @@ def mint():
     return json.loads(run("key", "mint", "-o", "json").stdout)["secret"]
 
 
+def settings(body):
+    return {name: value for name, value in body.items() if name not in ("revision", "created_at", "updated_at")}
+
+
 def drift(applied):
     return sorted((it["kind"], it["object"], sorted(it["fields"])) for it in applied["drift"])
 
@@ -175,7 +179,7 @@ class Site:
 
     def edit(self, path, **fields):
         """Writes an object back with some fields changed, as the console does."""
-        return self.admin.call("PUT", path, self.get(path) | fields)
+        return self.admin.call("PUT", path, settings(self.get(path)) | fields)
 
     def key(self, label):
         """Returns the only key with this label that is not revoked."""

@@ -8,7 +8,7 @@ import random
 
 import pytest
 from config_fixtures import provider_fixture, sites_fixture  # noqa: F401
-from config_site import KEY_FIELDS_0_2, KEY_FIELDS_0_3, chat_route, mint, three_nodes
+from config_site import KEY_FIELDS_0_2, KEY_FIELDS_0_3, chat_route, mint, settings, three_nodes
 
 # The values of each field, with its default first. A file cannot write `None`.
 VALUES = {
@@ -68,6 +68,8 @@ class Sequence:
         self.team, self.vendor = ("team", self.name), ("provider", self.name)
         self.files = {it: {self.team: {}, self.vendor: {}, self.key_of(it): {}} for it in FILES}
         self.stored = {it: defaults(it[0]) for objects in self.files.values() for it in objects}
+        # The values that the cluster remembers of each file.
+        self.declared = {it: {} for it in FILES}
         self.limits, self.limit = dict.fromkeys(FILES, 100), 100
         self.secrets = {it: [mint()] for it in FILES}
         self.node.objects = self.document(NODE)
@@ -116,6 +118,12 @@ class Sequence:
         print(f"  {file}: {before} -> {self.files[file]}, limit {self.limits[file]}")
         return before
 
+    def resets(self, file, it, before, old):
+        """Returns the defaults of the fields that a file has dropped, unless another file has set their values."""
+        shared = {pair for other in FILES if other != file for pair in map(repr, self.declared[other].get(it, {}).items())}
+        dropped = before.keys() - self.files[file][it].keys()
+        return {path: defaults(it[0])[path] for path in dropped if repr((path, old[path])) not in shared}
+
     def apply(self):
         file = self.rng.choice(FILES[1:])
         before = self.edit(file)
@@ -123,11 +131,12 @@ class Sequence:
         reported = {(it["kind"], it["object"]): it["fields"] for it in applied["drift"]}
         for it, fields in self.files[file].items():
             old, default = self.stored.get(it), defaults(it[0])
-            new = self.stored[it] = (old or default) | {path: default[path] for path in before[it]} | fields
+            new = self.stored[it] = (old | self.resets(file, it, before[it], old) if old else default) | fields
+            self.declared[file][it] = dict(fields)
             assert (("deleted", self.title(it)) in reported) == (old is None), reported
             if old:
-                lost = {path for path, value in before[it].items() if old[path] not in (value, new[path])}
-                assert lost <= set(reported.get(("overwritten", self.title(it)), [])), "a write was lost in silence"
+                lost = {path for path in old if old[path] not in ((default | before[it])[path], new[path])}
+                assert lost == set(reported.get(("overwritten", self.title(it)), [])), "a write was lost in silence"
         self.limit = self.limits[file]
 
     def edit_node_file(self):
@@ -136,9 +145,10 @@ class Sequence:
         if len(self.nodes) > 1:
             return
         for it, fields in self.files[NODE].items():
-            for path, default in defaults(it[0]).items():
-                if fields.get(path) != before[it].get(path):
-                    self.stored[it][path] = fields.get(path, default)
+            if it in self.stored and fields != before[it]:
+                edited = {path: value for path, value in fields.items() if value != before[it].get(path)}
+                self.stored[it] |= self.resets(NODE, it, before[it], self.stored[it]) | edited
+                self.declared[NODE][it] = dict(fields)
         if limit != self.limits[NODE]:
             self.limit = self.limits[NODE]
 
@@ -150,6 +160,21 @@ class Sequence:
             other.objects = self.node.objects
             other.reload()
 
+    def apply_node_file(self):
+        """Delivers an edit of the node's file by command, which a later reload must not repeat."""
+        team = self.files[NODE][self.team]
+        team["description"] = self.stored[self.team]["description"] = f"applied {self.rng.random()}"
+        self.node.objects = self.document(NODE)
+        self.node.write()
+        self.node.shown("apply", self.node.file.path)
+        for it, fields in self.files[NODE].items():
+            self.stored[it] = self.stored.get(it, defaults(it[0])) | fields
+            self.declared[NODE][it] = dict(fields)
+        self.limit = self.limits[NODE]
+        self.node.edit(self.path(self.team), description="console")
+        self.stored[self.team]["description"] = "console"
+        self.node.reload()
+
     def restart(self):
         node = self.rng.choice(self.nodes)
         self.rng.choice([node.stop, node.kill])()
@@ -160,7 +185,7 @@ class Sequence:
     def console(self):
         it, path, value = self.pick(self.stored)
         print(f"  {it} {path} = {value}")
-        self.node.admin.call("PUT", self.path(it), nested({path: value}, self.node.get(self.path(it))))
+        self.node.admin.call("PUT", self.path(it), nested({path: value}, settings(self.node.get(self.path(it)))))
         self.stored[it][path] = value
 
     def set_limit(self):
@@ -204,6 +229,7 @@ class Sequence:
     def run(self, length, n_restarts):
         steps = [self.apply, self.reload, self.console] * 4
         steps += [self.set_limit, self.delete, self.older_key_client, self.older_team_client, self.older_apply]
+        steps += [self.apply_node_file] * (len(self.nodes) == 1)
         steps = self.rng.choices(steps, k=length) + [self.restart] * n_restarts
         self.rng.shuffle(steps)
         for step in steps:

@@ -257,3 +257,47 @@ def test_a_program_for_the_last_release_can_still_clear_a_restriction(site, clea
     body = {it: key[it] for it in KEY_FIELDS_0_3 if it in key and it != "allowed_addresses"}
     site.admin.call("PUT", f"/keys/{key['id']}", body | cleared)
     assert site.chat(key["secret"]) == 200
+
+
+def test_dropping_a_field_that_was_changed_elsewhere_is_drift(site, apply, name):
+    apply(teams=[{"name": name, "disabled": False}])
+    site.edit(f"/teams/{name}", disabled=True)
+    assert drift(apply("--dry-run", teams=[{"name": name}])) == [("overwritten", f"team {name}", ["disabled"])]
+
+
+def test_a_restriction_can_move_to_another_file(site, apply, name):
+    team = {"name": name, "allowed_models": ["chat"]}
+    apply(teams=[team])
+    site.apply({"teams": [team]}, name="security.toml")
+    assert drift(apply(teams=[{"name": name}])) == [("kept", f"team {name}", ["allowed_models"])]
+    site.apply({"teams": [{"name": name}]}, name="security.toml")
+    assert not site.get(f"/teams/{name}").get("allowed_models")
+
+
+def test_dropping_a_parameter_keeps_those_of_other_writers(site, apply, name):
+    route = {"name": name, "targets": ["m"]}
+    apply(routes=[route | {"parameters": {"default": {"temperature": 1}}}])
+    site.edit(f"/routes/{name}", parameters={"default": {"temperature": 1}, "drop": ["user"]})
+    apply(routes=[route])
+    assert site.get(f"/routes/{name}")["parameters"] == {"drop": ["user"]}
+
+
+def test_only_a_secret_from_elsewhere_is_overwritten(site, apply, name, provider):
+    entry = {"name": name, "base_url": provider.url, "credential": "file", "headers": {"x-a": "a", "x-b": "b"}}
+    apply(providers=[entry])
+    entry |= {"http1_only": True, "headers": {"x-a": "a", "x-b": "edited"}}
+    assert apply(providers=[entry])["drift"] == []
+    site.edit(f"/providers/{name}", credential="console")
+    assert drift(apply(providers=[entry])) == [("overwritten", f"provider {name}", ["credential"])]
+
+
+def test_replace_enables_no_team(site, apply, name):
+    site.admin.call("POST", "/teams", {"name": name, "disabled": True})
+    assert apply("--replace", teams=[{"name": name}])["changes"] == []
+
+
+def test_an_apply_without_a_source_keeps_a_key_always_closed(site):
+    for mode, left in [("always_closed", "always_closed"), ("grant_only", "closed")]:
+        key = site.admin.key(without_quorum=mode)
+        site.admin.call("POST", "/apply", {"keys": [{"id": key["id"], "label": "renamed"}]})
+        assert site.get(f"/keys/{key['id']}")["without_quorum"] == left

@@ -63,7 +63,7 @@ def test_a_new_key_takes_over_the_spend_of_a_revoked_one(site, put, name):
     assert [site.chat(old), site.chat(old)] == [200, 200]
     eventually(lambda: float(site.admin.budget_of(key)["used"]) == 2, what="the reported spend")
     site.admin.revoke(key)
-    assert put(old)["changes"] == []
+    assert put(old, "--prune")["changes"] == []
     put(new)
     assert site.key(name)["id"] != key["id"]
     assert [site.chat(old), site.chat(new), site.chat(new)] == [401, 200, 429]
@@ -127,3 +127,22 @@ def test_the_file_follows_a_rotation_with_an_overlap(site, put, name):
     assert [site.chat(old), site.chat(new)] == [200, 200]
     put(newest := mint())
     assert [site.chat(old), site.chat(new), site.chat(newest)] == [401, 401, 200]
+
+
+def test_the_id_of_a_revoked_key_does_not_stop_later_rotations(site, put, name):
+    put(mint())
+    key, secrets = site.key(name), [mint(), mint()]
+    site.admin.revoke(key)
+    for secret in secrets:
+        put(secret, id=key["id"])
+    assert [site.chat(it) for it in secrets] == [401, 200]
+
+
+def test_a_key_without_a_label_is_rotated_only_if_it_is_alone(site, apply, name):
+    def put(*secrets):
+        apply(keys=[{"secret": site.secret(f"{name}-{number}", it)} for number, it in enumerate(secrets)])
+
+    first, second, third, fourth = (mint() for _ in range(4))
+    for secrets in ([first], [second], [second, third], [second, fourth]):
+        put(*secrets)
+    assert [site.chat(it) for it in (first, second, third, fourth)] == [401, 200, 200, 200]

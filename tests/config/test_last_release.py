@@ -2,7 +2,7 @@
 
 import pytest
 from config_fixtures import name_fixture, provider_fixture, site_fixture, sites_fixture  # noqa: F401
-from config_site import chat_route, mint
+from config_site import chat_route, mint, settings
 
 from support.releases import released_binary
 from support.wait import eventually
@@ -24,10 +24,6 @@ KINDS = {
     "guardrail": ("guardrails", "--kind presidio --action block --provider p", PLACEMENT, "language", "de"),
     "mcp": ("mcp-servers", "--url {url} --credential a", PLACEMENT, "description", "edited"),
 }
-
-
-def settings(body):
-    return {name: value for name, value in body.items() if name not in ("revision", "updated_at")}
 
 
 @pytest.mark.parametrize("is_made_today", [True, False])
@@ -88,3 +84,20 @@ def test_an_upgrade_applies_no_old_difference_but_later_edits(sites, provider):
     node.secret("app", new)
     assert node.restart().differences() == differences
     assert [node.chat(old), node.chat(new)] == [401, 200]
+
+
+def test_a_watched_file_is_learned_when_the_upgrade_is_finalized(sites):
+    node = sites()
+    node.objects["apply"] = {"file": str(node.save({"teams": [{"name": "search", "description": "file"}]}))}
+    node.file.command[0] = released_binary()
+    node.launch()
+    eventually(lambda: node.has("/teams/search"), 60, "the file's team")
+    node.edit("/teams/search", description="console")
+    node.file.command[0] = node.cli
+    node.restart()
+    eventually(lambda: node.get("/upgrade")["state"] == "can_finalize", 60, "an upgrade that can be finalized")
+    node.shown("upgrade", "finalize", "-m", "all is well")
+    eventually(lambda: node.managed("team search") == {"objects.toml": {"description"}}, 60, "the file's fields")
+    assert node.get("/teams/search")["description"] == "console"
+    node.save({"teams": [{"name": "search"}]})
+    eventually(lambda: not node.get("/teams/search").get("description"), 60, "the dropped field")

@@ -15,9 +15,10 @@ EACH_WAY = pytest.mark.parametrize("read_again", [Site.reload, pytest.param(Site
 
 @pytest.fixture
 def node(site, provider):
-    """The shared node, whose file has only the route again."""
+    """The shared node, whose file has only the route again. The apply ends the warnings about earlier objects."""
     site.objects = chat_route(provider)
-    return site.reload()
+    site.reload().shown("apply", site.file.path, "--replace")
+    return site
 
 
 def assert_reported(node, *words):
@@ -64,11 +65,10 @@ def test_what_was_not_edited_is_left_alone_and_reported(node, name, read_again):
     stored = read_again(node).get(f"/teams/{name}")
     assert (stored["description"], stored["disabled"], stored["display_name"]) == ("console", True, "Edited")
     assert node.has(f"/teams/{name}-unlisted") and not node.has(f"/teams/{name}-deleted")
-    assert_reported(node, "description", f"team {name}-deleted")
+    assert_reported(node, "description", f"team {name}-deleted", f"team {name}-unlisted is no longer in the file")
 
     team["description"] = "console"
-    (difference,) = node.reload().differences()
-    assert f"team {name}-deleted" in difference
+    assert [it.split()[1] for it in node.reload().differences()] == [f"{name}-deleted", f"{name}-unlisted"]
     node.shown("apply", node.file.path)
     assert node.differences() == [] and name not in node.doctor()
 
@@ -129,11 +129,53 @@ def test_an_invalid_file_changes_nothing_and_names_its_line(node, name, mistake)
 
 def test_a_file_that_was_empty_for_a_moment_undoes_nothing(node, name):
     node.objects["teams"] = [{"name": name, "description": "file"}, {"name": f"{name}-deleted"}]
+    node.objects["bounds"] = {"mode": "strict"}
     node.reload().edit(f"/teams/{name}", description="console")
     node.admin.call("DELETE", f"/teams/{name}-deleted")
     before = node.get("/export")
     assert node.reload(text="").get("/export") == before
     assert node.reload().get("/export") == before
+
+
+@EACH_WAY
+def test_an_edit_that_was_applied_by_command_is_not_made_again(node, name, read_again):
+    budget, old, new = {"subject": f"tag:{name}", "limit": "9 requests"}, mint(), mint()
+    node.objects["budgets"] = [budget]
+    (stored,) = node.reload().budgets(f"tag:{name}")
+    budget["limit"] = "500 requests"
+    node.objects |= {"users": [{"name": name}], "keys": [{"label": name, "secret": node.secret(name, old)}]}
+    node.write()
+    node.shown("apply", node.file.path)
+    node.admin.call("PUT", f"/budgets/{stored['id']}", {"limit": 5})
+    node.shown("offboard", f"user:{name}", "--yes")
+    node.secret(name, new)
+    assert [it["limit"] for it in read_again(node).budgets(f"tag:{name}")] == [5]
+    assert not node.has(f"/users/{name}") and [node.chat(old), node.chat(new)] == [401, 200]
+
+
+def test_an_edit_that_overwrites_the_console_is_logged(node, name):
+    node.objects["teams"] = [{"name": name, "description": "file"}]
+    node.reload().edit(f"/teams/{name}", description="console")
+    node.objects["teams"][0]["description"] = "edited"
+    assert node.reload().logged("overwritten a change from elsewhere: description")
+
+
+@pytest.mark.parametrize("read_again", [Site.reload, Site.restart])
+def test_the_file_may_refer_to_an_object_from_the_console(node, name, read_again):
+    node.admin.call("POST", "/teams", {"name": name})
+    secret = mint()
+    node.objects["keys"] = [{"label": name, "team": name, "secret": node.secret(name, secret), "budgets": ["$5"]}]
+    node.objects["budgets"] = [{"subject": f"team:{name}", "limit": "1 requests"}]
+    assert [read_again(node).chat(secret), node.chat(secret)] == [200, 429]
+
+
+def test_a_teams_receiver_can_get_another_address(node, name, provider):
+    receiver = {"name": name, "team": name, "kind": "webhook", "url": f"{provider.url}/a", "secret": "s" * 32}
+    node.objects |= {"teams": [{"name": name}], "receivers": [receiver]}
+    before = node.reload().get(f"/receivers/{name}")["revision"]
+    receiver["url"] = f"{provider.url}/b"
+    assert node.reload().get(f"/receivers/{name}")["revision"] > before and node.differences() == []
+    node.admin.call("DELETE", f"/receivers/{name}")
 
 
 def test_a_half_written_credential_is_not_repeated(node):

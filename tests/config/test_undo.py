@@ -17,13 +17,13 @@ MODEL = {"provider": "base", "upstream_model": "m", "price": PRICE, "context_tok
 KINDS = {
     "providers": ({"base_url": URL, "credential": "${env:HOME}"}, {"timeouts": {"idle_ms": 7_000}}),
     "models": (MODEL, {"price": {"input": "3", "output": "4"}}),
-    "routes": ({"targets": ["base"]}, {"cache": {}}),
+    "routes": ({"targets": ["base"]}, {"cache": {"ttl_ms": 1_000}}),
     "guardrails": ({"kind": "pii", "action": "mask"}, {"action": "block"}),
     "mcp-servers": ({"url": URL}, {"region": "eu"}),
     "organisations": ({"bounds": {"mode": "strict"}}, {"bounds": {"mode": "estimate"}}),
     "teams": ({"description": "a"}, {"description": None, "allowed_models": ["base"]}),
     "users": ({}, {"description": "b"}),
-    "receivers": ({"kind": "webhook", "url": "${env:HOOK}"}, {"kind": "slack"}),
+    "receivers": ({"kind": "webhook", "url": "${env:HOOK}", "secret": "${env:HOME}"}, {"url": "${env:OTHER}"}),
 }
 
 
@@ -131,7 +131,7 @@ def test_a_budgets_life_is_undone_in_reverse(admin, name, method, path):
 
 def test_a_restored_budget_counts_the_spend_before_and_after_its_deletion(cluster, admin):
     key = admin.key(budgets=[{"unit": "tokens", "limit": 1_000_000}])
-    chat = cluster.nodes[0].sdk(key["secret"]).chat.completions
+    chat = cluster.nodes[0].sdk(key).chat.completions
 
     def spend():
         return chat.create(model="base", messages=[{"role": "user", "content": "Hi"}]).usage.total_tokens
@@ -156,6 +156,14 @@ def test_imported_spend_comes_back_and_a_temporary_increase_does_not(admin):
         admin.call("PUT", f"{path}/increase", increase)
         assert "temporary increase of $5" in undo(admin, change(admin, *call))["warnings"][0]
         assert [Decimal(admin.budget_of(key)[field]) for field in ("limit", "used")] == [10, 4]
+
+
+def test_the_undo_of_an_apply_leaves_out_an_increase_once(admin, name):
+    budget = {"subject": f"tag:{name}", "unit": "usd", "limit": "100"}
+    path = f"/budgets/{admin.call('POST', '/budgets', budget)['id']}"
+    admin.call("PUT", f"{path}/increase", {"amount": "50", "duration_ms": 3_600_000})
+    undo(admin, change(admin, "POST", "/apply", {"budgets": [budget | {"limit": "200"}]}))
+    assert Decimal(admin.get(path)["limit"]) == 100
 
 
 def test_only_a_later_change_of_the_same_fields_is_a_conflict(admin, name):

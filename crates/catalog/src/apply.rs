@@ -165,12 +165,12 @@ impl Transaction<'_> {
         services.into_iter().try_for_each(|(service, options)| self.put_service_options(service, options))?;
         self.check_encryption()?;
         self.undo_log.iter().try_for_each(|before| self.catalog.check_changed(before))?;
-        secret_ids.iter().try_for_each(|(id, key)| self.check_secret_id(*id, *key))?;
+        secret_ids.iter().try_for_each(|(key, id)| self.check_secret_id(*id, *key))?;
         // No rejection can follow, so these tables need no rollback.
         let files = &mut self.catalog.files;
         declarations.into_iter().for_each(|(object, declaration)| files.declare(object, declaration));
         if !secret_ids.is_empty() {
-            Arc::make_mut(&mut files.secret_ids).extend(secret_ids);
+            Arc::make_mut(&mut files.secret_ids).extend(secret_ids.into_iter().map(|(key, id)| (id, key)));
         }
         Ok(())
     }

@@ -68,6 +68,7 @@ const EXIT_CODES: &str = "Exit codes:
   12  one more voter failure would lose the quorum
   13  a bill differs from the spend
   14  an import left out a model
+  15  `apply --check` found changes
 Exit codes of a node (docs/errors/README.md has the fix for each):";
 
 /// Returns the help's list of exit codes, with those of a node taken from [`ExitCode`].

@@ -208,7 +208,7 @@ fn refusal_code(status: u16, code: &str) -> u8 {
     match (status, code) {
         (401 | 403, _) => 4,
         (404, "not_found") => 3,
-        (412, _) | (409, "already_exists" | "already_initialised") => 8,
+        (412, _) | (409, "already_exists" | "already_initialised" | "undo_conflict") => 8,
         (504, _) => 6,
         (503, "unavailable") => 11,
         (500, _) => 1,

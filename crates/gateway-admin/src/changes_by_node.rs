@@ -2,11 +2,10 @@
 
 use crate::audit_entries::action;
 use crate::auth::caller::Administrator;
-use crate::configuration::apply::{ApplyQuery, apply_document};
+use crate::configuration::apply::{ApplyQuery, apply_document, declare_document};
 use crate::error::AdminError;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use futures_util::future::BoxFuture;
-use quorate_catalog::internal::Declaration;
 use quorate_catalog::{ApiKeyText, Change, KeySpec, NewKey, Role, Text};
 use quorate_domain::{LogTime, Secret};
 use serde_json::{Map, Value, json};
@@ -56,10 +55,8 @@ impl ObjectsFile {
         self.objects.retain(|table, _| table == "keys");
         Box::pin(async move {
             let caller = Administrator::of_node(&**admin.replica()?, "")?;
-            let is_own = |it: &Declaration| it.source == self.source;
             // Otherwise an older release has applied the file, and the new secret would become a second key.
-            let is_remembered =
-                admin.replica()?.catalog().read().declarations().values().flatten().any(is_own);
+            let is_remembered = self.is_remembered(admin)?;
             let query = ApplyQuery { dry_run: true, ..ApplyQuery::default() };
             let plan = apply_document(admin, &caller, self.source, query, self.objects.into()).await?;
             let mut of_keys = plan.changes.iter().filter(|it| it.object.starts_with("key "));
@@ -71,6 +68,24 @@ impl ObjectsFile {
                 change => Ok(change.is_some()),
             }
         })
+    }
+
+    /// Makes the cluster remember the fields of the file, if it was applied before an upgrade was finalized.
+    /// Otherwise its first edit could neither drop a field nor rotate a key.
+    #[inline(never)]
+    pub fn declare(self, admin: &Admin) -> BoxFuture<'_, Result<(), AdminError>> {
+        Box::pin(async move {
+            if self.is_remembered(admin)? {
+                return Ok(());
+            }
+            let caller = Administrator::of_node(&**admin.replica()?, "")?;
+            declare_document(admin, &caller, self.source, self.objects.into()).await
+        })
+    }
+
+    fn is_remembered(&self, admin: &Admin) -> Result<bool, AdminError> {
+        let catalog = admin.replica()?.catalog().read();
+        Ok(catalog.declarations().values().flatten().any(|it| it.source == self.source))
     }
 }
 

@@ -6,6 +6,7 @@
 
 pub(crate) mod apply;
 mod batches;
+mod digests;
 pub(crate) mod document;
 mod entries;
 pub(crate) mod export;

@@ -10,6 +10,7 @@ use quorate_catalog::{
 };
 use quorate_domain::{LogTime, Name, PicoUsdPerToken};
 use serde_json::{Value, json};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The error for a model that cannot be completed.
@@ -39,13 +40,16 @@ pub fn prepare(catalog: &Catalog, changes: &[Change], level: u32) -> Result<Vec<
             models.insert(&spec.name);
         }
     }
+    let listings = OnceCell::new();
     let put = |expected, spec: ModelSpec| {
         // The state machine refuses a model whose provider does not exist.
         let Some(provider) = providers.get(&spec.provider) else {
             return Ok(Change::PutModel { expected, spec });
         };
         let model = spec.name.clone();
-        let spec = attach(catalog, spec, provider, level).map_err(|cause| Unprepared { model, cause })?;
+        let siblings = listings.get_or_init(|| listings_by_provider(catalog)).get(&spec.provider);
+        let spec = attach(catalog, spec, (provider, siblings.map_or(&[], Vec::as_slice)), level)
+            .map_err(|cause| Unprepared { model, cause })?;
         Ok(Change::PutModel { expected, spec })
     };
     let mut prepared = Vec::with_capacity(changes.len());
@@ -78,10 +82,22 @@ fn implied(name: &Name, providers: &BTreeMap<&Name, &ProviderSpec>) -> Option<Mo
     read_model(json!({ "name": name, "provider": provider, "upstream_model": upstream_model })).ok()
 }
 
+/// Returns the first replicated entry of each name among each provider's models.
+fn listings_by_provider(catalog: &Catalog) -> BTreeMap<&Name, Vec<&Listing>> {
+    let (mut all, mut names) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+    for ModelSpec { provider, completion, .. } in catalog.models().values().map(|model| &model.spec) {
+        let listings = completion.iter().flat_map(|it| &it.listings);
+        all.entry(provider)
+            .or_default()
+            .extend(listings.filter(|it| names.insert((provider, &it.vendor, &it.name))));
+    }
+    all
+}
+
 fn attach(
     catalog: &Catalog,
     mut spec: ModelSpec,
-    provider: &ProviderSpec,
+    (provider, siblings): (&ProviderSpec, &[&Listing]),
     level: u32,
 ) -> Result<ModelSpec, Incomplete> {
     let seller = Seller::of(provider);
@@ -90,13 +106,12 @@ fn attach(
     let has_no_table = !seller.is_known
         || (spec.is_wildcard() && builtin_price_table::names_at(seller.vendor).next().is_none());
     // Writing a model again does not undo `prices update`, and does not take the place of it.
-    let siblings = catalog.models().values().filter(|other| other.spec.provider == spec.provider);
     let own = catalog.models().get(&spec.name);
     completion.listings = if spec.is_wildcard() {
         own.filter(|own| own.spec.is_wildcard()).map_or_else(Vec::new, |own| listings_of(&own.spec).to_vec())
     } else {
-        let replicated = own.into_iter().chain(siblings).flat_map(|model| listings_of(&model.spec));
-        seller.find(name, &replicated.cloned().collect::<Vec<_>>()).into_iter().collect()
+        let own = own.map_or(&[][..], |model| listings_of(&model.spec));
+        seller.find(name, own.iter().chain(siblings.iter().copied())).into_iter().collect()
     };
     let is_unlisted = has_no_table || (!spec.is_wildcard() && completion.listings.is_empty());
     // A reranker has no output. For any other model, one token rate does not make the other free.

@@ -51,12 +51,17 @@ impl<'a> Seller<'a> {
     }
 
     /// Looks a model up. For each candidate name, `replicated` entries take precedence over the embedded table.
-    pub(crate) fn find(&self, name: &str, replicated: &[Listing]) -> Option<Listing> {
+    pub(crate) fn find<'l>(
+        &self,
+        name: &str,
+        replicated: impl IntoIterator<Item = &'l Listing, IntoIter: Clone>,
+    ) -> Option<Listing> {
+        let replicated = replicated.into_iter();
         let own = self.candidates(name).iter().find_map(|name| {
             let is_it = |listing: &&Listing| {
                 listing.vendor.as_str() == self.vendor && listing.name.eq_ignore_ascii_case(name)
             };
-            replicated.iter().find(is_it).cloned().or_else(|| builtin_price_table::exact(self.vendor, name))
+            replicated.clone().find(is_it).cloned().or_else(|| builtin_price_table::exact(self.vendor, name))
         });
         own.or_else(|| self.find_at_maker(name))
     }

@@ -17,7 +17,8 @@ fn write(catalog: &mut Catalog, changes: Vec<Change>, extra: ExtraChanges) -> Re
 
 fn declared(source: char, fields: &[&str]) -> ExtraChanges {
     let fields = fields.iter().map(|it| ((*it).to_owned(), 1)).collect();
-    let declaration = Declaration { source: source.into(), fields, is_listed: true };
+    let declaration =
+        Declaration { source: source.into(), fields, is_listed: true, ..Declaration::default() };
     ExtraChanges { declarations: [("team a".to_owned(), declaration)].into(), ..ExtraChanges::default() }
 }
 
@@ -26,7 +27,7 @@ fn sources(catalog: &Catalog) -> String {
 }
 
 fn secret_id(id: u64, key: u64) -> ExtraChanges {
-    ExtraChanges { secret_ids: [(KeyId::new(id), KeyId::new(key))].into(), ..declared('a', &["/name"]) }
+    ExtraChanges { secret_ids: [(KeyId::new(key), KeyId::new(id))].into(), ..declared('a', &["/name"]) }
 }
 
 fn with_keys() -> Catalog {

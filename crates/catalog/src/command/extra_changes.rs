@@ -6,7 +6,7 @@ use crate::tables::file_state::Declaration;
 use crate::{Change, ObjectId};
 use quorate_domain::{KeyId, Subject};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The changes that follow those of an [`Apply`](crate::Apply), in the same transaction. The log stores them
 /// as JSON, so the type can gain fields.
@@ -25,8 +25,8 @@ pub struct ExtraChanges {
     /// need not exist.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub declarations: BTreeMap<String, Declaration>,
-    /// The key to which each new secret belongs, by the secret's own id. The entry is permanent, so that a
-    /// replaced secret cannot come back as a new key.
+    /// The id that each key's new secret carries. It stands for that key permanently, so that a replaced secret
+    /// cannot come back as a new key.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_ids: BTreeMap<KeyId, KeyId>,
 }
@@ -54,16 +54,11 @@ impl ExtraChanges {
     /// Returns the part that belongs to the objects which `changes` write or rotate. It has no declarations.
     #[must_use]
     pub fn of_written(&self, changes: &[Change]) -> Self {
-        let rotated: BTreeSet<_> = changes.iter().filter_map(rotated_key).collect();
-        let secret_ids = self.secret_ids.iter().take_while(|_| !rotated.is_empty());
         Self {
             options: select(&self.options, changes.iter().filter_map(options_subject)),
             services: select(&self.services, changes.iter().filter_map(written_service)),
             declarations: BTreeMap::new(),
-            secret_ids: secret_ids
-                .map(|(id, key)| (*id, *key))
-                .filter(|(_, key)| rotated.contains(key))
-                .collect(),
+            secret_ids: select(&self.secret_ids, changes.iter().filter_map(rotated_key)),
         }
     }
 }

@@ -17,8 +17,10 @@ pub type FieldDigests = BTreeMap<String, u64>;
 pub struct Declaration {
     /// The file's name.
     pub source: String,
-    /// The fields that it set.
+    /// The fields that it set, as it wrote them.
     pub fields: FieldDigests,
+    /// The values that these fields then had in the cluster, where they may have another spelling.
+    pub stored: FieldDigests,
     /// Whether the file still lists the object.
     pub is_listed: bool,
 }

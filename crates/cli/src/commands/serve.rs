@@ -46,7 +46,7 @@ impl Serve {
             Some(file) if self.init_options != InitOptions::default() => {
                 Err(CliError::Usage(format!("write --address and --budget into {}", file.display())))
             }
-            Some(file) => Ok(ConfigFile::read(file)?.settings_and_options()?),
+            Some(file) => Ok(ConfigFile::read(file)?.settings_to_serve()?),
             None => {
                 let parsed =
                     Document::parse(&self.init_options.config(self.join_token_file.is_some())?, Format::Toml);

@@ -3,7 +3,7 @@
 use super::document::Entries;
 use super::merge::Strategy;
 use super::plan_file::Writer;
-use super::responses::{Applied, AppliedChange, Drift, DriftKind};
+use super::responses::{Applied, AppliedChange, Drift};
 use super::write::{self, Planner};
 use crate::auth::caller::Administrator;
 use crate::blocking::blocking;
@@ -74,7 +74,7 @@ pub(crate) async fn apply_document(
         for (budget, _) in &plan.budgets.removals {
             crud::delete(admin, caller, *budget, Expected::Any).await?;
         }
-        plan.warnings.extend(plan.drift.iter().filter_map(warning));
+        plan.warnings.extend(plan.drift.iter().filter_map(Drift::warning));
         plan.warnings.extend(plan.named.iter().filter_map(|object| {
             let ObjectId::Provider(name) = object else { return None };
             admin.request_path.get()?.provider_problem(name)
@@ -83,6 +83,18 @@ pub(crate) async fn apply_document(
     let revision = admin.replica()?.catalog().read().revision().get();
     let changes = plan.changes().map(AppliedChange::from).collect();
     Ok(Applied { revision, changes, warnings: plan.warnings, drift: plan.drift, withdrawn })
+}
+
+/// Makes the cluster remember the fields of a file that was applied without its name, and changes no object.
+pub(crate) async fn declare_document(
+    admin: &Admin,
+    caller: &Administrator,
+    source: String,
+    body: JsonBody,
+) -> Result<(), AdminError> {
+    let entries = blocking(|| Entries::read(body)).await?;
+    let plan = write::plan(admin, &planner(source, ApplyQuery::default(), entries)).await?;
+    write::commit_declarations(admin, caller, &plan).await
 }
 
 fn planner(source: String, query: ApplyQuery, entries: Entries) -> Planner {
@@ -95,7 +107,7 @@ fn planner(source: String, query: ApplyQuery, entries: Entries) -> Planner {
         };
         plan.keeps_existing = query.keep_existing;
         let (prunes, revokes_keys) = (query.prune, query.prune && query.revoke_keys);
-        Writer { source, strategy, last: None, prunes, revokes_keys }.plan(plan, replica, &entries);
+        Writer { source, strategy, prunes, revokes_keys, ..Writer::default() }.plan(plan, replica, &entries);
     })
 }
 
@@ -109,16 +121,5 @@ fn source(parts: &Parts) -> Result<String, AdminError> {
         Ok(_) | Err(_) => Err(AdminError::Request(format!(
             "{SOURCE_HEADER} must be a URL-encoded name of at most {SOURCE_BYTES_MAX} bytes, on one line"
         ))),
-    }
-}
-
-fn warning(Drift { kind, object, fields }: &Drift) -> Option<String> {
-    match kind {
-        DriftKind::Overwritten => Some(format!("{object}: the file has overwritten a change from elsewhere: {}", fields.join(", "))),
-        DriftKind::Deleted => Some(format!("{object} was deleted elsewhere, and the file has created it again")),
-        DriftKind::Dropped => object.strip_prefix("key ").map(|id| {
-            format!("{object} is no longer in the file, but its secret still works; to end it, run `quorate key revoke {id}`")
-        }),
-        DriftKind::Kept => None,
     }
 }

@@ -146,6 +146,11 @@ impl Entries {
         Ok(Self { tables, cluster, keys: limits.keys, receivers: objects.receivers, spent: limits.spent })
     }
 
+    /// Returns whether the document sets nothing at all.
+    pub(super) fn is_empty(&self) -> bool {
+        [&self.tables, &self.cluster].iter().all(|it| it.as_object().is_none_or(Map::is_empty))
+    }
+
     /// Returns whether the document has a table, even an empty one.
     pub(super) fn has(&self, table: &str) -> bool {
         self.tables.get(table).is_some()

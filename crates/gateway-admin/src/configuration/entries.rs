@@ -32,9 +32,13 @@ pub(super) fn key(catalog: &Catalog, key: &ApiKey) -> Value {
     catalog.options_of(&Subject::Key(key.id)).added_to(entry)
 }
 
-/// Renders a budget, without its subject and the fields that have their defaults.
+/// Renders a stored budget like [`budget_entry`].
 pub(super) fn budget(ledger: &Ledger, report: &BudgetReport) -> Value {
-    let spec = base_spec(ledger, report);
+    budget_entry(&base_spec(ledger, report), report.end_users.map(|it| it.most))
+}
+
+/// Renders a budget, without its subject and the fields that have their defaults.
+pub(super) fn budget_entry(spec: &BudgetSpec, end_users_max: Option<u32>) -> Value {
     let calendar = window_settings::calendar(&spec.kind);
     let week = calendar.as_ref().filter(|it| it.period() == Period::Week);
     let defaults = json!({ "time_zone": "UTC", "week_starts": "monday", "reserve": "bound", "auto_resolve": { "rule": "never" } });
@@ -47,7 +51,7 @@ pub(super) fn budget(ledger: &Ledger, report: &BudgetReport) -> Value {
         ("week_starts", json!(week.map(|it| enum_names::weekday_name(it.week_starts())))),
         ("reserve", json!(enum_names::reserve_name(spec.reserve))),
         ("auto_resolve", json!(enum_names::AutoResolveRule::from(spec.auto_resolve))),
-        ("end_users_max", json!(report.end_users.map(|it| it.most))),
+        ("end_users_max", json!(end_users_max)),
     ];
     fields.into_iter().filter(|(name, value)| !value.is_null() && *value != defaults[name]).collect()
 }

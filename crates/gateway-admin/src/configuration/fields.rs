@@ -10,6 +10,9 @@ pub(super) type Reader<'a, T> = &'a dyn Fn(Value) -> Option<T>;
 /// The tables that choose one of several forms, and so cannot be combined field by field.
 const CHOICES: [&str; 3] = ["/auth", "/auto_resolve", "/when_client_leaves"];
 
+/// The optional tables that only collect settings, and turn nothing on.
+const COLLECTIONS: [&str; 2] = ["/parameters", "/request_rules"];
+
 /// Returns each field with its value. A list, a choice and an empty table count as one field each.
 pub(super) fn leaves(entry: &Value) -> Vec<(String, &Value)> {
     let (mut found, mut tables) = (Vec::new(), vec![(String::new(), entry)]);
@@ -63,7 +66,7 @@ pub(super) fn tables_around(pointer: &str) -> impl Iterator<Item = &str> {
 
 /// Returns whether a table of the entry turns a feature on by its presence, as a route's `cache` does.
 pub(super) fn is_switch<T: PartialEq>(entry: &Value, table: &str, read: Reader<'_, T>) -> bool {
-    if !entry.pointer(table).is_some_and(Value::is_object) {
+    if COLLECTIONS.contains(&table) || !entry.pointer(table).is_some_and(Value::is_object) {
         return false;
     }
     let (mut empty, mut absent) = (entry.clone(), entry.clone());

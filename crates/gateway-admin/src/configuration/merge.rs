@@ -1,17 +1,20 @@
 //! Decides each field of an object from three versions: the file's entry, what the file last set, and the stored
 //! object (docs/apply.md#share-objects-with-the-console). Pure.
 
+use super::digests::{shortened, stored_digest};
 use super::fields::{self, Reader, covers, dotted, is_switch, leaves, shortest, tables_around};
 use super::responses::DriftKind;
 use crate::catalog::older_clients::later_fields;
 use crate::error::AdminError;
 use quorate_catalog::Catalog;
-use quorate_catalog::internal::FieldDigests;
+use quorate_catalog::internal::{Declaration, FieldDigests};
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 
-/// The fields that may hold a secret. The cluster stores no digest of them, against which to test guesses.
-const SECRET_FIELDS: [&str; 7] =
-    ["credential", "headers", "secret", "sha256", "url", "password", "client_secret"];
+/// The fields of a tenant's emergency stop.
+const DISABLED: [&str; 2] = ["/disabled", "/disabled_by"];
+/// A key has this field since release 0.1.0, but its value `always_closed` is later than 0.3.0.
+const QUORUM_MODE: &str = "/without_quorum";
 
 /// The fields that a document writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -19,7 +22,7 @@ pub(super) enum Strategy {
     /// Those that it sets, and those that it has dropped.
     #[default]
     Merge,
-    /// All of them.
+    /// All but an emergency stop.
     Replace,
     /// All but the protected ones, which are merged. It is for a document without a name.
     Released,
@@ -31,12 +34,16 @@ pub(super) enum Strategy {
 
 /// The three versions of one object.
 pub(super) struct Versions<'a> {
+    pub(super) catalog: &'a Catalog,
     pub(super) kind: &'a str,
     pub(super) entry: &'a Value,
-    /// The [`digests`] of `entry`.
+    /// The digests of `entry`.
     pub(super) current: &'a FieldDigests,
     pub(super) last: Option<&'a FieldDigests>,
     pub(super) stored: Option<&'a Value>,
+    /// The declarations of the object by this file, and by the others that list it.
+    pub(super) own: Option<&'a Declaration>,
+    pub(super) others: Vec<&'a Declaration>,
 }
 
 /// The kinds of drift of one object, each with its fields.
@@ -69,24 +76,25 @@ impl Versions<'_> {
         };
         let try_read = &|entry| read(entry).ok();
         // A prompt's entry is one version, which has nothing from the others.
-        if strategy == Strategy::Replace
-            || self.kind == "prompt"
-            || try_read(stored.clone()).as_ref() == Some(&alone)
-        {
+        if self.kind == "prompt" || try_read(stored.clone()).as_ref() == Some(&alone) {
             return Ok(Some((alone, Vec::new())));
         }
-        let merged = match strategy == Strategy::Released {
-            true => self.with_protected_fields(stored),
-            false => self.with_other_fields(stored, strategy, try_read),
+        let merged = match strategy {
+            Strategy::Merge | Strategy::Edits | Strategy::Additions => {
+                self.with_other_fields(stored, strategy, try_read)
+            }
+            Strategy::Replace | Strategy::Released => self.with_protected_fields(stored, strategy),
         };
         let others = leaves(&merged).into_iter().filter(|(pointer, value)| {
             self.entry.pointer(pointer).is_none()
                 && (!is_empty_table(value) || is_switch(&merged, pointer, try_read))
         });
         let kept: Vec<_> = others.map(|(pointer, _)| dotted(&pointer)).collect();
+        let overwritten = match strategy {
+            Strategy::Merge | Strategy::Edits => self.overwritten(stored, &merged, try_read),
+            Strategy::Replace | Strategy::Released | Strategy::Additions => Vec::new(),
+        };
         let object = read(merged)?;
-        let overwritten =
-            if strategy == Strategy::Merge { self.overwritten(stored, try_read) } else { Vec::new() };
         let drift = [(DriftKind::Overwritten, overwritten), (DriftKind::Kept, kept)];
         Ok(Some((object, drift.into_iter().filter(|(_, fields)| !fields.is_empty()).collect())))
     }
@@ -101,7 +109,7 @@ impl Versions<'_> {
         }
     }
 
-    fn is_unedited(&self, pointer: &str) -> bool {
+    pub(super) fn is_unedited(&self, pointer: &str) -> bool {
         self.last.is_some_and(|last| last.get(pointer) == self.current.get(pointer))
     }
 
@@ -115,60 +123,102 @@ impl Versions<'_> {
         let mut merged = shortest(stored.clone(), self.entry, read);
         let is_dropped = |pointer: &str| self.entry.pointer(pointer).is_none();
         for pointer in self.last.into_iter().flat_map(FieldDigests::keys).filter(|it| is_dropped(it)) {
-            let switch = tables_around(pointer).find(|it| is_dropped(it) && is_switch(stored, it, read));
-            fields::remove(&mut merged, switch.unwrap_or(pointer));
+            self.reset(&mut merged, stored, pointer, read);
         }
+        // A team's receiver gets its stored secrets for no other destination, so those of the file are written again.
+        let is_redirected = self.kind == "receiver"
+            && ["/url", "/smtp/host", "/smtp/port", "/smtp/security"].iter().any(|it| !self.is_unedited(it));
         for (pointer, value) in leaves(self.entry) {
             let is_on = is_empty_table(value) && is_switch(stored, &pointer, read);
-            if !(is_on || (strategy.follows_edits() && self.is_unedited(&pointer))) {
+            let is_needed = is_redirected && is_masked(stored, &pointer);
+            if !(is_on || (strategy.follows_edits() && self.is_unedited(&pointer) && !is_needed)) {
                 fields::set(&mut merged, &pointer, value.clone());
             }
         }
         // A tenant that the file disables or enables is no longer disabled by a scoped role.
-        let writes_state =
-            !is_dropped("/disabled") && !(strategy.follows_edits() && self.is_unedited("/disabled"));
-        if is_dropped("/disabled_by") && (writes_state || merged["disabled"] != true) {
+        let keeps_state =
+            is_dropped("/disabled") || (strategy.follows_edits() && self.is_unedited("/disabled"));
+        if is_dropped("/disabled_by") && (!keeps_state || merged["disabled"] != true) {
             fields::remove(&mut merged, "/disabled_by");
         }
         merged
     }
 
-    fn with_protected_fields(&self, stored: &Value) -> Value {
+    /// Removes a dropped field, and a feature that it has turned on, unless another file sets that too.
+    fn reset<T: PartialEq>(&self, merged: &mut Value, stored: &Value, pointer: &str, read: Reader<'_, T>) {
+        if self.others.iter().any(|file| self.is_as_left_by(file, stored, pointer) == Some(true)) {
+            return;
+        }
+        let is_shared = |table: &str| {
+            let mut fields = self.others.iter().flat_map(|file| file.fields.keys());
+            fields.any(|it| it == table || tables_around(it).any(|outer| outer == table))
+        };
+        let is_unused = |table: &&str| self.entry.pointer(table).is_none() && !is_shared(table);
+        let tables: Vec<_> = tables_around(pointer).filter(is_unused).collect();
+        fields::remove(merged, tables.iter().find(|it| is_switch(stored, it, read)).unwrap_or(&pointer));
+        for table in tables.iter().rev() {
+            if merged.pointer(table).is_some_and(is_empty_table) {
+                fields::remove(merged, table);
+            }
+        }
+    }
+
+    /// Returns whether a field still has the value that a file gave it, or `None` if that is unknown.
+    fn is_as_left_by(&self, file: &Declaration, stored: &Value, pointer: &str) -> Option<bool> {
+        Some(*file.stored.get(pointer)? == stored_digest(self.catalog, stored, pointer))
+    }
+
+    fn with_protected_fields(&self, stored: &Value, strategy: Strategy) -> Value {
         let mut merged = self.entry.clone();
         for pointer in protected_fields(self.kind) {
             // `disabled_by` goes with `disabled`.
             let leader = pointer.trim_end_matches("_by");
             let is_own = covers(self.entry, leader) || self.last.is_some_and(|it| it.contains_key(leader));
-            let is_set = |value: &&Value| !value.is_null() && (leader != "/disabled" || **value != false);
-            if let Some(value) = stored.pointer(&pointer).filter(is_set).filter(|_| !is_own) {
+            let is_protected = |value: &&Value| match (leader, self.kind) {
+                _ if value.is_null() => false,
+                ("/disabled", _) => **value != false,
+                _ if strategy == Strategy::Replace => false,
+                (QUORUM_MODE, "key") => **value == "always_closed",
+                _ => true,
+            };
+            if let Some(value) = stored.pointer(&pointer).filter(is_protected).filter(|_| !is_own) {
                 fields::set(&mut merged, &pointer, value.clone());
             }
         }
         merged
     }
 
-    /// Returns the fields that the file has not changed, and another writer has.
-    fn overwritten<T: PartialEq>(&self, stored: &Value, read: Reader<'_, T>) -> Vec<String> {
-        let differs = |pointer: &str, value: &Value| {
-            let mut restored = stored.clone();
-            fields::set(&mut restored, pointer, value.clone());
-            restored != *stored && read(restored) != read(stored.clone())
+    /// Returns the fields to which another writer has given a value that the file now replaces or resets.
+    ///
+    /// A masked secret never equals the file's, so the caller must check that it changes.
+    fn overwritten<T: PartialEq>(&self, stored: &Value, merged: &Value, read: Reader<'_, T>) -> Vec<String> {
+        let Some(last) = self.last else { return Vec::new() };
+        let meant = read(stored.clone());
+        let differs = |pointer: &str, value: Option<&Value>| {
+            let mut other = stored.clone();
+            match value {
+                Some(value) => fields::set(&mut other, pointer, value.clone()),
+                None => fields::remove(&mut other, pointer),
+            }
+            other != *stored && read(other) != meant
         };
-        let changed = leaves(self.entry).into_iter().filter(|(pointer, value)| {
-            self.is_unedited(pointer)
-                && !(is_empty_table(value) && is_switch(stored, pointer, read))
-                && differs(pointer, value)
-        });
-        changed.map(|(pointer, _)| dotted(&pointer)).collect()
+        let all: BTreeSet<_> = last.keys().chain(self.current.keys()).collect();
+        let is_foreign = |pointer: &str| match self.is_unedited(pointer) {
+            // The change of a table of secrets may be the edit of another of them.
+            true if is_masked(stored, pointer) => {
+                all.iter().all(|it| it.split('/').nth(1) != pointer.split('/').nth(1) || self.is_unedited(it))
+            }
+            true => true,
+            false if last.contains_key(pointer) => {
+                self.own.and_then(|file| self.is_as_left_by(file, stored, pointer)) == Some(false)
+            }
+            false => differs(pointer, None),
+        };
+        all.iter()
+            .filter(|it| differs(it, merged.pointer(it)) && is_foreign(it))
+            .map(|it| dotted(it))
+            .collect()
     }
-}
-
-/// Returns a digest of each value that an entry sets.
-pub(super) fn digests(catalog: &Catalog, entry: &Value) -> FieldDigests {
-    leaves(entry)
-        .into_iter()
-        .map(|(pointer, value)| (pointer, catalog.field_digest(&value.to_string())))
-        .collect()
 }
 
 /// Returns the part of an entry's digests that the cluster remembers.
@@ -178,15 +228,18 @@ pub(super) fn remembered(kind: &str, source: &str, mut digests: FieldDigests) ->
         // Documents without a name are unrelated, so one that lacks the cluster's options has not dropped them.
         digests.retain(|pointer, _| kind != "cluster" && protected.contains(pointer));
     }
-    let is_secret = |pointer: &str| pointer.split('/').any(|name| SECRET_FIELDS.contains(&name));
-    digests.iter_mut().filter(|(pointer, _)| is_secret(pointer)).for_each(|(_, digest)| *digest = 0);
+    digests.iter_mut().for_each(|(pointer, digest)| *digest = shortened(pointer, *digest));
     digests
 }
 
 /// Returns the fields that a document without a name does not reset: an emergency stop, and what release 0.3.0 lacks.
 fn protected_fields(kind: &str) -> Vec<String> {
-    let of_tenant = ["/disabled", "/disabled_by"].into_iter().filter(|_| kind != "key");
-    later_fields(kind).into_iter().chain(of_tenant.map(str::to_owned)).collect()
+    let more = if kind == "key" { &[QUORUM_MODE][..] } else { &DISABLED };
+    later_fields(kind).into_iter().chain(more.iter().map(|it| (*it).to_owned())).collect()
+}
+
+fn is_masked(stored: &Value, pointer: &str) -> bool {
+    stored.pointer(pointer).is_some_and(|it| it.to_string().contains("\"***"))
 }
 
 fn is_empty_table(value: &Value) -> bool {

@@ -5,8 +5,8 @@ use super::document::Entries;
 use super::key_entry::ResolvedKey;
 use super::merge::Strategy;
 use super::plan::{FileDigests, Plan};
-use super::plan_file::{Writer, declared_by};
-use super::responses::{AppliedChange, FileDifferences, NodeDifferences};
+use super::plan_file::Writer;
+use super::responses::{AppliedChange, Drift, DriftKind, FileDifferences, NodeDifferences};
 use super::validate::with_paths;
 use super::write::{self, Planner};
 use crate::auth::caller::Administrator;
@@ -31,6 +31,9 @@ pub const FILE_DIFFERENCES_REQUEST: &[u8] = b"file-differences";
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 const DIFFERENCES_MAX: usize = 100;
 const REASON: &str = "configuration file";
+
+/// Returns keys in the terms of one cluster.
+type KeysIn = Box<dyn Fn(&Catalog) -> Vec<ResolvedKey> + Send + Sync>;
 
 /// The objects in a node's file.
 #[derive(Clone)]
@@ -86,21 +89,18 @@ impl NodeFile {
             let is_alone = admin.replica()?.membership().read().iter().count() == 1;
             let strategy = if is_alone { Strategy::Edits } else { Strategy::Additions };
             let (writes, mut seen) = (seen.is_some() && (is_alone || is_founder), seen.unwrap_or_default());
-            let writer = Writer {
-                source: source_of(&self.path),
-                strategy,
-                last: Some(seen.clone()),
-                ..Writer::default()
-            };
+            let writer =
+                Writer { source: source_of(&self.path), strategy, seen: seen.clone(), ..Writer::default() };
             let entries = Arc::clone(&self.entries);
             let planner: Planner = Arc::new(move |plan, replica| writer.plan(plan, replica, &entries));
             let plan =
                 if writes { commit(admin, &planner).await? } else { write::plan(admin, &planner).await? };
-            for warning in plan.warnings.iter().filter(|_| writes) {
+            let lost =
+                plan.drift.iter().filter(|it| it.kind != DriftKind::Dropped).filter_map(Drift::warning);
+            for warning in lost.chain(plan.warnings).filter(|_| writes) {
                 tracing::warn!(warning, "an edit of the configuration file needs attention");
             }
-            // In a cluster, an entry that returns comes from an older copy, and must not count as new.
-            seen.retain(|object, _| !is_alone || plan.dropped.contains_key(object));
+            // An entry that returns may come from an older or a half-written copy, so it never counts as new.
             seen.extend(plan.digests);
             Ok(seen)
         })
@@ -112,11 +112,9 @@ impl NodeFile {
         let (entries, own_source) = (Arc::clone(&self.entries), source.clone());
         let is_empty = seen.is_empty() && failure.is_none();
         let planner: Planner = Arc::new(move |plan, replica| {
+            Writer { source: own_source.clone(), ..Writer::default() }.plan(plan, replica, &entries);
             // Another node's file of the same name may have more objects.
-            let mut last = declared_by(&plan.base, &own_source);
-            last.retain(|object, _| seen.contains_key(object));
-            Writer { source: own_source.clone(), last: Some(last), ..Writer::default() }
-                .plan(plan, replica, &entries);
+            plan.dropped.retain(|object, _| seen.contains_key(object));
         });
         *admin.file_comparison.lock() = Some(Arc::new(move |admin| {
             let (planner, file, source, failure) =
@@ -140,7 +138,7 @@ impl fmt::Debug for NodeFile {
 pub fn create_missing(
     admin: &Admin,
     objects: Vec<Change>,
-    keys: Box<dyn Fn(&Catalog) -> Vec<ResolvedKey> + Send + Sync>,
+    keys: KeysIn,
     budgets: Vec<BudgetDefinition>,
 ) -> BoxFuture<'_, Result<(), FileError>> {
     let planner: Planner = Arc::new(move |plan, replica| {

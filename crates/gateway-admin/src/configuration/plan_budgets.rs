@@ -7,7 +7,7 @@ use crate::budgets::parse_definition::BudgetDefinition;
 use crate::budgets::report_json::{audit_name, settings_json};
 use quorate_audit::Change as Described;
 use quorate_domain::{Amount, BudgetId, Subject, Unit};
-use quorate_ledger::{BudgetSpec, Kind, Ledger};
+use quorate_ledger::{BudgetReport, BudgetSpec, Kind, Ledger};
 use std::collections::BTreeSet;
 
 #[derive(Default)]
@@ -46,10 +46,16 @@ impl BudgetPlan {
             (new.spec, new.end_users_max) = (stored, None);
         }
         let old_max = old.as_ref().and_then(|old| Some(old.end_users?.most));
+        // The same limit must not end a temporary increase. Another one does, which its description shows.
+        let keeps_limit = old.as_ref().is_some_and(|old| base_spec(ledger, old).limit == new.spec.limit);
+        let shown = |old: &BudgetReport| match keeps_limit || old.spec.limit == new.spec.limit {
+            true => base_spec(ledger, old),
+            false => old.spec.clone(),
+        };
         let mut before = old
             .as_ref()
             .filter(|old| old.made_from.is_none())
-            .and_then(|old| settings_json(&base_spec(ledger, old), old_max));
+            .and_then(|old| settings_json(&shown(old), old_max));
         let mut after = settings_json(&new.spec, new.end_users_max.or(old_max));
         let used = old.as_ref().map(|old| old.used).unwrap_or_default();
         let takes_spend =
@@ -59,8 +65,7 @@ impl BudgetPlan {
                 fields.insert("used".to_owned(), describe_amount(Unit::NanoUsd, amount).into());
             }
         }
-        // Writing the same limit must not end a temporary increase.
-        if let Some(old) = old.filter(|old| base_spec(ledger, old).limit == new.spec.limit) {
+        if let Some(old) = old.filter(|_| keeps_limit) {
             new.spec.limit = old.spec.limit;
         }
         let spent = if takes_spend { spent_usd } else { Amount::ZERO };

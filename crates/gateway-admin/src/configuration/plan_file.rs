@@ -1,14 +1,15 @@
 //! Merges each entry of a file with its stored object, adds the result to a plan, and notes what the file has set.
 
+use super::digests::{declaration, digests, is_secret, stored_digest, with_applied_edits};
 use super::document::Entries;
 use super::entries::{self, budget_name, find_budget};
 use super::fields;
 use super::key_entry::{KeyEntry, ResolvedKey};
-use super::merge::{Strategy, Versions, digests, remembered};
+use super::merge::{Strategy, Versions, remembered};
 use super::plan::{FileDigests, Plan};
 use super::plan_keys::{DesiredKey, KeySecret};
 use super::problem::Problem;
-use super::responses::{Drift, DriftKind};
+use super::responses::{AppliedChange, Drift, DriftKind};
 use super::rotation::Predecessors;
 use crate::budgets::parse_definition::{BudgetDefinition, BudgetInput, LIMIT_MAX};
 use crate::budgets::report_json::audit_name;
@@ -30,8 +31,8 @@ pub(super) struct Writer {
     /// The file's name. It is empty for [`Strategy::Released`].
     pub(super) source: String,
     pub(super) strategy: Strategy,
-    /// What the file last set. By default, the cluster's declarations say that.
-    pub(super) last: Option<FileDigests>,
+    /// What a node last saw in its own file. It goes before the cluster's declarations.
+    pub(super) seen: FileDigests,
     pub(super) prunes: bool,
     pub(super) revokes_keys: bool,
 }
@@ -41,6 +42,10 @@ struct FilePlanner<'a> {
     replica: &'a dyn Replica,
     writer: &'a Writer,
     last: FileDigests,
+    /// The new declarations, each with the fields that get the file's values.
+    declared: Vec<(String, Declaration, Vec<String>)>,
+    /// The budgets after the plan, as entries.
+    budgets: BTreeMap<String, Value>,
     /// The dollars that were spent elsewhere.
     spent: BTreeMap<Subject, Amount>,
     /// For a new key that replaces a revoked one, that key.
@@ -60,12 +65,16 @@ struct Located<'a> {
 
 impl Writer {
     pub(super) fn plan(&self, plan: &mut Plan, replica: &dyn Replica, entries: &Entries) {
-        let last = self.last.clone().unwrap_or_else(|| declared_by(&plan.base, &self.source));
-        let (spent, revoked) = Default::default();
-        let mut file = FilePlanner { plan, replica, writer: self, last, spent, revoked };
+        let mut last = declared_by(&plan.base, &self.source);
+        last.extend(self.seen.clone());
+        let (declared, budgets, spent, revoked) = Default::default();
+        let mut file = FilePlanner { plan, replica, writer: self, last, declared, budgets, spent, revoked };
         let objects: Vec<_> = KINDS.iter().flat_map(|kind| file.merge_objects(kind, entries)).collect();
         file.plan.add_objects(objects);
-        file.add_cluster(&entries.cluster);
+        // A node may read its file while an editor has just emptied it.
+        if !(self.strategy.follows_edits() && entries.is_empty()) {
+            file.add_cluster(&entries.cluster);
+        }
         file.read_spent(entries);
         file.add_keys(entries);
         if self.prunes {
@@ -78,18 +87,15 @@ impl Writer {
         if self.prunes {
             file.plan.prune_budgets(&replica.ledger().read(), entries.has("budgets"));
         }
-        file.finish();
+        file.finish_declarations();
+        file.finish_drift();
     }
 }
 
 /// Returns what a file has last set, as far as the cluster remembers.
-pub(super) fn declared_by(catalog: &Catalog, source: &str) -> FileDigests {
+fn declared_by(catalog: &Catalog, source: &str) -> FileDigests {
     let own = |object: &String| Some((object.clone(), declaration(catalog, object, source)?.fields.clone()));
     catalog.declarations().keys().filter_map(own).collect()
-}
-
-fn declaration<'a>(catalog: &'a Catalog, object: &str, source: &str) -> Option<&'a Declaration> {
-    catalog.declarations().get(object)?.iter().find(|it| it.source == source)
 }
 
 impl FilePlanner<'_> {
@@ -100,14 +106,29 @@ impl FilePlanner<'_> {
         stored: Option<&Value>,
         read: &dyn Fn(Value) -> Result<T, AdminError>,
     ) -> Option<T> {
-        let (kind, strategy) = (object.split(' ').next().unwrap_or_default(), self.writer.strategy);
-        let current = digests(&self.plan.base, entry);
-        let versions = Versions { kind, entry, current: &current, last: self.last.get(object), stored };
-        let merged = versions.merge(strategy, read).map_err(|error| Problem::new(path, error));
-        let merged = self.plan.accept(merged).flatten();
-        if merged.is_some() || strategy == Strategy::Edits {
-            self.declare(object, remembered(kind, &self.writer.source, current.clone()), true);
+        let (kind, Writer { source, strategy, .. }) =
+            (object.split(' ').next().unwrap_or_default(), self.writer);
+        let catalog = &self.plan.base;
+        let (current, own) = (digests(catalog, entry), declaration(catalog, object, source));
+        let last = self.last.get(object).cloned().map(|last| match own {
+            Some(own) => with_applied_edits(last, &own.fields, &current),
+            None => last,
+        });
+        let all = catalog.declarations().get(object).into_iter().flatten();
+        let others = all.filter(|it| it.is_listed && it.source != *source && !it.source.is_empty()).collect();
+        let versions =
+            Versions { catalog, kind, entry, current: &current, last: last.as_ref(), stored, own, others };
+        let merged = versions.merge(*strategy, read).map_err(|error| Problem::new(path, error));
+        if matches!(merged, Ok(Some(_))) || (*strategy == Strategy::Edits && own.is_none()) {
+            let fields = remembered(kind, source, current.clone());
+            let is_written = |pointer: &&String| !(strategy.follows_edits() && versions.is_unedited(pointer));
+            let written = fields.keys().filter(is_written).cloned().collect();
+            let mut stored = own.map(|it| it.stored.clone()).unwrap_or_default();
+            stored.retain(|pointer, _| fields.contains_key(pointer));
+            let new = Declaration { source: source.clone(), fields, stored, is_listed: true };
+            self.declared.push((object.to_owned(), new, written));
         }
+        let merged = self.plan.accept(merged).flatten();
         self.plan.digests.insert(object.to_owned(), current);
         let (merged, drift) = merged?;
         self.plan.drift.extend(drift.into_iter().map(|(kind, fields)| Drift {
@@ -118,8 +139,7 @@ impl FilePlanner<'_> {
         Some(merged)
     }
 
-    fn declare(&mut self, object: &str, fields: FieldDigests, is_listed: bool) {
-        let new = Declaration { source: self.writer.source.clone(), fields, is_listed };
+    fn declare(&mut self, object: &str, new: Declaration) {
         let is_known = declaration(&self.plan.base, object, &new.source)
             .map_or(new.fields.is_empty(), |old| *old == new);
         if !is_known && self.plan.level >= LEVEL_OPTIONS && !self.plan.keeps_existing {
@@ -281,23 +301,70 @@ impl FilePlanner<'_> {
         {
             budget = budget.for_new_budget(self.plan.level);
         }
+        let mut planned = entries::budget_entry(&budget.spec, budget.end_users_max);
+        planned["subject"] = entry["subject"].clone();
+        self.budgets.insert(object.clone(), planned);
         self.plan.add_budget(path, &ledger, budget, spent.unwrap_or_default());
     }
 
-    /// Reports the drift, with the objects that the file no longer lists.
-    fn finish(mut self) {
+    /// Completes each new declaration with the values that the plan gives its fields.
+    fn finish_declarations(&mut self) {
+        for (object, mut new, written) in std::mem::take(&mut self.declared) {
+            if let Some(planned) = (!written.is_empty()).then(|| self.planned(&object)).flatten() {
+                new.stored.extend(
+                    written.into_iter().map(|it| (it.clone(), stored_digest(&self.plan.base, &planned, &it))),
+                );
+            }
+            self.declare(&object, new);
+        }
+    }
+
+    /// Renders an object as it is after the plan.
+    fn planned(&self, object: &str) -> Option<Value> {
+        let trial = &self.plan.trial;
+        match object.split_once(' ') {
+            None => Some(json!(
+                self.plan
+                    .extra
+                    .options
+                    .get(&Subject::Cluster)
+                    .cloned()
+                    .unwrap_or_else(|| trial.options_of(&Subject::Cluster))
+            )),
+            Some(("budget", _)) => self.budgets.get(object).cloned(),
+            Some(("key", id)) => Some(entries::key(trial, &*trial.key(KeyId::new(id.parse().ok()?))?)),
+            Some((kind, name)) => (KINDS.iter().find(|it| it.name == kind)?.entry)(trial, name),
+        }
+    }
+
+    /// Keeps the drift that the plan confirms, and adds the objects that the file no longer lists.
+    fn finish_drift(mut self) {
         let changed: BTreeSet<_> = self.plan.changes().map(|it| it.object.clone()).collect();
-        self.plan.drift.retain(|it| it.kind == DriftKind::Kept || changed.contains(&it.object));
+        let updates = self.plan.changes().filter(|it| it.action == "update");
+        let updates: BTreeMap<_, _> =
+            updates.map(|it| (it.object.clone(), AppliedChange::from(it).after)).collect();
+        self.plan.drift.retain_mut(|it| {
+            if let (DriftKind::Overwritten, Some(after)) = (it.kind, updates.get(&it.object)) {
+                it.fields.retain(|field| {
+                    let table = field.split('.').next().unwrap_or_default();
+                    !field.split('.').any(is_secret)
+                        || [table, "omitted_bytes"].iter().any(|it| after.get(it).is_some())
+                });
+                return !it.fields.is_empty();
+            }
+            it.kind == DriftKind::Kept || changed.contains(&it.object)
+        });
         let mut unlisted = std::mem::take(&mut self.last);
         unlisted
             .retain(|object, _| !self.writer.source.is_empty() && !self.plan.digests.contains_key(object));
-        for (object, fields) in unlisted {
+        for object in unlisted.into_keys() {
             let remaining = self.find(&object).filter(|shown| !changed.contains(shown));
-            let was_listed =
-                declaration(&self.plan.base, &object, &self.writer.source).is_none_or(|it| it.is_listed);
+            let old = declaration(&self.plan.base, &object, &self.writer.source).cloned();
+            let was_listed = old.as_ref().is_none_or(|it| it.is_listed);
             // A node keeps warning, because nobody may have seen its log.
-            if !self.writer.strategy.follows_edits() {
-                self.declare(&object, if remaining.is_some() { fields } else { FieldDigests::new() }, false);
+            if let Some(old) = old.filter(|_| !self.writer.strategy.follows_edits()) {
+                let fields = if remaining.is_some() { old.fields } else { FieldDigests::new() };
+                self.declare(&object, Declaration { fields, is_listed: false, ..old });
             }
             if let Some(shown) = remaining.filter(|_| was_listed) {
                 self.plan.drift.push(Drift {
@@ -320,9 +387,7 @@ impl FilePlanner<'_> {
                 return (!is_revoked && self.plan.trial.has_subject(&spec.subject))
                     .then(|| audit_name(&spec));
             }
-            (kind, name) => {
-                (KINDS.iter().find(|it| it.name == kind)?.entry)(&self.plan.trial, name).is_some()
-            }
+            _ => self.planned(object).is_some(),
         };
         exists.then(|| object.to_owned())
     }

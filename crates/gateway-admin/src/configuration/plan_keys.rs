@@ -108,7 +108,7 @@ impl Plan {
         }
         // Before the key is enabled, so that a leaked secret never works again.
         if let KeySecret::Replacement(own_id, digest) = secret {
-            self.extra.secret_ids.insert(own_id, id);
+            self.extra.secret_ids.insert(id, own_id);
             self.step(Change::RotateKey { id, expected, digest, overlap: Span::from_millis(0) })?;
             self.stopped.push(Arc::clone(old));
         }

@@ -63,7 +63,10 @@ impl Plan {
     #[expect(clippy::wildcard_enum_match_arm, reason = "no import creates budgets of the other subjects")]
     fn governs(&self, subject: &Subject) -> bool {
         let object = match subject.clone() {
-            Subject::Key(id) | Subject::KeyModel(id, _) => return self.named.contains(&ObjectId::Key(id)),
+            // A revoked key keeps its budgets, whose spend its successor takes over.
+            Subject::Key(id) | Subject::KeyModel(id, _) => {
+                return self.named.contains(&ObjectId::Key(id)) && self.has_key(id);
+            }
             Subject::Organisation(name) => ObjectId::Organisation(name),
             Subject::EndUser(name, _) | Subject::EndUserDefault(name)
                 if name.as_str() == Catalog::SHARED_END_USERS =>

@@ -91,6 +91,21 @@ pub struct NodeDifferences {
     pub differences: Vec<String>,
 }
 
+impl Drift {
+    /// Returns what to tell after the file has been applied, if anything.
+    pub(super) fn warning(&self) -> Option<String> {
+        let Self { kind, object, fields } = self;
+        match kind {
+            DriftKind::Overwritten => Some(format!("{object}: the file has overwritten a change from elsewhere: {}", fields.join(", "))),
+            DriftKind::Deleted => Some(format!("{object} was deleted elsewhere, and the file has created it again")),
+            DriftKind::Dropped => object.strip_prefix("key ").map(|id| {
+                format!("{object} is no longer in the file, but its secret still works; to end it, run `quorate key revoke {id}`")
+            }),
+            DriftKind::Kept => None,
+        }
+    }
+}
+
 impl From<&quorate_audit::Change> for AppliedChange {
     fn from(change: &quorate_audit::Change) -> Self {
         let [before, after] =

@@ -18,8 +18,10 @@ pub(super) struct Predecessors {
     declared: BTreeMap<Identity, Vec<Arc<ApiKey>>>,
     /// The working keys that it never named, by label.
     others: BTreeMap<String, Vec<Arc<ApiKey>>>,
-    /// The number of entries with a new secret and no id.
+    /// The number of entries with a new secret and without the id of a working key.
     n_claims: BTreeMap<Identity, usize>,
+    /// The number of all entries.
+    n_entries: BTreeMap<Identity, usize>,
 }
 
 impl Predecessors {
@@ -28,15 +30,17 @@ impl Predecessors {
         last: &FileDigests,
         entries: impl Iterator<Item = (&'a KeyEntry, &'a ResolvedKey, &'a FieldDigests)>,
     ) -> Self {
-        let (mut named, mut n_claims) = (BTreeSet::new(), BTreeMap::new());
+        let (mut named, mut n_claims, mut n_entries) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
         for (entry, key, digests) in entries {
-            named.extend(entry.id.map(KeyId::new).into_iter().chain([key.id]));
-            if entry.id.is_none() && catalog.key(key.id).is_none() {
+            let by_id = working_key(catalog, entry);
+            named.extend(by_id.iter().map(|it| it.id).chain([key.id]));
+            *n_entries.entry(identity(digests)).or_default() += 1;
+            if by_id.is_none() && catalog.key(key.id).is_none() {
                 *n_claims.entry(identity(digests)).or_default() += 1;
             }
         }
-        let mut found = Self { declared: BTreeMap::new(), others: BTreeMap::new(), n_claims };
-        for (object, digests) in last.iter().filter(|(_, it)| it.contains_key("/label")) {
+        let mut found = Self { declared: BTreeMap::new(), others: BTreeMap::new(), n_claims, n_entries };
+        for (object, digests) in last {
             let id = object.strip_prefix("key ").and_then(|id| id.parse().ok()).map(KeyId::new);
             if let Some(key) = id.filter(|id| named.insert(*id)).and_then(|id| catalog.key(id)) {
                 found.declared.entry(identity(digests)).or_default().push(key);
@@ -59,14 +63,20 @@ impl Predecessors {
         catalog: &Catalog,
         (entry, key, digests): (&KeyEntry, &ResolvedKey, &FieldDigests),
     ) -> Result<Option<Arc<ApiKey>>, String> {
-        let by_id = entry.id.and_then(|id| catalog.key(KeyId::new(id)));
+        let by_id = working_key(catalog, entry);
         if catalog.key(key.id).is_some() {
-            let other = by_id.filter(|it| it.id != key.id && !it.is_revoked());
+            let other = by_id.filter(|it| it.id != key.id);
             return other.map_or(Ok(None), |_| Err(format!("id: the secret belongs to key {}", key.id)));
         }
         let identity = identity(digests);
-        let Some(candidates) = self.declared.get(&identity).filter(|_| entry.id.is_none()) else {
-            return Ok(by_id);
+        // Without a label, only its owner's one key is recognised. Any other may just have been added.
+        let is_recognised = |keys: &&Vec<Arc<ApiKey>>| {
+            let n_working = || keys.iter().filter(|it| !it.is_revoked()).count();
+            key.spec.label.is_some() || (self.n_entries.get(&identity) == Some(&1) && n_working() <= 1)
+        };
+        let Some(candidates) = self.declared.get(&identity).filter(|_| by_id.is_none()).filter(is_recognised)
+        else {
+            return Ok(entry.id.and_then(|id| catalog.key(KeyId::new(id))));
         };
         let working: Vec<_> = candidates.iter().filter(|it| !it.is_revoked()).collect();
         match working.as_slice() {
@@ -90,6 +100,11 @@ impl Predecessors {
             new.id
         ))
     }
+}
+
+/// Returns the key with the entry's `id`, unless it is revoked.
+fn working_key(catalog: &Catalog, entry: &KeyEntry) -> Option<Arc<ApiKey>> {
+    catalog.key(KeyId::new(entry.id?)).filter(|key| !key.is_revoked())
 }
 
 fn identity(digests: &FieldDigests) -> Identity {

@@ -102,11 +102,19 @@ async fn commit(admin: &Admin, caller: &Administrator, plan: &Plan) -> Result<Pr
     }
     commit_changes(admin, caller, plan, [plan.objects.clone(), batches::split(plan.steps.clone())].concat())
         .await?;
+    commit_declarations(admin, caller, plan).await.map(|()| Progress::Complete)
+}
+
+pub(super) async fn commit_declarations(
+    admin: &Admin,
+    caller: &Administrator,
+    plan: &Plan,
+) -> Result<(), AdminError> {
     for batch in batches::split(plan.extra.declarations.clone()) {
         let extra = ExtraChanges { declarations: batch.into_iter().collect(), ..ExtraChanges::default() };
         admin.commit_extended(caller, Vec::new(), &extra).await?;
     }
-    Ok(Progress::Complete)
+    Ok(())
 }
 
 async fn commit_changes(

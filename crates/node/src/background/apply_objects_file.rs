@@ -38,7 +38,8 @@ pub(crate) async fn run(
         tokio::time::sleep(POLL_INTERVAL).await;
         let is_leader = replica.status().leader == Some(replica.node());
         let result = if is_leader {
-            apply_if_changed(&settings, &admin, &mut handled).await.map_err(|error| error.to_string())
+            let level = replica.membership().read().level();
+            apply_if_changed(&settings, &admin, level, &mut handled).await.map_err(|error| error.to_string())
         } else {
             handled = None;
             Ok(())
@@ -58,6 +59,8 @@ pub(crate) async fn run(
 struct Handled {
     /// Its digest and modification time.
     version: (String, LogTime),
+    /// The cluster's format level then.
+    level: u32,
     /// The reference of each key's secret, with its value then.
     secrets: Vec<(String, Option<Secret<String>>)>,
 }
@@ -65,11 +68,13 @@ struct Handled {
 async fn apply_if_changed(
     settings: &ApplySettings,
     admin: &Admin,
+    level: u32,
     handled: &mut Option<Handled>,
 ) -> anyhow::Result<()> {
     let version = version(settings)?;
     let is_current = |it: &Handled| {
-        it.version == version && it.secrets.iter().all(|(reference, value)| resolve(reference).ok() == *value)
+        (&it.version, it.level) == (&version, level)
+            && it.secrets.iter().all(|(reference, value)| resolve(reference).ok() == *value)
     };
     if handled.as_ref().is_some_and(is_current) {
         return Ok(admin.renew_objects_file_entry().await?);
@@ -89,6 +94,8 @@ async fn apply_if_changed(
             let warnings =
                 file.apply(admin, &version.0).await.map_err(|it| anyhow!(text.locate(&it.to_string())))?;
             tracing::info!(sha256 = version.0, %warnings, "applied the objects file");
+        } else {
+            file.declare(admin).await?;
         }
     } else {
         tracing::warn!(
@@ -96,7 +103,7 @@ async fn apply_if_changed(
             "the objects file is an earlier version: touch it to apply it again"
         );
     }
-    *handled = Some(Handled { version, secrets });
+    *handled = Some(Handled { version, level, secrets });
     Ok(())
 }
 

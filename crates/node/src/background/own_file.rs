@@ -56,7 +56,7 @@ impl OwnFile {
 
     async fn reload(&mut self) -> Result<()> {
         let Some(path) = self.options.file.as_ref().map(|it| it.path().to_owned()) else { return Ok(()) };
-        let read = tokio::task::spawn_blocking(move || ConfigFile::read(&path)?.settings_and_options());
+        let read = tokio::task::spawn_blocking(move || ConfigFile::read(&path)?.settings_to_serve());
         self.options.file = read.await??.1.file;
         self.apply().await
     }

@@ -3,8 +3,9 @@
 use crate::config::initial_options::InitialOptions;
 use crate::config::node_options::NodeOptions;
 use crate::config::{expand_route_patterns, secret_reference};
-use crate::{Config, ConfigError, Settings};
+use crate::{Config, ConfigError, FirstStart, Settings};
 use quorate_catalog::internal::{ListedOptions, Options, option_names};
+use quorate_consensus::Identity;
 use quorate_gateway::admin::AdminError;
 use quorate_gateway::admin::internal::NodeFile;
 use quorate_input::{Document, Problem, find_problems, normalize};
@@ -28,6 +29,8 @@ pub const OBJECT_TABLES: [&str; 12] = [
     "budgets",
 ];
 const PROBLEMS_MAX: usize = 100;
+/// The words of each problem that a reference to a missing object causes.
+const MISSING: &str = "does not exist";
 const OPTIONS_WOULD_BE_LOST: &str = "options of objects cannot be kept in `Settings`; use `ConfigFile::settings_and_options` \
     and `quorate_node::internal::serve_with_options`, or set them through the admin API";
 const NODE_OPTIONS_WOULD_BE_LOST: &str = "keys that are newer than 0.3.0 cannot be kept in `Settings`; use \
@@ -175,13 +178,13 @@ impl ConfigFile {
     /// # Errors
     /// Every problem in the file.
     pub fn settings_and_options(&self) -> Result<(Settings, InitialOptions), ConfigError> {
-        let mut more = match self.check() {
+        let mut more = match self.check(self.tables.clone()) {
             Ok(settings) if self.problems.is_empty() => return Ok(settings),
             checked => checked.err().unwrap_or_default(),
         };
         // References to an object that was set aside, or to its dependants, would be reported as further
         // errors.
-        more.retain(|problem| !self.lacks_objects || !problem.contains("does not exist"));
+        more.retain(|problem| !self.lacks_objects || !problem.contains(MISSING));
         // So would the name in a `[node]` table that was set aside.
         let lacks_node =
             !self.tables.contains_key("node") && self.problems.iter().any(|it| it.path.starts_with("node"));
@@ -189,8 +192,29 @@ impl ConfigFile {
         Err(self.error(&more))
     }
 
-    fn check(&self) -> Result<(Settings, InitialOptions), Vec<String>> {
-        let mut tables = Value::from(self.tables.clone());
+    /// Works like [`Self::settings_and_options`], but lets the objects refer to those of the node's cluster. The node
+    /// checks them against that cluster when it runs. This method is unstable.
+    ///
+    /// # Errors
+    /// Every problem in the file. A missing object is one only if the node is about to found a cluster.
+    #[doc(hidden)]
+    pub fn settings_to_serve(&self) -> Result<(Settings, InitialOptions), ConfigError> {
+        self.settings_and_options().or_else(|error| {
+            let has_cluster = |(settings, _): &(Settings, _)| {
+                let identity = Identity::load(&settings.data_dir).ok().flatten();
+                settings.cluster.first_start != FirstStart::Found
+                    || identity.is_some_and(|it| it.place.is_some())
+            };
+            if !self.problems.is_empty() || !error.problems.iter().all(|it| it.contains(MISSING)) {
+                return Err(error);
+            }
+            let own = self.tables.clone().into_iter().filter(|(name, _)| !is_applied(name));
+            self.check(own.collect()).ok().filter(has_cluster).ok_or(error)
+        })
+    }
+
+    fn check(&self, tables: Map<String, Value>) -> Result<(Settings, InitialOptions), Vec<String>> {
+        let mut tables = Value::from(tables);
         take_object_options(&mut tables);
         let malformed = |error: serde_json::Error| vec![error.to_string()];
         let node = serde_json::from_value(NodeOptions::take(&mut tables)).map_err(malformed)?;

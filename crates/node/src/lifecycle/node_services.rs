@@ -178,13 +178,12 @@ impl Node {
     /// secret. Only a new founder fails if they are rejected.
     pub(super) fn load_objects(
         &self,
-        replica: &Arc<dyn GatewayReplica>,
-        founder: Option<Founder>,
-        is_new: bool,
+        (replica, cluster): (&Arc<dyn GatewayReplica>, ClusterId),
+        (founder, is_new): (Option<Founder>, bool),
         hangups: Option<Signal>,
         tasks: &mut Tasks,
     ) -> impl Future<Output = Result<()>> + use<> {
-        let (cluster, data_dir) = (replica.status().cluster, self.settings.data_dir.clone());
+        let data_dir = self.settings.data_dir.clone();
         let founding = ClusterInit {
             replica: Arc::clone(replica),
             cluster,

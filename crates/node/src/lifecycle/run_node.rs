@@ -165,8 +165,12 @@ impl Node {
         admit_nodes::start(&self.settings, &peers, &replica)?;
 
         let mut background = Tasks::new(CancellationToken::new());
-        let loading =
-            self.load_objects(&replica, member.founder, member.is_new, stop.hangups.take(), &mut background);
+        let loading = self.load_objects(
+            (&replica, cluster),
+            (member.founder, member.is_new),
+            stop.hangups.take(),
+            &mut background,
+        );
         tokio::select! {
             loaded = loading => loaded?,
             // The next start completes the initialisation.

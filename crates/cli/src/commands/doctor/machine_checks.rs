@@ -21,7 +21,7 @@ const FILES_MIN: u64 = 4_096;
 
 /// Checks the configuration file and the machine.
 pub(super) fn examine(config: &Path, findings: &mut Findings) {
-    let settings = match ConfigFile::read(config).and_then(|file| file.settings_and_options()) {
+    let settings = match ConfigFile::read(config).and_then(|file| file.settings_to_serve()) {
         Ok((settings, _)) => settings,
         Err(error) => {
             let next = "correct the file; `quorate config validate FILE` checks it again";

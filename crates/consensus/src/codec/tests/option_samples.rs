@@ -87,8 +87,10 @@ fn check_files(samples: &mut Samples) {
     // A changed digest would make every stored field look edited.
     let fields = json!({ "/name": u64::MAX, "/bounds/mode": founded().field_digest("strict") });
     let extra: ExtraChanges = read(json!({
-        "declarations": { "team t": { "source": "teams.yaml", "fields": fields, "is_listed": true } },
-        "secret_ids": { "51": 50 },
+        "declarations": {
+            "team t": { "source": "teams.yaml", "fields": fields, "stored": { "/name": 7 }, "is_listed": true },
+        },
+        "secret_ids": { "50": 51 },
     }));
     assert_eq!(extra.level(), 5);
     let command = Command::ExtendedCatalog(apply(vec![]), extra.clone(), Note::default());
