@@ -11,7 +11,6 @@ use quorate_domain::{NodeId, SessionId};
 use quorate_gateway_replica::{MembershipError, TransferError, Unavailable};
 use quorate_identity::SsoError;
 use quorate_membership::{Rejection as Membership, RootImportError};
-use serde_json::json;
 
 /// An error of the admin API.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -12,12 +12,13 @@ use crate::records::restrict_queries_to_tenant;
 use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::PathNames;
+use crate::responses::{self, JobHold, List};
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use axum::Json;
 use axum::extract::State;
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
-use quorate_domain::{NanoUsd, Unit};
+use quorate_domain::{Name, NanoUsd, Subject, Unit};
 use quorate_gateway_replica::Replica;
 use quorate_jobs::internal::LineParts;
 use quorate_jobs::{JobDetails, JobSettlement, JobUsage};
@@ -42,7 +43,7 @@ pub(crate) struct ResolveJobRequest {
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, .. }: Listing,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<responses::Job>>, AdminError> {
     let replica = admin.replica()?;
     let tenants: Vec<_> =
         restrict_queries_to_tenant::tenants(&replica.catalog().read(), caller.rights.scope.tenants())
@@ -63,48 +64,47 @@ pub(crate) async fn list(
         names.into_iter().chain(own).flatten().flat_map(|word| [word, " "]).collect()
     };
     let selection = page.select(Order::Descending, visible, text)?;
-    Ok(selection.respond(|(id, job, details)| {
+    Ok(Json(selection.map(|(id, job, details)| {
         let holds: Vec<_> = {
             let ledger = replica.ledger().read();
-            job.holds.iter().filter_map(|hold| hold_json(&ledger, hold)).collect()
+            job.holds.iter().filter_map(|hold| render_hold(&ledger, hold)).collect()
         };
         // A job also holds the budgets of its provider, and of tenants above the caller.
-        let is_visible = |(subject, _): &(_, Value)| caller.check_scope(&admin, subject).is_ok();
-        let holds = holds.into_iter().filter(is_visible).map(|(_, hold)| hold).collect();
-        job_json((id, &job), &details, &holds)
-    }))
+        let visible = holds.into_iter().filter(|(subject, _)| caller.check_scope(&admin, subject).is_ok());
+        render((id, &job), &details, visible.map(|(_, hold)| hold).collect())
+    })))
 }
 
-fn hold_json(ledger: &Ledger, hold: &Hold) -> Option<(quorate_domain::Subject, Value)> {
+fn render_hold(ledger: &Ledger, hold: &Hold) -> Option<(Subject, JobHold)> {
     let spec = ledger.budget(hold.budget)?.spec();
-    let shown = json!({
-        "budget": hold.budget,
-        "subject": spec.subject.to_string(),
-        "unit": enum_names::unit_name(spec.unit),
-        "amount": json_response::amount(spec.unit, hold.amount),
-    });
+    let shown = JobHold {
+        budget: hold.budget.get(),
+        subject: spec.subject.to_string(),
+        unit: enum_names::unit_name(spec.unit).to_owned(),
+        amount: json_response::amount(spec.unit, hold.amount),
+    };
     Some((spec.subject.clone(), shown))
 }
 
-fn job_json((id, job): (JobId, &Job), details: &JobDetails, holds: &Value) -> Value {
+fn render((id, job): (JobId, &Job), details: &JobDetails, holds: Vec<JobHold>) -> responses::Job {
     let record = &details.record;
-    json!({
-        "id": id.to_string(),
-        "kind": details.api,
-        "provider": details.provider,
-        "provider_id": job.provider_id,
-        "request_id": record.request_id,
-        "key": record.key,
-        "user": record.user,
-        "team": record.team,
-        "organisation": record.organisation,
-        "routes": details.routes,
-        "requests": details.groups.iter().map(|group| group.count).sum::<u64>(),
-        "held_usd": details.bound().to_string(),
-        "holds": holds,
-        "opened_at": json_response::time(job.opened_at),
-        "deadline": json_response::time(job.ends_at),
-    })
+    responses::Job {
+        id: id.to_string(),
+        kind: json!(details.api).as_str().unwrap_or_default().to_owned(),
+        provider: details.provider.to_string(),
+        provider_id: job.provider_id.clone(),
+        request_id: record.request_id.to_string(),
+        key: record.key,
+        user: record.user.as_deref().map(str::to_owned),
+        team: record.team.as_deref().map(str::to_owned),
+        organisation: record.organisation.as_deref().map(str::to_owned),
+        routes: details.routes.iter().map(Name::to_string).collect(),
+        requests: details.groups.iter().map(|group| group.count).sum(),
+        held_usd: details.bound().to_string(),
+        holds,
+        opened_at: json_response::time(job.opened_at),
+        deadline: json_response::time(job.ends_at),
+    }
 }
 
 /// Settles a job at an amount that an operator states, or stores the provider's id so that it settles by itself.

@@ -1,14 +1,15 @@
 //! JSON response formatting: times as RFC 3339, money as dollars and revisions as entity tags.
 
+use crate::responses::{AmountInput, Versioned};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use quorate_domain::{Amount, LogTime, NanoUsd, Revision, Unit, UtcOffset};
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// Builds the response for one object, with its revision as the `ETag`.
-pub(crate) fn with_etag(status: StatusCode, revision: Revision, object: Value) -> Response {
+pub(crate) fn with_etag(status: StatusCode, revision: Revision, object: impl Serialize) -> Response {
     let mut response = (status, Json(object)).into_response();
     if let Ok(tag) = HeaderValue::from_str(&format!("\"{revision}\"")) {
         response.headers_mut().insert(header::ETAG, tag);
@@ -21,19 +22,9 @@ pub(crate) fn to_json<T: Serialize>(value: &T) -> Value {
     serde_json::to_value(value).unwrap_or(Value::Null)
 }
 
-/// Adds an object's revision and timestamps to its specification.
-pub(crate) fn with_metadata(
-    mut spec: Value,
-    revision: Revision,
-    created: LogTime,
-    updated: LogTime,
-) -> Value {
-    if let Value::Object(fields) = &mut spec {
-        fields.insert("revision".to_owned(), json!(revision));
-        fields.insert("created_at".to_owned(), time(created).into());
-        fields.insert("updated_at".to_owned(), time(updated).into());
-    }
-    spec
+/// Formats an object's revision and times.
+pub(crate) fn versioned(revision: Revision, created: LogTime, updated: LogTime) -> Versioned {
+    Versioned { revision: revision.get(), created_at: time(created), updated_at: time(updated) }
 }
 
 /// Formats log time as RFC 3339 in UTC. A time after the year 9999 is shown as the end of that year.
@@ -50,9 +41,9 @@ pub(crate) fn local_time(at: LogTime, offset: UtcOffset) -> Option<String> {
 }
 
 /// Formats dollars as an exact string, and every other unit as a number.
-pub(crate) fn amount(unit: Unit, amount: Amount) -> Value {
+pub(crate) fn amount(unit: Unit, amount: Amount) -> AmountInput {
     match unit {
-        Unit::NanoUsd => Value::String(NanoUsd::new(amount.get()).to_string()),
-        Unit::Tokens | Unit::Requests | Unit::Permits => json!(amount),
+        Unit::NanoUsd => AmountInput::Text(NanoUsd::new(amount.get()).to_string()),
+        Unit::Tokens | Unit::Requests | Unit::Permits => AmountInput::Whole(amount.get()),
     }
 }

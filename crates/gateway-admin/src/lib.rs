@@ -6,6 +6,7 @@
 //! `records`, `jobs`, `alerts`, `bills`, `logins`, `offboard`, `undo`), then to `raft_commit`, `auth`, `request` and `state`.
 
 mod alerts;
+mod allowed_models;
 mod audit_entries;
 mod audit_log;
 mod auth;

@@ -16,6 +16,7 @@ use crate::jobs;
 use crate::logins::accounts::user_named;
 use crate::open_jobs::OpenJobs;
 use crate::request::body::JsonBody;
+use crate::responses::{BudgetSummary, Offboarding};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -27,7 +28,6 @@ use quorate_gateway_replica::for_each_unpacked_budget;
 use quorate_ledger::Expected;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 #[derive(Deserialize, JsonSchema)]
@@ -44,7 +44,7 @@ pub(crate) async fn offboard(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<Offboarding>, AdminError> {
     let OffboardRequest { subject, dry_run } = body.read()?;
     admin.require_level(LEVEL_TENANCY)?;
     admin.catch_up().await?;
@@ -63,25 +63,26 @@ pub(crate) async fn offboard(
             (budget.origin().is_none() && plan.deletes_budgets_of(subject)).then(|| (id, subject.clone())),
         );
     });
-    let summary = |id: u64, subject: &Subject| json!({ "id": id, "subject": subject.to_string() });
-    let mut response = json!({
-        "subject": tenant.to_string(),
-        "revoked_keys": summaries(&plan.revoked_keys),
-        "running_keys": summaries(&plan.running_keys),
-        "deactivated_users": plan.deactivated_users,
-        "moved_users": plan.moved_users,
-        "deleted": plan.deleted.iter().map(Subject::to_string).collect::<Value>(),
-        "deleted_receivers": plan.deleted_receivers,
-        "running_receivers": plan.running_receivers,
-        "cancelled_jobs": plan.cancelled_jobs.iter().map(ToString::to_string).collect::<Value>(),
-        "running_jobs": plan.running_jobs.iter().map(ToString::to_string).collect::<Value>(),
-        "deleted_budgets": hard.iter().map(|(id, subject)| summary(id.get(), subject)).collect::<Value>(),
-        "deleted_soft_budgets": soft.iter().map(|(id, budget)| summary(*id, &budget.subject)).collect::<Value>(),
-    });
+    let summary = |id: u64, subject: &Subject| BudgetSummary { id, subject: subject.to_string() };
+    let mut response = Offboarding {
+        subject: tenant.to_string(),
+        revoked_keys: summaries(&plan.revoked_keys),
+        running_keys: summaries(&plan.running_keys),
+        deactivated_users: plan.deactivated_users.iter().map(ToString::to_string).collect(),
+        moved_users: plan.moved_users.iter().map(ToString::to_string).collect(),
+        deleted: plan.deleted.iter().map(ToString::to_string).collect(),
+        deleted_receivers: plan.deleted_receivers.iter().map(ToString::to_string).collect(),
+        running_receivers: plan.running_receivers.iter().map(ToString::to_string).collect(),
+        cancelled_jobs: plan.cancelled_jobs.iter().map(ToString::to_string).collect(),
+        running_jobs: plan.running_jobs.iter().map(ToString::to_string).collect(),
+        deleted_budgets: hard.iter().map(|(id, subject)| summary(id.get(), subject)).collect(),
+        deleted_soft_budgets: soft.iter().map(|(id, budget)| summary(*id, &budget.subject)).collect(),
+        ..Offboarding::default()
+    };
     if !dry_run {
         commit(&admin, &caller, &plan.stop).await?;
         // Before the budgets go: a node that has not heard of the revocations would serve the keys without them.
-        response["withdrawn"] = json!(await_tenants(&admin, &[tenant]).await?);
+        response.withdrawn = Some(await_tenants(&admin, &[tenant]).await?);
         for (budget, _) in hard {
             budgets::delete(&admin, &caller, budget, Expected::Any).await?;
         }
@@ -91,7 +92,7 @@ pub(crate) async fn offboard(
         commit(&admin, &caller, &plan.delete).await?;
         jobs::cancel_orphans(&admin, &caller, plan.cancelled_jobs).await;
     }
-    response["revision"] = json!(admin.replica()?.catalog().read().revision());
+    response.revision = admin.replica()?.catalog().read().revision().get();
     Ok(Json(response))
 }
 

@@ -3,7 +3,7 @@
 use crate::budgets::report_json::holder_json;
 use crate::json_response;
 use crate::records::restrict_queries_to_tenant;
-use crate::records::spend_table::amount_fields;
+use crate::records::spend_table::spend_of;
 use quorate_catalog::{ApiKey, Attribution, EndUser, Owner};
 use quorate_domain::{Clock, KeyId, MonoTime, Name, Period, Subject, Window};
 use quorate_gateway_replica::Replica;
@@ -93,9 +93,9 @@ impl KeyReports {
                 SPEND_TIMEOUT,
             )
             .await;
-        let mut spend: Value = amount_fields(&report.value.total).collect();
+        let mut spend = json!(spend_of(&report.value.total));
         (spend["from"], spend["partial"]) =
-            (json_response::time(range.from), json!(!report.missing.is_empty()));
+            (json!(json_response::time(range.from)), json!(!report.missing.is_empty()));
         recent.insert(key, (clock.mono(), spend.clone()));
         spend
     }

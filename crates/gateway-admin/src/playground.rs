@@ -4,6 +4,7 @@ use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::body::VerbatimBody;
 use crate::request::headers::ClientAddress;
+use crate::responses::PlaygroundResult;
 use crate::state::Admin;
 use axum::Json;
 use axum::body::{Body, to_bytes};
@@ -55,9 +56,12 @@ pub(crate) async fn send(
     let body =
         to_bytes(body, RESPONSE_BYTES_MAX).await.map_err(|error| AdminError::Failed(error.to_string()))?;
     let body = serde_json::from_slice(&body).unwrap_or_else(|_| json!(String::from_utf8_lossy(&body)));
-    let headers: Value =
-        head.headers.iter().filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?))).collect();
-    Ok(Json(json!({ "status": head.status.as_u16(), "headers": headers, "body": body })).into_response())
+    let headers = head
+        .headers
+        .iter()
+        .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
+    let result = PlaygroundResult { status: head.status.as_u16(), headers: headers.collect(), body };
+    Ok(Json(result).into_response())
 }
 
 /// Keeps only the gateway's own headers, because a provider's must not act on the console's origin.

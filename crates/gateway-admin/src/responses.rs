@@ -40,8 +40,8 @@ use serde_json::Value;
 
 /// A property has a `default` if the default of its struct would send it.
 fn require_sent_fields(schema: &mut schemars::Schema) {
-    let mut required =
-        schema.remove("required").and_then(|it| serde_json::from_value(it).ok()).unwrap_or_else(Vec::new);
+    let mut required: Vec<String> =
+        schema.remove("required").and_then(|it| serde_json::from_value(it).ok()).unwrap_or_default();
     for (name, property) in schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten()
     {
         if property.as_object_mut().and_then(|it| it.remove("default")).is_some() {

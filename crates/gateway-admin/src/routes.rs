@@ -9,6 +9,7 @@ use crate::audit_log::AuditEntry;
 use crate::bills::list_and_check as bills;
 use crate::budgets::parse_definition::{BudgetInput, BudgetUpdate};
 use crate::budgets::{crud as budgets, expire_session, explain_balance, increase, resolve_in_doubt};
+use crate::catalog::key_json::Key;
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::mcp_tools;
 use crate::catalog::resolve_provider_definition::ProviderInput;
@@ -25,7 +26,6 @@ use crate::configuration::document::ApplyRequest;
 use crate::configuration::responses::{Applied, FileDifferences, ManagedFields};
 use crate::configuration::{apply, export, managed_fields, node_file};
 use crate::learning::endpoints as learning;
-use crate::learning::report::LearningReport;
 use crate::log_filter::{self, LogFilter};
 use crate::logins::{accounts, invitations, sessions, single_sign_on as sso};
 use crate::node_traits::provider_test::ProviderTest;
@@ -50,6 +50,7 @@ use schemars::SchemaGenerator;
 use serde_json::Value;
 use std::sync::{Arc, LazyLock};
 
+type Provider = Stored<ProviderInput>;
 type Row = (Operation, fn() -> MethodRouter<Arc<Admin>>);
 
 macro_rules! routes {

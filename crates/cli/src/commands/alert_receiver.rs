@@ -1,11 +1,12 @@
 //! `quorate receiver`.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output, cell, tell};
 use crate::support::crud_subcommands::{FieldMap, Fields, Verb, listed};
 use clap::{Args, Subcommand};
 use quorate_domain::Name;
+use quorate_gateway_admin::internal::Deliveries;
 use serde_json::{Value, json};
 
 const DELIVERIES: &[Column] =
@@ -87,18 +88,19 @@ impl ReceiverVerb {
 /// Sends a test alert and prints its deliveries. Fails if one has failed.
 pub(crate) async fn send_test(path: &str, client: &Client, output: &Output) -> Result<(), CliError> {
     let response = client.post(path, &json!({})).await?;
-    let Some(deliveries) = response["deliveries"].as_array() else {
+    if response.get("deliveries").is_none() {
         output.sentence("the alert has fired, but this node's release does not report deliveries", &response);
         return Ok(());
-    };
+    }
     output.json_only(&response);
+    let Deliveries { deliveries } = decode(&response)?;
     if deliveries.is_empty() {
         tell("nothing was sent, because the cluster has no receiver: add one with `quorate receiver create`");
     } else if output.is_table() {
         output.rows(&response["deliveries"], DELIVERIES);
     }
-    let failed = deliveries.iter().filter(|it| it["delivered"] != true);
-    let failed: Vec<_> = failed.map(|it| cell(&it["receiver"])).collect();
+    let failed = deliveries.iter().filter(|it| !it.delivered);
+    let failed: Vec<_> = failed.map(|it| it.receiver.to_string()).collect();
     if failed.is_empty() { Ok(()) } else { Err(CliError::Undelivered(failed.join(", "))) }
 }
 

@@ -1,6 +1,6 @@
 //! `quorate alerts` and `quorate soft-budget`.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::commands::alert_receiver::send_test;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
@@ -11,6 +11,7 @@ use crate::support::key_labels::with_labels;
 use crate::support::readable_values::dollars;
 use clap::Subcommand;
 use quorate_domain::Name;
+use quorate_gateway_admin::internal::SoftBudgetList;
 use quorate_input::Limit;
 use serde_json::{Value, json};
 
@@ -110,7 +111,7 @@ impl SoftBudgetVerb {
             Self::List => {
                 let list = with_labels(client.get("/soft-budgets").await?, client, output).await;
                 output.list_with(&list, SOFT_BUDGETS, round_dollars);
-                if list["partial"] == true {
+                if decode::<SoftBudgetList>(&list)?.partial {
                     tell("warning: a node's latest spend is missing: `quorate spend` says which");
                 }
             }

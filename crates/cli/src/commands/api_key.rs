@@ -2,7 +2,7 @@
 
 mod cost_bound_flags;
 
-use crate::admin_client::{Client, escaped};
+use crate::admin_client::{Client, decode, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, cell, tell};
 use crate::support::budget_calendar_flags::CalendarFields;
@@ -16,6 +16,7 @@ use crate::support::readable_values::{drop_switches_that_are_off, owner};
 use crate::support::revocation_output::{check_revocation, reword_withdrawal, show_with_created_keys};
 use clap::{Args, Subcommand, ValueEnum};
 use cost_bound_flags::{BoundFlags, restore_defaults};
+use quorate_gateway_admin::internal::{KeyMetadata, List};
 use quorate_input::Limit;
 use quorate_input::duration;
 use serde_json::{Value, json};
@@ -269,9 +270,9 @@ const COLUMNS: &[Column] = &[
 const SHOWN_ONCE: &str = "this is the only time the secret is shown";
 
 impl KeyFields {
-    fn warn_if_not_closed(&self, written: &Value) {
+    fn warn_if_not_closed(&self, written: &KeyMetadata) {
         if matches!(self.without_quorum, Some(WithoutQuorum::Closed))
-            && let Some(mode) = written["effective_without_quorum"].as_str().filter(|it| *it != "closed")
+            && let Some(mode) = written.effective_without_quorum.as_deref().filter(|it| *it != "closed")
         {
             tell(&format!(
                 "warning: the key inherits {mode}; to prevent that, use --without-quorum always-closed"
@@ -345,13 +346,13 @@ impl KeyVerb {
                 if let Some(Value::String(warning)) = warning {
                     tell(&format!("warning: {warning}"));
                 }
-                fields.warn_if_not_closed(&created);
+                fields.warn_if_not_closed(&decode(&created)?);
                 tell(SHOWN_ONCE);
             }
             Self::List { search } => {
                 let query = search.map(|words| format!("?search={}", escaped(&words))).unwrap_or_default();
                 let keys = client.get(&format!("/keys{query}")).await?;
-                if output.is_table() && !query.is_empty() && keys["items"] == json!([]) {
+                if output.is_table() && !query.is_empty() && decode::<List<Value>>(&keys)?.items.is_empty() {
                     tell("no key matches");
                 } else {
                     output.list_with(&keys, COLUMNS, reword);
@@ -364,7 +365,7 @@ impl KeyVerb {
             Self::Set { key, fields } => {
                 let key = set(client, &key, &fields).await?;
                 output.show(&readable(&key, client, output).await);
-                fields.warn_if_not_closed(&key);
+                fields.warn_if_not_closed(&decode(&key)?);
             }
             Self::Rotate { key, overlap } => {
                 let id = key.resolve(client).await?;

@@ -5,9 +5,9 @@ mod print_reconciliation;
 mod resolve_in_doubt_spend;
 mod temporary_increase;
 
-use crate::admin_client::{Client, escaped};
+use crate::admin_client::{Client, decode, escaped};
 use crate::error::CliError;
-use crate::output::{Output, cell, tell};
+use crate::output::{Output, printable, tell};
 use crate::support::budget_calendar_flags::CalendarFields;
 use crate::support::convert_and_describe_budget_limit::{
     RESERVES, WINDOWS, amount_for, describe, echo, new_budget, warn_of_lost_dollar_sign,
@@ -16,6 +16,7 @@ use crate::support::find_budget::{BudgetChoice, BudgetName};
 use crate::support::find_key::NamedSubject;
 use crate::support::key_labels::with_labels;
 use clap::{Args, Subcommand};
+use quorate_gateway_admin::internal::{Balance, Budget};
 use quorate_input::Limit;
 use resolve_in_doubt_spend::Resolution;
 use serde_json::{Value, json};
@@ -135,7 +136,7 @@ impl BudgetVerb {
                 }
                 body["subject"] = json!(subject.resolve(client).await?);
                 calendar.put_into(std::slice::from_mut(&mut body))?;
-                show(client.post("/budgets", &body).await?).await;
+                show(client.post("/budgets", &body).await?).await?;
                 if output.is_table() {
                     warn_of_lost_dollar_sign(&body, &limit);
                 } else {
@@ -143,19 +144,16 @@ impl BudgetVerb {
                 }
             }
             Self::List { subject } => list(client, output, "/budgets", subject).await?,
-            Self::Show(choice) => show(choice.one(client, None).await?).await,
+            Self::Show(choice) => show(choice.one(client, None).await?).await?,
             Self::Set { choice, limit, auto_resolve, reserve, end_users_max } => {
                 let changes = Changes { limit, auto_resolve, reserve, end_users_max };
-                show(set(client, &choice, &changes).await?).await;
+                show(set(client, &choice, &changes).await?).await?;
             }
             Self::Delete(choice) => {
-                let budget = labelled(choice.one(client, None).await?).await;
-                client.delete(&format!("/budgets/{}", budget["id"])).await?;
-                tell(&format!(
-                    "the budget of {} is deleted: {}",
-                    cell(&budget["subject"]),
-                    describe(&budget)
-                ));
+                let Budget { id, balance, .. } = decode(&labelled(choice.one(client, None).await?).await)?;
+                client.delete(&format!("/budgets/{id}")).await?;
+                let subject = printable(&balance.subject);
+                tell(&format!("the budget of {subject} is deleted: {}", describe(&balance)));
             }
             Self::Explain(choice) => {
                 for (index, id) in ids(client, &choice, |_| true).await?.iter().enumerate() {
@@ -163,19 +161,19 @@ impl BudgetVerb {
                     if index > 0 && output.is_table() {
                         output.sentence("", &budget);
                     }
-                    print_budget::explain(&labelled(budget).await, output);
+                    print_budget::explain(&labelled(budget).await, output)?;
                 }
             }
             Self::Reconcile(choice) => {
-                let has_total = |budget: &Value| budget["bucket"].is_null() && budget["unit"] != "permits";
+                let has_total = |budget: &Balance| budget.bucket.is_none() && budget.unit != "permits";
                 for id in ids(client, &choice, has_total).await? {
                     let budget = client.get(&format!("/budgets/{id}/reconcile")).await?;
-                    print_reconciliation::print(&labelled(budget).await, output);
+                    print_reconciliation::print(&labelled(budget).await, output)?;
                 }
             }
-            Self::Increase(increase) => show(increase.run(client).await?).await,
+            Self::Increase(increase) => show(increase.run(client).await?).await?,
             Self::Resolve(resolution) => {
-                print_budget::explain(&labelled(resolution.run(client).await?).await, output);
+                print_budget::explain(&labelled(resolution.run(client).await?).await, output)?;
             }
         }
         Ok(())
@@ -202,8 +200,7 @@ async fn list(
         Some(subject) => with_subject(path, &subject.resolve(client).await?),
         None => path.to_owned(),
     };
-    print_budget::list(&with_labels(client.get(&path).await?, client, output).await, output);
-    Ok(())
+    print_budget::list(with_labels(client.get(&path).await?, client, output).await, output)
 }
 
 fn with_subject(path: &str, subject: &str) -> String {
@@ -219,11 +216,10 @@ struct Changes {
 }
 
 async fn set(client: &Client, choice: &BudgetChoice, changes: &Changes) -> Result<Value, CliError> {
-    let budget = choice.one(client, changes.limit.as_ref()).await?;
-    let path = format!("/budgets/{}", budget["id"]);
+    let Budget { id, revision, balance, .. } = decode(&choice.one(client, changes.limit.as_ref()).await?)?;
     let mut body = json!({});
     if let Some(limit) = &changes.limit {
-        body["limit"] = amount_for(&budget, limit)?;
+        body["limit"] = amount_for(&balance, limit)?;
     }
     if let Some(rule) = &changes.auto_resolve {
         body["auto_resolve"] = rule.clone();
@@ -234,21 +230,21 @@ async fn set(client: &Client, choice: &BudgetChoice, changes: &Changes) -> Resul
     if let Some(most) = changes.end_users_max {
         body["end_users_max"] = json!(most);
     }
-    client.put(&format!("{path}?expected_revision={}", budget["revision"]), &body).await
+    client.put(&format!("/budgets/{id}?expected_revision={revision}"), &body).await
 }
 
 /// Returns the ids of all chosen budgets. Of a subject's, it keeps only those that `is_selected` accepts.
 async fn ids(
     client: &Client,
     choice: &BudgetChoice,
-    is_selected: impl Fn(&Value) -> bool,
+    is_selected: impl Fn(&Balance) -> bool,
 ) -> Result<Vec<u64>, CliError> {
     if let BudgetName::Id(id) = choice.budget {
         return Ok(vec![id]);
     }
     let all = choice.budget.fetch(client).await?;
-    let chosen = all.iter().filter(|budget| choice.fits(budget) && is_selected(budget));
-    let ids: Vec<u64> = chosen.filter_map(|budget| budget["id"].as_u64()).collect();
+    let chosen = all.iter().filter(|it| choice.fits(&it.balance) && is_selected(&it.balance));
+    let ids: Vec<u64> = chosen.map(|it| it.id).collect();
     if ids.is_empty() {
         tell(&choice.budget.not_found(&all).to_string());
     }

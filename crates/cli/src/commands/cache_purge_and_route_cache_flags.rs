@@ -1,13 +1,14 @@
 //! `quorate cache`, and the cache flags of `quorate route`.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
-use crate::output::{Output, cell, tell};
+use crate::output::{Output, printable, tell};
 use crate::support::crud_subcommands::FieldMap;
 use crate::support::find_key::KeyName;
 use crate::support::key_labels::with_labels;
 use clap::{Args, Subcommand};
 use quorate_domain::Name;
+use quorate_gateway_admin::internal::Purged;
 use quorate_input::duration;
 use serde_json::{Value, json};
 
@@ -129,13 +130,14 @@ impl CacheVerb {
         };
         let target = json!({ "route": route, "key": key, "user": user, "team": team, "organisation": organisation, "all": all });
         let done = with_labels(client.post("/cache/purge", &target).await?, client, output).await;
-        let purged = if all { "all routes".to_owned() } else { cell(&done["purged"]) };
+        let Purged { purged, silent_nodes, .. } = decode(&done)?;
+        let purged = if all { "all routes".to_owned() } else { printable(&purged) };
         output.sentence(&format!("purged the cached responses of {purged}"), &done);
-        if done["silent_nodes"].as_array().is_some_and(|nodes| !nodes.is_empty()) {
+        if !silent_nodes.is_empty() {
             tell(&format!(
                 "warning: until they reconnect, these nodes may serve purged responses to keys that work without a \
                  quorum: {}",
-                cell(&done["silent_nodes"])
+                silent_nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
             ));
         }
         Ok(())

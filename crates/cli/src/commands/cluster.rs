@@ -3,7 +3,7 @@
 mod rolling_restart;
 pub(crate) mod status;
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::read_input_file;
@@ -14,6 +14,7 @@ use crate::support::option_flags::TenantOptionFlags;
 use crate::support::readable_values::show_settings;
 use clap::{Args, Subcommand};
 use quorate_domain::Secret;
+use quorate_gateway_admin::internal::PlanResult;
 use rolling_restart::RollingRestart;
 use serde_json::json;
 use std::path::PathBuf;
@@ -152,13 +153,13 @@ async fn transfer_leader(
     options: PlanOptions,
 ) -> Result<(), CliError> {
     let path = "/cluster/transfer-leader";
-    let planned = client.preview(path, &json!({ "to": to })).await?;
+    let planned: PlanResult = decode(&client.preview(path, &json!({ "to": to })).await?)?;
     // If the plan names no node, the transfer is unnecessary or impossible. The second plan then reports the
     // same.
-    let id = |node: &str| planned["plan"]["hand_over"][node].as_u64().map(|id| id.to_string());
-    let body = json!({ "from": id("from"), "to": id("to").or(to) });
+    let (from, next) = planned.plan.hand_over.map(|it| (it.from.to_string(), it.to.to_string())).unzip();
+    let body = json!({ "from": from, "to": next.clone().or(to) });
     let done = options.change(client, output, ("transfer leadership", path), &body).await?;
-    if let (PlanOutcome::Applied, Some(new_leader)) = (done, id("to")) {
+    if let (PlanOutcome::Applied, Some(new_leader)) = (done, next) {
         tell(&format!("node {new_leader} is the leader"));
     }
     Ok(())

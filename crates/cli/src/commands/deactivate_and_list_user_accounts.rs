@@ -1,10 +1,11 @@
 //! `quorate account`.
 
-use crate::admin_client::{Client, escaped};
+use crate::admin_client::{Client, decode, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::revocation_output::{check_revocation, show_with_created_keys};
 use clap::Subcommand;
+use quorate_gateway_admin::internal::Account;
 use serde_json::json;
 
 #[derive(Subcommand)]
@@ -66,7 +67,7 @@ impl AccountVerb {
         };
         let account = client.put(&format!("/accounts/{}", escaped(&user)), &change).await?;
         show_with_created_keys(&account, output);
-        if change["active"] == true && account["scim"] == true {
+        if change["active"] == true && decode::<Account>(&account)?.scim {
             tell(
                 "warning: SCIM manages this account; check that the identity provider also has it as active",
             );

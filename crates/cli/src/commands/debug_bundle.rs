@@ -2,13 +2,14 @@
 
 mod redact_config;
 
-use crate::admin_client::{Client, Connection};
+use crate::admin_client::{Client, Connection, decode};
 use crate::error::CliError;
 use crate::output::{pretty, tell};
 use clap::{Args, Subcommand};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::future::join_all;
+use quorate_gateway_admin::internal::Machines;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
@@ -113,10 +114,12 @@ impl Client {
     /// Returns the URLs of the given servers, and of the other members that one of them lists.
     async fn all_node_urls(&self) -> Vec<String> {
         let mut all = self.servers().to_vec();
-        let Ok(machines) = self.get("/machines").await else { return all };
-        for member in machines["members"].as_array().into_iter().flatten() {
-            let is_itself = member["node"] == machines["node"];
-            let address = member["admin_address"].as_str().unwrap_or_default();
+        let Ok(machines) = self.get("/machines").await.and_then(|it| decode::<Machines>(&it)) else {
+            return all;
+        };
+        for machine in &machines.members {
+            let is_itself = machine.member.node == machines.view.node;
+            let address = machine.admin_address.as_deref().unwrap_or_default();
             let url = self.url_of(address);
             if !is_itself && !address.is_empty() && !all.contains(&url) {
                 all.push(url);

@@ -4,13 +4,14 @@ mod cluster_directory;
 mod fake_provider_models;
 mod node_process;
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{example_request, tell};
 use clap::Args;
 use cluster_directory::ClusterDirectory;
 use node_process::{NodeProcess, POLL_INTERVAL, START_TIMEOUT};
 use quorate_fake_provider::{Behaviour, FakeProvider};
+use quorate_gateway_admin::internal::{Autopilot, Cluster, Founded, JoinToken, List, Node};
 use serde_json::{Value, json};
 use std::future::pending;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -105,7 +106,7 @@ impl Dev {
             if !dir.has_started(id) {
                 all_ready(members).await?;
                 let made = members[0].client(Some(token.clone()))?.post("/tokens", &json!({})).await?;
-                dir.write_join_token(made["token"].as_str().unwrap_or_default())?;
+                dir.write_join_token(&decode::<JoinToken>(&made)?.token.unwrap_or_default())?;
             }
             members.push(NodeProcess::start(dir, id)?);
         }
@@ -202,7 +203,7 @@ async fn found(dir: &ClusterDirectory, first: &mut NodeProcess) -> Result<String
         response = client.post("/cluster/init", &json!({})).await;
     }
     match response {
-        Ok(done) => dir.save_token(done["admin_token"].as_str().unwrap_or_default()),
+        Ok(done) => dir.save_token(&decode::<Founded>(&done)?.admin_token),
         Err(CliError::Refused { code, .. }) if code == "already_initialised" => dir.saved_token(),
         Err(error) => Err(error),
     }
@@ -219,14 +220,11 @@ async fn all_ready(members: &mut [NodeProcess]) -> Result<(), CliError> {
 
 /// Returns whether the autopilot has promoted as many voters as it will, which is an odd number.
 async fn has_all_voters(client: &Client) -> Option<bool> {
-    let target = client.get("/autopilot").await.ok()?["target"].as_u64()?;
-    let (nodes, status) = (client.get("/nodes").await.ok()?, client.get("/cluster").await.ok()?);
-    let count = |list: &Value, field: &str| {
-        let items = list.as_array().into_iter().flatten();
-        items.filter(|item| item[field] == true).count() as u64
-    };
-    let wanted = count(&nodes["items"], "may_vote").min(target);
-    let voters = count(&status["members"], "is_voter");
+    let autopilot: Autopilot = decode(&client.get("/autopilot").await.ok()?).ok()?;
+    let nodes: List<Node> = decode(&client.get("/nodes").await.ok()?).ok()?;
+    let status: Cluster = decode(&client.get("/cluster").await.ok()?).ok()?;
+    let wanted = autopilot.target.min(nodes.items.iter().filter(|node| node.may_vote).count() as u64);
+    let voters = status.members.iter().filter(|member| member.is_voter).count() as u64;
     Some(voters > 0 && voters + u64::from(wanted.is_multiple_of(2)) >= wanted)
 }
 

@@ -1,9 +1,10 @@
 //! `quorate secrets`: encryption at rest.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
-use crate::output::{Column, Output, is_empty, tell};
+use crate::output::{Column, Output, tell};
 use clap::Subcommand;
+use quorate_gateway_admin::internal::{Encryption, NodeEncryption};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -39,20 +40,21 @@ impl SecretsVerb {
                     .map_err(|cause| CliError::Io { what: "generate a key".to_owned(), cause })?;
                 output.sentence(key.expose(), &json!({ "key": key.expose() }));
             }
-            Self::Status => show(&client.get("/secrets").await?, output),
+            Self::Status => show(&client.get("/secrets").await?, output)?,
             Self::Encrypt { ignore_unreachable } => {
                 let mut status = client
                     .post("/secrets/encrypt", &json!({ "ignore_unreachable": ignore_unreachable }))
                     .await?;
+                let is_awaited = |node: &NodeEncryption| !ignore_unreachable || node.error.is_none();
                 let wait = async {
-                    while unscrubbed(&status).any(|node| !ignore_unreachable || node["error"].is_null()) {
+                    while unscrubbed(&decode::<Encryption>(&status)?).any(is_awaited) {
                         tokio::time::sleep(POLL_INTERVAL).await;
                         status = client.get("/secrets").await?;
                     }
                     Ok::<_, CliError>(())
                 };
                 let waited = tokio::time::timeout(SCRUB_TIMEOUT, wait).await;
-                show(&status, output);
+                show(&status, output)?;
                 waited.map_err(|_| CliError::TimedOut { server: client.servers().join(", ") })??;
                 tell("keep the key: backups need it. Earlier backups are unchanged");
             }
@@ -62,21 +64,25 @@ impl SecretsVerb {
 }
 
 /// Returns the nodes that have not confirmed that their older log is gone.
-fn unscrubbed(status: &Value) -> impl Iterator<Item = &Value> {
-    status["nodes"].as_array().into_iter().flatten().filter(|node| node["scrubbed_for"] != status["key"])
+fn unscrubbed(status: &Encryption) -> impl Iterator<Item = &NodeEncryption> {
+    status.nodes.iter().filter(|node| node.scrubbed_for != status.summary.key)
 }
 
-fn show(status: &Value, output: &Output) {
-    let state = status["key"].as_str().map_or("off".to_owned(), |key| format!("on, with key {key}"));
-    output.sentence(
-        &format!("encryption is {state}; stored credentials: {}", status["stored_credentials"]),
-        status,
-    );
-    let has_details =
-        |node: &Value| COLUMNS[1..].iter().filter_map(|it| node.pointer(it.1)).any(|it| !is_empty(it));
-    if status["nodes"].as_array().into_iter().flatten().any(has_details) {
-        output.rows(&status["nodes"], COLUMNS);
+fn show(response: &Value, output: &Output) -> Result<(), CliError> {
+    let status: Encryption = decode(response)?;
+    let state = status.summary.key.as_ref().map_or("off".to_owned(), |key| format!("on, with key {key}"));
+    let count = status.summary.stored_credentials;
+    output.sentence(&format!("encryption is {state}; stored credentials: {count}"), response);
+    let has_details = |node: &NodeEncryption| {
+        node.keys.as_ref().is_some_and(|keys| !keys.is_empty())
+            || node.scrubbed_for.is_some()
+            || node.error.is_some()
+    };
+    if status.nodes.iter().any(has_details) {
+        output.rows(&response["nodes"], COLUMNS);
     }
-    unscrubbed(status)
-        .for_each(|node| tell(&format!("warning: node {} may still store older values", node["node"])));
+    for node in unscrubbed(&status) {
+        tell(&format!("warning: node {} may still store older values", node.node));
+    }
+    Ok(())
 }

@@ -1,10 +1,11 @@
 //! `quorate invitation`: manages the links with which people join a team.
 
-use crate::admin_client::{Client, escaped};
+use crate::admin_client::{Client, decode, escaped};
 use crate::error::CliError;
-use crate::output::{Column, Output, cell, tell};
+use crate::output::{Column, Output, printable, tell};
 use clap::Subcommand;
 use quorate_domain::Name;
+use quorate_gateway_admin::internal::{Caller, Invitation};
 use quorate_input::duration;
 use serde_json::json;
 
@@ -55,22 +56,19 @@ impl InvitationVerb {
             Self::Create { user, team, role, expires_in } => {
                 let client = client.only_responding().await?;
                 let team = match team {
-                    Some(team) => json!(team),
-                    None => client.get("/me").await?["owner"]["team"].take(),
+                    Some(team) => Some(team.to_string()),
+                    None => decode::<Caller>(&client.get("/me").await?)?.owner.team,
                 };
-                if team.is_null() {
-                    return Err(CliError::Usage("name the team with --team".to_owned()));
-                }
+                let team = team.ok_or_else(|| CliError::Usage("name the team with --team".to_owned()))?;
                 let role = role.replace('-', "_");
                 let body = json!({ "user": user, "team": team, "role": role, "expires_in_ms": expires_in });
                 let mut made = client.post("/invitations", &body).await?;
-                let url = format!("{}/console/#/join?token={}", client.servers()[0], cell(&made["token"]));
+                let Invitation { token, expires_at, .. } = decode(&made)?;
+                let token = token.map(|it| printable(it.expose())).unwrap_or_default();
+                let url = format!("{}/console/#/join?token={token}", client.servers()[0]);
                 made["url"] = json!(url);
                 output.sentence(&url, &made);
-                tell(&format!(
-                    "send this link to {user}; it works once, until {}",
-                    cell(&made["expires_at"])
-                ));
+                tell(&format!("send this link to {user}; it works once, until {}", printable(&expires_at)));
             }
             Self::List { team } => {
                 let query = team.map(|team| format!("?team={}", escaped(team.as_str()))).unwrap_or_default();

@@ -1,11 +1,12 @@
 //! `quorate login`, `logout`, `whoami` and `console`.
 
-use crate::admin_client::{Client, saved_login};
+use crate::admin_client::{Client, decode, saved_login};
 use crate::error::CliError;
 use crate::output::{Output, tell};
 use crate::support::key_labels::with_labels;
 use clap::Subcommand;
-use serde_json::{Value, json};
+use quorate_gateway_admin::internal::{DeviceLogin, DeviceState, LoginToken};
+use serde_json::json;
 use std::time::Duration;
 
 /// The increase of the polling interval that RFC 8628 prescribes.
@@ -38,20 +39,16 @@ impl LoginCommand {
                     tell("warning: QUORATE_TOKEN and QUORATE_TOKEN_FILE take precedence over a login");
                 }
                 let approved = device_login(client).await?;
-                saved_login::save(client.servers(), approved["token"].as_str())?;
+                saved_login::save(client.servers(), approved.token.as_ref().map(|it| it.expose().as_str()))?;
                 whoami(&client.with_saved_login(client.servers()), output).await?;
             }
             Self::Logout => log_out(client).await?,
             Self::Whoami => whoami(client, output).await?,
             Self::Console => {
                 let client = client.only_responding().await?;
-                let link = client.post("/login/link", &json!({})).await?;
-                let url = format!(
-                    "{}/console/#/login?token={}",
-                    client.servers()[0],
-                    link["token"].as_str().unwrap_or_default()
-                );
-                output.sentence(&url, &json!({ "url": url, "expires_at": link["expires_at"] }));
+                let link: LoginToken = decode(&client.post("/login/link", &json!({})).await?)?;
+                let url = format!("{}/console/#/login?token={}", client.servers()[0], link.token.expose());
+                output.sentence(&url, &json!({ "url": url, "expires_at": link.expires_at }));
             }
         }
         Ok(())
@@ -83,17 +80,17 @@ async fn whoami(client: &Client, output: &Output) -> Result<(), CliError> {
 }
 
 /// Polls until the user decides, or the provider reports that the code has expired.
-async fn device_login(client: &Client) -> Result<Value, CliError> {
-    let begun = client.post("/login/device", &json!({})).await?;
-    let text = |name: &str| begun[name].as_str().map(|text| text.replace(char::is_control, ""));
-    let page = text("verification_uri_complete").or(text("verification_uri")).unwrap_or_default();
-    tell(&format!("open {page} and confirm the code {}", text("user_code").unwrap_or_default()));
-    let mut interval_s = begun["interval"].as_u64().unwrap_or(SLOW_DOWN_S).max(1);
+async fn device_login(client: &Client) -> Result<DeviceState, CliError> {
+    let begun: DeviceLogin = decode(&client.post("/login/device", &json!({})).await?)?;
+    let [page, code] = [begun.verification_uri_complete.or(begun.verification_uri), begun.user_code]
+        .map(|text| text.unwrap_or_default().replace(char::is_control, ""));
+    tell(&format!("open {page} and confirm the code {code}"));
+    let mut interval_s = begun.interval.max(1);
     let mut failures = 0;
     loop {
         tokio::time::sleep(Duration::from_secs(interval_s)).await;
-        let request = json!({ "device_code": begun["device_code"] });
-        let polled = match client.post("/login/device/token", &request).await {
+        let request = json!({ "device_code": begun.device_code });
+        let polled: DeviceState = match client.post("/login/device/token", &request).await {
             Err(
                 error @ (CliError::NoNode { .. }
                 | CliError::TimedOut { .. }
@@ -103,12 +100,12 @@ async fn device_login(client: &Client) -> Result<Value, CliError> {
                 failures += 1;
                 continue;
             }
-            polled => polled?,
+            polled => decode(&polled?)?,
         };
-        match polled["state"].as_str() {
-            Some("approved") => return Ok(polled),
-            Some("slow_down") => interval_s += SLOW_DOWN_S,
-            Some(_) | None => {}
+        match polled.state.as_str() {
+            "approved" => return Ok(polled),
+            "slow_down" => interval_s += SLOW_DOWN_S,
+            _ => {}
         }
     }
 }

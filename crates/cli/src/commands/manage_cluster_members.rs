@@ -1,12 +1,13 @@
 //! `quorate node`: lists the cluster's members, and drains, removes, replaces, promotes and demotes them.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::confirm_plan::{PlanOptions, PlanOutcome};
 use crate::support::poll_drain_and_removal::{self, Until};
 use crate::support::readable_values::show_settings;
 use clap::{Args, Subcommand};
+use quorate_gateway_admin::internal::Node;
 use quorate_input::duration;
 use quorate_membership::DRAIN_WITHIN;
 use serde_json::{Value, json};
@@ -204,7 +205,7 @@ async fn change(
 
 async fn remove(client: &Client, output: &Output, options: PlanOptions, node: &str) -> Result<(), CliError> {
     // Wait for the node by its id, because its name can be reused once it is gone.
-    let id = client.get(&format!("/nodes/{node}")).await?["id"].as_u64().unwrap_or_default();
+    let id = decode::<Node>(&client.get(&format!("/nodes/{node}")).await?)?.id;
     if change(client, output, (options, "remove", node), json!({})).await? == PlanOutcome::Planned {
         return Ok(());
     }
@@ -217,10 +218,7 @@ impl Drain {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         let node = match (self.node, self.itself) {
             (Some(node), _) => node,
-            (None, true) => {
-                let itself = client.only_first().get("/nodes/self").await?;
-                itself["name"].as_str().unwrap_or("self").to_owned()
-            }
+            (None, true) => decode::<Node>(&client.only_first().get("/nodes/self").await?)?.name,
             (None, false) => return Err(CliError::Usage("name a node, or pass --self".to_owned())),
         };
         let deadline = self.deadline.unwrap_or(DRAIN_WITHIN.millis());

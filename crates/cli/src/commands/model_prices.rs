@@ -1,9 +1,10 @@
 //! `quorate prices`.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use clap::Subcommand;
+use quorate_gateway_admin::internal::PriceUpdate;
 use serde_json::json;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -45,15 +46,16 @@ impl PricesVerb {
         let done = client.post("/prices/update", &json!({ "file": file, "dry_run": dry_run })).await?;
         output.json_only(&done);
         output.rows(&done["differences"], DIFFERENCES);
-        for entry in done["incomplete"].as_array().into_iter().flatten().filter_map(|entry| entry.as_str()) {
+        let update: PriceUpdate = decode(&done)?;
+        for entry in &update.incomplete {
             tell(&format!("warning: {entry} cannot be served: its entry has no `context_tokens`"));
         }
-        for entry in done["unpriced"].as_array().into_iter().flatten().filter_map(|entry| entry.as_str()) {
+        for entry in &update.unpriced {
             tell(&format!(
                 "warning: the file's entry for {entry} is ignored: a price is missing, null or zero"
             ));
         }
-        let models = match done["models"].as_u64().unwrap_or_default() {
+        let models = match update.models {
             0 => None,
             1 => Some("1 model".to_owned()),
             count => Some(format!("{count} models")),
@@ -61,7 +63,7 @@ impl PricesVerb {
         tell(&match models {
             None => "no price or limit of a model in use differs; nothing was changed".to_owned(),
             Some(models) if dry_run => format!("{models} would change; nothing was changed"),
-            Some(models) => format!("{models} changed in revision {}", done["revision"]),
+            Some(models) => format!("{models} changed in revision {}", update.revision.unwrap_or_default()),
         });
         Ok(())
     }

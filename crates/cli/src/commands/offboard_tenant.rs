@@ -1,12 +1,13 @@
 //! `quorate offboard`.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
-use crate::output::{Output, cell, tell};
+use crate::output::{Output, printable, tell};
 use crate::support::confirm_plan::PlanOptions;
 use crate::support::key_labels::with_labels;
 use crate::support::revocation_output::{check_revocation, describe};
 use clap::Args;
+use quorate_gateway_admin::internal::Offboarding;
 use serde_json::json;
 
 /// Each list of a plan, with its heading.
@@ -34,8 +35,9 @@ pub(crate) struct Offboard {
 impl Offboard {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         let plan = client.post("/offboard", &json!({ "subject": self.subject, "dry_run": true })).await?;
-        let subject = cell(&plan["subject"]);
-        if plan["deleted"] == json!([]) {
+        let Offboarding { subject, deleted, .. } = decode(&plan)?;
+        let subject = printable(&subject);
+        if deleted.is_empty() {
             output.sentence(&format!("{subject} is already gone: nothing was changed"), &plan);
             return Ok(());
         }

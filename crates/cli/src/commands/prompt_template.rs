@@ -3,12 +3,13 @@
 mod carry_over;
 mod push_options;
 
-use crate::admin_client::{Client, escaped};
+use crate::admin_client::{Client, decode, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, cell, printable, tell};
 use clap::Subcommand;
 use push_options::Draft;
 use quorate_domain::Name;
+use quorate_gateway_admin::internal::{Prompt, PromptDiff};
 use serde_json::{Map, Value, json};
 
 const COLUMNS: &[Column] =
@@ -127,8 +128,9 @@ impl PromptVerb {
             Self::Show { name, version } => return show(client, output, &name, &version).await,
             Self::Diff { name, from, to } => {
                 let diff = client.get(&path(&name, &["diff", from.as_str(), to.as_str()])).await?;
-                let text = diff["diff"].as_str().filter(|text| !text.is_empty());
-                output.sentence(&printable_lines(text.unwrap_or("the versions are equal")), &diff);
+                let text = decode::<PromptDiff>(&diff)?.diff;
+                let text = if text.is_empty() { "the versions are equal" } else { text.as_str() };
+                output.sentence(&printable_lines(text), &diff);
                 return Ok(());
             }
         };
@@ -153,8 +155,8 @@ async fn push(client: &Client, name: &Name, draft: &Draft) -> Result<Value, CliE
         return client.put(&prompt_path, &body).await;
     };
     let notes = carry_over::carry_over(&mut body, &client.get(&path(name, &["versions", "latest"])).await?);
-    let pushed =
-        client.put(&format!("{prompt_path}?expected_revision={}", prompt["revision"]), &body).await?;
+    let revision = decode::<Prompt>(&prompt)?.versioned.revision;
+    let pushed = client.put(&format!("{prompt_path}?expected_revision={revision}"), &body).await?;
     notes.iter().for_each(|note| tell(note));
     Ok(pushed)
 }

@@ -1,10 +1,11 @@
 //! `quorate health`: shows how the recent calls of all nodes to each model or provider went.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
-use crate::output::{Column, Output, cell, tell};
+use crate::output::{Column, Output, printable, tell};
 use crate::support::request_record_filter_flags::warn_of_missing;
 use clap::Args;
+use quorate_gateway_admin::internal::{HealthList, LastError, ModelHealth};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -32,32 +33,29 @@ impl Health {
         let (path, columns) =
             if self.by == "provider" { ("/health?by=provider", &COLUMNS[1..]) } else { ("/health", COLUMNS) };
         let mut response = client.get(path).await?;
+        let HealthList { page, completeness, .. } = decode(&response)?;
         if output.is_table() {
-            response["items"].as_array_mut().into_iter().flatten().for_each(describe_errors);
+            let rows = response["items"].as_array_mut().into_iter().flatten();
+            rows.zip(&page.items).for_each(|(row, health)| describe_errors(row, health));
         }
         output.list(&response, columns);
-        let rejected = response["items"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter(|item| item["credentials_rejected"] == true);
-        for provider in rejected.map(|item| cell(&item["provider"])).collect::<BTreeSet<_>>() {
+        let rejected = page.items.iter().filter(|it| it.credentials_rejected);
+        for provider in rejected.map(|it| printable(&it.provider)).collect::<BTreeSet<_>>() {
             tell(&format!(
                 "warning: provider {provider} rejects a credential: check the account, or run `quorate provider set {provider} --credential ...`"
             ));
         }
-        warn_of_missing(&response);
+        warn_of_missing(&completeness);
         Ok(())
     }
 }
 
-fn describe_errors(item: &mut Value) {
-    if let Some(rate) = item["error_rate"].as_f64().filter(|rate| *rate > 0.0) {
-        item["errors"] = json!(format!("{} ({:.1}%)", item["errors"], rate * 100.0));
+fn describe_errors(row: &mut Value, health: &ModelHealth) {
+    if health.error_rate > 0.0 {
+        row["errors"] = json!(format!("{} ({:.1}%)", health.errors, health.error_rate * 100.0));
     }
-    let error = &item["last_error"];
-    if !error.is_null() {
-        let status = error["status"].as_u64().map(|status| format!("{status} ")).unwrap_or_default();
-        item["last_error"] = json!(format!("{status}{} at {}", cell(&error["code"]), cell(&error["at"])));
+    if let Some(LastError { at, code, status }) = &health.last_error {
+        let status = status.map(|status| format!("{status} ")).unwrap_or_default();
+        row["last_error"] = json!(format!("{status}{code} at {at}"));
     }
 }

@@ -1,12 +1,13 @@
 //! `quorate provider test`, next to the subcommands that providers share with other objects.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::commands::provider::ProviderFields;
 use crate::error::CliError;
-use crate::output::{Output, cell};
+use crate::output::{Output, printable};
 use crate::support::crud_subcommands::Verb;
 use clap::Subcommand;
 use quorate_domain::Name;
+use quorate_gateway_admin::ProviderTest;
 
 #[derive(Subcommand)]
 pub(crate) enum ProviderVerb {
@@ -28,8 +29,9 @@ impl ProviderVerb {
             Self::Test { name } => name,
         };
         let result = client.post("/provider-test", &client.get(&format!("/providers/{name}")).await?).await?;
-        let message = cell(&result["message"]);
-        if result["ok"] == false {
+        let test: ProviderTest = decode(&result)?;
+        let message = printable(&test.message);
+        if test.ok == Some(false) {
             output.json_only(&result);
             return Err(CliError::NotReady { body: message });
         }

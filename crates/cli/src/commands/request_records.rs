@@ -1,11 +1,12 @@
 //! `quorate requests`: lists, shows and follows request records.
 
-use crate::admin_client::{Client, escaped};
+use crate::admin_client::{Client, decode, escaped};
 use crate::error::CliError;
 use crate::output::{Column, Output, cell, printable, tell};
 use crate::support::readable_values::dollars;
 use crate::support::request_record_filter_flags::{Filters, Query, Range, Source, warn_of_missing};
 use clap::Subcommand;
+use quorate_gateway_admin::internal::{Failure, Record, RecordDetails, RecordFields, RecordList};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -93,7 +94,8 @@ impl RequestsVerb {
         }
         match self {
             Self::List { range, limit, filters } => {
-                let (items, last) = fetch(client, &filters.query().within(&range), limit).await?;
+                let RecordList { items, next_cursor, completeness, .. } =
+                    fetch(client, &filters.query().within(&range), limit).await?;
                 match items.is_empty() && output.is_table() {
                     true => tell("no request matches"),
                     false if output.is_table() => {
@@ -101,17 +103,17 @@ impl RequestsVerb {
                     }
                     false => output.list(&json!({ "items": items }), COLUMNS),
                 }
-                if output.is_table() && !last["next_cursor"].is_null() {
+                if output.is_table() && next_cursor.is_some() {
                     tell("there are more: raise --limit");
                 }
-                warn_of_missing(&last);
+                warn_of_missing(&completeness);
             }
             Self::Show { request_id, bodies, source } => {
                 let path = format!("/requests/{}", escaped(request_id.trim()).replace('/', "%2F"));
                 let request =
                     client.get(&source.query().with("bodies", bodies.then_some(true)).at(&path)).await?;
-                show(&request, output);
-                warn_of_missing(&request);
+                show(&request, bodies, output)?;
+                warn_of_missing(&decode(&request)?);
             }
             Self::Tail { filters } => {
                 tail(client, &filters.query().with("from", [TAIL_WINDOW]), output).await?;
@@ -121,22 +123,22 @@ impl RequestsVerb {
     }
 }
 
-/// Returns up to `limit` records, and the last response with the missing nodes of any page.
-async fn fetch(client: &Client, query: &Query, limit: usize) -> Result<(Vec<Value>, Value), CliError> {
-    let (mut items, mut last) = (Vec::new(), Value::Null);
+/// Returns up to `limit` records, with the last page's cursor and the missing nodes of any page.
+async fn fetch(client: &Client, query: &Query, limit: usize) -> Result<RecordList, CliError> {
+    let mut all = RecordList::default();
     loop {
         let page = query
             .clone()
-            .with("limit", [PAGE_MAX.min(limit - items.len())])
-            .with("cursor", last["next_cursor"].as_str());
-        let mut response = client.get(&page.at("/requests")).await?;
-        items.extend(response["items"].as_array_mut().map(std::mem::take).unwrap_or_default());
-        if last["partial"] == true {
-            (response["partial"], response["missing_nodes"]) = (true.into(), last["missing_nodes"].take());
+            .with("limit", [PAGE_MAX.min(limit - all.items.len())])
+            .with("cursor", &all.next_cursor);
+        let page: RecordList = decode(&client.get(&page.at("/requests")).await?)?;
+        all.items.extend(page.items);
+        all.next_cursor = page.next_cursor;
+        if !all.completeness.partial {
+            all.completeness = page.completeness;
         }
-        last = response;
-        if items.len() >= limit || last["next_cursor"].is_null() {
-            return Ok((items, last));
+        if all.items.len() >= limit || all.next_cursor.is_none() {
+            return Ok(all);
         }
     }
 }
@@ -177,32 +179,35 @@ fn reword_mcp(record: &mut Value) {
     }
 }
 
-/// Prints why a request failed, if it did.
-fn print_failure(request: &Value, output: &Output) {
-    let failure = &request["failure"];
-    let Some(summary) = failure["summary"].as_str() else { return };
-    let mut lines = vec![printable(summary)];
-    lines.extend(failure["limit"]["resets_at"].as_str().map(|at| format!("The limit resets at {at}.")));
-    if failure["has_provider_message"] == true {
-        lines.push(match (failure["provider_message"].as_str(), request.get("bodies")) {
-            (Some(message), _) => format!("The provider said: {}", printable(message)),
-            (None, Some(_)) => "The provider's message is no longer available.".to_owned(),
-            (None, None) => "Add --bodies to read the provider's message.".to_owned(),
+fn print_failure(failure: &Failure, wants_bodies: bool, output: &Output) {
+    let mut lines = vec![printable(&failure.summary)];
+    let resets_at = failure.limit.as_ref().and_then(|limit| limit.resets_at.as_ref());
+    lines.extend(resets_at.map(|at| format!("The limit resets at {at}.")));
+    if failure.has_provider_message {
+        lines.push(match &failure.provider_message {
+            Some(message) => format!("The provider said: {}", printable(message)),
+            None if wants_bodies => "The provider's message is no longer available.".to_owned(),
+            None => "Add --bodies to read the provider's message.".to_owned(),
         });
     }
-    output.sentence(&(lines.join("\n") + "\n"), failure);
+    output.sentence(&(lines.join("\n") + "\n"), &Value::Null);
 }
 
-fn show(record: &Value, output: &Output) {
-    let mut request = for_people(record);
+fn show(response: &Value, wants_bodies: bool, output: &Output) -> Result<(), CliError> {
+    let mut request = for_people(response);
     let (true, Some(fields)) = (output.is_table(), request.as_object_mut()) else {
-        return output.show(record);
+        output.show(response);
+        return Ok(());
     };
-    print_failure(record, output);
-    if let Some(label) = record["key_label"].as_str() {
-        fields.insert("key".to_owned(), json!(format!("{label} ({})", record["key"])));
+    let RecordDetails { record, bodies, .. } = decode(response)?;
+    let Record { key, fields: RecordFields { failure, key_label, .. }, .. } = decode(&record)?;
+    if let Some(failure) = &failure {
+        print_failure(failure, wants_bodies, output);
     }
-    let [attempts, guardrails, related, feedback, bodies, ..] =
+    if let Some((label, key)) = key_label.zip(key) {
+        fields.insert("key".to_owned(), json!(format!("{label} ({key})")));
+    }
+    let [attempts, guardrails, related, feedback, ..] =
         ["attempts", "guardrails", "related", "feedback", "bodies", "failure", "partial", "missing_nodes"]
             .map(|name| fields.remove(name));
     fields.retain(|name, value| !(value.is_null() || (name.ends_with("_tokens") && *value == 0)));
@@ -212,38 +217,35 @@ fn show(record: &Value, output: &Output) {
     {
         output.rows(&rows.unwrap_or_default(), columns);
     }
-    match bodies {
-        None => {}
-        Some(Value::Null) if record["failure"]["provider_message"].is_string() => {}
-        Some(Value::Null) => {
-            tell(
-                "no bodies are kept: they need record_bodies on the key or route, a call to a model, and must not have expired",
-            );
+    if let Some(bodies) = bodies.flatten() {
+        for (part, text) in [("request", bodies.request), ("response", bodies.response)] {
+            let lines: Vec<_> = text.as_deref().unwrap_or("(not text)").lines().map(printable).collect();
+            output.sentence(&format!("\n{part}:\n{}", lines.join("\n")), &Value::Null);
         }
-        Some(bodies) => {
-            for part in ["request", "response"] {
-                let lines = bodies[part].as_str().unwrap_or("(not text)").lines().map(printable);
-                output.sentence(&format!("\n{part}:\n{}", lines.collect::<Vec<_>>().join("\n")), &bodies);
-            }
-            if bodies["truncated"] == true {
-                tell("a body was longer than 1 MiB, and is cut");
-            }
+        if bodies.truncated {
+            tell("a body was longer than 1 MiB, and is cut");
         }
+    } else if wants_bodies && failure.is_none_or(|it| it.provider_message.is_none()) {
+        tell(
+            "no bodies are kept: they need record_bodies on the key or route, a call to a model, and must not have expired",
+        );
     }
+    Ok(())
 }
 
 async fn tail(client: &Client, query: &Query, output: &Output) -> Result<(), CliError> {
-    let (mut printed, mut missing) = (BTreeSet::new(), Value::Null);
+    let (mut printed, mut was_partial) = (BTreeSet::<String>::new(), false);
     loop {
-        let (items, last) = fetch(client, query, TAIL_WINDOW_RECORDS_MAX).await?;
-        let id = |item: &Value| item["id"].to_string();
-        if !last["next_cursor"].is_null() && items.last().is_some_and(|oldest| !printed.contains(&id(oldest)))
-        {
+        let RecordList { items, next_cursor, completeness, .. } =
+            fetch(client, query, TAIL_WINDOW_RECORDS_MAX).await?;
+        let records: Vec<Record> = items.iter().map(decode).collect::<Result<_, _>>()?;
+        let is_new = |record: &Record| !printed.contains(&record.id);
+        if next_cursor.is_some() && records.last().is_some_and(is_new) {
             tell("warning: some requests are skipped, as there are too many: add a filter");
         }
-        for item in items.iter().rev().filter(|item| !printed.contains(&id(item))) {
+        for (item, record) in items.iter().zip(&records).rev().filter(|(_, record)| is_new(record)) {
             let row = for_people(item);
-            let unused = if item["api"] == "mcp" { "MODEL" } else { "TOOL" };
+            let unused = if record.fields.api.as_deref() == Some("mcp") { "MODEL" } else { "TOOL" };
             let cells = COLUMNS
                 .iter()
                 .filter(|(heading, _)| *heading != unused)
@@ -255,12 +257,12 @@ async fn tail(client: &Client, query: &Query, output: &Output) -> Result<(), Cli
             }
         }
         // A partial page lacks records that the next one may have again.
-        if last["partial"] != true {
+        if !completeness.partial {
             printed.clear();
         }
-        printed.extend(items.iter().map(id));
-        if std::mem::replace(&mut missing, last["partial"].clone()) != true {
-            warn_of_missing(&last);
+        printed.extend(records.into_iter().map(|record| record.id));
+        if !std::mem::replace(&mut was_partial, completeness.partial) {
+            warn_of_missing(&completeness);
         }
         tokio::time::sleep(TAIL_INTERVAL).await;
     }

@@ -1,9 +1,10 @@
 //! `quorate authority`: shows and rotates the certificate authority for TLS between nodes.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use clap::{Args, Subcommand};
+use quorate_gateway_admin::internal::{Authority, List, Node};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -60,7 +61,7 @@ impl AuthorityVerb {
         match self {
             Self::Show => {
                 let shown = client.get("/authority").await?;
-                let sentence = match shown["rotation"].as_str() {
+                let sentence = match decode::<Authority>(&shown)?.rotation {
                     Some(phase) => format!("the root is being replaced: {phase}"),
                     None => "no rotation is under way".to_owned(),
                 };
@@ -85,10 +86,8 @@ impl AuthorityVerb {
 /// Warns of unreachable nodes, because the old root stays trusted until every member has switched.
 async fn warn_of_silent_nodes(client: &Client) {
     // The rotation proceeds even if the nodes cannot be listed.
-    let Ok(nodes) = client.get("/nodes").await else { return };
-    let is_silent = |node: &&Value| node["is_reachable"] == false;
-    let silent = nodes["items"].as_array().into_iter().flatten().filter(is_silent);
-    for name in silent.filter_map(|node| node["name"].as_str()) {
+    let Ok(nodes) = client.get("/nodes").await.and_then(|it| decode::<List<Node>>(&it)) else { return };
+    for Node { name, .. } in nodes.items.iter().filter(|node| node.is_reachable == Some(false)) {
         tell(&format!(
             "warning: {name} is unreachable and blocks the rotation: start it, or `quorate node replace {name}` if it is gone for good"
         ));

@@ -67,7 +67,6 @@ impl RouteVerb {
                 client.post(&path(&name, "/rollback"), &json!({ "version": to })).await?
             }
         };
-        print_learning::print(&report, output);
-        Ok(())
+        print_learning::print(&report, output)
     }
 }

@@ -1,13 +1,14 @@
 //! `quorate spend`: a spend report as a table with a chart, or as a file.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Output, tell};
 use crate::support::readable_values::dollars;
 use crate::support::request_record_filter_flags::{Filters, Range, warn_of_missing};
 use clap::Args;
 use quorate_domain::NanoUsd;
-use serde_json::Value;
+use quorate_gateway_admin::internal::{self, PreviousPeriod, SpendReport};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
@@ -64,20 +65,26 @@ impl Spend {
             let query = query.with("format", &self.format).with("partial", self.partial.then_some(true));
             return copy_to_stdout(client, &query.at("/spend")).await;
         }
-        let (mut items, mut report) = (Vec::new(), Value::Null);
-        while report.is_null() || !report["next_cursor"].is_null() {
-            let page = query.clone().with("limit", [PAGE_MAX]).with("cursor", report["next_cursor"].as_str());
-            report = client.get(&page.at("/spend")).await?;
-            items.extend(report["items"].as_array_mut().map(std::mem::take).unwrap_or_default());
-            warn_of_missing(&report);
-        }
-        warn_of_missing_records(report["missing_records"].as_u64());
-        print_notice(report["notice"].as_str());
+        let (mut rows, mut cursor) = (Vec::new(), None::<String>);
+        let mut response = loop {
+            let page = query.clone().with("limit", [PAGE_MAX]).with("cursor", cursor);
+            let mut response = client.get(&page.at("/spend")).await?;
+            rows.extend(response["items"].as_array_mut().map(std::mem::take).unwrap_or_default());
+            let SpendReport { completeness, next_cursor, .. } = decode(&response)?;
+            warn_of_missing(&completeness);
+            cursor = next_cursor;
+            if cursor.is_none() {
+                break response;
+            }
+        };
+        response["items"] = rows.into();
+        let report: SpendReport = decode(&response)?;
+        warn_of_missing_records(report.missing_records);
+        print_notice(report.notice.as_deref());
         if output.is_table() {
-            print_chart(items, &report, output);
+            print_chart(response["items"].take(), &report, output);
         } else {
-            report["items"] = items.into();
-            output.show(&report);
+            output.show(&response);
         }
         Ok(())
     }
@@ -108,81 +115,91 @@ async fn copy_to_stdout(client: &Client, path: &str) -> Result<(), CliError> {
     Ok(())
 }
 
-fn print_chart(mut items: Vec<Value>, report: &Value, output: &Output) {
-    let highest = items.iter().map(|item| nanos(&item["cost_usd"])).max().unwrap_or(0);
-    name_keys(&mut items);
-    items.iter_mut().for_each(|item| format_amounts(item, highest));
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let start = items.first().and_then(|item| item.get("start")).map(|_| "start".to_owned());
-    let groups = start.into_iter().chain(report["group_by"].as_array().into_iter().flatten().map(text));
+/// Prints `rows`, which are the JSON of the report's items, and the totals.
+fn print_chart(mut rows: Value, report: &SpendReport, output: &Output) {
+    let SpendReport { from, to, group_by, total, items, previous, .. } = report;
+    let (highest, keys) = (items.iter().map(cost).max().unwrap_or(0), key_names(items));
+    for ((row, item), key) in rows.as_array_mut().into_iter().flatten().zip(items).zip(keys) {
+        if let Some(key) = key {
+            row["key"] = key.into();
+        }
+        format_amounts(row, item, highest);
+    }
+    let start = items.first().and_then(|item| item.start.as_ref()).map(|_| "start");
+    let groups = start.into_iter().chain(group_by.iter().map(String::as_str));
     let groups: Vec<_> = groups
         .map(|name| (name.to_uppercase(), format!("/{}", name.replace('~', "~0").replace('/', "~1"))))
         .collect();
-    let (total, previous) = (&report["total"], &report["previous"]);
-    let has_cache_cost = nanos(&total["cache_cost_usd"]) > 0;
-    let has_saved =
-        has_cache_cost || total["cache_hits"].as_u64() > Some(0) || nanos(&total["saved_usd"]) > 0;
+    let has_cache_cost = nanos(&total.cache_cost_usd) > 0;
+    let has_saved = has_cache_cost || total.cache_hits > 0 || nanos(&total.saved_usd) > 0;
     let groups = groups.iter().map(|(heading, pointer)| (heading.as_str(), pointer.as_str()));
     let net = has_cache_cost.then_some(("NET SAVED USD", "/net_saved_usd"));
     let cache = CACHE_AMOUNTS.into_iter().filter(|_| has_saved).chain(net);
-    let is_marked_up = total["charge_usd"].is_string() && total["charge_usd"] != total["cost_usd"];
+    // An older node sends no charge.
+    let is_marked_up = !total.charge_usd.is_empty() && total.charge_usd != total.consumption.cost_usd;
     let charge = is_marked_up.then_some(("CHARGE USD", "/charge_usd"));
-    let comparison = COMPARISON.into_iter().filter(|_| items.iter().any(|item| item["previous"].is_object()));
+    let comparison = COMPARISON.into_iter().filter(|_| items.iter().any(|item| item.previous.is_some()));
     let columns: Vec<_> =
         groups.chain(AMOUNTS).chain(comparison).chain(charge).chain(cache).chain([("", "/bar")]).collect();
-    output.rows(&items.into(), &columns);
+    output.rows(&rows, &columns);
+    let rounded = |amount: &String| dollars(&json!(amount));
     let saved =
-        if has_saved { format!("; the cache saved {}", dollars(&total["saved_usd"])) } else { String::new() };
+        if has_saved { format!("; the cache saved {}", rounded(&total.saved_usd)) } else { String::new() };
     let net = net
-        .map(|_| format!(", or {} after embedding and judging", dollars(&total["net_saved_usd"])))
+        .map(|_| format!(", or {} after embedding and judging", rounded(&total.net_saved_usd)))
         .unwrap_or_default();
     let charged =
-        charge.map(|_| format!("; {} with mark-ups", dollars(&total["charge_usd"]))).unwrap_or_default();
-    let assumed = Some(&total["assumed_cost_usd"])
+        charge.map(|_| format!("; {} with mark-ups", rounded(&total.charge_usd))).unwrap_or_default();
+    let assumed = Some(&total.consumption.assumed_cost_usd)
         .filter(|cost| nanos(cost) > 0)
-        .map(|cost| format!("; {} of it is assumed, because providers reported no usage", dollars(cost)))
+        .map(|cost| format!("; {} of it is assumed, because providers reported no usage", rounded(cost)))
         .unwrap_or_default();
-    output.sentence(&format!("{}{assumed}{charged}{saved}{net}", summary(report)), report);
-    if previous.is_object() {
-        let change = change(nanos(&previous["total"]["cost_usd"]), nanos(&total["cost_usd"]));
-        output.sentence(&format!("before: {}; change: {change}", summary(previous)), report);
+    output.sentence(&format!("{}{assumed}{charged}{saved}{net}", summary(total, from, to)), &Value::Null);
+    if let Some(PreviousPeriod { from, to, total: before, .. }) = previous {
+        let change = change(cost(before), cost(total));
+        output.sentence(&format!("before: {}; change: {change}", summary(before, from, to)), &Value::Null);
     }
 }
 
-fn summary(report: &Value) -> String {
-    let ([from, to], total) =
-        (["from", "to"].map(|name| report[name].as_str().unwrap_or_default()), &report["total"]);
-    let plural = if total["requests"] == 1 { "" } else { "s" };
-    format!("{} for {} request{plural} from {from} to {to}", dollars(&total["cost_usd"]), total["requests"])
+fn summary(total: &internal::Spend, from: &str, to: &str) -> String {
+    let (cost, requests) = (dollars(&json!(total.consumption.cost_usd)), total.requests);
+    let plural = if requests == 1 { "" } else { "s" };
+    format!("{cost} for {requests} request{plural} from {from} to {to}")
 }
 
-/// Replaces each key's id with its label. Keys that share a label keep their ids too.
-fn name_keys(items: &mut [Value]) {
-    let mut ids = BTreeMap::<String, BTreeSet<u64>>::new();
-    for (label, id) in items.iter().filter_map(|item| item["key_label"].as_str().zip(item["key"].as_u64())) {
-        ids.entry(label.to_owned()).or_default().insert(id);
+/// Returns the label of each item's key. Keys that share a label have their ids too.
+fn key_names(items: &[internal::Spend]) -> Vec<Option<String>> {
+    let keys: Vec<_> = items
+        .iter()
+        .map(|it| Some((it.key_label.as_ref()?.as_deref()?, it.groups.get("key")?.as_u64()?)))
+        .collect();
+    let mut ids = BTreeMap::<&str, BTreeSet<u64>>::new();
+    for &(label, id) in keys.iter().flatten() {
+        ids.entry(label).or_default().insert(id);
     }
-    for item in items {
-        if let Some((label, ids)) = item["key_label"].as_str().and_then(|label| ids.get_key_value(label)) {
-            item["key"] =
-                if ids.len() == 1 { label.clone() } else { format!("{label} ({})", item["key"]) }.into();
-        }
-    }
+    let name = |(label, id): (&str, u64)| {
+        if ids[label].len() == 1 { label.to_owned() } else { format!("{label} ({id})") }
+    };
+    keys.into_iter().map(|key| key.map(name)).collect()
 }
 
 /// Adds a row's bar and change, and rounds its dollars.
-fn format_amounts(item: &mut Value, highest: u64) {
-    let (cost, before) = (nanos(&item["cost_usd"]), nanos(&item["previous"]["cost_usd"]));
-    (item["bar"], item["change"]) = (bar(cost, highest).into(), change(before, cost).into());
+fn format_amounts(row: &mut Value, item: &internal::Spend, highest: u64) {
+    let before = item.previous.as_ref().map_or(0, |it| nanos(&it.cost_usd));
+    (row["bar"], row["change"]) = (bar(cost(item), highest).into(), change(before, cost(item)).into());
     for pointer in ["/cost_usd", "/charge_usd", "/saved_usd", "/net_saved_usd", "/previous/cost_usd"] {
-        if let Some(amount) = item.pointer_mut(pointer) {
+        if let Some(amount) = row.pointer_mut(pointer) {
             *amount = dollars(amount).into();
         }
     }
 }
 
-fn nanos(dollars: &Value) -> u64 {
-    dollars.as_str().and_then(|text| text.parse().ok()).map_or(0, NanoUsd::get)
+fn cost(spend: &internal::Spend) -> u64 {
+    nanos(&spend.consumption.cost_usd)
+}
+
+fn nanos(dollars: &str) -> u64 {
+    dollars.parse().map_or(0, NanoUsd::get)
 }
 
 fn change(before: u64, now: u64) -> String {

@@ -1,10 +1,11 @@
 //! `quorate upgrade`: shows the progress of an upgrade, and finalizes it.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::affected_keys;
 use clap::Subcommand;
+use quorate_gateway_admin::internal::Upgrade;
 use serde_json::{Value, json};
 
 #[derive(Subcommand)]
@@ -41,11 +42,12 @@ const NODES: &[Column] = &[
 
 impl UpgradeVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
-        let seen = client.get("/upgrade").await?;
+        let response = client.get("/upgrade").await?;
+        let seen: Upgrade = decode(&response)?;
         match self {
-            Self::Status => show(&seen, output),
+            Self::Status => show(&seen, &response, output),
             Self::Finalize { dry_run: true, .. } => {
-                show(&seen, output);
+                show(&seen, &response, output);
                 tell("nothing was changed");
             }
             Self::Finalize { dry_run: false, accept_refusals, region, zero_retention } => {
@@ -53,17 +55,18 @@ impl UpgradeVerb {
                 if body.is_null() {
                     warn_of_refusals(&seen);
                 }
-                body["from"] = seen["level"].clone();
+                body["from"] = seen.level.into();
                 // An older release does not know the field.
-                if accept_refusals && seen["affected_keys"].is_array() {
+                if accept_refusals && seen.affected_keys.is_some() {
                     body["accept_refusals"] = json!(true);
                 }
-                let done = client.post("/upgrade/finalize", &body).await?;
-                if done["level"] == seen["level"] {
-                    show(&done, output);
+                let response = client.post("/upgrade/finalize", &body).await?;
+                let done: Upgrade = decode(&response)?;
+                if done.level == seen.level {
+                    show(&done, &response, output);
                 } else {
-                    output.sentence(&format!("finalized: the cluster is at level {}", done["level"]), &done);
-                    output.rows(&done["nodes"], NODES);
+                    output.sentence(&format!("finalized: the cluster is at level {}", done.level), &response);
+                    output.rows(&response["nodes"], NODES);
                 }
             }
         }
@@ -89,31 +92,30 @@ fn declarations(regions: &[String], zero_retention: &[String]) -> Result<Value, 
     Ok(body)
 }
 
-fn show(upgrade: &Value, output: &Output) {
-    let level = upgrade["level"].as_u64().unwrap_or_default();
-    output.sentence(&format!("the cluster is at level {level}: {}", meaning(upgrade, level)), upgrade);
-    output.rows(&upgrade["nodes"], NODES);
+fn show(upgrade: &Upgrade, response: &Value, output: &Output) {
+    output.sentence(&format!("the cluster is at level {}: {}", upgrade.level, meaning(upgrade)), response);
+    output.rows(&response["nodes"], NODES);
     warn_of_refusals(upgrade);
-    match upgrade["state"].as_str() {
-        Some("can_finalize") => tell("next: quorate upgrade finalize -m REASON, once the cluster is healthy"),
-        Some("mixed") => tell("next: upgrade the other nodes, one at a time"),
+    match upgrade.state.as_str() {
+        "can_finalize" => tell("next: quorate upgrade finalize -m REASON, once the cluster is healthy"),
+        "mixed" => tell("next: upgrade the other nodes, one at a time"),
         _ => {}
     }
 }
 
-fn warn_of_refusals(upgrade: &Value) {
+fn warn_of_refusals(upgrade: &Upgrade) {
     for (message, next) in affected_keys::describe(upgrade, "pending") {
         tell(&format!("warning: {message}\n  → {next}"));
     }
 }
 
-fn meaning(upgrade: &Value, level: u64) -> String {
-    match upgrade["state"].as_str() {
-        Some("can_finalize") => format!(
-            "all nodes support level {}; you can roll back to the previous release only until you finalize",
-            level + 1
+fn meaning(upgrade: &Upgrade) -> String {
+    let next = upgrade.level + 1;
+    match upgrade.state.as_str() {
+        "can_finalize" => format!(
+            "all nodes support level {next}; you can roll back to the previous release only until you finalize"
         ),
-        Some("mixed") => format!("only some nodes support level {}; you can still roll back", level + 1),
+        "mixed" => format!("only some nodes support level {next}; you can still roll back"),
         _ => "no node supports a higher level, so there is nothing to finalize".to_owned(),
     }
 }

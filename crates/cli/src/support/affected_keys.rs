@@ -1,18 +1,15 @@
 //! Describes the `affected_keys` of `GET /upgrade`, for `quorate doctor` and `quorate upgrade`.
 
-use serde_json::Value;
+use quorate_gateway_admin::internal::{AffectedKey, AffectedKeys, Upgrade};
 
 const SHOWN_MAX: usize = 20;
 
 /// Returns the message and the remedy of the first entries in a state. An older release reports none.
-pub(crate) fn describe(upgrade: &Value, state: &str) -> Vec<(String, String)> {
-    let mut entries =
-        upgrade["affected_keys"].as_array().into_iter().flatten().filter(|it| it["state"] == state);
+pub(crate) fn describe(upgrade: &Upgrade, state: &str) -> Vec<(String, String)> {
+    let mut entries = upgrade.affected_keys.iter().flatten().filter(|it| it.state == state);
     let when = if state == "pending" { "once the upgrade is finalized, " } else { "" };
-    let texts = |entry: &Value| {
-        let [problem, next] = ["problem", "next"].map(|field| entry[field].as_str().unwrap_or_default());
-        (format!("{}: {when}{problem}", keys(entry)), next.to_owned())
-    };
+    let texts =
+        |entry: &AffectedKeys| (format!("{}: {when}{}", keys(entry), entry.problem), entry.next.clone());
     let mut described: Vec<_> = entries.by_ref().take(SHOWN_MAX).map(texts).collect();
     if let more @ 1.. = entries.count() {
         described
@@ -21,13 +18,13 @@ pub(crate) fn describe(upgrade: &Value, state: &str) -> Vec<(String, String)> {
     described
 }
 
-fn keys(entry: &Value) -> String {
-    let name = |key: &Value| match key["label"].as_str() {
-        Some(label) => format!("key {} {label:?}", key["id"]),
-        None => format!("key {}", key["id"]),
+fn keys(entry: &AffectedKeys) -> String {
+    let name = |key: &AffectedKey| match &key.label {
+        Some(label) => format!("key {} {label:?}", key.id),
+        None => format!("key {}", key.id),
     };
-    let named: Vec<_> = entry["keys"].as_array().into_iter().flatten().map(name).collect();
-    match entry["count"].as_u64().unwrap_or_default().saturating_sub(named.len() as u64) {
+    let named: Vec<_> = entry.keys.iter().map(name).collect();
+    match entry.count.saturating_sub(named.len() as u64) {
         0 => named.join(", "),
         more => format!("{} and {more} more", named.join(", ")),
     }

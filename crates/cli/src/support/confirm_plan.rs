@@ -1,9 +1,10 @@
 //! Shows the plan of a change, asks for confirmation, and applies exactly the plan that was shown.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Output, tell};
 use clap::Args;
+use quorate_gateway_admin::internal::{InFlight, Plan, PlanResult};
 use serde_json::Value;
 use std::io::{IsTerminal, Write};
 
@@ -60,7 +61,7 @@ impl PlanOptions {
         body: &Value,
     ) -> Result<PlanOutcome, CliError> {
         let planned = client.preview(path, body).await?;
-        let plan = &planned["plan"];
+        let plan = &decode::<PlanResult>(&planned)?.plan;
         if self.dry_run {
             output.sentence(&format_plan(what, plan), &planned);
             return rejection(plan).map_or(Ok(PlanOutcome::Planned), Err);
@@ -69,7 +70,7 @@ impl PlanOptions {
         if let Some(refused) = rejection(plan) {
             return Err(refused);
         }
-        if plan["changes_anything"] == false {
+        if plan.changes_anything == Some(false) {
             tell("already in that state: nothing was changed");
             return Ok(PlanOutcome::Unchanged);
         }
@@ -85,43 +86,35 @@ impl PlanOptions {
 ///
 /// It has the node table's revision and the resulting voters. The revision alone is not enough, because the
 /// voters also depend on which nodes are reachable.
-fn expected(plan: &Value) -> String {
-    let voters = plan["voters_after"].as_array().into_iter().flatten().map(Value::to_string);
-    let voters = voters.collect::<Vec<_>>().join(",");
-    format!("expected_revision={}&expected_voters={voters}", plan["revision"])
+fn expected(plan: &Plan) -> String {
+    let voters = plan.voters_after.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
+    format!("expected_revision={}&expected_voters={voters}", plan.revision)
 }
 
 /// Formats a plan for people.
-fn format_plan(what: &str, plan: &Value) -> String {
-    let mut text =
-        format!("PLAN {what} @rev {}: {}", plan["revision"], plan["sentence"].as_str().unwrap_or_default());
-    for check in plan["checks"].as_array().into_iter().flatten() {
-        let sign = match check["verdict"].as_str() {
-            Some("fine") => "✓",
-            Some("warned") => "!",
-            Some(_) | None => "✗",
+fn format_plan(what: &str, plan: &Plan) -> String {
+    let mut text = format!("PLAN {what} @rev {}: {}", plan.revision, plan.sentence);
+    for check in &plan.checks {
+        let sign = match check.verdict.as_str() {
+            "fine" => "✓",
+            "warned" => "!",
+            _ => "✗",
         };
-        text.push_str(&format!("\n  {sign} {}", check["text"].as_str().unwrap_or_default()));
+        text.push_str(&format!("\n  {sign} {}", check.text));
     }
-    let in_flight = &plan["in_flight"];
-    if !in_flight.is_null() {
-        let requests =
-            in_flight["requests"].as_u64().map_or_else(|| "?".to_owned(), |count| count.to_string());
-        text.push_str(&format!(
-            "\n  · in flight: {requests} requests, grants of {} budgets",
-            in_flight["budgets"]
-        ));
+    if let Some(InFlight { requests, budgets }) = plan.in_flight {
+        let requests = requests.map_or_else(|| "?".to_owned(), |count| count.to_string());
+        text.push_str(&format!("\n  · in flight: {requests} requests, grants of {budgets} budgets"));
     }
     text
 }
 
-fn rejection(plan: &Value) -> Option<CliError> {
-    if plan["is_refused"] != true {
+fn rejection(plan: &Plan) -> Option<CliError> {
+    if !plan.is_refused {
         return None;
     }
-    let refused = |check: &&Value| check["verdict"] == "refused";
-    let texts = plan["checks"].as_array().into_iter().flatten().filter(refused);
-    let message = texts.filter_map(|check| check["text"].as_str()).collect::<Vec<_>>().join("; ");
+    let refused = plan.checks.iter().filter(|check| check.verdict == "refused");
+    let message = refused.map(|check| check.text.as_str()).collect::<Vec<_>>().join("; ");
     let (code, next) =
         ("unsafe_change".to_owned(), "nothing was changed; see quorate cluster status".to_owned());
     Some(CliError::Refused { status: 409, code, message, next })
@@ -147,6 +140,10 @@ mod tests {
     use super::*;
     use serde_json::json;
 
+    fn decoded(plan: &Value) -> Plan {
+        decode(plan).unwrap()
+    }
+
     #[test]
     fn a_plan_is_printed_with_its_checks_and_a_rejection_exits_with_7() {
         let check = |verdict: &str, text: &str| json!({ "verdict": verdict, "text": text });
@@ -157,22 +154,22 @@ mod tests {
             "checks": [check("fine", "a"), check("warned", "b"), check("refused", "c")],
         });
         assert_eq!(
-            format_plan("remove gw-2", &plan),
+            format_plan("remove gw-2", &decoded(&plan)),
             "PLAN remove gw-2 @rev 12: voters {1} → {1}\n  ✓ a\n  ! b\n  ✗ c"
         );
         let work = json!({ "revision": 1, "sentence": "s", "in_flight": { "requests": 4, "budgets": 12 } });
         assert_eq!(
-            format_plan("drain", &work),
+            format_plan("drain", &decoded(&work)),
             "PLAN drain @rev 1: s\n  · in flight: 4 requests, grants of 12 budgets"
         );
-        let refused = rejection(&plan).unwrap();
+        let refused = rejection(&decoded(&plan)).unwrap();
         assert_eq!((refused.to_string(), refused.exit_code()), ("c".to_owned(), 7));
-        assert!(rejection(&json!({ "is_refused": false })).is_none());
+        assert!(rejection(&decoded(&json!({ "is_refused": false }))).is_none());
     }
 
     #[test]
     fn a_change_is_tied_to_the_plan_that_was_shown() {
         let plan = json!({ "revision": 12, "voters_after": [1, 2, 4] });
-        assert_eq!(expected(&plan), "expected_revision=12&expected_voters=1,2,4");
+        assert_eq!(expected(&decoded(&plan)), "expected_revision=12&expected_voters=1,2,4");
     }
 }

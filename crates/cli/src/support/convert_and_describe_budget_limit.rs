@@ -1,8 +1,10 @@
 //! Converts a limit from the command line to a budget's fields, and describes a budget in words.
 
+use crate::admin_client::decode;
 use crate::error::CliError;
-use crate::output::{cell, tell};
+use crate::output::tell;
 use crate::support::readable_values::{dollars, in_largest_unit};
+use quorate_gateway_admin::internal::{AmountInput, Balance};
 use quorate_input::Limit;
 use serde_json::{Value, json};
 
@@ -34,14 +36,16 @@ pub(crate) fn new_budget(limit: &Limit, window: Option<&str>) -> Result<Value, C
 /// Returns the limit's amount for an existing budget.
 ///
 /// Fails if the limit names another unit or period, or names no unit for a budget in dollars.
-pub(crate) fn amount_for(budget: &Value, limit: &Limit) -> Result<Value, CliError> {
-    let unit = cell(&budget["unit"]);
+pub(crate) fn amount_for(budget: &Balance, limit: &Limit) -> Result<Value, CliError> {
+    let unit = budget.unit.as_str();
     Err(CliError::Usage(match (limit.unit, limit.period) {
         (None, _) if unit == "usd" => {
             "the budget is in dollars: write '$AMOUNT', in single quotes".to_owned()
         }
         (Some(given), _) if given != unit => format!("the budget is in {unit}, not in {given}"),
-        (_, Some((_, period))) if budget["window"] != period && budget["bucket"] != period => {
+        (_, Some((_, period)))
+            if budget.window.as_deref() != Some(period) && budget.bucket.as_deref() != Some(period) =>
+        {
             format!("the budget is {}: its period cannot change, so create another", describe(budget))
         }
         _ => return Ok(limit.amount.clone()),
@@ -50,7 +54,8 @@ pub(crate) fn amount_for(budget: &Value, limit: &Limit) -> Result<Value, CliErro
 
 /// Prints how a limit was understood, because a shell turns `"$50/month"` into `0/month`.
 pub(crate) fn echo(budget: &Value, limit: &Limit) {
-    tell(&format!("limit: {}", describe(budget)));
+    let balance = decode(budget).expect("a new budget has the fields of a balance");
+    tell(&format!("limit: {}", describe(&balance)));
     warn_of_lost_dollar_sign(budget, limit);
 }
 
@@ -67,15 +72,20 @@ pub(crate) fn warn_of_lost_dollar_sign(budget: &Value, limit: &Limit) {
 }
 
 /// Describes a budget's limit, as in `$500 per month`. The amount is never rounded.
-pub(crate) fn describe(budget: &Value) -> String {
-    let (limit, unit) = (cell(&budget["limit"]), cell(&budget["unit"]));
-    let amount = match budget["limit"].as_u64() {
-        Some(count) => format!("{} {unit}", in_largest_unit(count, &[(1_000_000, "M"), (1_000, "k")])),
-        None if limit.split_once('.').is_some_and(|(_, cents)| cents.len() == 1) => dollars(&budget["limit"]),
-        None => format!("${limit}"),
+pub(crate) fn describe(budget: &Balance) -> String {
+    let amount = match &budget.limit {
+        AmountInput::Whole(count) if budget.unit == "permits" => {
+            return format!("{count} requests at a time");
+        }
+        AmountInput::Whole(count) => {
+            format!("{} {}", in_largest_unit(*count, &[(1_000_000, "M"), (1_000, "k")]), budget.unit)
+        }
+        AmountInput::Text(usd) if usd.split_once('.').is_some_and(|(_, cents)| cents.len() == 1) => {
+            dollars(&json!(usd))
+        }
+        AmountInput::Text(usd) => format!("${usd}"),
     };
-    match (budget["window"].as_str(), budget["bucket"].as_str()) {
-        _ if unit == "permits" => format!("{limit} requests at a time"),
+    match (budget.window.as_deref(), budget.bucket.as_deref()) {
         (_, Some(period)) => format!("{amount} per {period}, refilled continuously"),
         (None | Some("lifetime"), None) => format!("{amount} in total"),
         (Some(window), None) => format!("{amount} per {window}"),
@@ -91,6 +101,7 @@ mod tests {
         let limit = |text| Limit::parse(text).unwrap();
         let daily = new_budget(&limit("5M"), Some("Day")).unwrap();
         assert_eq!(daily, json!({ "limit": 5_000_000, "unit": "tokens", "window": "day" }));
+        let daily: Balance = decode(&daily).unwrap();
         for text in ["5M/week", "60 rpm", "5 permits"] {
             assert!(
                 new_budget(&limit(text), Some("day")).is_err() && amount_for(&daily, &limit(text)).is_err(),

@@ -1,10 +1,11 @@
 //! Finds the key that the user names by its label or id, alone or inside a subject.
 
-use crate::admin_client::{Client, escaped};
+use crate::admin_client::{Client, decode, escaped};
 use crate::error::CliError;
 use crate::output::{Column, printable};
 use crate::support::readable_values::owner;
 use quorate_domain::Subject;
+use quorate_gateway_admin::internal::{KeyMetadata, KeySummary, List};
 use serde_json::Value;
 use std::fmt;
 use std::str::FromStr;
@@ -15,6 +16,9 @@ const SECRET_LENGTH_MIN: usize = 50;
 const SUGGESTIONS_MAX: usize = 5;
 const CANDIDATES: &[Column] =
     &[("ID", "/id"), ("STATE", "/state"), ("ROLE", "/role"), ("OWNER", "/owner"), ("CREATED", "/created_at")];
+
+/// A key, and its row for a table.
+type Candidate = (KeyMetadata, Value);
 
 /// A key's label or id, with or without `key:` in front.
 #[derive(Clone)]
@@ -49,15 +53,16 @@ impl KeyName {
             return Err(CliError::Usage("that is a key's secret: give its label or id".to_owned()));
         }
         let (mut keys, similar) = self.search(client).await?;
-        if keys.iter().any(|key| key["state"] != "revoked") {
-            keys.retain(|key| key["state"] != "revoked");
+        if keys.iter().any(|(key, _)| key.state != "revoked") {
+            keys.retain(|(key, _)| key.state != "revoked");
         }
         if keys.len() > 1 {
+            let mut keys: Vec<_> = keys.into_iter().map(|(_, row)| row).collect();
             keys.iter_mut().for_each(|key| key["owner"] = owner(key));
             let what = format!("{} keys have the label {label:?}", keys.len());
             return Err(CliError::ambiguous(&what, CANDIDATES, &keys, "give the key's id"));
         }
-        keys.first().and_then(|key| key["id"].as_u64()).ok_or_else(|| CliError::NotFound {
+        keys.first().map(|(key, _)| key.id).ok_or_else(|| CliError::NotFound {
             message: format!("no key has the label {label:?}"),
             next: match similar.as_slice() {
                 [] => "`quorate key list` shows the keys that you can see".to_owned(),
@@ -67,22 +72,23 @@ impl KeyName {
     }
 
     /// Returns the keys with exactly this label, and a few labels that contain it.
-    async fn search(&self, client: &Client) -> Result<(Vec<Value>, Vec<String>), CliError> {
+    async fn search(&self, client: &Client) -> Result<(Vec<Candidate>, Vec<String>), CliError> {
         let (mut keys, mut similar, mut cursor) = (Vec::new(), Vec::new(), String::new());
         loop {
             let page = client.get(&format!("/keys?limit=1000&search={}{cursor}", escaped(&self.0))).await?;
-            for key in page["items"].as_array().into_iter().flatten() {
-                let label = key["label"].as_str().unwrap_or_default();
+            let page: List<Value> = decode(&page)?;
+            for key in page.items {
+                let label = decode::<KeySummary>(&key)?.label.unwrap_or_default();
                 if label == self.0 {
-                    keys.push(key.clone());
+                    keys.push((decode(&key)?, key));
                 } else if similar.len() < SUGGESTIONS_MAX
                     && label.to_lowercase().contains(&self.0.to_lowercase())
                 {
                     similar.extend(Some(format!("{label:?}")).filter(|it| !similar.contains(it)));
                 }
             }
-            let Some(next) = page["next_cursor"].as_str() else { return Ok((keys, similar)) };
-            cursor = format!("&cursor={}", escaped(next));
+            let Some(next) = page.next_cursor.flatten() else { return Ok((keys, similar)) };
+            cursor = format!("&cursor={}", escaped(&next));
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Replaces the ids of keys in a response with their labels, for people.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::output::{Output, cell};
 use futures_util::stream::{self, StreamExt as _};
+use quorate_gateway_admin::internal::KeySummary;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,17 +26,22 @@ pub(crate) async fn with_labels(mut response: Value, client: &Client, output: &O
     collect(&mut response, &mut references);
     let ids: BTreeSet<_> = references.iter().map(|(id, _)| *id).collect();
     let labels: BTreeMap<_, _> = stream::iter(ids)
-        .map(async |id| (id, client.get(&format!("/keys/{id}")).await.unwrap_or_default()))
+        .map(async |id| (id, label_of(id, client).await))
         .buffer_unordered(PARALLEL_LOOKUPS)
         .take_until(tokio::time::sleep(LOOKUP_TIMEOUT))
         .collect()
         .await;
     for (id, value) in references {
-        if let Some(label) = labels.get(&id).and_then(|key| key["label"].as_str()) {
+        if let Some(Some(label)) = labels.get(&id) {
             *value = json!(cell(value).replacen(&id.to_string(), label, 1));
         }
     }
     response
+}
+
+async fn label_of(id: u64, client: &Client) -> Option<String> {
+    let key = client.get(&format!("/keys/{id}")).await.ok()?;
+    decode::<KeySummary>(&key).ok()?.label
 }
 
 /// Applies the server's labels, and collects the other references with their keys' ids.

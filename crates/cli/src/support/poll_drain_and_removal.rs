@@ -1,11 +1,11 @@
 //! Polls a node during its drain or removal, and prints the progress of a drain.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::tell;
 use quorate_domain::{Clock, MonoTime};
+use quorate_gateway_admin::internal::{Cluster, Node, Standing};
 use quorate_node::SystemClock;
-use serde_json::Value;
 use std::time::Duration;
 
 /// The polling interval.
@@ -33,19 +33,19 @@ pub(crate) async fn follow(
     let started = Stopwatch::start();
     let mut last = String::new();
     loop {
-        let standing = client.get(&format!("/nodes/{node}")).await?["standing"].take();
+        let standing = decode::<Node>(&client.get(&format!("/nodes/{node}")).await?)?.standing;
         let step = step(&standing);
         if step != last {
             tell(&step);
             last = step;
         }
-        match (standing["state"].as_str(), until) {
-            (Some("drained"), _) => {
+        match (standing.state.as_str(), until) {
+            ("drained", _) => {
                 tell(&format!("DRAINED {node} in {}. Safe to stop", seconds(started.elapsed())));
                 return Ok(());
             }
-            (Some("serving"), Until::Settled) => return Ok(()),
-            (Some("serving"), Until::Drained) => {
+            ("serving", Until::Settled) => return Ok(()),
+            ("serving", Until::Drained) => {
                 return Err(CliError::DrainCancelled { node: node.to_owned() });
             }
             (_, Until::Drained | Until::Settled) => {}
@@ -61,9 +61,8 @@ pub(crate) async fn follow(
 pub(crate) async fn until_gone(client: &Client, id: u64, within: Duration) -> Result<(), CliError> {
     let started = Stopwatch::start();
     loop {
-        let members = client.get("/cluster").await?["members"].take();
-        let is_member = members.as_array().into_iter().flatten().any(|member| member["node"] == id);
-        if !is_member {
+        let cluster: Cluster = decode(&client.get("/cluster").await?)?;
+        if !cluster.members.iter().any(|member| member.node == id) {
             return Ok(());
         }
         if started.elapsed() > within {
@@ -91,14 +90,13 @@ impl Stopwatch {
     }
 }
 
-fn step(standing: &Value) -> String {
-    let text = |name: &str| standing[name].as_str().unwrap_or_default();
-    match text("state") {
+fn step(standing: &Standing) -> String {
+    match standing.state.as_str() {
         "draining" => {
-            let sign = if text("progress") == "asked" { "·" } else { "✓" };
-            format!("{sign} draining: {}", text("sentence"))
+            let sign = if standing.progress.as_deref() == Some("asked") { "·" } else { "✓" };
+            format!("{sign} draining: {}", standing.sentence.as_deref().unwrap_or_default())
         }
-        state => match standing["cut_off"].as_u64() {
+        state => match standing.cut_off {
             None | Some(0) => format!("✓ {state}"),
             Some(cut) => format!("! {state}, {cut} cut off at the deadline"),
         },
@@ -115,19 +113,20 @@ fn seconds(span: Duration) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     #[test]
     fn each_step_of_a_drain_has_its_line() {
+        let line = |standing: &Value| step(&decode::<Standing>(standing).unwrap());
         let draining = |progress: &str, sentence: &str| {
-            step(&json!({ "state": "draining", "progress": progress, "sentence": sentence }))
+            line(&json!({ "state": "draining", "progress": progress, "sentence": sentence }))
         };
         assert_eq!(draining("asked", "asked"), "· draining: asked");
         assert_eq!(draining("finishing", "4 requests left"), "✓ draining: 4 requests left");
-        assert_eq!(step(&json!({ "state": "serving" })), "✓ serving");
-        assert_eq!(step(&json!({ "state": "drained", "cut_off": 0 })), "✓ drained");
+        assert_eq!(line(&json!({ "state": "serving" })), "✓ serving");
+        assert_eq!(line(&json!({ "state": "drained", "cut_off": 0 })), "✓ drained");
         assert_eq!(
-            step(&json!({ "state": "drained", "cut_off": 2 })),
+            line(&json!({ "state": "drained", "cut_off": 2 })),
             "! drained, 2 cut off at the deadline"
         );
         assert_eq!([7, 61, 470].map(|secs| seconds(Duration::from_secs(secs))), ["7s", "1m01s", "7m50s"]);

@@ -6,7 +6,7 @@ use crate::output::tell;
 use crate::support::crud_subcommands::name_and_value;
 use crate::support::find_budget::BudgetName;
 use clap::Args;
-use serde_json::Value;
+use quorate_gateway_admin::internal::{Completeness, MissingNode};
 
 /// A repeated flag matches any of its values.
 #[derive(Args)]
@@ -171,9 +171,8 @@ impl Filters {
 }
 
 /// Warns of each node whose records a response may lack.
-pub(crate) fn warn_of_missing(response: &Value) {
-    for missing in response["missing_nodes"].as_array().into_iter().flatten() {
-        let reason = missing["reason"].as_str().unwrap_or_default();
-        tell(&format!("warning: the result is partial: node {}: {reason}", missing["node"]));
+pub(crate) fn warn_of_missing(completeness: &Completeness) {
+    for MissingNode { node, reason } in &completeness.missing_nodes {
+        tell(&format!("warning: the result is partial: node {node}: {reason}"));
     }
 }

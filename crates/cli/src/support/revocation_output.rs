@@ -1,8 +1,10 @@
 //! Reports the effects of withdrawing access: the keys that stop or keep working, and unconfirmed nodes.
 
+use crate::admin_client::decode;
 use crate::error::CliError;
 use crate::output::{Output, cell, tell};
 use crate::support::readable_values::owner;
+use quorate_gateway_admin::internal::Withdrawn;
 use serde_json::Value;
 
 const CREATED_KEYS: [(&str, &str); 2] = [
@@ -16,12 +18,10 @@ const CREATED_KEYS: [(&str, &str); 2] = [
 /// Fails if the response says that unreachable nodes may still accept a withdrawn key. `what` describes the
 /// change in the error.
 pub(crate) fn check_revocation(response: &Value, what: String) -> Result<(), CliError> {
-    let withdrawn = &response["withdrawn"];
-    if withdrawn["by"] != "may_go_on" {
-        return Ok(());
-    }
-    let silent = withdrawn["silent_nodes"].as_array().into_iter().flatten();
-    Err(CliError::Unconfirmed { what, nodes: silent.map(Value::to_string).collect::<Vec<_>>().join(", ") })
+    let withdrawn: Option<Withdrawn> = decode(&response["withdrawn"])?;
+    let Some(withdrawn) = withdrawn.filter(Withdrawn::may_go_on) else { return Ok(()) };
+    let nodes: Vec<_> = withdrawn.silent_nodes.iter().map(u64::to_string).collect();
+    Err(CliError::Unconfirmed { what, nodes: nodes.join(", ") })
 }
 
 /// Reduces `withdrawn` to how it was confirmed. [`check_revocation`] names the nodes that did not.

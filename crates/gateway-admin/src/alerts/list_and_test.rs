@@ -1,12 +1,14 @@
 //! `GET /alerts` and `POST /alerts/test`.
 
-use super::render::{alert_json, alert_json_in};
+use super::render::{event, with_state};
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::Listing;
 use crate::error::AdminError;
+use crate::json_response::to_json;
 use crate::records::restrict_queries_to_tenant;
 use crate::request::page::Order;
 use crate::request::query::TeamQuery;
+use crate::responses::{self, List, TestAlert};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -14,7 +16,6 @@ use quorate_alerts::{Alert, Command, Finding, Incident, Rules};
 use quorate_catalog::{Owner, Principal};
 use quorate_domain::Subject;
 use quorate_records::Tenant;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 const LIMIT_DEFAULT: usize = 100;
@@ -23,7 +24,7 @@ const LIMIT_DEFAULT: usize = 100;
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, filter: TeamQuery { team } }: Listing<TeamQuery>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<responses::Alert>>, AdminError> {
     let alerts: Vec<_> = admin.read_alerts(|alerts| {
         alerts.fired().rev().map(|it| (Arc::clone(it), alerts.conditions().state(it.number))).collect()
     })?;
@@ -47,7 +48,7 @@ pub(crate) async fn list(
         format!("{} {} {}", it.finding.kind, it.finding.subject, it.finding.message)
     })?;
     let catalog = admin.replica()?.catalog().read();
-    Ok(selected.respond(|(alert, state)| alert_json_in(&catalog, alert, *state)))
+    Ok(Json(selected.map(|(alert, state)| with_state(&catalog, alert, *state))))
 }
 
 fn belongs_to(alert: &Alert, tenant: &Tenant) -> bool {
@@ -60,19 +61,18 @@ fn belongs_to(alert: &Alert, tenant: &Tenant) -> bool {
 pub(crate) async fn test(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<TestAlert>, AdminError> {
     let finding = test_finding(&admin, &caller, "cluster".to_owned())?;
     let key = finding.key.clone();
     admin
         .commit_alerts(&caller, ("send a test alert".to_owned(), None), Command::Fire(vec![finding]))
         .await?;
-    let fired = admin
-        .read_alerts(|alerts| alerts.fired().rfind(|it| it.finding.key == key).map(|it| alert_json(it)))?;
-    let mut alert = fired
+    let fired =
+        admin.read_alerts(|alerts| alerts.fired().rfind(|it| it.finding.key == key).map(|it| event(it)))?;
+    let alert = fired
         .ok_or_else(|| AdminError::Failed("this node's clock is far behind the log's time".to_owned()))?;
-    let deliveries = admin.alert_sender()?.test(None, &alert).await;
-    alert["deliveries"] = json!(deliveries);
-    Ok(Json(alert))
+    let deliveries = admin.alert_sender()?.test(None, &to_json(&alert)).await;
+    Ok(Json(TestAlert { alert, deliveries }))
 }
 
 pub(super) fn test_finding(

@@ -9,23 +9,23 @@ use crate::catalog::crud;
 use crate::error::{AccessError, AdminError};
 use crate::request::path_params::PathName;
 use crate::request::query::TeamQuery;
+use crate::responses::{Deliveries, ReceiverList};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_alerts::Alert;
 use quorate_catalog::ReceiverSpec;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::sync::Arc;
 
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, filter: TeamQuery { team } }: Listing<TeamQuery>,
-) -> Result<Json<Value>, AdminError> {
-    let mut response =
+) -> Result<Json<ReceiverList>, AdminError> {
+    let page =
         crud::page_of(&admin, &caller, &page, |_, it: &ReceiverSpec| team.is_none() || it.team == team)?;
     let sender = admin.alert_sender().ok().filter(|_| caller.rights.scope.is_cluster() && team.is_none());
-    response["file_receivers"] = json!(sender.map(|it| it.file_receivers()).unwrap_or_default());
-    Ok(response)
+    Ok(Json(ReceiverList { page, file_receivers: sender.map(|it| it.file_receivers()).unwrap_or_default() }))
 }
 
 /// Sends a test alert to one receiver. The list of alerts does not keep it.
@@ -33,7 +33,7 @@ pub(crate) async fn test(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     PathName(name): PathName,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<Deliveries>, AdminError> {
     admin.catch_up().await?;
     let (replica, object) = (admin.replica()?, format!("receiver {name}"));
     let receiver = replica.catalog().read().receivers().get(&name).cloned();
@@ -48,5 +48,5 @@ pub(crate) async fn test(
     let mut alert = alert_json(&Alert { number: 0, at, finding });
     alert["number"] = Value::Null;
     admin.report_change(&caller, &format!("test {object}"), action("test", &object, &Value::Null)).await;
-    Ok(Json(json!({ "deliveries": admin.alert_sender()?.test(Some(spec), &alert).await })))
+    Ok(Json(Deliveries { deliveries: admin.alert_sender()?.test(Some(spec), &alert).await }))
 }

@@ -1,39 +1,48 @@
 //! Renders alerts as the admin API and webhooks show them.
 
-use crate::json_response;
+use crate::json_response::{self, to_json};
+use crate::responses;
 use crate::subject_labels::with_key_label;
 use quorate_alerts::{Alert, AlertState};
 use quorate_catalog::Catalog;
 use quorate_domain::{Name, Subject};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// Renders an alert that cannot end, without looking up its subject.
 #[must_use]
 pub fn alert_json(alert: &Alert) -> Value {
-    let Alert { number, at, finding } = alert;
-    json!({
-        "id": alert.id(),
-        "number": number,
-        "at": json_response::time(*at),
-        "kind": finding.kind,
-        "subject": finding.subject,
-        "subject_label": finding.subject,
-        "message": finding.message,
-        "details": finding.details,
-        "state": "event",
-        "resolved_at": null,
-    })
+    to_json(&event(alert))
 }
 
 /// Renders an alert with its state and its subject's label.
 #[must_use]
 pub fn alert_json_in(catalog: &Catalog, alert: &Alert, state: AlertState) -> Value {
-    let mut shown = alert_json(alert);
+    to_json(&with_state(catalog, alert, state))
+}
+
+pub(super) fn event(alert: &Alert) -> responses::Alert {
+    let Alert { number, at, finding } = alert;
+    responses::Alert {
+        id: alert.id(),
+        number: *number,
+        at: json_response::time(*at),
+        kind: finding.kind.clone(),
+        subject: finding.subject.clone(),
+        subject_label: finding.subject.clone(),
+        message: finding.message.clone(),
+        details: finding.details.clone(),
+        state: "event".to_owned(),
+        resolved_at: None,
+    }
+}
+
+pub(super) fn with_state(catalog: &Catalog, alert: &Alert, state: AlertState) -> responses::Alert {
+    let mut shown = event(alert);
     match state {
         AlertState::Event => {}
-        AlertState::Firing => shown["state"] = json!("firing"),
+        AlertState::Firing => shown.state = "firing".to_owned(),
         AlertState::Resolved(at) => {
-            (shown["state"], shown["resolved_at"]) = (json!("resolved"), json!(json_response::time(at)));
+            (shown.state, shown.resolved_at) = ("resolved".to_owned(), Some(json_response::time(at)));
         }
     }
     // A key's earlier owners must not learn the label that its new owners gave it.
@@ -50,7 +59,7 @@ pub fn alert_json_in(catalog: &Catalog, alert: &Alert, state: AlertState) -> Val
         )
     };
     if let Some(subject) = alert.finding.subject.parse().ok().filter(has_same_owners) {
-        shown["subject_label"] = json!(subject_label(catalog, &subject));
+        shown.subject_label = subject_label(catalog, &subject);
     }
     shown
 }

@@ -14,6 +14,7 @@ use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::PathId;
 use crate::request::query::SubjectQuery;
+use crate::responses::{self, SoftBudgetList};
 use crate::state::Admin;
 use crate::time_zones;
 use axum::Json;
@@ -23,7 +24,7 @@ use quorate_alerts::{Alerts, Command, SoftBudget};
 use quorate_domain::{LogTime, Period, Subject, Unit, ZoneName};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::sync::Arc;
 
 #[derive(Deserialize, JsonSchema)]
@@ -46,16 +47,15 @@ pub(crate) struct SoftBudgetInput {
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, filter }: Listing<SubjectQuery>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<SoftBudgetList>, AdminError> {
     let mut budgets = admin.read_alerts(all)?;
     let subject = filter.subject.map(|text| text.parse::<Subject>()).transpose();
     let subject = subject.map_err(|error| AdminError::Request(format!("subject: {error}")))?;
     budgets.retain(|(_, budget)| subject.as_ref().is_none_or(|it| *it == budget.subject));
     budgets.retain(|(_, budget)| caller.check_scope(&admin, &budget.subject).is_ok());
-    let (items, is_partial) = render(&admin, &budgets).await?;
-    let mut response = page.of_json::<u64>(Order::Ascending, "id", items)?;
-    response["partial"] = json!(is_partial);
-    Ok(response)
+    let (items, partial) = render(&admin, &budgets).await?;
+    let page = page.of(Order::Ascending, |it: &responses::SoftBudget| it.id, items)?;
+    Ok(Json(SoftBudgetList { page, partial }))
 }
 
 /// Creates a soft budget, or changes the limit of the one with the same subject, unit and window.
@@ -63,7 +63,7 @@ pub(crate) async fn set(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<responses::SoftBudget>, AdminError> {
     let input = body.read::<SoftBudgetInput>()?;
     let zone = input.time_zone.as_deref().map(str::trim).map(time_zones::named).transpose();
     let zone = zone.map_err(|error| AdminError::Body(format!("time_zone: {error}")))?;
@@ -168,27 +168,27 @@ fn describe(
     (line, difference(name, settings(before), settings(after)))
 }
 
-async fn render(admin: &Admin, budgets: &[(u64, SoftBudget)]) -> Result<(Vec<Value>, bool), AdminError> {
+async fn render(
+    admin: &Admin,
+    budgets: &[(u64, SoftBudget)],
+) -> Result<(Vec<responses::SoftBudget>, bool), AdminError> {
     let (replica, budgets) = (admin.replica()?, with_windows(admin, budgets, admin.clock.wall())?);
     let (spent, is_partial) = soft_budget_spend(admin.records()?, &**replica, &budgets).await;
     let items =
         budgets.iter().zip(spent).map(|(WindowedBudget { id, budget, zone, window, warning }, spent)| {
-            let mut item = json!({
-                "id": id,
-                "subject": budget.subject.to_string(),
-                "subject_label": subject_label(&replica.catalog().read(), &budget.subject),
-                "time_zone": zone,
-                "unit": enum_names::unit_name(budget.unit),
-                "window": enum_names::period_name(budget.period),
-                "limit": json_response::amount(budget.unit, budget.limit),
-                "used": json_response::amount(budget.unit, spent),
-                "window_start": json_response::time(window.id.start()),
-                "window_end": window.end.map(json_response::time),
-            });
-            if let Some(warning) = warning {
-                item["warning"] = json!(warning);
+            responses::SoftBudget {
+                id: *id,
+                subject: budget.subject.to_string(),
+                subject_label: subject_label(&replica.catalog().read(), &budget.subject),
+                unit: enum_names::unit_name(budget.unit).to_owned(),
+                window: enum_names::period_name(budget.period).to_owned(),
+                time_zone: zone.to_string(),
+                window_start: json_response::time(window.id.start()),
+                window_end: window.end.map(json_response::time).unwrap_or_default(),
+                limit: json_response::amount(budget.unit, budget.limit),
+                used: json_response::amount(budget.unit, spent),
+                warning: warning.clone().unwrap_or_default(),
             }
-            item
         });
     Ok((items.collect(), is_partial))
 }

@@ -7,6 +7,7 @@ use crate::error::AdminError;
 use crate::node_traits::bill_source::ConfiguredBill;
 use crate::request::body::JsonBody;
 use crate::request::page::Order;
+use crate::responses::{self, List};
 use crate::state::Admin;
 use axum::Json;
 use axum::body::Bytes;
@@ -18,7 +19,6 @@ use quorate_domain::{LogTime, Name};
 use quorate_input::time::{self, End};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The largest body of a check. It has room for [`LINES_MAX`] lines of a cloud's export.
@@ -51,24 +51,22 @@ pub(crate) struct BillCheck {
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { page, .. }: Listing,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<responses::Bill>>, AdminError> {
     let mut bills: Vec<_> = admin.bills().iter().map(|it| (it.bill.name.clone(), it)).collect();
     bills.sort_by(|(one, _), (other, _)| one.cmp(other));
     let selected = page.select(Order::Ascending, bills, |it| it.bill.name.clone())?;
-    Ok(selected.respond(|ConfiguredBill { bill, source, is_daily }| {
-        json!({
-            "name": bill.name,
-            "source": source.as_ref().map_or("file", |source| source.api().name()),
-            "providers": bill.providers,
-            "projects": bill.projects,
-            "models": bill.models,
-            "ignore": bill.ignore,
-            "tolerance_percent": bill.tolerance.percent,
-            "tolerance_usd": bill.tolerance.usd,
-            "delay_ms": bill.delay.millis(),
-            "daily": is_daily,
-        })
-    }))
+    Ok(Json(selected.map(|ConfiguredBill { bill, source, is_daily }| responses::Bill {
+        name: bill.name.clone(),
+        source: source.as_ref().map_or("file", |source| source.api().name()).to_owned(),
+        providers: bill.providers.iter().map(Name::to_string).collect(),
+        projects: bill.projects.clone(),
+        models: bill.models.clone(),
+        ignore: bill.ignore.clone(),
+        tolerance_percent: bill.tolerance.percent.to_string(),
+        tolerance_usd: bill.tolerance.usd.to_string(),
+        delay_ms: bill.delay.millis(),
+        daily: *is_daily,
+    })))
 }
 
 pub(crate) async fn check(

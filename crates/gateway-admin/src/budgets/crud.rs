@@ -4,23 +4,22 @@ use crate::audit_entries;
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::budgets::parse_definition::{AmountInput, BudgetDefinition, BudgetInput, BudgetUpdate, LIMIT_MAX};
-use crate::budgets::report_json::{
-    audit_name, budget_json, for_caller, settings_json, usage_json, with_increase,
-};
+use crate::budgets::report_json::{audit_name, balance_of, for_caller, settings_json};
 use crate::budgets::{enum_names, window_settings};
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
-use crate::request::page::{Order, Selection};
+use crate::request::page::Order;
 use crate::request::path_params::PathId;
 use crate::request::precondition::Precondition;
 use crate::request::query::{self, SubjectQuery};
+use crate::responses::{self, Increase, List, Usage};
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use crate::subject_labels::subject_label;
 use crate::time_zones;
 use axum::Json;
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
 use quorate_domain::{Amount, BudgetId, LogTime, Subject, Unit};
@@ -29,7 +28,7 @@ use quorate_ledger::{
     AutoResolve, Budget, BudgetReport, BudgetSpec, Command, Expected, Ledger, Outcome, Rejection, Reserve,
 };
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::sync::Arc;
 
 /// The number of times that an update is tried while concurrent updates conflict with it.
@@ -46,16 +45,17 @@ struct SpentQuery {
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     listing: Listing<SubjectQuery>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<responses::Budget>>, AdminError> {
     let (replica, now) = (admin.replica()?, admin.clock.wall());
-    Ok(reports(&admin, &listing, |_| true)?
-        .respond(|report| render(&**replica, &listing.caller, &report, now)))
+    Ok(Json(
+        reports(&admin, &listing, |_| true)?.map(|report| render(&**replica, &listing.caller, &report, now)),
+    ))
 }
 
 pub(crate) async fn usage(
     State(admin): State<Arc<Admin>>,
     listing: Listing<SubjectQuery>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<Usage>>, AdminError> {
     let replica = admin.replica()?;
     let is_unknown = |subject: &Subject| {
         let exists = replica.catalog().read().has_subject(subject);
@@ -65,11 +65,11 @@ pub(crate) async fn usage(
         return Err(AdminError::Missing(subject.to_string()));
     }
     // Permits are held, never spent.
-    Ok(reports(&admin, &listing, |unit| unit != Unit::Permits)?.respond(|report| {
-        let mut usage = usage_json(&report);
-        usage["subject_label"] = json!(subject_label(&replica.catalog().read(), &report.spec.subject));
-        usage
-    }))
+    Ok(Json(reports(&admin, &listing, |unit| unit != Unit::Permits)?.map(|report| Usage {
+        balance: balance_of(&report),
+        budget: report.budget.get(),
+        subject_label: subject_label(&replica.catalog().read(), &report.spec.subject),
+    })))
 }
 
 pub(crate) async fn show(
@@ -305,7 +305,7 @@ fn reports(
     admin: &Admin,
     listing: &Listing<SubjectQuery>,
     has_unit: fn(Unit) -> bool,
-) -> Result<Selection<BudgetReport>, AdminError> {
+) -> Result<List<BudgetReport>, AdminError> {
     let (replica, subject) = (admin.replica()?, subject_of(admin, listing)?);
     let mut found = Vec::new();
     let mut add = |id: BudgetId, budget: &Budget| {
@@ -349,11 +349,19 @@ pub(super) fn respond(
 ) -> Result<Response, AdminError> {
     let report = report(admin, id)?;
     let budget = render(&**admin.replica()?, caller, &report, admin.clock.wall());
-    Ok(json_response::with_etag(status, report.revision, budget).into_response())
+    Ok(json_response::with_etag(status, report.revision, budget))
 }
 
-fn render(replica: &dyn Replica, caller: &Administrator, report: &BudgetReport, now: LogTime) -> Value {
-    let increase = replica.ledger().read().increases().of(report.budget);
-    let budget = with_increase(budget_json(report), report, increase);
-    for_caller(budget, report, &replica.catalog().read(), &caller.rights, now)
+fn render(
+    replica: &dyn Replica,
+    caller: &Administrator,
+    report: &BudgetReport,
+    now: LogTime,
+) -> responses::Budget {
+    let increase = replica.ledger().read().increases().of(report.budget).map(|it| Increase {
+        amount: json_response::amount(report.spec.unit, it.amount),
+        until: json_response::time(it.until),
+    });
+    let budget = for_caller(report, &replica.catalog().read(), &caller.rights, now);
+    responses::Budget { increase: Some(increase), ..budget }
 }

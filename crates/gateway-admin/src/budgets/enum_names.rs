@@ -1,10 +1,12 @@
 //! The API's names for units, windows, refills and weekdays, shared by parsing and formatting.
 
-use quorate_domain::{Amount, NanoUsd, Period, Refill, Span, Unit, Weekday};
-use quorate_ledger::{AutoResolve, Kind, Reserve};
+use quorate_domain::{Amount, NanoUsd, Period, Refill, Unit, Weekday};
+use quorate_ledger::{Kind, Reserve};
 use schemars::JsonSchema;
 use serde::de::Error;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer};
+
+pub(crate) use crate::responses::AutoResolveRule;
 
 const UNITS: [Unit; 4] = [Unit::Tokens, Unit::NanoUsd, Unit::Requests, Unit::Permits];
 /// All windows. `None` is `lifetime`.
@@ -27,39 +29,6 @@ pub(crate) const WEEKDAYS: [Weekday; 7] = [
     Weekday::Saturday,
     Weekday::Sunday,
 ];
-
-/// The JSON form of [`AutoResolve`].
-#[derive(Clone, Copy, Debug, Deserialize, Serialize, JsonSchema)]
-#[serde(tag = "rule", rename_all = "snake_case", deny_unknown_fields)]
-pub(crate) enum AutoResolveRule {
-    Never,
-    AsSpent { after_ms: Span },
-    AsReportedMayOverspend { after_ms: Span },
-}
-
-impl From<AutoResolveRule> for AutoResolve {
-    fn from(rule: AutoResolveRule) -> Self {
-        match rule {
-            AutoResolveRule::Never => Self::Never,
-            AutoResolveRule::AsSpent { after_ms: after } => Self::AsSpent { after },
-            AutoResolveRule::AsReportedMayOverspend { after_ms: after } => {
-                Self::AsReportedMayOverspend { after }
-            }
-        }
-    }
-}
-
-impl From<AutoResolve> for AutoResolveRule {
-    fn from(rule: AutoResolve) -> Self {
-        match rule {
-            AutoResolve::Never => Self::Never,
-            AutoResolve::AsSpent { after: after_ms } => Self::AsSpent { after_ms },
-            AutoResolve::AsReportedMayOverspend { after: after_ms } => {
-                Self::AsReportedMayOverspend { after_ms }
-            }
-        }
-    }
-}
 
 /// Formats an amount for a message, without the unit's name.
 pub(crate) fn format_amount(unit: Unit, amount: Amount) -> String {

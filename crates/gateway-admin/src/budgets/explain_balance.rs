@@ -3,11 +3,12 @@
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::ConsistentReader;
 use crate::budgets::enum_names;
-use crate::budgets::report_json::{budget_json, for_caller, window_end};
+use crate::budgets::report_json::{budget_of, for_caller, window_end};
 use crate::budgets::window_settings;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::path_params::PathId;
+use crate::responses::{self, Budget, Explanation, Holding};
 use crate::state::Admin;
 use axum::extract::State;
 use axum::response::Response;
@@ -18,12 +19,11 @@ use quorate_ledger::{
     AutoResolve, BudgetReport, EndUsers, HolderState, HoldingReport, Kind, Ledger, Resolution,
 };
 use quorate_wallet::Wallet;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A consistent view of one budget on this replica.
-struct Explanation {
+struct LedgerView {
     current: BudgetReport,
     earlier: Vec<BudgetReport>,
     resolutions: Vec<Resolution>,
@@ -46,17 +46,17 @@ pub(crate) async fn explain(
 /// Builds the response that explains a budget.
 pub(super) fn respond(admin: &Admin, caller: &Administrator, id: BudgetId) -> Result<Response, AdminError> {
     let wallet = admin.funds.get().and_then(Funds::wallet);
-    let explanation = Explanation::new(&admin.replica()?.ledger().read(), wallet.as_deref(), id);
-    let mut explanation = explanation.ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
+    let view = LedgerView::new(&admin.replica()?.ledger().read(), wallet.as_deref(), id);
+    let mut view = view.ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
     let members = admin.replica()?.membership().read();
-    explanation.removed_nodes = members.issued_ids().filter(|node| members.is_gone(*node)).collect();
+    view.removed_nodes = members.issued_ids().filter(|node| members.is_gone(*node)).collect();
     drop(members);
-    let (shown, catalog) = (explanation.to_json(), admin.replica()?.catalog().read());
-    let shown = for_caller(shown, &explanation.current, &catalog, &caller.rights, admin.clock.wall());
-    Ok(json_response::with_etag(StatusCode::OK, explanation.current.revision, shown))
+    let budget =
+        for_caller(&view.current, &admin.replica()?.catalog().read(), &caller.rights, admin.clock.wall());
+    Ok(json_response::with_etag(StatusCode::OK, view.current.revision, view.explain(budget)))
 }
 
-impl Explanation {
+impl LedgerView {
     fn new(ledger: &Ledger, wallet: Option<&Wallet>, id: BudgetId) -> Option<Self> {
         let (current, earlier) = (ledger.report(id)?, ledger.earlier_reports(id));
         let own_reservations = wallet.map(|wallet| {
@@ -78,51 +78,63 @@ impl Explanation {
         })
     }
 
-    fn to_json(&self) -> Value {
-        let unit = self.current.spec.unit;
-        let resolutions = self.resolutions.iter().map(|resolution| resolution_json(unit, resolution));
-        let render = |report| self.window_json(report);
-        let mut object = render(&self.current);
-        if let Value::Object(fields) = &mut object {
-            let earlier = self.earlier.iter().rev().map(render).collect();
-            fields.insert("earlier_windows".to_owned(), Value::Array(earlier));
-            fields.insert("resolutions".to_owned(), Value::Array(resolutions.collect()));
-            fields.insert("explanation".to_owned(), json!(summary(&self.current)));
+    fn explain(&self, current: Budget) -> Explanation {
+        let earlier = self.earlier.iter().rev().map(|report| self.window(report, budget_of(report)));
+        let resolutions = self.resolutions.iter().map(|it| resolution_of(self.current.spec.unit, it));
+        Explanation {
+            explanation: summary(&self.current),
+            earlier_windows: Some(earlier.collect()),
+            resolutions: Some(resolutions.collect()),
+            ..self.window(&self.current, current)
         }
-        object
     }
 
     /// Renders the breakdown of one window.
-    fn window_json(&self, report: &BudgetReport) -> Value {
+    fn window(&self, report: &BudgetReport, budget: Budget) -> Explanation {
         let amount = |value| json_response::amount(report.spec.unit, value);
-        let holdings = report
-            .holdings
-            .iter()
-            .map(|holding| {
-                let mut object = holding_json(report, holding, self.reserved(report, holding));
-                let unbilled = self.unbilled.get(&(report.window.id, holding.session)).copied();
-                object["spent_at_least"] = amount(holding.used.saturating_sub(unbilled.unwrap_or_default()));
-                // The ledger does not know of membership, and keeps the session until an operator expires it.
-                let is_open = matches!(holding.state, HolderState::Live | HolderState::Silent);
-                if is_open && self.removed_nodes.contains(&holding.node) {
-                    object["state"] = json!("node_removed");
-                }
-                object
-            })
-            .collect();
-        let mut object = budget_json(report);
-        let Value::Object(fields) = &mut object else { return object };
-        fields.insert("mode".to_owned(), json!(if report.is_central { "central" } else { "grant" }));
-        fields.insert("waiting".to_owned(), json!(report.waiting));
-        fields.insert("held".to_owned(), amount(report.held));
-        fields.insert("in_doubt".to_owned(), amount(report.in_doubt));
-        fields.insert("crash_charged".to_owned(), amount(report.crash_charged));
-        fields.insert("overrun".to_owned(), amount(report.overrun));
-        fields.insert("excess".to_owned(), amount(report.excess));
-        fields.insert("debt".to_owned(), amount(report.debt()));
-        fields.insert("spent_at_most".to_owned(), amount(report.spent_at_most));
-        fields.insert("holdings".to_owned(), Value::Array(holdings));
-        object
+        Explanation {
+            budget,
+            mode: if report.is_central { "central" } else { "grant" }.to_owned(),
+            waiting: report.waiting as u64,
+            held: amount(report.held),
+            in_doubt: amount(report.in_doubt),
+            crash_charged: amount(report.crash_charged),
+            overrun: amount(report.overrun),
+            excess: amount(report.excess),
+            debt: amount(report.debt()),
+            spent_at_most: amount(report.spent_at_most),
+            holdings: report.holdings.iter().map(|holding| self.holding(report, holding)).collect(),
+            ..Explanation::default()
+        }
+    }
+
+    fn holding(&self, report: &BudgetReport, holding: &HoldingReport) -> Holding {
+        let amount = |value| json_response::amount(report.spec.unit, value);
+        let unbilled = self.unbilled.get(&(report.window.id, holding.session)).copied();
+        let state = match holding.state {
+            // The ledger does not know of membership, and keeps the session until an operator expires it.
+            HolderState::Live | HolderState::Silent if self.removed_nodes.contains(&holding.node) => {
+                "node_removed"
+            }
+            HolderState::Live => "live",
+            HolderState::Silent => "silent",
+            HolderState::Frozen => "frozen",
+            HolderState::InDoubt => "in_doubt",
+        };
+        Holding {
+            node: holding.node.get(),
+            session: holding.session.get(),
+            state: state.to_owned(),
+            since: json_response::time(holding.since),
+            granted: amount(holding.granted),
+            used: amount(holding.used),
+            returned: amount(holding.returned),
+            outstanding: amount(holding.outstanding),
+            spent_at_least: amount(holding.used.saturating_sub(unbilled.unwrap_or_default())),
+            spent_at_most: amount(holding.spent_at_most),
+            reserved: self.reserved(report, holding).map(amount),
+            doubt_ends: doubt_ends(report, holding),
+        }
     }
 
     /// Returns the amount reserved by a session's requests in flight. Returns `None` for another node's
@@ -133,38 +145,21 @@ impl Explanation {
     }
 }
 
-fn holding_json(report: &BudgetReport, holding: &HoldingReport, reserved: Option<Amount>) -> Value {
-    let amount = |value| json_response::amount(report.spec.unit, value);
-    json!({
-        "node": holding.node,
-        "session": holding.session,
-        "state": holding.state,
-        "since": json_response::time(holding.since),
-        "granted": amount(holding.granted),
-        "used": amount(holding.used),
-        "returned": amount(holding.returned),
-        "outstanding": amount(holding.outstanding),
-        "reserved": reserved.map(amount),
-        "spent_at_most": amount(holding.spent_at_most),
-        "doubt_ends": doubt_ends(report, holding),
-    })
-}
-
-fn resolution_json(unit: Unit, resolution: &Resolution) -> Value {
-    json!({
-        "at": json_response::time(resolution.at),
-        "session": resolution.session,
-        "node": resolution.node,
-        "spent": json_response::amount(unit, resolution.spent),
-        "released": json_response::amount(unit, resolution.released),
-        "actor": resolution.actor,
-        "reason": resolution.reason,
-    })
+fn resolution_of(unit: Unit, resolution: &Resolution) -> responses::Resolution {
+    responses::Resolution {
+        at: json_response::time(resolution.at),
+        actor: resolution.actor.clone(),
+        reason: resolution.reason.clone(),
+        session: resolution.session.get(),
+        node: resolution.node.get(),
+        spent: json_response::amount(unit, resolution.spent),
+        released: json_response::amount(unit, resolution.released),
+    }
 }
 
 /// Returns when an amount in doubt is resolved automatically. Returns `None` if nothing is in doubt, or if an
 /// operator must resolve it.
-fn doubt_ends(report: &BudgetReport, holding: &HoldingReport) -> Option<Value> {
+fn doubt_ends(report: &BudgetReport, holding: &HoldingReport) -> Option<String> {
     match holding.state {
         HolderState::Live | HolderState::Silent => None,
         HolderState::Frozen => report.window.end.map(json_response::time),

@@ -8,6 +8,8 @@ use quorate_ledger::{AutoResolve, BudgetSpec, Command, Expected, Kind, PutBudget
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+pub(crate) use crate::responses::AmountInput;
+
 /// The largest limit, in the budget's unit (nanodollars for money): half the range of a node's account.
 pub(crate) const LIMIT_MAX: Amount = Amount::new((1 << 62) - 1);
 
@@ -167,14 +169,6 @@ pub(crate) struct BudgetUpdate {
     #[schemars(with = "enum_names::ReserveName", skip_serializing_if = "Option::is_none")]
     reserve: Option<Reserve>,
     end_users_max: Option<u32>,
-}
-
-/// An amount: an integer, or a string for dollars with decimals.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
-#[serde(untagged, expecting = "expected a whole number, or dollars as a string such as \"12.50\"")]
-pub(crate) enum AmountInput {
-    Whole(u64),
-    Text(String),
 }
 
 impl AmountInput {

@@ -13,6 +13,7 @@ use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::request::page::{Order, Page, values_text};
 use crate::request::path_params::PathNames;
+use crate::responses::{List, Stored, Team, User};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -23,30 +24,31 @@ use quorate_catalog::{
     Catalog, Expected, McpServerSpec, Object, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{LogTime, Name, Subject};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::sync::Arc;
 
 pub(crate) async fn list<R: Resource>(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, .. }: Listing,
-) -> Result<impl IntoResponse, AdminError> {
-    page_of::<R>(&admin, &caller, &page, |_, _| true)
+) -> Result<Json<List<Stored<R>>>, AdminError> {
+    page_of::<R>(&admin, &caller, &page, |_, _| true).map(Json)
 }
 
 pub(crate) async fn list_teams(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, filter }: Listing<TeamQuery>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<Team>>, AdminError> {
     page_of(&admin, &caller, &page, |_, team: &TeamSpec| {
         filter.organisation.is_none() || filter.organisation == team.organisation
     })
+    .map(Json)
 }
 
 pub(crate) async fn list_users(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, filter }: Listing<UserQuery>,
-) -> Result<Json<Value>, AdminError> {
-    page_of(&admin, &caller, &page, |catalog, user: &UserSpec| filter.matches(catalog, &user.name))
+) -> Result<Json<List<User>>, AdminError> {
+    page_of(&admin, &caller, &page, |catalog, user: &UserSpec| filter.matches(catalog, &user.name)).map(Json)
 }
 
 /// Returns a page of the wanted objects that the caller may see.
@@ -55,7 +57,7 @@ pub(crate) fn page_of<R: Resource>(
     caller: &Administrator,
     page: &Page,
     is_wanted: impl Fn(&Catalog, &R) -> bool,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<List<Stored<R>>, AdminError> {
     let (lock, now) = (admin.replica()?.catalog(), admin.clock.wall());
     let catalog = lock.read();
     let is_visible = |spec: &R| is_wanted(&catalog, spec) && spec.is_in(&caller.rights.scope, &catalog);
@@ -65,7 +67,7 @@ pub(crate) fn page_of<R: Resource>(
     // A search looks at the rendered object, which has no secrets.
     let selected = page
         .select(Order::Ascending, visible, |object| values_text(&object.spec.to_json(&lock.read(), now)))?;
-    Ok(selected.respond(|object| object_json(&object, &lock.read(), now)))
+    Ok(selected.map(|object| render(&object, &lock.read(), now)))
 }
 
 pub(crate) async fn show<R: Resource>(
@@ -80,7 +82,7 @@ pub(crate) async fn show<R: Resource>(
     Ok(json_response::with_etag(
         StatusCode::OK,
         object.revision,
-        object_json(object, &catalog, admin.clock.wall()),
+        render(object, &catalog, admin.clock.wall()),
     ))
 }
 
@@ -167,7 +169,7 @@ fn respond<R: Resource>(
 ) -> Result<impl IntoResponse + use<R>, AdminError> {
     let catalog = admin.replica()?.catalog().read();
     let object = find::<R>(&catalog, name)?;
-    Ok(json_response::with_etag(status, object.revision, object_json(object, &catalog, admin.clock.wall())))
+    Ok(json_response::with_etag(status, object.revision, render(object, &catalog, admin.clock.wall())))
 }
 
 fn parse_name<R: Resource>(text: &str) -> Result<Name, AdminError> {
@@ -179,11 +181,7 @@ fn find<'a, R: Resource>(catalog: &'a Catalog, name: &Name) -> Result<&'a Arc<Ob
     R::table(catalog).get(name).ok_or_else(|| AdminError::Missing(format!("{} {name}", R::KIND)))
 }
 
-fn object_json<R: Resource>(object: &Object<R>, catalog: &Catalog, now: LogTime) -> Value {
-    json_response::with_metadata(
-        object.spec.to_json(catalog, now),
-        object.revision,
-        object.created_at,
-        object.updated_at,
-    )
+fn render<R: Resource>(object: &Object<R>, catalog: &Catalog, now: LogTime) -> Stored<R> {
+    let versioned = json_response::versioned(object.revision, object.created_at, object.updated_at);
+    Stored::new(object.spec.to_json(catalog, now), versioned)
 }

@@ -5,17 +5,17 @@ use crate::auth::extractors::LocalAdmin;
 use crate::error::{AccessError, AdminError};
 use crate::node_traits::encryption::NodeKeys;
 use crate::request::body::JsonBody;
+use crate::responses::{Encryption, EncryptionSummary, NodeEncryption};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use futures_util::future::join_all;
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_catalog::{AccessChange, Catalog, Change, McpEdit};
-use quorate_domain::NodeId;
+use quorate_domain::{Name, NodeId};
 use quorate_gateway_replica::Replica;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -25,7 +25,10 @@ pub(crate) struct EncryptRequest {
     ignore_unreachable: bool,
 }
 
-pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
+pub(crate) async fn show(
+    State(admin): State<Arc<Admin>>,
+    _: LocalAdmin,
+) -> Result<Json<Encryption>, AdminError> {
     status(&admin).await
 }
 
@@ -34,7 +37,7 @@ pub(crate) async fn encrypt(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<Encryption>, AdminError> {
     let (EncryptRequest { ignore_unreachable }, replica) = (body.read()?, admin.replica()?);
     let refuse = |problem: String| Err(AccessError::EncryptionKey(problem).into());
     let Some(key) = admin.security.keyring.ids().into_iter().next() else {
@@ -74,19 +77,23 @@ fn rewrites(catalog: &Catalog) -> Vec<Change> {
 }
 
 /// Returns the id of the key in use, and the number of credentials that the catalogue holds.
-pub(crate) fn summary(catalog: &Catalog) -> Value {
-    json!({ "key": catalog.access().encryption_key, "stored_credentials": catalog.stored_credential_count() })
+pub(crate) fn summary(catalog: &Catalog) -> EncryptionSummary {
+    EncryptionSummary {
+        key: catalog.access().encryption_key.as_ref().map(Name::to_string),
+        stored_credentials: catalog.stored_credential_count() as u64,
+    }
 }
 
-async fn status(admin: &Admin) -> Result<Json<Value>, AdminError> {
+async fn status(admin: &Admin) -> Result<Json<Encryption>, AdminError> {
     let replica = admin.replica()?;
-    let nodes = ask_all(admin, &**replica).await.into_iter().map(|(node, answer)| {
-        let (keys, scrubbed) = answer.as_ref().ok().map(|it| (&it.keys, &it.scrubbed_for)).unzip();
-        json!({ "node": node, "keys": keys, "scrubbed_for": scrubbed, "error": answer.as_ref().err() })
+    let nodes = ask_all(admin, &**replica).await.into_iter().map(|(node, answer)| NodeEncryption {
+        node: node.get(),
+        keys: answer.as_ref().ok().map(|it| it.keys.iter().map(Name::to_string).collect()),
+        scrubbed_for: answer.as_ref().ok().and_then(|it| it.scrubbed_for.as_ref()).map(Name::to_string),
+        error: answer.err(),
     });
-    let mut status = summary(&replica.catalog().read());
-    status["nodes"] = nodes.collect();
-    Ok(Json(status))
+    let summary = summary(&replica.catalog().read());
+    Ok(Json(Encryption { summary, nodes: nodes.collect() }))
 }
 
 async fn ask_all(admin: &Admin, replica: &dyn Replica) -> Vec<(NodeId, Result<NodeKeys, String>)> {

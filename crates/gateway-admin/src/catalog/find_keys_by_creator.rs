@@ -1,9 +1,9 @@
 //! Finds the keys that a key or a person created, to say what the end of their access stops and what it does not.
 
+use crate::responses::KeySummary;
 use quorate_access::Scope;
 use quorate_catalog::{ApiKey, Catalog};
 use quorate_domain::{LogTime, Subject};
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -45,19 +45,14 @@ impl CreatedKeys {
         }
         self
     }
-
-    /// Returns the fields of a response that list them.
-    pub(crate) fn fields(&self) -> [(String, Value); 2] {
-        [
-            ("dependent_keys".to_owned(), summaries(&self.dependent)),
-            ("running_keys".to_owned(), summaries(&self.running)),
-        ]
-    }
 }
 
-/// Renders what a person needs to recognise each key.
-pub(crate) fn summaries(keys: &[Arc<ApiKey>]) -> Value {
-    keys.iter()
-        .map(|it| json!({ "id": it.id, "label": it.spec.label, "role": it.role, "owner": it.spec.owner }))
-        .collect()
+pub(crate) fn summaries(keys: &[Arc<ApiKey>]) -> Vec<KeySummary> {
+    let summary = |key: &Arc<ApiKey>| KeySummary {
+        id: key.id.get(),
+        label: key.spec.label.as_ref().map(ToString::to_string),
+        role: key.role.to_string(),
+        owner: (&key.spec.owner).into(),
+    };
+    keys.iter().map(summary).collect()
 }

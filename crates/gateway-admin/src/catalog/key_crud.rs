@@ -4,8 +4,8 @@ use crate::auth::caller::Administrator;
 use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::budgets::crud::{remove_key_budgets, store_key_budgets};
 use crate::budgets::parse_definition::NewBudget;
-use crate::catalog::find_keys_by_creator::CreatedKeys;
-use crate::catalog::key_json::{EFFECTIVE_MODES, READ_ONLY, inherited_fields, search_text, to_json};
+use crate::catalog::find_keys_by_creator::{CreatedKeys, summaries};
+use crate::catalog::key_json::{EFFECTIVE_MODES, Key, READ_ONLY, inherited_fields, render, search_text};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::list_filters::KeyQuery;
 use crate::catalog::older_clients::{kept_of_key, put_keeping};
@@ -17,8 +17,9 @@ use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::PathId;
 use crate::request::precondition::Precondition;
-use crate::responses::Withdrawn;
+use crate::responses::{List, Withdrawn};
 use crate::state::Admin;
+use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
@@ -28,8 +29,7 @@ use quorate_catalog::{
     AccessChange, ApiKeyText, Catalog, Change, Creator, Digest, KeySpec, NewKey, ObjectId, Owner, Rejection,
     Role,
 };
-use quorate_domain::{KeyId, Revision, Subject};
-use serde_json::{Value, json};
+use quorate_domain::{KeyId, Revision, Secret, Subject};
 use std::sync::Arc;
 
 const OWNED_ADMIN: &str = "an admin key manages the whole cluster, even if it has an owner; for one team use the role team_admin, \
@@ -40,7 +40,7 @@ const MCP_BEYOND_TENANTS: &str =
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, filter }: Listing<KeyQuery>,
-) -> Result<impl IntoResponse, AdminError> {
+) -> Result<Json<List<Key>>, AdminError> {
     let level = admin.replica()?.membership().read().level();
     let (lock, now) = (admin.replica()?.catalog(), admin.clock.wall());
     let catalog = lock.read();
@@ -52,7 +52,7 @@ pub(crate) async fn list(
     let visible: Vec<_> = visible.map(|(id, key)| (id.get(), Arc::clone(key))).collect();
     drop(catalog);
     let selected = page.select(Order::Ascending, visible, |key| search_text(key, &lock.read(), now))?;
-    Ok(selected.respond(|key| to_json(&key, &lock.read(), level, now)))
+    Ok(Json(selected.map(|key| render(&key, &lock.read(), level, now))))
 }
 
 pub(crate) async fn show(
@@ -172,7 +172,7 @@ async fn take_read_only_fields(
     if let Some(expected) = read_at.filter(|it| *it != key.revision) {
         return Err(AdminError::Catalog(Rejection::Changed { object, expected, actual: key.revision }));
     }
-    let stored = to_json(&key, &catalog, level, admin.clock.wall());
+    let stored = json_response::to_json(&render(&key, &catalog, level, admin.clock.wall()));
     match given.iter().find(|(name, value)| stored[*name] != *value) {
         Some((name, _)) => {
             Err(AdminError::Body(format!("{name}: is {}, which an update cannot change", stored[*name])))
@@ -313,19 +313,19 @@ fn respond(
     let level = admin.replica()?.membership().read().level();
     let catalog = admin.replica()?.catalog().read();
     let key = catalog.key(id).ok_or_else(|| AdminError::Missing(ObjectId::Key(id).to_string()))?;
-    let mut body = to_json(&key, &catalog, level, admin.clock.wall());
-    if let Value::Object(fields) = &mut body {
-        fields.extend(extra.secret.map(|text| ("secret".to_owned(), json!(text.expose()))));
-        if let Some(scope) = extra.stopped_in.filter(|_| key.role.is_delegated()) {
-            let created = CreatedKeys::of(&catalog, &[Subject::Key(id)].into(), admin.clock.wall());
-            fields.extend(created.within(&catalog, scope).fields());
-        }
-        fields.extend(extra.withdrawn.map(|barrier| ("withdrawn".to_owned(), json!(barrier))));
+    let mut body = render(&key, &catalog, level, admin.clock.wall());
+    body.metadata.secret = extra.secret.map(|text| Secret::new(text.expose().to_owned()));
+    body.metadata.withdrawn = extra.withdrawn;
+    if let Some(scope) = extra.stopped_in.filter(|_| key.role.is_delegated()) {
+        let created = CreatedKeys::of(&catalog, &[Subject::Key(id)].into(), admin.clock.wall());
+        let CreatedKeys { dependent, running } = created.within(&catalog, scope);
+        body.metadata.dependent_keys = Some(summaries(&dependent));
+        body.metadata.running_keys = Some(summaries(&running));
     }
     let is_cut =
         extra.is_written && key.spec.mcp.as_ref().is_some_and(|it| !catalog.mcp_access(&key).covers(it));
     if status == StatusCode::CREATED && key.role == Role::Admin && key.spec.owner != Owner::default() {
-        body["warning"] = json!(OWNED_ADMIN);
+        body.metadata.warning = Some(OWNED_ADMIN.to_owned());
     }
     let warning = is_cut.then_some([("x-quorate-warning", MCP_BEYOND_TENANTS)]);
     Ok((warning, json_response::with_etag(status, key.revision, body)).into_response())

@@ -1,11 +1,16 @@
 //! Renders keys, without their secrets or digests.
 
+use crate::allowed_models::allowed_models_json;
+use crate::catalog::key_request_bodies::KeyInput;
 use crate::json_response;
+use crate::responses::{KeyMetadata, Stored};
 use quorate_access::Rights;
 use quorate_catalog::internal::LEVEL_OPTIONS;
-use quorate_catalog::{AllowedModels, ApiKey, Catalog, KeySpec, KeyState, Owner, Role};
+use quorate_catalog::{ApiKey, Catalog, KeySpec, KeyState, Owner, Role};
 use quorate_domain::{LogTime, Name, Subject};
 use serde_json::{Map, Value, json};
+
+pub(crate) type Key = Stored<KeyInput, KeyMetadata>;
 
 /// The restrictions that a new key takes from its creator's, unless the request gives them.
 const INHERITED: [&str; 13] = [
@@ -40,14 +45,12 @@ pub(super) const READ_ONLY: [&str; 9] = [
 /// The fields with the modes that a client key sets or inherits. An update ignores them.
 pub(super) const EFFECTIVE_MODES: [&str; 2] = ["effective_bounds_mode", "effective_without_quorum"];
 
-pub(super) fn to_json(key: &ApiKey, catalog: &Catalog, level: u32, now: LogTime) -> Value {
+pub(super) fn render(key: &ApiKey, catalog: &Catalog, level: u32, now: LogTime) -> Key {
     let (state, until, revoked_at) = state(key, catalog, now);
     let mut object = catalog.options_of(&Subject::Key(key.id)).added_to(settings(&key.spec));
-    // Below that level, the key may be written back to an older node, which rejects the field.
-    if level >= LEVEL_OPTIONS && key.role == Role::Client && !key.is_revoked() {
-        let [bounds, without_quorum] = EFFECTIVE_MODES;
-        object[bounds] = json!(catalog.bound_mode(key));
-        object[without_quorum] = json!(catalog.without_quorum(key));
+    if let Value::Object(fields) = &mut object {
+        // It is part of the metadata.
+        fields.remove("disabled_by");
     }
     let references = [
         ("created_by", key.spec.created_by.as_ref().map(|it| it.subject())),
@@ -56,10 +59,22 @@ pub(super) fn to_json(key: &ApiKey, catalog: &Catalog, level: u32, now: LogTime)
     for (name, subject) in references.into_iter().filter_map(|(name, subject)| Some((name, subject?))) {
         object[name] = json!(subject.to_string());
     }
-    (object["id"], object["role"], object["state"]) = (json!(key.id), json!(key.role), json!(state));
-    object["old_secret_valid_until"] = json!(until.map(json_response::time));
-    object["revoked_at"] = json!(revoked_at.map(json_response::time));
-    json_response::with_metadata(object, key.revision, key.created_at, key.updated_at)
+    let mut metadata = KeyMetadata {
+        id: key.id.get(),
+        role: key.role.to_string(),
+        state: state.to_owned(),
+        old_secret_valid_until: until.map(json_response::time),
+        revoked_at: revoked_at.map(json_response::time),
+        versioned: json_response::versioned(key.revision, key.created_at, key.updated_at),
+        disabled_by: key.spec.disabled_by.map(|role| role.to_string()),
+        ..KeyMetadata::default()
+    };
+    // Below that level, the key may be written back to an older node, which rejects the field.
+    if level >= LEVEL_OPTIONS && key.role == Role::Client && !key.is_revoked() {
+        metadata.effective_bounds_mode = json!(catalog.bound_mode(key)).as_str().map(str::to_owned);
+        metadata.effective_without_quorum = json!(catalog.without_quorum(key)).as_str().map(str::to_owned);
+    }
+    Key::new(object, metadata)
 }
 
 /// Returns what a search for keys looks at.
@@ -116,11 +131,4 @@ pub(crate) fn settings(spec: &KeySpec) -> Value {
     object["allowed_addresses"] = json!(spec.allowed_addresses);
     object["class"] = json!(spec.class);
     object
-}
-
-pub(crate) fn allowed_models_json(allowed: &AllowedModels) -> Value {
-    match allowed {
-        AllowedModels::All => json!("all"),
-        AllowedModels::Only(routes) => json!(routes),
-    }
 }

@@ -1,5 +1,6 @@
 //! The request bodies that create, update and rotate a key.
 
+use crate::allowed_models::{AllKeyword, AllowedModelsInput};
 use crate::budgets::parse_definition::NewBudget;
 use crate::error::AdminError;
 use crate::request::body::{JsonBody, deserialize};
@@ -76,30 +77,10 @@ pub(crate) struct NewKeyInput {
     budgets: Vec<NewBudget>,
 }
 
-/// The value of `allowed_models`: `"all"` or a list of route names.
-#[derive(Deserialize, JsonSchema)]
-#[serde(untagged, expecting = "allowed_models: expected \"all\" or a list of route names")]
-pub(crate) enum AllowedModelsInput {
-    Keyword(AllKeyword),
-    Only(Vec<quorate_domain::RouteName>),
-}
-
-#[derive(Clone, Copy, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum AllKeyword {
-    All,
-}
-
 #[derive(Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct RotateRequest {
     pub(super) overlap_ms: Span,
-}
-
-impl Default for AllowedModelsInput {
-    fn default() -> Self {
-        Self::Keyword(AllKeyword::All)
-    }
 }
 
 /// By default, the old secret stops working at once.

@@ -5,8 +5,9 @@ use crate::auth::extractors::Listing;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
-use crate::request::page::{Order, Selection, values_text};
+use crate::request::page::{Order, values_text};
 use crate::request::path_params::PathName;
+use crate::responses::List;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -26,7 +27,7 @@ use std::sync::Arc;
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct McpTools {
     #[serde(flatten)]
-    page: Selection<McpTool>,
+    page: List<McpTool>,
     /// Why the server could not be asked. The items are then the pinned ones.
     error: Option<String>,
     /// The names in prices, budgets and access lists that are not among the tools. They may be misspelt.
@@ -60,7 +61,7 @@ pub(crate) struct McpApproval {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct McpLogins {
     #[serde(flatten)]
-    page: Selection<McpLogin>,
+    page: List<McpLogin>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -69,8 +70,7 @@ struct McpLogin {
     key_label: Option<Text>,
     user: Option<Name>,
     /// The time of the login, or of the last refresh.
-    #[schemars(with = "String")]
-    updated_at: serde_json::Value,
+    updated_at: String,
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -5,6 +5,7 @@ use crate::catalog::validate_receiver::validate_receiver;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
+use crate::responses::{PriceDifference, PriceUpdate};
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
@@ -15,7 +16,6 @@ use quorate_domain::{LogTime, Revision};
 use quorate_prices::PriceFile;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The largest body of an update. LiteLLM's price file has about 6 MB as a JSON string.
@@ -96,7 +96,7 @@ pub(crate) async fn update(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<PriceUpdate>, AdminError> {
     let PriceUpdateRequest { file, dry_run } = body.read()?;
     let replica = admin.replica()?;
     replica.read_barrier(CONSENSUS_TIMEOUT).await?;
@@ -111,19 +111,26 @@ pub(crate) async fn update(
     let revision = if dry_run || models == 0 {
         None
     } else {
-        Some(admin.commit_catalog(&caller, update.changes).await?)
+        Some(admin.commit_catalog(&caller, update.changes).await?.get())
     };
-    Ok(Json(json!({
-        "differences": update.differences,
-        "incomplete": update.incomplete,
-        "unpriced": update.unpriced,
-        "models": models,
-        "revision": revision,
-    })))
+    let differences = update.differences.into_iter().map(|it| PriceDifference {
+        model: it.model.to_string(),
+        upstream_model: it.upstream_model,
+        field: it.field,
+        old: it.old,
+        new: it.new,
+    });
+    Ok(Json(PriceUpdate {
+        differences: differences.collect(),
+        incomplete: Vec::from_iter(update.incomplete),
+        unpriced: Vec::from_iter(update.unpriced),
+        models,
+        revision,
+    }))
 }
 
 fn read_file(text: &str, now: LogTime) -> Result<PriceFile, AdminError> {
-    let today: Option<Date> = json_response::time(now).as_str().and_then(|time| time.get(..10)?.parse().ok());
+    let today: Option<Date> = json_response::time(now).get(..10).and_then(|date| date.parse().ok());
     let today =
         today.ok_or_else(|| AdminError::Failed("this node's clock has an invalid date".to_owned()))?;
     let invalid = |problem: String| AdminError::Body(format!("price file: {problem}"));

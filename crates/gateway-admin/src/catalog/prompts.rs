@@ -8,6 +8,7 @@ use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::{PathName, PathNames};
+use crate::responses::{self, List, PromptDiff};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -19,8 +20,7 @@ use quorate_catalog::{
 use quorate_domain::Name;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use serde_json::json;
 use std::sync::Arc;
 
 /// The target of a label: one version, or several with their weights.
@@ -34,9 +34,10 @@ pub(crate) struct LabelRequest {
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { page, .. }: Listing,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<responses::Prompt>>, AdminError> {
     let prompts: Vec<_> = admin.replica()?.catalog().read().prompts().values().cloned().collect();
-    page.of_json::<String>(Order::Ascending, "name", prompts.iter().map(|prompt| summary(prompt)).collect())
+    let summaries = prompts.iter().map(|prompt| summary(prompt));
+    page.of(Order::Ascending, |it: &responses::Prompt| it.name.clone(), summaries).map(Json)
 }
 
 pub(crate) async fn show(
@@ -84,17 +85,17 @@ pub(crate) async fn show_version(
     State(admin): State<Arc<Admin>>,
     _: ConsistentReader,
     PathNames((name, selector)): PathNames<(Name, String)>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<responses::PromptVersion>, AdminError> {
     let prompt = find(&admin, &name)?;
     let (number, version) = select(&prompt.spec, &selector)?;
-    Ok(Json(json!({
-        "name": name,
-        "version": number,
-        "model": version.model,
-        "variables": version.variables(),
-        "defaults": version.defaults,
-        "messages": version.messages,
-    })))
+    Ok(Json(responses::PromptVersion {
+        name: name.to_string(),
+        version: number,
+        model: version.model.as_ref().map(Name::to_string),
+        variables: version.variables().into_iter().map(str::to_owned).collect(),
+        defaults: version.defaults.clone(),
+        messages: version.messages.clone(),
+    }))
 }
 
 pub(crate) async fn remove_version(
@@ -139,10 +140,15 @@ pub(crate) async fn diff(
     State(admin): State<Arc<Admin>>,
     _: ConsistentReader,
     PathNames((name, from, to)): PathNames<(Name, String, String)>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<PromptDiff>, AdminError> {
     let prompt = find(&admin, &name)?;
     let (from, to) = (select(&prompt.spec, &from)?, select(&prompt.spec, &to)?);
-    Ok(Json(json!({ "name": name, "from": from.0, "to": to.0, "diff": prompt_diff::unified(from, to) })))
+    Ok(Json(PromptDiff {
+        name: name.to_string(),
+        from: from.0,
+        to: to.0,
+        diff: prompt_diff::unified(from, to),
+    }))
 }
 
 async fn edit(
@@ -180,14 +186,14 @@ fn respond(admin: &Admin, status: StatusCode, name: &Name) -> Result<Response, A
 }
 
 /// Renders a prompt without the text of its versions.
-fn summary(prompt: &Prompt) -> Value {
+fn summary(prompt: &Prompt) -> responses::Prompt {
     let spec = &prompt.spec;
-    let object = json!({
-        "name": spec.name,
-        "description": spec.description,
-        "latest": spec.latest(),
-        "versions": spec.versions.keys().collect::<Vec<_>>(),
-        "labels": spec.labels.iter().map(|(name, label)| (name, &label.versions)).collect::<BTreeMap<_, _>>(),
-    });
-    json_response::with_metadata(object, prompt.revision, prompt.created_at, prompt.updated_at)
+    responses::Prompt {
+        name: spec.name.to_string(),
+        description: spec.description.as_ref().map(ToString::to_string),
+        latest: Some(spec.latest()),
+        versions: spec.versions.keys().copied().collect(),
+        labels: spec.labels.iter().map(|(name, label)| (name.to_string(), label.versions.clone())).collect(),
+        versioned: json_response::versioned(prompt.revision, prompt.created_at, prompt.updated_at),
+    }
 }

@@ -3,6 +3,7 @@
 use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
+use crate::responses::Purged;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -10,7 +11,6 @@ use quorate_catalog::{Change, ObjectId};
 use quorate_domain::{KeyId, Name};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -49,10 +49,10 @@ pub(crate) async fn purge(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<Purged>, AdminError> {
     let target = body.read::<PurgeRequest>()?.target()?;
     let purged = target.as_ref().map_or_else(|| "all".to_owned(), ToString::to_string);
     let revision = admin.commit_catalog(&caller, vec![Change::PurgeCache { target }]).await?;
-    let silent = admin.wait_for_all_nodes().await?;
-    Ok(Json(json!({ "purged": purged, "revision": revision, "silent_nodes": silent })))
+    let silent_nodes = admin.wait_for_all_nodes().await?.iter().map(|node| node.get()).collect();
+    Ok(Json(Purged { purged, revision: revision.get(), silent_nodes }))
 }

@@ -1,23 +1,31 @@
 //! Describes the keys whose own rules refuse calls that their other settings allow. Pure.
 
+use crate::responses::{AffectedKey, AffectedKeys};
 use quorate_catalog::{Catalog, Role};
 use quorate_domain::{LogTime, Name};
 use quorate_rules::internal::{Conflict, Needs, conflicts};
-use serde_json::{Value, json};
 
 /// The most keys that one entry names.
 const NAMED_MAX: usize = 10;
 
 /// Returns an entry for each conflict. Those of services are `pending` unless the cluster `checks_services`.
-pub(super) fn find(catalog: &Catalog, now: LogTime, checks_services: bool) -> Vec<Value> {
+pub(super) fn find(catalog: &Catalog, now: LogTime, checks_services: bool) -> Vec<AffectedKeys> {
     let keys = catalog.keys().values().map(|key| &**key);
     let usable = keys.filter(|key| key.role == Role::Client && catalog.check_usable(key, now).is_ok());
     let entries = conflicts(catalog, usable).into_iter().map(|(conflict, keys)| {
         let (state, (problem, next)) =
             (state(&conflict, checks_services), problem_and_remedy(&conflict, checks_services));
-        let named: Vec<_> =
-            keys.iter().take(NAMED_MAX).map(|key| json!({ "id": key.id, "label": key.spec.label })).collect();
-        json!({ "state": state, "problem": problem, "next": next, "count": keys.len(), "keys": named })
+        let named = keys.iter().take(NAMED_MAX).map(|key| AffectedKey {
+            id: key.id.get(),
+            label: key.spec.label.as_ref().map(ToString::to_string),
+        });
+        AffectedKeys {
+            state: state.to_owned(),
+            problem,
+            next,
+            count: keys.len() as u64,
+            keys: named.collect(),
+        }
     });
     entries.collect()
 }

@@ -4,6 +4,7 @@ use crate::auth::extractors::{LocalAdmin, PlanRequest};
 use crate::cluster::membership_plan::plan_and_apply;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
+use crate::responses::{Autopilot, PlanResult};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -11,7 +12,6 @@ use quorate_domain::Span;
 use quorate_membership::{AutopilotSettings, ChangeRequest, Mode, VOTERS_MAX};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The body of an update. Omitted fields keep their values.
@@ -25,20 +25,23 @@ pub(crate) struct AutopilotUpdate {
     dead_learner_ms: Option<u64>,
 }
 
-pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
-    Ok(Json(settings_json(admin.replica()?.membership().read().autopilot())))
+pub(crate) async fn show(
+    State(admin): State<Arc<Admin>>,
+    _: LocalAdmin,
+) -> Result<Json<Autopilot>, AdminError> {
+    Ok(Json(describe(admin.replica()?.membership().read().autopilot())))
 }
 
 pub(crate) async fn set(
     State(admin): State<Arc<Admin>>,
     request: PlanRequest,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<PlanResult>, AdminError> {
     let update: AutopilotUpdate = body.read()?;
     let change =
         ChangeRequest::Autopilot(update.apply_to(*admin.replica()?.membership().read().autopilot())?);
     let mut response = plan_and_apply(&admin, &request, &change, "update the autopilot settings").await?;
-    response["autopilot"] = settings_json(admin.replica()?.membership().read().autopilot());
+    response.autopilot = Some(describe(admin.replica()?.membership().read().autopilot()));
     Ok(Json(response))
 }
 
@@ -64,12 +67,12 @@ impl AutopilotUpdate {
     }
 }
 
-fn settings_json(settings: &AutopilotSettings) -> Value {
-    json!({
-        "paused": settings.mode == Mode::Paused,
-        "target": settings.target,
-        "stable_ms": settings.stable,
-        "dead_voter_ms": settings.dead_voter,
-        "dead_learner_ms": settings.dead_learner,
-    })
+fn describe(settings: &AutopilotSettings) -> Autopilot {
+    Autopilot {
+        paused: settings.mode == Mode::Paused,
+        target: settings.target.into(),
+        stable_ms: settings.stable.millis(),
+        dead_voter_ms: settings.dead_voter.millis(),
+        dead_learner_ms: settings.dead_learner.millis(),
+    }
 }

@@ -6,6 +6,7 @@ use crate::auth::extractors::ConsistentReader;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
+use crate::responses::{self, Certificate, NodeCertificate};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -14,7 +15,7 @@ use quorate_domain::{LogTime, Secret};
 use quorate_membership::{Authority, ImportedRoot, Membership, Phase, Root};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::sync::Arc;
 
 /// The body of a rotation: the operator's own CA as PEM, or no fields to generate a new root.
@@ -42,26 +43,21 @@ impl AuthorityRequest {
 pub(crate) async fn show(
     State(admin): State<Arc<Admin>>,
     _: ConsistentReader,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<responses::Authority>, AdminError> {
     let members = admin.replica()?.membership().read();
     let authority = members.authority().ok_or(AdminError::NotInitialised)?;
-    let nodes = members.iter().map(|(id, node)| {
-        let certificate = node.certificate.map(|certificate| {
-            json!({
-                "root": certificate.root.to_string(),
-                "since": json_response::time(certificate.since),
-                "until": json_response::time(certificate.until),
-            })
-        });
-        json!({
-            "node": id,
-            "name": node.name,
-            "certificate": certificate,
-            "is_awaited": authority.awaits(node),
-        })
+    let nodes = members.iter().map(|(id, node)| NodeCertificate {
+        node: id.get(),
+        name: node.name.to_string(),
+        certificate: node.certificate.map(|certificate| Certificate {
+            root: certificate.root.to_string(),
+            since: json_response::time(certificate.since),
+            until: json_response::time(certificate.until),
+        }),
+        is_awaited: authority.awaits(node),
     });
-    let nodes: Vec<Value> = nodes.collect();
-    Ok(Json(json!({ "roots": roots(authority), "rotation": rotation_phase(authority), "nodes": nodes })))
+    let rotation = rotation_phase(authority).map(str::to_owned);
+    Ok(Json(responses::Authority { roots: roots(authority), rotation, nodes: nodes.collect() }))
 }
 
 /// Starts a rotation of the root. The nodes complete it automatically, without downtime.
@@ -92,17 +88,15 @@ fn ensure_none_left_behind(members: &Membership) -> Result<(), AdminError> {
         .map_or(Ok(()), Err)
 }
 
-fn roots(authority: &Authority) -> Vec<Value> {
+fn roots(authority: &Authority) -> Vec<responses::Root> {
     let signer = authority.signer().id();
-    let root_json = |root: &Root| {
-        json!({
-            "id": root.id().to_string(),
-            "since": json_response::time(root.since),
-            "until": json_response::time(root.until),
-            "signs": root.id() == signer,
-        })
+    let describe = |root: &Root| responses::Root {
+        id: root.id().to_string(),
+        since: json_response::time(root.since),
+        until: json_response::time(root.until),
+        signs: root.id() == signer,
     };
-    authority.trusted().map(root_json).collect()
+    authority.trusted().map(describe).collect()
 }
 
 fn rotation_phase(authority: &Authority) -> Option<&'static str> {

@@ -7,6 +7,7 @@ use crate::auth::extractors::ConsistentReader;
 use crate::blocking::blocking;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
+use crate::responses::{Levels, NodeLevels, Upgrade};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -16,7 +17,7 @@ use quorate_gateway_replica::Unavailable;
 use quorate_membership::{Command, Membership, Rejection};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -37,7 +38,7 @@ pub(crate) struct FinalizeRequest {
 pub(crate) async fn show(
     State(admin): State<Arc<Admin>>,
     _: ConsistentReader,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<Upgrade>, AdminError> {
     status(&admin).await.map(Json)
 }
 
@@ -46,7 +47,7 @@ pub(crate) async fn finalize(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<Upgrade>, AdminError> {
     let FinalizeRequest { from, accept_refusals, services } = body.read()?;
     let (actor, reason, to) =
         (caller.name(), Some(caller.required_reason()?.to_owned()), from.saturating_add(1));
@@ -123,18 +124,16 @@ fn declarations(
 
 async fn check_no_key_is_refused(admin: &Admin, declared: &ExtraChanges) -> Result<(), AdminError> {
     let (replica, now) = (admin.replica()?, admin.clock.wall());
-    let status = to_json(&replica.membership().read());
+    let status = levels(&replica.membership().read());
     // In any other state, the membership rejects the command with a better reason.
-    if status["state"] != "can_finalize" || status["level"] != LEVEL_OPTIONS - 1 {
+    if status.state != "can_finalize" || status.level != LEVEL_OPTIONS - 1 {
         return Ok(());
     }
     let (catalog, services) = (replica.catalog().read().deferred_copy(), declared.services.clone());
     let affected =
         blocking(move || Ok(affected_keys::find(&catalog().with_service_options(services), now, false)))
             .await?;
-    let Some(problem) =
-        affected.iter().find(|it| it["state"] == "pending").and_then(|it| it["problem"].as_str())
-    else {
+    let Some(problem) = affected.iter().find(|it| it.state == "pending").map(|it| &it.problem) else {
         return Ok(());
     };
     Err(AdminError::Unsafe(format!(
@@ -143,40 +142,37 @@ async fn check_no_key_is_refused(admin: &Admin, declared: &ExtraChanges) -> Resu
     )))
 }
 
-async fn status(admin: &Admin) -> Result<Value, AdminError> {
+async fn status(admin: &Admin) -> Result<Upgrade, AdminError> {
     let (replica, now) = (admin.replica()?, admin.clock.wall());
-    let (mut status, checks_services) = {
-        let members = replica.membership().read();
-        (to_json(&members), members.level() >= LEVEL_OPTIONS)
-    };
+    let status = levels(&replica.membership().read());
+    let checks_services = status.level >= LEVEL_OPTIONS;
     let catalog = replica.catalog().read().deferred_copy();
-    status["affected_keys"] =
-        blocking(move || Ok(affected_keys::find(&catalog(), now, checks_services))).await?.into();
-    Ok(status)
+    let affected = blocking(move || Ok(affected_keys::find(&catalog(), now, checks_services))).await?;
+    Ok(Upgrade { affected_keys: Some(affected), ..status })
 }
 
 fn any_node_supports(members: &Membership, level: u32) -> bool {
     members.iter().any(|(_, node)| node.profile.levels.supports(level))
 }
 
-fn to_json(members: &Membership) -> Value {
+/// Returns the status without its affected keys.
+fn levels(members: &Membership) -> Upgrade {
     let (level, next) = (members.level(), members.level() + 1);
     let nodes = members.iter().map(|(id, node)| {
         let levels = node.profile.levels;
-        json!({
-            "node": id,
-            "name": node.name,
-            "release": node.profile.release,
-            "levels": { "min": levels.min, "max": levels.max },
-            "knows_next": levels.supports(next),
-        })
+        NodeLevels {
+            node: id.get(),
+            name: node.name.to_string(),
+            release: node.profile.release.clone(),
+            levels: Levels { min: levels.min, max: levels.max },
+            knows_next: levels.supports(next),
+        }
     });
-    let nodes: Vec<Value> = nodes.collect();
-    let supports_next = |node: &Value| node["knows_next"] == true;
-    let state = match nodes.iter().filter(|node| supports_next(node)).count() {
+    let nodes: Vec<_> = nodes.collect();
+    let state = match nodes.iter().filter(|node| node.knows_next).count() {
         0 => "final",
         count if count == nodes.len() => "can_finalize",
         _ => "mixed",
     };
-    json!({ "level": level, "state": state, "nodes": nodes })
+    Upgrade { level, state: state.to_owned(), nodes, affected_keys: None }
 }

@@ -5,17 +5,16 @@ use crate::node_traits::cluster_setup::SetupError;
 use crate::request::body::JsonBody;
 use crate::request::headers;
 use crate::request::query::NoQuery;
+use crate::responses::{Founded, Joined};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use axum::response::IntoResponse;
 use http::StatusCode;
 use http::request::Parts;
 use quorate_domain::Secret;
 use quorate_membership::JoinToken;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::json;
 use std::sync::Arc;
 use subtle::ConstantTimeEq;
 
@@ -32,17 +31,17 @@ pub(crate) async fn init(
     State(admin): State<Arc<Admin>>,
     _: NoQuery,
     parts: Parts,
-) -> Result<impl IntoResponse, AdminError> {
+) -> Result<(StatusCode, Json<Founded>), AdminError> {
     ensure_not_a_member(&admin)?;
     check_bootstrap_secret(&admin, &parts).await?;
     let initialised = admin.setup.init().await?;
-    let body = json!({
-        "cluster": initialised.cluster,
-        "cluster_id": format!("{:016x}", initialised.cluster.get()),
-        "node": initialised.node,
-        "admin_token": initialised.admin_token.expose(),
-    });
-    Ok((StatusCode::CREATED, Json(body)))
+    let founded = Founded {
+        cluster: initialised.cluster.get(),
+        cluster_id: format!("{:016x}", initialised.cluster.get()),
+        node: initialised.node.get(),
+        admin_token: initialised.admin_token.expose().clone(),
+    };
+    Ok((StatusCode::CREATED, Json(founded)))
 }
 
 /// Joins a cluster. Needs no key, because the cluster admits the node by its join token.
@@ -51,14 +50,14 @@ pub(crate) async fn join(
     _: NoQuery,
     parts: Parts,
     body: JsonBody,
-) -> Result<impl IntoResponse, AdminError> {
+) -> Result<(StatusCode, Json<Joined>), AdminError> {
     ensure_not_a_member(&admin)?;
     check_bootstrap_secret(&admin, &parts).await?;
     let JoinRequest { token } = body.read()?;
     let token =
         JoinToken::parse(token.expose()).map_err(|error| AdminError::Body(format!("token: {error}")))?;
     let node = admin.setup.join(token).await?;
-    Ok((StatusCode::CREATED, Json(json!({ "node": node }))))
+    Ok((StatusCode::CREATED, Json(Joined { node: node.get() })))
 }
 
 fn ensure_not_a_member(admin: &Admin) -> Result<(), AdminError> {

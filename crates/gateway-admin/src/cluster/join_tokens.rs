@@ -8,10 +8,10 @@ use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::PathName;
+use crate::responses::{JoinToken, List};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use axum::response::IntoResponse;
 use http::StatusCode;
 use quorate_domain::Span;
 use quorate_membership::{Command, Rejection, Token, TokenId};
@@ -42,7 +42,7 @@ pub(crate) async fn create(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     body: JsonBody,
-) -> Result<impl IntoResponse, AdminError> {
+) -> Result<(StatusCode, Json<JoinToken>), AdminError> {
     let JoinTokenRequest { ttl_ms, uses } = body.read()?;
     let (ttl, uses) = (ttl_ms.map_or(TTL_DEFAULT, Span::from_millis), uses.unwrap_or(1));
     if ttl.millis() == 0 || ttl > TTL_MAX {
@@ -57,20 +57,19 @@ pub(crate) async fn create(
         action("create", format!("join-token {}", token.id), &json!({ "ttl_ms": ttl, "uses": uses }));
     admin.report_change(&caller, &format!("create join token {}", token.id), change).await;
     admin.wait_until_applied().await?;
-    let stored = replica.membership().read().tokens().iter().find(|(id, _)| *id == token.id).map(token_json);
-    let mut response = stored.unwrap_or_else(|| json!({ "id": token.id.to_string() }));
-    response["token"] = json!(token.expose());
-    Ok((StatusCode::CREATED, Json(response)))
+    let stored = replica.membership().read().tokens().iter().find(|(id, _)| *id == token.id).map(describe);
+    let stored = stored.unwrap_or_else(|| JoinToken { id: token.id.to_string(), ..JoinToken::default() });
+    Ok((StatusCode::CREATED, Json(JoinToken { token: Some(token.expose()), ..stored })))
 }
 
 /// Lists the tokens without their secrets.
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { page, .. }: Listing,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<JoinToken>>, AdminError> {
     let members = admin.replica()?.membership().read();
-    let tokens: Vec<Value> = members.tokens().iter().map(token_json).collect();
-    page.of_json::<String>(Order::Ascending, "id", tokens)
+    let tokens = members.tokens().iter().map(describe);
+    page.of(Order::Ascending, |token: &JoinToken| token.id.clone(), tokens).map(Json)
 }
 
 /// Withdraws a token. Nodes that have joined with it stay.
@@ -93,12 +92,13 @@ pub(crate) async fn withdraw(
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn token_json((id, token): (TokenId, &Token)) -> Value {
-    json!({
-        "id": id.to_string(),
-        "uses_left": token.uses_left,
-        "created_at": json_response::time(token.since),
-        "expires_at": json_response::time(token.until),
-        "created_by": token.actor,
-    })
+fn describe((id, token): (TokenId, &Token)) -> JoinToken {
+    JoinToken {
+        id: id.to_string(),
+        uses_left: Some(token.uses_left.into()),
+        created_at: Some(json_response::time(token.since)),
+        expires_at: Some(json_response::time(token.until)),
+        created_by: Some(token.actor.clone()),
+        token: None,
+    }
 }

@@ -7,14 +7,14 @@ use crate::error::AdminError;
 use crate::json_response;
 use crate::request::page::Order;
 use crate::request::path_params::PathNames;
+use crate::responses::{InFlight, List, Node, Standing};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use quorate_domain::NodeId;
+use quorate_domain::{Name, NodeId};
 use quorate_gateway_replica::{ClusterStatus, Replica, for_each_unpacked_budget};
 use quorate_ledger::SessionState;
-use quorate_membership::{Drain, Eligibility, LeaderView, Membership, NodeRecord, NodeState, Progress};
-use serde_json::{Value, json};
+use quorate_membership::{Drain, Eligibility, NodeRecord, NodeState, NodeView, Progress};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,20 +25,21 @@ const LEADER_VIEW_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     LocalListing(page): LocalListing,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<Node>>, AdminError> {
     let replica = admin.replica()?;
-    page.of_json::<u64>(Order::Ascending, "id", all_nodes_json(&**replica).await)
+    let nodes = all_nodes(&**replica).await;
+    page.of(Order::Ascending, |node: &Node| node.id, nodes).map(Json)
 }
 
 pub(crate) async fn show(
     State(admin): State<Arc<Admin>>,
     _: LocalAdmin,
     PathNames(name): PathNames<String>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<Node>, AdminError> {
     let replica = admin.replica()?;
-    let node = find(&**replica, &name)?;
-    let object = all_nodes_json(&**replica).await.into_iter().find(|object| object["id"] == json!(node));
-    object.map(Json).ok_or_else(|| AdminError::Missing(format!("node {name}")))
+    let id = find(&**replica, &name)?.get();
+    let node = all_nodes(&**replica).await.into_iter().find(|node| node.id == id);
+    node.map(Json).ok_or_else(|| AdminError::Missing(format!("node {name}")))
 }
 
 /// Finds a node by name, id or `self`. A name takes precedence over an id.
@@ -52,49 +53,38 @@ pub(super) fn find(replica: &dyn Replica, text: &str) -> Result<NodeId, AdminErr
 }
 
 /// Renders all nodes as this node sees them.
-async fn all_nodes_json(replica: &dyn Replica) -> Vec<Value> {
+async fn all_nodes(replica: &dyn Replica) -> Vec<Node> {
     let leader_view = replica.sight(LEADER_VIEW_TIMEOUT).await.ok();
     let status = replica.status();
     let held = budgets_held(replica);
     let members = replica.membership().read();
     let render = |(id, record): (NodeId, &NodeRecord)| {
-        let mut object = record_json(&members, id, record);
-        object["role"] = json!(role(&status, id));
-        object["budgets_held"] = json!(held.get(&id).copied().unwrap_or(0));
-        add_leader_view(&mut object, leader_view.as_ref(), id);
-        object
+        let (profile, observed) =
+            (&record.profile, leader_view.as_ref().and_then(|view| view.nodes.get(&id)));
+        Node {
+            id: id.get(),
+            name: record.name.to_string(),
+            zone: profile.zone.as_ref().map(Name::to_string),
+            peer_address: profile.peer_address.clone(),
+            admin_address: profile.admin_address.clone(),
+            release: profile.release.clone(),
+            since: json_response::time(record.since),
+            starts: record.starts,
+            role: role(&status, id).to_owned(),
+            has_seat: members.voters().contains(&id),
+            may_vote: record.ballot == Eligibility::Free,
+            standing: standing(&record.standing),
+            is_to_be_replaced: record.replaced.is_some(),
+            replaces: record.replaces.map(NodeId::get),
+            certificate_until: record.certificate.map(|certificate| json_response::time(certificate.until)),
+            budgets_held: held.get(&id).copied().unwrap_or(0),
+            is_reachable: observed.map(NodeView::is_reachable),
+            lag: observed.and_then(|observed| observed.lag),
+            silent_ms: observed.map(|observed| observed.silent.millis()),
+            caught_up_ms: observed.and_then(|observed| Some(observed.caught_up?.millis())),
+        }
     };
     members.iter().map(render).collect()
-}
-
-/// Renders a node's membership record.
-fn record_json(members: &Membership, id: NodeId, record: &NodeRecord) -> Value {
-    let profile = &record.profile;
-    json!({
-        "id": id,
-        "name": record.name,
-        "zone": profile.zone,
-        "peer_address": profile.peer_address,
-        "admin_address": profile.admin_address,
-        "release": profile.release,
-        "since": json_response::time(record.since),
-        "starts": record.starts,
-        "has_seat": members.voters().contains(&id),
-        "may_vote": record.ballot == Eligibility::Free,
-        "standing": node_state_json(&record.standing),
-        "is_to_be_replaced": record.replaced.is_some(),
-        "replaces": record.replaces,
-        "certificate_until": record.certificate.map(|certificate| json_response::time(certificate.until)),
-    })
-}
-
-/// Adds the leader's view of the node, or nulls if there is no leader.
-fn add_leader_view(object: &mut Value, leader_view: Option<&LeaderView>, id: NodeId) {
-    let observed = leader_view.and_then(|view| view.nodes.get(&id));
-    object["is_reachable"] = json!(observed.map(quorate_membership::NodeView::is_reachable));
-    object["lag"] = json!(observed.and_then(|observed| observed.lag));
-    object["silent_ms"] = json!(observed.map(|observed| observed.silent));
-    object["caught_up_ms"] = json!(observed.and_then(|observed| observed.caught_up));
 }
 
 fn role(status: &ClusterStatus, id: NodeId) -> &'static str {
@@ -106,23 +96,30 @@ fn role(status: &ClusterStatus, id: NodeId) -> &'static str {
     }
 }
 
-fn node_state_json(standing: &NodeState) -> Value {
-    let state = standing.as_str();
-    match standing {
-        NodeState::Serving => json!({ "state": state }),
+fn standing(state: &NodeState) -> Standing {
+    let plain = Standing { state: state.as_str().to_owned(), ..Standing::default() };
+    match state {
+        NodeState::Serving => plain,
         NodeState::Draining(Drain { since, deadline, by, progress }) => {
             let (phase, requests) = phase(*progress);
-            json!({
-                "state": state, "since": json_response::time(*since),
-                "deadline": deadline.map(json_response::time),
-                "by": by.actor, "reason": by.reason,
-                "progress": phase, "requests": requests, "sentence": progress.to_string(),
-            })
+            Standing {
+                since: Some(json_response::time(*since)),
+                deadline: Some(deadline.map(json_response::time)),
+                by: Some(by.actor.clone()),
+                reason: Some(by.reason.clone()),
+                progress: Some(phase.to_owned()),
+                sentence: Some(progress.to_string()),
+                requests: Some(requests),
+                ..plain
+            }
         }
-        NodeState::Drained { since, by, cut } => json!({
-            "state": state, "since": json_response::time(*since), "by": by.actor, "reason": by.reason,
-            "cut_off": cut,
-        }),
+        NodeState::Drained { since, by, cut } => Standing {
+            since: Some(json_response::time(*since)),
+            by: Some(by.actor.clone()),
+            reason: Some(by.reason.clone()),
+            cut_off: Some(*cut),
+            ..plain
+        },
     }
 }
 
@@ -138,11 +135,11 @@ const fn phase(progress: Progress) -> (&'static str, Option<u64>) {
 
 /// Renders the work that a node must finish before it stops: the requests that it last reported to its peers,
 /// and the number of budgets in which it holds grants.
-pub(super) fn in_flight(replica: &dyn Replica, node: NodeId) -> Value {
+pub(super) fn in_flight(replica: &dyn Replica, node: NodeId) -> InFlight {
     let members = replica.status().members;
     let requests = members.iter().find(|member| member.node == node).and_then(|member| member.requests);
     let budgets = budgets_held(replica).get(&node).copied().unwrap_or(0);
-    json!({ "requests": requests, "budgets": budgets })
+    InFlight { requests, budgets }
 }
 
 /// Counts, for each node, the budgets in which it holds grants.

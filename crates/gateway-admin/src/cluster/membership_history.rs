@@ -4,30 +4,28 @@ use crate::auth::extractors::LocalListing;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::page::Order;
+use crate::responses::{self, List};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_membership::{Event, EventKind, Events};
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// Lists the retained events, newest first.
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     LocalListing(page): LocalListing,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<responses::Event>>, AdminError> {
     let members = admin.replica()?.membership().read();
-    let items = members.events().iter().rev().map(|event| {
-        json!({
-            "number": event.number,
-            "at": json_response::time(event.at),
-            "by": event.by.actor,
-            "reason": event.by.reason,
-            "kind": kind(&event.what),
-            "what": describe(event, members.events()),
-        })
+    let items = members.events().iter().rev().map(|event| responses::Event {
+        number: event.number,
+        at: json_response::time(event.at),
+        by: event.by.actor.clone(),
+        reason: event.by.reason.clone(),
+        kind: kind(&event.what).to_owned(),
+        what: describe(event, members.events()),
     });
-    page.of_json::<u64>(Order::Descending, "number", items.collect())
+    page.of(Order::Descending, |event: &responses::Event| event.number, items).map(Json)
 }
 
 /// A node that gave its name to its successor is listed under a number. Its events keep the name it was known by.

@@ -7,10 +7,12 @@ use crate::audit_entries::action;
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::PlanRequest;
 use crate::error::AdminError;
-use crate::json_response;
+use crate::responses::{self, PlanCheck, PlanResult};
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
-use quorate_membership::{ChangeRequest, Command, HandOver, Outcome, Plan, Rejection, Requester};
-use serde_json::{Value, json};
+use quorate_membership::{
+    ChangeRequest, Check, Command, HandOver, Outcome, Plan, Rejection, Requester, Tolerance, Verdict,
+};
+use serde_json::json;
 
 /// The number of times that a change is planned while concurrent changes conflict with it. A client that
 /// sends `expected_revision` gets no retry.
@@ -22,7 +24,7 @@ pub(super) async fn plan_and_apply(
     request: &PlanRequest,
     change: &ChangeRequest,
     description: &str,
-) -> Result<Value, AdminError> {
+) -> Result<PlanResult, AdminError> {
     for _ in 0..ATTEMPTS {
         let plan = make_plan(admin, change).await?;
         if let Some(expected) = request.expected_revision.filter(|expected| *expected != plan.revision) {
@@ -33,7 +35,7 @@ pub(super) async fn plan_and_apply(
             return Err(AdminError::OtherPlan(plan.to_string()));
         }
         if request.is_dry_run {
-            return Ok(plan_json(&plan, "planned"));
+            return Ok(plan_result(&plan, "planned"));
         }
         let failed_checks: Vec<&str> = plan.refusals().collect();
         if !failed_checks.is_empty() {
@@ -42,7 +44,7 @@ pub(super) async fn plan_and_apply(
         match apply(admin, &request.caller, &plan, description).await {
             Err(AdminError::Membership(Rejection::Conflict { .. }))
                 if request.expected_revision.is_none() => {}
-            result => return result.map(|result| plan_json(&plan, result)),
+            result => return result.map(|result| plan_result(&plan, result)),
         }
     }
     Err(AdminError::Replica(quorate_gateway_replica::Unavailable::NoQuorum))
@@ -78,10 +80,30 @@ async fn apply(
     }
 }
 
-fn plan_json(plan: &Plan, result: &str) -> Value {
-    let mut object = json_response::to_json(plan);
-    object["sentence"] = json!(plan.to_string());
-    object["changes_anything"] = json!(plan.change.is_some());
-    object["is_refused"] = json!(plan.refusals().next().is_some());
-    json!({ "result": result, "plan": object })
+fn plan_result(plan: &Plan, result: &str) -> PlanResult {
+    let Tolerance { before, during, after } = plan.tolerance;
+    let plan = responses::Plan {
+        revision: plan.revision,
+        voters_before: plan.voters_before.iter().map(|node| node.get()).collect(),
+        voters_after: plan.voters_after.iter().map(|node| node.get()).collect(),
+        quorum_before: plan.quorum_before as u64,
+        quorum_after: plan.quorum_after as u64,
+        tolerance: responses::Tolerance { before, during, after },
+        hand_over: plan.hand_over.map(|it| responses::HandOver { from: it.from.get(), to: it.to.get() }),
+        checks: plan.checks.iter().map(plan_check).collect(),
+        sentence: plan.to_string(),
+        changes_anything: Some(plan.change.is_some()),
+        is_refused: plan.refusals().next().is_some(),
+        in_flight: None,
+    };
+    PlanResult { result: result.to_owned(), plan, autopilot: None }
+}
+
+fn plan_check(check: &Check) -> PlanCheck {
+    let verdict = match check.verdict {
+        Verdict::Fine => "fine",
+        Verdict::Warned => "warned",
+        Verdict::Refused => "refused",
+    };
+    PlanCheck { verdict: verdict.to_owned(), text: check.text.clone() }
 }

@@ -6,6 +6,7 @@ use crate::cluster::list_nodes;
 use crate::cluster::membership_plan::plan_and_apply;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
+use crate::responses::PlanResult;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -14,7 +15,6 @@ use quorate_domain::{NodeId, Span};
 use quorate_membership::{ChangeRequest, Successor};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::Value;
 use std::sync::Arc;
 
 /// The last segment of the path.
@@ -49,7 +49,7 @@ pub(crate) async fn change(
     request: PlanRequest,
     path: Result<Path<(String, NodeAction)>, PathRejection>,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<PlanResult>, AdminError> {
     let Path((name, action)) = path.map_err(|error| AdminError::Request(error.body_text()))?;
     let options: ActionOptions = body.read()?;
     let node = match (list_nodes::find(&**admin.replica()?, &name), action) {
@@ -58,11 +58,11 @@ pub(crate) async fn change(
         (found, _) => found?,
     };
     let change = requested_change(&admin, node, action, &options)?;
-    let mut body = plan_and_apply(&admin, &request, &change, &format!("{action:?} node {node}")).await?;
+    let mut response = plan_and_apply(&admin, &request, &change, &format!("{action:?} node {node}")).await?;
     if action == NodeAction::Drain {
-        body["plan"]["in_flight"] = list_nodes::in_flight(&**admin.replica()?, node);
+        response.plan.in_flight = Some(list_nodes::in_flight(&**admin.replica()?, node));
     }
-    Ok(Json(body))
+    Ok(Json(response))
 }
 
 fn requested_change(

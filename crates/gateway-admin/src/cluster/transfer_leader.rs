@@ -5,13 +5,13 @@ use crate::cluster::list_nodes;
 use crate::cluster::membership_plan::plan_and_apply;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
+use crate::responses::PlanResult;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_membership::ChangeRequest;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::Value;
 use std::sync::Arc;
 
 #[derive(Deserialize, JsonSchema)]
@@ -27,7 +27,7 @@ pub(crate) async fn transfer(
     State(admin): State<Arc<Admin>>,
     request: PlanRequest,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<PlanResult>, AdminError> {
     let TransferRequest { to, from } = body.read()?;
     let replica = admin.replica()?;
     let find = |name: Option<String>| name.map(|name| list_nodes::find(&**replica, &name)).transpose();

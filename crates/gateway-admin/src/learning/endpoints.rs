@@ -1,12 +1,13 @@
 //! Shows, trains and rolls back a learned route.
 
-use super::report::{LearningReport, report};
+use super::report::report;
 use super::route_snapshot::RouteSnapshot;
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::ConsistentReader;
 use crate::error::AdminError;
 use crate::request::body::{JsonBody, VerbatimBody};
 use crate::request::path_params::PathNames;
+use crate::responses::LearningReport;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;

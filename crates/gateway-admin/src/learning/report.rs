@@ -3,84 +3,11 @@
 use super::route_snapshot::RouteSnapshot;
 use super::upkeep::describe;
 use crate::json_response;
+use crate::responses::{CurvePoint, LearningReport, LearningSpend, RouterSummary};
 use quorate_catalog::Fraction;
 use quorate_catalog::learning::{LearningTotals, ListPrice, OperatingPoint, RouterVersion};
 use quorate_domain::NanoUsd;
 use quorate_routing::learned::CONFIDENCE;
-use schemars::JsonSchema;
-use serde::Serialize;
-use serde_json::Value;
-
-/// The evidence of a learned route.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct LearningReport {
-    route: String,
-    /// `learning`, `active` or `retreated`.
-    state: &'static str,
-    /// Says what the route does now, and why.
-    summary: String,
-    warnings: Vec<String>,
-    shadow: bool,
-    best_target: String,
-    quality_min: f64,
-    pacing_quality_min: Option<f64>,
-    /// The confidence of `quality_low`.
-    confidence: f64,
-    /// The version in use.
-    version: Option<u32>,
-    /// Whether a rollback keeps that version in use until the route is trained again.
-    pinned: bool,
-    examples: usize,
-    ratings: usize,
-    /// The point of the curve that `quality_min` selects.
-    expected: Option<CurvePoint>,
-    curve: Vec<CurvePoint>,
-    /// The last ten, the latest first.
-    versions: Vec<RouterSummary>,
-    /// The totals since the route began to learn.
-    totals: LearningSpend,
-}
-
-/// One setting of a router. Cost and quality are relative to sending every request to the best target.
-#[derive(Clone, Serialize, JsonSchema, PartialEq)]
-struct CurvePoint {
-    best_share: f64,
-    cost: f64,
-    quality: f64,
-    quality_low: f64,
-    quality_high: f64,
-}
-
-#[derive(Serialize, JsonSchema)]
-struct RouterSummary {
-    version: u32,
-    #[schemars(with = "String")]
-    created_at: Value,
-    examples: usize,
-    /// The ratings that counted.
-    ratings: usize,
-    expected: Option<CurvePoint>,
-    /// Whether it was fitted for the current targets, so that the route can roll back to it.
-    usable: bool,
-}
-
-#[derive(Serialize, JsonSchema)]
-struct LearningSpend {
-    requests: u64,
-    /// The requests for which a target other than the best was chosen.
-    cheaper_requests: u64,
-    cost_usd: String,
-    /// What the same tokens would have cost in addition at the best target.
-    saved_usd: String,
-    /// What the router would have saved in shadow mode.
-    shadow_saved_usd: String,
-    learning_cost_usd: String,
-    /// `saved_usd` less `learning_cost_usd`.
-    net_saved_usd: String,
-    samples: u64,
-    failed_samples: u64,
-    last_failure: Option<String>,
-}
 
 pub(super) fn report(snapshot: &RouteSnapshot, has_budget: bool) -> LearningReport {
     let (route, state) = (&snapshot.route.spec, &snapshot.state);
@@ -106,7 +33,8 @@ pub(super) fn report(snapshot: &RouteSnapshot, has_budget: bool) -> LearningRepo
             (Some(_), _) => "active",
             (None, Some(_)) => "retreated",
             (None, None) => "learning",
-        },
+        }
+        .to_owned(),
         summary: summary(snapshot, &best_target, expected.as_ref()),
         warnings: warnings(snapshot, has_budget),
         shadow: policy.shadow,

@@ -3,13 +3,14 @@
 use super::match_users_to_scim_profile::{as_creators, other_users};
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::Listing;
-use crate::catalog::find_keys_by_creator::CreatedKeys;
+use crate::catalog::find_keys_by_creator::{CreatedKeys, summaries};
 use crate::catalog::revocation_barrier::await_tenants;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::request::page::Order;
 use crate::request::path_params::PathNames;
+use crate::responses::{self, List};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -18,7 +19,6 @@ use quorate_domain::{LogTime, Name, Subject};
 use quorate_identity::SUBJECT_BYTES_MAX;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 #[derive(Deserialize, JsonSchema)]
@@ -32,21 +32,20 @@ pub(crate) struct AccountUpdate {
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, .. }: Listing,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<responses::Account>>, AdminError> {
     let catalog = admin.replica()?.catalog().read();
     let accounts = catalog.access().accounts.iter().map(|account| (account.0.clone(), account));
     let visible =
         accounts.filter(|(user, _)| caller.rights.scope.contains(&catalog, &Subject::User(user.clone())));
-    Ok(page
-        .select(Order::Ascending, visible, |(user, _)| {
-            let link = catalog.link(user);
-            format!(
-                "{user} {} {}",
-                link.map_or("", |it| &it.person.subject),
-                link.and_then(|it| it.email.as_deref()).unwrap_or_default()
-            )
-        })?
-        .respond(|(user, it)| to_json(&catalog, user, it)))
+    let selected = page.select(Order::Ascending, visible, |(user, _)| {
+        let link = catalog.link(user);
+        format!(
+            "{user} {} {}",
+            link.map_or("", |it| &it.person.subject),
+            link.and_then(|it| it.email.as_deref()).unwrap_or_default()
+        )
+    })?;
+    Ok(Json(selected.map(|(user, it)| render(&catalog, user, it))))
 }
 
 pub(crate) async fn set(
@@ -54,7 +53,7 @@ pub(crate) async fn set(
     caller: Administrator,
     PathNames(name): PathNames<String>,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<responses::Account>, AdminError> {
     let (AccountUpdate { active, subject }, lock) = (body.read()?, admin.replica()?.catalog());
     if active.is_none() && subject.is_none() {
         return Err(AdminError::Body("give active or subject".to_owned()));
@@ -77,11 +76,13 @@ pub(crate) async fn set(
     let withdrawn = await_tenants(&admin, &Vec::from_iter(users.iter().cloned().map(Subject::User))).await?;
 
     let catalog = lock.read();
-    let mut shown = to_json(&catalog, &user, catalog.access().accounts.get(&user).ok_or_else(missing)?);
+    let mut shown = render(&catalog, &user, catalog.access().accounts.get(&user).ok_or_else(missing)?);
     if active == Some(false) {
-        (shown["withdrawn"], shown["other_users"]) = (json!(withdrawn), json!(others));
         let created = CreatedKeys::of(&catalog, &as_creators(&catalog, &users), admin.clock.wall());
-        created.fields().into_iter().for_each(|(name, keys)| shown[name] = keys);
+        shown.withdrawn = Some(withdrawn);
+        shown.other_users = Some(others.iter().map(Name::to_string).collect());
+        shown.dependent_keys = Some(summaries(&created.dependent));
+        shown.running_keys = Some(summaries(&created.running));
     }
     Ok(Json(shown))
 }
@@ -114,21 +115,21 @@ pub(crate) fn user_named(catalog: &Catalog, text: &str) -> Result<Name, AdminErr
     Ok(catalog.user_for_login(&name).clone())
 }
 
-fn to_json(
+fn render(
     catalog: &Catalog,
     user: &Name,
     Object { spec, revision, created_at, updated_at }: &Object<Account>,
-) -> Value {
-    let keys: Vec<_> = spec.token_keys.iter().map(|(_, id)| id).collect();
+) -> responses::Account {
     let link = catalog.link(user);
-    let account = json!({
-        "user": user,
-        "active": spec.deactivated_by.is_none(),
-        "scim": spec.profile.is_some(),
-        "token_keys": keys,
-        "issuer": link.map(|it| &it.person.issuer),
-        "subject": link.map(|it| &it.person.subject),
-        "email": link.and_then(|it| it.email.as_ref()),
-    });
-    json_response::with_metadata(account, *revision, *created_at, *updated_at)
+    responses::Account {
+        user: user.to_string(),
+        active: spec.deactivated_by.is_none(),
+        scim: spec.profile.is_some(),
+        token_keys: spec.token_keys.iter().map(|(_, id)| id.get()).collect(),
+        issuer: link.map(|it| it.person.issuer.clone()),
+        subject: link.map(|it| it.person.subject.clone()),
+        email: link.and_then(|it| it.email.clone()),
+        versioned: json_response::versioned(*revision, *created_at, *updated_at),
+        ..responses::Account::default()
+    }
 }

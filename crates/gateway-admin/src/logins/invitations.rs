@@ -10,6 +10,7 @@ use crate::request::body::JsonBody;
 use crate::request::headers::ClientAddress;
 use crate::request::page::Order;
 use crate::request::path_params::PathId;
+use crate::responses::{self, AcceptedInvitation, List};
 use crate::state::Admin;
 use crate::{json_response, random};
 use axum::Json;
@@ -22,11 +23,11 @@ use quorate_catalog::{
     AccessChange, ApiKeyText, Catalog, Change, Expected, Invitation, InvitationEnd, NewKey, Principal,
     UserSpec,
 };
-use quorate_domain::{KeyId, LogTime, Name, Span, Subject};
+use quorate_domain::{KeyId, LogTime, Name, Secret, Span, Subject};
 use quorate_gateway_replica::log_time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, json};
 use std::sync::Arc;
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -84,17 +85,17 @@ pub(crate) async fn create(
     let expires_at = spec.expires_at.into_iter().fold(now(&admin)?.plus(lifetime), LogTime::min);
     let key = NewKey { id: token.id(), role, spec, digest };
     let invitation = Invitation { user, team, key, inviter: caller.principal.clone(), expires_at, end: None };
-    let mut shown = to_json(&invitation, "pending");
+    let mut shown = render(&invitation, "pending");
     let invite = AccessChange::Invite(Box::new(invitation)).into();
     admin.commit_catalog(&caller, new_user.into_iter().chain([invite]).collect()).await?;
-    shown["token"] = json!(token.expose());
+    shown.token = Some(Secret::new(token.expose().to_owned()));
     Ok((StatusCode::CREATED, Json(shown)))
 }
 
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
     Listing { caller, page, filter }: Listing<InvitationQuery>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<List<responses::Invitation>>, AdminError> {
     let now = now(&admin)?;
     let catalog = admin.replica()?.catalog().read();
     let visible = catalog.invitations().filter(|it| {
@@ -113,7 +114,7 @@ pub(crate) async fn list(
     });
     let selected =
         page.select(Order::Ascending, listed, |(it, state)| format!("{} {} {state}", it.user, it.team))?;
-    Ok(selected.respond(|(it, state)| to_json(it, state)))
+    Ok(Json(selected.map(|(it, state)| render(it, state))))
 }
 
 pub(crate) async fn withdraw(
@@ -160,7 +161,10 @@ pub(crate) async fn accept(
         pending(&admin, token.expose()).await?;
     }
     let cookie = LOGIN.set_from_folder(&admin, &parts, login?.expose(), sessions::DURATION);
-    Ok(([cookie], Json(json!({ "user": user, "team": team, "role": key.role, "secret": secret.expose() }))))
+    let secret = Secret::new(secret.expose().to_owned());
+    let accepted =
+        AcceptedInvitation { user: user.to_string(), team: team.to_string(), role: key.role, secret };
+    Ok(([cookie], Json(accepted)))
 }
 
 /// Returns the invitation with this token. Fails unless it can be accepted.
@@ -206,13 +210,14 @@ fn now(admin: &Admin) -> Result<LogTime, AdminError> {
     Ok(log_time(&**admin.replica()?, &*admin.clock))
 }
 
-fn to_json(invitation: &Invitation, state: &str) -> Value {
-    json!({
-        "id": invitation.key.id,
-        "user": invitation.user,
-        "team": invitation.team,
-        "role": invitation.key.role,
-        "expires_at": json_response::time(invitation.expires_at),
-        "state": state,
-    })
+fn render(invitation: &Invitation, state: &str) -> responses::Invitation {
+    responses::Invitation {
+        id: invitation.key.id.get(),
+        user: invitation.user.to_string(),
+        team: invitation.team.to_string(),
+        role: invitation.key.role.to_string(),
+        expires_at: json_response::time(invitation.expires_at),
+        state: state.to_owned(),
+        token: None,
+    }
 }

@@ -1,13 +1,14 @@
 //! Starts and ends logins, and tells callers who they are.
 
+use crate::allowed_models::allowed_models_json;
 use crate::audit_entries::audit_note;
 use crate::auth::caller::Administrator;
 use crate::auth::cookies::{LOGIN, csrf_token};
 use crate::auth::extractors::LocalAdmin;
-use crate::catalog::key_json::allowed_models_json;
 use crate::error::{AccessError, AdminError};
 use crate::request::body::JsonBody;
 use crate::request::headers;
+use crate::responses::{Caller, LoginMethods, LoginToken};
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use crate::{json_response, random};
 use axum::Json;
@@ -21,7 +22,6 @@ use quorate_catalog::{AccessChange, Actor, ApiKeyText, Apply, Change, Command, L
 use quorate_domain::{LogTime, Secret, Span};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// How long a login with a key lasts.
@@ -50,10 +50,10 @@ impl LoginRequest {
 }
 
 /// Says which ways to log in there are.
-pub(crate) async fn methods(State(admin): State<Arc<Admin>>) -> Json<Value> {
+pub(crate) async fn methods(State(admin): State<Arc<Admin>>) -> Json<LoginMethods> {
     let has_client = admin.issuer().is_ok_and(|issuer| issuer.settings().client_id.is_some());
     let url = admin.public_url().filter(|_| has_client).map(|url| format!("{url}/admin/v1/sso"));
-    Json(json!({ "sso_url": url, "initialised": admin.replica().is_ok() }))
+    Json(LoginMethods { sso_url: url, initialised: admin.replica().is_ok() })
 }
 
 /// Exchanges a key or a link's token for a cookie. A link works once.
@@ -74,11 +74,14 @@ pub(crate) async fn log_in(
 pub(crate) async fn create_link(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<LoginToken>, AdminError> {
     let end = end_of_login(&admin, &caller);
     let redeem_by = end.min(admin.clock.wall().plus(LINK_DURATION));
     let token = start(&admin, caller.principal, (end, Some(redeem_by)), Vec::new()).await?;
-    Ok(Json(json!({ "token": token.expose(), "expires_at": json_response::time(redeem_by) })))
+    Ok(Json(LoginToken {
+        token: Secret::new(token.expose().to_owned()),
+        expires_at: json_response::time(redeem_by),
+    }))
 }
 
 /// Ends the login on all nodes. The browser forgets it even if that fails.
@@ -98,28 +101,28 @@ pub(crate) async fn show_caller(
     State(admin): State<Arc<Admin>>,
     LocalAdmin(caller): LocalAdmin,
     parts: Parts,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<Caller>, AdminError> {
     let (replica, rights) = (admin.replica()?, &caller.rights);
-    let permissions: Vec<_> =
-        Permission::ALL.into_iter().filter(|it| rights.has(*it)).map(Permission::name).collect();
+    let permissions = Permission::ALL.into_iter().filter(|it| rights.has(*it));
     let allowed_models = rights.allowed_models(&replica.catalog().read());
     let mcp = rights.mcp_entries(&replica.catalog().read());
-    Ok(Json(json!({
-        "actor": caller.principal.to_string(),
-        "label": rights.ceiling.label,
-        "role": rights.role,
-        "scope": rights.scope.to_string(),
-        "owner": rights.scope.tenants(),
-        "permissions": permissions,
-        "roles": caller.roles,
-        "allowed_models": allowed_models_json(&allowed_models),
-        "mcp": mcp,
-        "client_url": admin.client_url.get().map(|url| url.for_request(&parts)),
-        "expires_at": caller.login.as_ref().map(|(_, login)| login.expires_at).or(rights.ceiling.expires_at).map(json_response::time),
-        "csrf_token": LOGIN.read(&admin, &parts).map(csrf_token),
-        "node": replica.node(),
-        "has_quorum": replica.lease().has_working_log(admin.clock.mono()),
-    })))
+    let expires_at = caller.login.as_ref().map(|(_, login)| login.expires_at).or(rights.ceiling.expires_at);
+    Ok(Json(Caller {
+        actor: caller.principal.to_string(),
+        label: rights.ceiling.label.as_ref().map(ToString::to_string),
+        role: rights.role.to_string(),
+        scope: rights.scope.to_string(),
+        owner: rights.scope.tenants().into(),
+        permissions: permissions.map(|it| it.name().to_owned()).collect(),
+        roles: caller.roles.clone(),
+        allowed_models: allowed_models_json(&allowed_models),
+        mcp,
+        client_url: admin.client_url.get().map(|url| url.for_request(&parts)),
+        expires_at: expires_at.map(json_response::time),
+        csrf_token: LOGIN.read(&admin, &parts).map(csrf_token).map(Secret::new),
+        node: replica.node().get(),
+        has_quorum: replica.lease().has_working_log(admin.clock.mono()),
+    }))
 }
 
 /// A login that begins with another one ends with it.

@@ -5,6 +5,7 @@ use crate::auth::cookies::{CODE_FLOW, LOGIN};
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::request::query;
+use crate::responses::{DeviceLogin, DeviceState};
 use crate::state::Admin;
 use crate::{json_response, random};
 use axum::Json;
@@ -12,11 +13,10 @@ use axum::extract::State;
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use http::request::Parts;
 use quorate_catalog::{ApiKeyText, Principal, Role};
-use quorate_domain::{LogTime, Span};
+use quorate_domain::{LogTime, Secret, Span};
 use quorate_identity::{CodeFlow, DevicePoll, Identity, SsoError};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The time that a user has at the provider's pages.
@@ -74,26 +74,32 @@ pub(crate) async fn callback(State(admin): State<Arc<Admin>>, parts: Parts) -> R
 pub(crate) async fn begin_device(
     State(admin): State<Arc<Admin>>,
     parts: Parts,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<DeviceLogin>, AdminError> {
     let issuer = admin.issuer()?;
     // It always counts, because anyone can make it succeed.
     admin.count_login_attempt(&parts)?;
-    Ok(Json(issuer.begin_device_login().await?))
+    // The cause is left out, because it may quote the code.
+    let malformed = |_| SsoError::Unavailable("its response to a device login is malformed".to_owned());
+    Ok(Json(serde_json::from_value(issuer.begin_device_login().await?).map_err(malformed)?))
 }
 
 pub(crate) async fn poll_device(
     State(admin): State<Arc<Admin>>,
     parts: Parts,
     body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<DeviceState>, AdminError> {
     let (DeviceRequest { device_code }, issuer) = (body.read()?, admin.issuer()?);
     let poll = async { Ok(issuer.poll_device_login(&device_code).await?) };
     Ok(Json(match admin.rate_limited(&parts, poll).await? {
-        DevicePoll::Pending => json!({ "state": "pending" }),
-        DevicePoll::SlowDown => json!({ "state": "slow_down" }),
+        DevicePoll::Pending => DeviceState { state: "pending".to_owned(), ..DeviceState::default() },
+        DevicePoll::SlowDown => DeviceState { state: "slow_down".to_owned(), ..DeviceState::default() },
         DevicePoll::Approved(identity) => {
             let (token, end) = log_in(&admin, identity).await?;
-            json!({ "state": "approved", "token": token.expose(), "expires_at": json_response::time(end) })
+            DeviceState {
+                state: "approved".to_owned(),
+                token: Some(Secret::new(token.expose().to_owned())),
+                expires_at: Some(json_response::time(end)),
+            }
         }
     }))
 }

@@ -4,7 +4,7 @@ use futures_util::future::BoxFuture;
 use quorate_catalog::{ReceiverKind, ReceiverSpec};
 use quorate_domain::Name;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// A node's connections to alert receivers. No error holds a secret.
@@ -33,7 +33,7 @@ pub struct FileReceiver {
 }
 
 /// The result of sending a test alert to one receiver.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TestDelivery {
     /// The receiver's name.
     pub receiver: Name,

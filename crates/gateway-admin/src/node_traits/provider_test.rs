@@ -1,10 +1,10 @@
 //! The result of a provider's connection test.
 
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The result of asking a provider for its models.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ProviderTest {
     /// Whether the provider listed its models. It is null if its API cannot be tested without cost.
     pub ok: Option<bool>,
@@ -19,7 +19,7 @@ pub struct ProviderTest {
 }
 
 /// A model in a provider's own list.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedModel {
     /// The name to use as `upstream_model`.
     pub id: String,

@@ -3,9 +3,9 @@
 use super::collect_reports::{ClusterHealth, Observed, collect};
 use crate::error::AdminError;
 use crate::node_traits::call_results::{CallError, CallResults};
-use crate::records::parameters::with_missing;
 use crate::request::page::Order;
 use crate::request::query;
+use crate::responses::{Completeness, HealthList, LastError, ModelHealth};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -13,7 +13,6 @@ use http::request::Parts;
 use quorate_domain::{LogTime, Name};
 use quorate_records::format_time;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,39 +34,52 @@ enum Grouping {
 }
 
 /// Lists the health of models or providers. It works without a quorum.
-pub(crate) async fn list(State(admin): State<Arc<Admin>>, parts: Parts) -> Result<Json<Value>, AdminError> {
+pub(crate) async fn list(
+    State(admin): State<Arc<Admin>>,
+    parts: Parts,
+) -> Result<Json<HealthList>, AdminError> {
     admin.authenticate_local(&parts).await?;
     let (_, page, HealthQuery { by }) = query::read_listing(&parts)?;
     let ClusterHealth { models, providers, missing } = collect(&admin, PEER_TIMEOUT).await?;
-    let of_model = |(model, (provider, observed)): (&Name, &(Name, Observed))| {
-        let mut item = render(provider, observed, providers.get(provider).unwrap_or(observed));
-        item["model"] = json!(model);
-        item
+    let page = match by.unwrap_or(Grouping::Model) {
+        Grouping::Model => {
+            let items = models.iter().map(|(model, (provider, observed))| ModelHealth {
+                model: model.to_string(),
+                ..render(provider, observed, providers.get(provider).unwrap_or(observed))
+            });
+            page.of(Order::Ascending, |it: &ModelHealth| it.model.clone(), items)?
+        }
+        Grouping::Provider => {
+            let items = providers.iter().map(|(name, it)| render(name, it, it));
+            page.of(Order::Ascending, |it: &ModelHealth| it.provider.clone(), items)?
+        }
     };
-    let (field, items) = match by.unwrap_or(Grouping::Model) {
-        Grouping::Model => ("model", models.iter().map(of_model).collect()),
-        Grouping::Provider => ("provider", providers.iter().map(|(name, it)| render(name, it, it)).collect()),
-    };
-    let Json(mut response) = page.of_json::<String>(Order::Ascending, field, items)?;
-    response["window_ms"] = json!(CallResults::WINDOW_MS);
-    Ok(Json(with_missing(response, &missing)))
+    Ok(Json(HealthList {
+        page,
+        window_ms: CallResults::WINDOW_MS,
+        completeness: Completeness::without(missing),
+    }))
 }
 
-fn render(provider: &Name, observed: &Observed, of_provider: &Observed) -> Value {
+fn render(provider: &Name, observed: &Observed, of_provider: &Observed) -> ModelHealth {
     let counts = &observed.calls.counts;
-    let error = |CallError { at_us, status, code }: &CallError| json!({ "at": format_time(LogTime::from_millis(at_us / 1_000)), "status": status, "code": code });
-    json!({
-        "provider": provider,
-        "state": state(observed, of_provider),
-        "requests": counts.requests,
-        "errors": counts.errors,
-        "error_rate": counts.error_rate(),
-        "latency_p50_ms": counts.latency_ms(50),
-        "latency_p95_ms": counts.latency_ms(95),
-        "latency_p99_ms": counts.latency_ms(99),
-        "last_error": observed.calls.last_errors.last().map(error),
-        "credentials_rejected": of_provider.calls.rejected_credential().is_some(),
-    })
+    ModelHealth {
+        model: String::new(),
+        provider: provider.to_string(),
+        state: state(observed, of_provider).to_owned(),
+        requests: counts.requests,
+        errors: counts.errors,
+        error_rate: counts.error_rate(),
+        latency_p50_ms: counts.latency_ms(50),
+        latency_p95_ms: counts.latency_ms(95),
+        latency_p99_ms: counts.latency_ms(99),
+        last_error: observed.calls.last_errors.last().map(|CallError { at_us, status, code }| LastError {
+            at: format_time(LogTime::from_millis(at_us / 1_000)),
+            code: code.clone(),
+            status: status.map(u64::from),
+        }),
+        credentials_rejected: of_provider.calls.rejected_credential().is_some(),
+    }
 }
 
 fn state(Observed { calls, routing_states }: &Observed, of_provider: &Observed) -> &'static str {

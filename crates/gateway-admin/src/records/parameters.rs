@@ -15,7 +15,6 @@ use quorate_input::time::End;
 use quorate_records::{
     ClusterRecords, ExternalStore, Field, Filter, MissingNode, RecordKind, Text, TimeRange,
 };
-use serde_json::{Value, json};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -282,14 +281,6 @@ pub(super) fn field_names() -> String {
 
 pub(super) fn invalid(parameter: &str, reason: impl std::fmt::Display) -> AdminError {
     AdminError::Request(format!("{parameter}: {reason}"))
-}
-
-/// Adds the fields that say whether a response is complete.
-pub(crate) fn with_missing(mut response: Value, missing: &[MissingNode]) -> Value {
-    response["partial"] = json!(!missing.is_empty());
-    response["missing_nodes"] =
-        missing.iter().map(|it| json!({ "node": it.node, "reason": it.reason })).collect();
-    response
 }
 
 /// Returns the error of a result that is of no use while nodes are missing.

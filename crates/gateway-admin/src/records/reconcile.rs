@@ -1,18 +1,21 @@
 //! `GET /budgets/ID/reconcile`: a budget's records and adjustments, which add up to what the ledger counts.
 
-use super::parameters::{Parameters, with_missing};
-use crate::budgets::report_json::budget_json;
+use super::parameters::Parameters;
+use crate::budgets::report_json::balance_of;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::path_params::PathId;
+use crate::responses::{Balance, Completeness, ReconciledWindow, Reconciliation};
 use crate::state::CONSENSUS_TIMEOUT;
 use axum::Json;
 use quorate_domain::{Amount, BudgetId, Unit};
 use quorate_ledger::BudgetReport;
 use quorate_records::ChargeRow;
-use serde_json::{Value, json};
 
-pub(crate) async fn reconcile(parameters: Parameters, PathId(id): PathId) -> Result<Json<Value>, AdminError> {
+pub(crate) async fn reconcile(
+    parameters: Parameters,
+    PathId(id): PathId,
+) -> Result<Json<Reconciliation>, AdminError> {
     parameters.finish()?;
     let replica = parameters.admin.replica()?;
     if !parameters.is_local {
@@ -30,13 +33,14 @@ pub(crate) async fn reconcile(parameters: Parameters, PathId(id): PathId) -> Res
     }
     let from = earlier.first().unwrap_or(&current).window.id.start();
     let charges = parameters.records.charges(id, from, parameters.timeout).await;
-    let mut shown = window_json(&current, &charges.value);
-    shown["earlier_windows"] =
-        earlier.iter().rev().map(|report| window_json(report, &charges.value)).collect();
-    Ok(Json(with_missing(shown, &charges.missing)))
+    Ok(Json(Reconciliation {
+        current: reconcile_window(&current, &charges.value),
+        earlier_windows: earlier.iter().rev().map(|it| reconcile_window(it, &charges.value)).collect(),
+        completeness: Completeness::without(charges.missing),
+    }))
 }
 
-fn window_json(report: &BudgetReport, charges: &[ChargeRow]) -> Value {
+fn reconcile_window(report: &BudgetReport, charges: &[ChargeRow]) -> ReconciledWindow {
     let row = charges.iter().find(|row| row.window_start_ms == report.window.id.start().millis());
     let (recorded, assumed) =
         row.map(|row| (Amount::new(row.reported), Amount::new(row.assumed))).unwrap_or_default();
@@ -50,21 +54,22 @@ fn window_json(report: &BudgetReport, charges: &[ChargeRow]) -> Value {
     let total = [report.overrun, report.overspend, report.in_doubt]
         .into_iter()
         .fold(report.used, Amount::saturating_add);
-    let (budget, amount) = (budget_json(report), |amount| json_response::amount(report.spec.unit, amount));
-    json!({
-        "id": report.budget,
-        "subject": budget["subject"],
-        "unit": budget["unit"],
-        "window_start": budget["window_start"],
-        "window_end": budget["window_end"],
-        "recorded": amount(recorded),
-        "assumed": amount(assumed),
-        "held": amount(report.held),
-        "crash_charged": amount(report.crash_charged),
-        "in_doubt": amount(report.in_doubt),
-        "overspend": amount(report.overspend),
-        "unrecorded": amount(settled.saturating_sub(in_records)),
-        "unreported": amount(in_records.saturating_sub(settled)),
-        "ledger": amount(total),
-    })
+    let Balance { subject, unit, window_start, overspend, .. } = balance_of(report);
+    let amount = |amount| json_response::amount(report.spec.unit, amount);
+    ReconciledWindow {
+        id: report.budget.get(),
+        subject,
+        unit,
+        window_start,
+        window_end: report.window.end.map(json_response::time),
+        recorded: amount(recorded),
+        assumed: amount(assumed),
+        held: amount(report.held),
+        crash_charged: amount(report.crash_charged),
+        in_doubt: amount(report.in_doubt),
+        overspend,
+        unrecorded: amount(settled.saturating_sub(in_records)),
+        unreported: amount(in_records.saturating_sub(settled)),
+        ledger: amount(total),
+    }
 }

@@ -1,11 +1,12 @@
 //! `GET /requests`, `GET /requests/REQUEST_ID` and `POST /feedback`.
 
 use super::key_labels::label_of;
-use super::parameters::{Parameters, incomplete, invalid, with_missing};
+use super::parameters::{Parameters, incomplete, invalid};
 use crate::audit_entries::action;
 use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::body::VerbatimBody;
+use crate::responses::{Completeness, Feedback, RecordBodies, RecordDetails, RecordList};
 use crate::state::CONSENSUS_TIMEOUT;
 use axum::Json;
 use axum::extract::Path;
@@ -25,7 +26,7 @@ const REQUEST_KINDS: [RecordKind; 4] =
     [RecordKind::Request, RecordKind::Hedge, RecordKind::Shadow, RecordKind::Job];
 
 /// Lists records, newest first.
-pub(crate) async fn list(mut parameters: Parameters) -> Result<Json<Value>, AdminError> {
+pub(crate) async fn list(mut parameters: Parameters) -> Result<Json<RecordList>, AdminError> {
     let limit = parameters.number("limit", 1..=LIMIT_MAX)?.unwrap_or(LIMIT_DEFAULT) as usize;
     let before = parameters.one("cursor")?.map(|text| text.parse::<Position>()).transpose();
     let before = before.map_err(|()| invalid("cursor", "is not the next_cursor of a page"))?;
@@ -53,18 +54,19 @@ pub(crate) async fn list(mut parameters: Parameters) -> Result<Json<Value>, Admi
     page.truncate(limit);
     let next_cursor =
         page.last().filter(|_| has_more).map(Position::of).or(paused_at).map(|at| at.to_string());
-    let mut response = json!({ "items": to_json(&parameters, &page), "next_cursor": next_cursor });
-    if let Some(position) = paused_at {
-        response["searched_to"] = json!(format_time(position.ended_at));
-    }
-    Ok(Json(with_missing(response, &missing)))
+    Ok(Json(RecordList {
+        items: to_json(&parameters, &page),
+        next_cursor,
+        searched_to: paused_at.map(|position| format_time(position.ended_at)),
+        completeness: Completeness::without(missing),
+    }))
 }
 
 /// Shows the newest request with an id, with its hedge, its shadow, its feedback and perhaps its bodies.
 pub(crate) async fn show(
     mut parameters: Parameters,
     id: Result<Path<String>, PathRejection>,
-) -> Result<Json<Value>, AdminError> {
+) -> Result<Json<RecordDetails>, AdminError> {
     let Path(id) = id.map_err(|error| AdminError::Request(error.body_text()))?;
     let wants_bodies = parameters.flag("bodies")?;
     if wants_bodies {
@@ -81,9 +83,12 @@ pub(crate) async fn show(
     let ((request, related, mut missing), mut feedback) =
         tokio::try_join!(find(&parameters, &id), search(&parameters, &feedback_query))?;
     feedback.value.retain(|feedback| feedback.key == request.key);
-    let mut shown = labelled(&parameters, &request);
-    shown["related"] = to_json(&parameters, &related);
-    shown["feedback"] = to_json(&parameters, &feedback.value);
+    let mut shown = RecordDetails {
+        record: labelled(&parameters, &request),
+        related: to_json(&parameters, &related),
+        feedback: to_json(&parameters, &feedback.value),
+        ..RecordDetails::default()
+    };
     missing.extend(feedback.missing);
     if wants_bodies {
         let (records, timeout) = (&parameters.records, parameters.timeout);
@@ -94,15 +99,19 @@ pub(crate) async fn show(
             let note = parameters.caller.note([action("read bodies", format!("request {id}"), &Value::Null)]);
             parameters.admin.commit_note(note, CONSENSUS_TIMEOUT).await?;
         }
-        shown["bodies"] = json!(bodies.value);
+        shown.bodies = Some(bodies.value.map(|it| RecordBodies {
+            request: it.request,
+            response: it.response,
+            truncated: it.truncated,
+        }));
         if let Some(text) = message.value {
-            shown["failure"]["provider_message"] = json!(text);
+            shown.record["failure"]["provider_message"] = json!(text);
         }
         missing.extend(bodies.missing.into_iter().chain(message.missing));
     }
     missing.sort_by_key(|it| it.node);
     missing.dedup_by_key(|it| it.node);
-    Ok(Json(with_missing(shown, &missing)))
+    Ok(Json(RecordDetails { completeness: Completeness::without(missing), ..shown }))
 }
 
 /// Attaches a score to the newest request with an id.
@@ -110,12 +119,16 @@ pub(crate) async fn add_feedback(
     parameters: Parameters,
     _: Administrator,
     body: VerbatimBody,
-) -> Result<(StatusCode, Json<Value>), AdminError> {
+) -> Result<(StatusCode, Json<Feedback>), AdminError> {
     let feedback = RequestRecord::feedback(&body.read()?, parameters.admin.clock.wall()).map_err(
         |InvalidFeedback { field, expected }| AdminError::Body(format!("{field} must be {expected}")),
     )?;
     let (request, ..) = find(&parameters, &feedback.request_id).await?;
-    let reply = json!({ "request_id": feedback.request_id, "score": feedback.score });
+    let reply = Feedback {
+        request_id: feedback.request_id.to_string(),
+        score: feedback.score.unwrap_or_default(),
+        ..Feedback::default()
+    };
     parameters.records.store().record(RequestRecord { key: request.key, ..feedback });
     Ok((StatusCode::ACCEPTED, Json(reply)))
 }
@@ -160,7 +173,7 @@ async fn search(
     })
 }
 
-fn to_json(parameters: &Parameters, records: &[RequestRecord]) -> Value {
+fn to_json(parameters: &Parameters, records: &[RequestRecord]) -> Vec<Value> {
     records.iter().map(|record| labelled(parameters, record)).collect()
 }
 

@@ -1,18 +1,18 @@
 //! `GET /spend`: what was spent, by time and by any fields, as JSON, CSV or FOCUS.
 
-use super::local_calendar::{INTERVALS_MAX, LocalCalendar, period_of};
-use super::parameters::{Parameters, Times, field_names, incomplete, invalid, with_missing};
+use super::local_calendar::{INTERVALS_MAX, period_of};
+use super::parameters::{Parameters, Times, field_names, incomplete, invalid};
 use super::run_report::{Report, Rows, reads_totals, run};
-use super::spend_table::{Table, amount_fields};
+use super::spend_table::{Table, spend_of};
 use super::{finops_focus_export, key_labels};
 use crate::error::AdminError;
 use crate::request::page::Search;
+use crate::responses::{self, Completeness, PreviousPeriod};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_TYPE;
 use quorate_domain::{LogTime, Period, Span};
 use quorate_records::{Amounts, Field, Interval, SpendQuery, SpendReport, TimeRange};
-use serde_json::{Value, json};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -121,34 +121,33 @@ fn render(
         return Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], gap, notice, bytes).into_response());
     }
     let Table { query, calendar, rows, .. } = &table;
-    let mut response = summary(&report, calendar);
-    response["time_zone"] = json!(calendar.zone_name());
-    response["notice"] = json!(notice);
-    response["group_by"] = query.group_by.iter().map(Field::to_string).collect();
-    response["source"] = json!(match (parameters.external(), query.uses_totals()) {
+    let source = match (parameters.external(), query.uses_totals()) {
         (Some(_), _) => "clickhouse",
         (None, true) => "totals",
         (None, false) => "records",
-    });
-    response["items"] = rows.iter().take(page.end).skip(page.start).map(|row| table.row_json(row)).collect();
-    response["next_cursor"] = json!((page.end < rows.len()).then(|| page.end.to_string()));
-    if query.interval.is_some() {
-        response["starts"] =
-            starts.map_or(Value::Null, |all| all.iter().map(|at| calendar.format(*at)).collect());
-    }
-    if let Some(previous) = &previous {
-        response["previous"] = summary(previous, calendar);
-    }
-    Ok(Json(with_missing(response, &report.missing)).into_response())
-}
-
-fn summary(report: &Report, calendar: &LocalCalendar) -> Value {
-    json!({
-        "from": calendar.format(report.range.from),
-        "to": calendar.format(report.range.to),
-        "missing_records": report.missing_records,
-        "total": amount_fields(&report.total).collect::<Value>(),
-    })
+    };
+    let starts: Option<Vec<_>> = starts.map(|all| all.iter().map(|at| calendar.format(*at)).collect());
+    let response = responses::SpendReport {
+        from: calendar.format(report.range.from),
+        to: calendar.format(report.range.to),
+        time_zone: calendar.zone_name().to_owned(),
+        source: source.to_owned(),
+        group_by: query.group_by.iter().map(Field::to_string).collect(),
+        total: spend_of(&report.total),
+        items: rows.iter().take(page.end).skip(page.start).map(|row| table.render(row)).collect(),
+        next_cursor: (page.end < rows.len()).then(|| page.end.to_string()),
+        missing_records: report.missing_records,
+        notice,
+        starts: query.interval.is_some().then_some(starts),
+        previous: previous.map(|it| PreviousPeriod {
+            from: calendar.format(it.range.from),
+            to: calendar.format(it.range.to),
+            total: spend_of(&it.total),
+            missing_records: it.missing_records,
+        }),
+        completeness: Completeness::without(report.missing),
+    };
+    Ok(Json(response).into_response())
 }
 
 fn read_request(parameters: &mut Parameters) -> Result<Request, AdminError> {

@@ -1,10 +1,12 @@
-//! The rows of a spend report, with their keys' labels and the period before, as JSON fields and as CSV.
+//! The rows of a spend report, with their keys' labels and the period before, as responses and as CSV.
 
 use super::csv_text;
 use super::local_calendar::LocalCalendar;
+use crate::json_response::to_json;
 use crate::request::page::Search;
+use crate::responses::{Consumption, PreviousSpend, Spend};
 use quorate_domain::NanoUsd;
-use quorate_records::{Amounts, Field, ReportRow, SpendQuery};
+use quorate_records::{Amounts, Field, ReportRow, SpendQuery, Usage};
 use serde_json::{Value, json};
 use std::collections::HashMap;
 
@@ -26,16 +28,6 @@ pub(super) struct Row {
 impl Row {
     fn new(sums: ReportRow) -> Self {
         Self { sums, key_label: None, previous: Amounts::default() }
-    }
-
-    fn previous_fields(&self) -> [(&'static str, Value); 3] {
-        let Amounts { requests, usage, .. } = self.previous;
-        let cost = NanoUsd::new(usage.cost_nano_usd).to_string();
-        [
-            ("cost_usd", json!(cost)),
-            ("requests", json!(requests)),
-            ("total_tokens", json!(usage.total_tokens)),
-        ]
     }
 }
 
@@ -78,37 +70,51 @@ impl Table {
         Row::new(ReportRow { start: None, values, amounts: Amounts::default() })
     }
 
-    pub(super) fn row_json(&self, row: &Row) -> Value {
-        let previous =
-            self.is_compared.then(|| ("previous".to_owned(), Value::from_iter(row.previous_fields())));
-        self.fields(row).chain(previous).collect()
-    }
-
-    pub(super) fn to_csv(&self) -> Vec<u8> {
-        let columns = |row: &Row| -> (Vec<String>, Vec<Value>) {
-            let previous = self.is_compared.then(|| row.previous_fields()).into_iter().flatten();
-            let previous = previous.map(|(name, value)| (format!("previous_{name}"), value));
-            let mut fields: Vec<_> = self.fields(row).chain(previous).collect();
-            // Programs read the older columns by position.
-            fields.sort_by_key(|(name, _)| {
-                matches!(name.trim_start_matches("previous_"), "cache_cost_usd" | "net_saved_usd")
-            });
-            fields.into_iter().unzip()
-        };
-        csv_text::write(columns(&self.empty_row()).0, self.rows.iter().map(|row| columns(row).1))
-    }
-
-    /// Returns a row's own fields, in the order of the CSV columns.
-    fn fields(&self, Row { sums, key_label, .. }: &Row) -> impl Iterator<Item = (String, Value)> {
-        let start = sums.start.map(|at| self.calendar.format(at));
-        let start = self.query.interval.map(|_| ("start".to_owned(), json!(start)));
+    pub(super) fn render(&self, Row { sums, key_label, previous }: &Row) -> Spend {
         let groups = self.query.group_by.iter().zip(&sums.values).map(|(field, value)| {
             let number =
                 value.as_deref().filter(|_| field.is_number()).and_then(|text| text.parse::<u64>().ok());
             (field.to_string(), number.map_or_else(|| json!(value), Value::from))
         });
-        let label = self.key_column().map(|_| ("key_label".to_owned(), json!(key_label)));
-        start.into_iter().chain(groups).chain(amount_fields(&sums.amounts)).chain(label)
+        Spend {
+            start: self.query.interval.and(sums.start).map(|at| self.calendar.format(at)),
+            groups: groups.collect(),
+            key_label: self.key_column().map(|_| key_label.clone()),
+            previous: self.is_compared.then(|| PreviousSpend {
+                cost_usd: dollars(previous.usage.cost_nano_usd),
+                requests: previous.requests,
+                total_tokens: previous.usage.total_tokens,
+            }),
+            ..spend_of(&sums.amounts)
+        }
+    }
+
+    pub(super) fn to_csv(&self) -> Vec<u8> {
+        let columns = self.columns();
+        let cells = |row: &Row| -> Vec<Value> {
+            let fields = to_json(&self.render(row));
+            let cell = |name: &String| match name.strip_prefix("previous_") {
+                Some(name) => fields["previous"][name].clone(),
+                None => fields[name].clone(),
+            };
+            columns.iter().map(cell).collect()
+        };
+        csv_text::write(columns.clone(), self.rows.iter().map(cells))
+    }
+
+    /// Returns the names of the CSV columns. Programs read them by position, so a new one goes last.
+    fn columns(&self) -> Vec<String> {
+        let previous = ["previous_cost_usd", "previous_requests", "previous_total_tokens"];
+        let amounts = ["requests", "errors"]
+            .into_iter()
+            .chain(Usage::default().api_fields().map(|(name, _)| name))
+            .chain(["cache_hits", "saved_usd", "charge_usd"])
+            .chain(self.key_column().map(|_| "key_label"))
+            .chain(previous.into_iter().filter(|_| self.is_compared))
+            .chain(["cache_cost_usd", "net_saved_usd"]);
+        let start = self.query.interval.map(|_| "start".to_owned());
+        let groups = self.query.group_by.iter().map(Field::to_string);
+        start.into_iter().chain(groups).chain(amounts.map(str::to_owned)).collect()
     }
 
     fn key_column(&self) -> Option<usize> {
@@ -116,20 +122,37 @@ impl Table {
     }
 }
 
-pub(crate) fn amount_fields(amounts: &Amounts) -> impl Iterator<Item = (String, Value)> + use<> {
-    let counts = [("requests", json!(amounts.requests)), ("errors", json!(amounts.errors))];
+pub(crate) fn spend_of(amounts: &Amounts) -> Spend {
+    let (usage, tokens) = (&amounts.usage, &amounts.usage.tokens);
     let (saved, spent) = (amounts.saved_nano_usd, amounts.cache_cost_nano_usd);
     let sign = if saved < spent { "-" } else { "" };
-    let cache = [
-        ("cache_hits", json!(amounts.cache_hits)),
-        ("saved_usd", json!(NanoUsd::new(saved).to_string())),
-        ("cache_cost_usd", json!(NanoUsd::new(spent).to_string())),
-        ("net_saved_usd", json!(format!("{sign}{}", NanoUsd::new(saved.abs_diff(spent))))),
-    ];
-    counts
-        .into_iter()
-        .chain(amounts.usage.api_fields())
-        .chain(cache)
-        .chain([("charge_usd", json!(NanoUsd::new(amounts.charge_nano_usd()).to_string()))])
-        .map(|(name, value)| (name.to_owned(), value))
+    Spend {
+        requests: amounts.requests,
+        errors: amounts.errors,
+        consumption: Consumption {
+            input_tokens: tokens.input_tokens,
+            cached_input_tokens: tokens.cached_input_tokens,
+            cache_write_tokens: tokens.cache_write_tokens,
+            audio_input_tokens: tokens.audio_input_tokens,
+            image_input_tokens: tokens.image_input_tokens,
+            output_tokens: tokens.output_tokens,
+            reasoning_tokens: tokens.reasoning_tokens,
+            audio_output_tokens: tokens.audio_output_tokens,
+            image_output_tokens: tokens.image_output_tokens,
+            total_tokens: usage.total_tokens,
+            assumed_tokens: usage.assumed_tokens,
+            cost_usd: dollars(usage.cost_nano_usd),
+            assumed_cost_usd: dollars(usage.assumed_nano_usd),
+        },
+        cache_hits: amounts.cache_hits,
+        saved_usd: dollars(saved),
+        cache_cost_usd: dollars(spent),
+        net_saved_usd: format!("{sign}{}", dollars(saved.abs_diff(spent))),
+        charge_usd: dollars(amounts.charge_nano_usd()),
+        ..Spend::default()
+    }
+}
+
+fn dollars(nanos: u64) -> String {
+    NanoUsd::new(nanos).to_string()
 }

@@ -10,7 +10,6 @@ pub struct List<T> {
     pub items: Vec<T>,
     /// It is absent from a list without parameters, and `null` on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[expect(clippy::option_option, reason = "absent and null differ")]
     pub next_cursor: Option<Option<String>>,
 }
 

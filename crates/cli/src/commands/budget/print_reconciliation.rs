@@ -1,7 +1,10 @@
 //! `quorate budget reconcile`.
 
-use crate::output::{Column, Output, cell};
+use crate::admin_client::decode;
+use crate::error::CliError;
+use crate::output::{Column, Output, printable};
 use crate::support::request_record_filter_flags::warn_of_missing;
+use quorate_gateway_admin::internal::ReconciledWindow;
 use serde_json::{Value, json};
 
 const COLUMNS: &[Column] =
@@ -19,21 +22,16 @@ const LINES: [(&str, &str, &str); 9] = [
 ];
 
 /// Prints a budget's lines, for the current window and the earlier ones.
-pub(super) fn print(budget: &Value, output: &Output) {
+pub(super) fn print(budget: &Value, output: &Output) -> Result<(), CliError> {
     output.json_only(budget);
     let earlier = budget["earlier_windows"].as_array().into_iter().flatten();
     for window in [budget].into_iter().chain(earlier).filter(|_| output.is_table()) {
-        let since =
-            window["window_start"].as_str().map(|start| format!(", from {start}")).unwrap_or_default();
-        let heading = format!(
-            "budget {} of {} in {}{since}",
-            window["id"],
-            cell(&window["subject"]),
-            cell(&window["unit"])
-        );
-        output.sentence(&heading, window);
+        let ReconciledWindow { id, subject, unit, window_start, .. } = decode(window)?;
+        let since = window_start.map(|start| format!(", from {start}")).unwrap_or_default();
+        output.sentence(&format!("budget {id} of {} in {unit}{since}", printable(&subject)), window);
         let rows = LINES.map(|(sign, line, meaning)| json!({ "sign": sign, "line": line, "amount": window[line], "meaning": meaning }));
         output.rows(&json!(rows), COLUMNS);
     }
-    warn_of_missing(budget);
+    warn_of_missing(&decode(budget)?);
+    Ok(())
 }

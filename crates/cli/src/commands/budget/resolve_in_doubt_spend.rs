@@ -1,11 +1,12 @@
 //! `quorate budget resolve`, and the parser of `--auto-resolve`.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::tell;
 use crate::support::convert_and_describe_budget_limit::amount_for;
 use crate::support::find_budget::BudgetChoice;
 use clap::Args;
+use quorate_gateway_admin::internal::{Budget, Explanation};
 use quorate_input::Limit;
 use quorate_input::duration;
 use serde_json::{Value, json};
@@ -42,19 +43,19 @@ impl Resolution {
                 "give a reason with -m REASON: it is stored with the resolution".to_owned(),
             ));
         }
-        let budget = self.choice.one(client, self.spent.as_ref()).await?;
-        let path = format!("/budgets/{}", budget["id"]);
+        let budget: Budget = decode(&self.choice.one(client, self.spent.as_ref()).await?)?;
+        let path = format!("/budgets/{}", budget.id);
         let body = match (self.session, self.spent) {
             (Some(session), Some(spent)) => {
-                let spent = amount_for(&budget, &spent)?;
+                let spent = amount_for(&budget.balance, &spent)?;
                 json!({ "session": session, "spent": spent })
             }
             _ if self.all_as_spent => json!({ "all": "as_spent" }),
             _ => json!({ "all": "as_reported" }),
         };
         let explained = client.post(&format!("{path}/resolve"), &body).await?;
-        let holdings = explained["holdings"].as_array().into_iter().flatten();
-        for session in holdings.filter(|it| it["state"] == "node_removed").map(|it| &it["session"]) {
+        let Explanation { holdings, .. } = decode(&explained)?;
+        for session in holdings.iter().filter(|it| it.state == "node_removed").map(|it| it.session) {
             tell(&format!(
                 "warning: session {session} is not resolved; first run `quorate cluster expire {session}`"
             ));

@@ -1,10 +1,11 @@
 //! `quorate budget increase`.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::support::convert_and_describe_budget_limit::amount_for;
 use crate::support::find_budget::BudgetChoice;
 use clap::Args;
+use quorate_gateway_admin::internal::Budget;
 use quorate_input::Limit;
 use quorate_input::duration;
 use serde_json::{Value, json};
@@ -33,14 +34,14 @@ pub(crate) struct Increase {
 impl Increase {
     /// Applies the change, and returns the updated budget.
     pub(super) async fn run(self, client: &Client) -> Result<Value, CliError> {
-        let current = self.choice.one(client, self.amount.as_ref()).await?;
-        let budget = format!("/budgets/{}", current["id"]);
+        let current: Budget = decode(&self.choice.one(client, self.amount.as_ref()).await?)?;
+        let budget = format!("/budgets/{}", current.id);
         let path = format!("{budget}/increase");
         let Some(amount) = self.amount else {
             client.delete(&path).await?;
             return client.get(&budget).await;
         };
-        let amount = amount_for(&current, &amount)?;
+        let amount = amount_for(&current.balance, &amount)?;
         client.put(&path, &json!({ "amount": amount, "duration_ms": self.duration })).await
     }
 }

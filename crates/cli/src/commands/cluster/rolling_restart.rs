@@ -3,7 +3,7 @@
 //!
 //! It stops at the first problem, and prints how to resume.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::commands::cluster::status;
 use crate::commands::manage_cluster_members::Drain;
 use crate::error::CliError;
@@ -11,8 +11,8 @@ use crate::output::{Output, tell};
 use crate::support::confirm_plan::PlanOptions;
 use crate::support::poll_drain_and_removal::Stopwatch;
 use clap::Args;
+use quorate_gateway_admin::internal::Node;
 use quorate_input::duration;
-use serde_json::Value;
 use std::time::Duration;
 
 /// How long a node may take to be back, caught up and serving.
@@ -68,18 +68,17 @@ impl RollingRestart {
         if let Some(problem) = status::fetch_view(client).await?.restart_blocker() {
             return Err(CliError::Unsafe(problem));
         }
-        let before = client.get(&format!("/nodes/{node}")).await?;
+        let before: Node = decode(&client.get(&format!("/nodes/{node}")).await?)?;
         Drain::unprompted(client, output, node, self.deadline).await?;
         self.run_hook(&before).await?;
         wait_until_back(client, &before).await
     }
 
-    async fn run_hook(&self, node: &Value) -> Result<(), CliError> {
-        let text = |name: &str| node[name].as_str().unwrap_or_default().to_owned();
+    async fn run_hook(&self, node: &Node) -> Result<(), CliError> {
         let mut hook = tokio::process::Command::new("sh");
         hook.arg("-c").arg(&self.hook);
-        hook.env("QUORATE_NODE", text("name")).env("QUORATE_NODE_ID", node["id"].to_string());
-        hook.env("QUORATE_ADMIN_ADDRESS", text("admin_address"));
+        hook.env("QUORATE_NODE", &node.name).env("QUORATE_NODE_ID", node.id.to_string());
+        hook.env("QUORATE_ADMIN_ADDRESS", &node.admin_address);
         let ended =
             hook.status().await.map_err(|cause| CliError::Io { what: "run the hook".to_owned(), cause })?;
         if ended.success() { Ok(()) } else { Err(CliError::Unsafe(format!("the hook failed with {ended}"))) }
@@ -87,7 +86,7 @@ impl RollingRestart {
 }
 
 /// Waits until the node has restarted, caught up and become ready, and the cluster is healthy.
-async fn wait_until_back(client: &Client, before: &Value) -> Result<(), CliError> {
+async fn wait_until_back(client: &Client, before: &Node) -> Result<(), CliError> {
     let started = Stopwatch::start();
     let mut problem = "it has not restarted".to_owned();
     while started.elapsed() < RESTART_TIMEOUT {
@@ -105,16 +104,15 @@ async fn wait_until_back(client: &Client, before: &Value) -> Result<(), CliError
 }
 
 /// Returns the reason that the node is not back yet, or `None` if it is.
-async fn reason_not_back(client: &Client, before: &Value) -> Result<Option<String>, CliError> {
-    let now = client.get(&format!("/nodes/{}", before["id"])).await?;
-    if now["starts"].as_u64() <= before["starts"].as_u64() {
+async fn reason_not_back(client: &Client, before: &Node) -> Result<Option<String>, CliError> {
+    let now: Node = decode(&client.get(&format!("/nodes/{}", before.id)).await?)?;
+    if now.starts <= before.starts {
         return Ok(Some("it has not restarted".to_owned()));
     }
-    if now["role"] != "leader" && now["caught_up_ms"].is_null() {
+    if now.role != "leader" && now.caught_up_ms.is_none() {
         return Ok(Some("it is not caught up".to_owned()));
     }
-    let address = now["admin_address"].as_str().unwrap_or_default();
-    if !client.is_ready_at(address).await {
+    if !client.is_ready_at(&now.admin_address).await {
         return Ok(Some("it is not ready".to_owned()));
     }
     Ok(status::fetch_view(client).await?.restart_blocker())

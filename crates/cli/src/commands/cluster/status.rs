@@ -2,9 +2,10 @@
 //!
 //! All known nodes are queried concurrently, so the result is useful even without a leader.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
+use quorate_gateway_admin::internal::{Cluster, List, Node, NodeView};
 use quorate_membership::{Presence, Unfit, VoterCount};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -52,8 +53,10 @@ pub(crate) struct ClusterView {
     sentence: String,
     notes: Vec<String>,
     next: String,
-    nodes: Vec<Value>,
-    leader: Value,
+    nodes: Vec<Node>,
+    /// The JSON of each node, with the fields that [`complete`] adds.
+    rows: Vec<Value>,
+    leader: Option<u64>,
 }
 
 /// A problem that a running node reports about itself.
@@ -120,28 +123,27 @@ pub(crate) async fn show(client: &Client, output: &Output, watch: bool) -> Resul
 /// Fetches the node table from one node, and then each node's own status.
 pub(crate) async fn fetch_view(client: &Client) -> Result<ClusterView, CliError> {
     let (first, table) = (client.get("/cluster").await?, client.get("/nodes").await?);
-    let nodes = table["items"].as_array().cloned().unwrap_or_default();
-    let own = |node: &Value| Some((node["id"].as_u64()?, node["admin_address"].as_str()?.to_owned()));
-    let mut views: BTreeMap<u64, Value> =
-        client.get_from_each(nodes.iter().filter_map(own), "/cluster").await;
-    if let Some(id) = first["node"].as_u64() {
-        views.entry(id).or_insert(first);
-    }
-    Ok(ClusterView::of(nodes, &views))
+    let addresses = decode::<List<Node>>(&table)?.items.into_iter().map(|node| (node.id, node.admin_address));
+    let mut responses = client.get_from_each(addresses, "/cluster").await;
+    let own = decode::<NodeView>(&first)?.node;
+    responses.entry(own).or_insert(first);
+    ClusterView::of(decode::<List<Value>>(&table)?.items, &responses)
 }
 
 impl ClusterView {
-    /// Combines the node table, as one node sees it, with each node's own status in `views`.
-    fn of(mut nodes: Vec<Value>, views: &BTreeMap<u64, Value>) -> Self {
-        let leader = views.values().find(|view| !view["leader"].is_null() && view["lease_left_ms"] != 0);
-        let leader = leader.map_or(Value::Null, |view| view["leader"].clone());
-        nodes.iter_mut().for_each(|node| complete(node, views, &leader));
-        let voters = nodes.iter().filter(|node| node["has_seat"] == true);
-        let voters: Vec<_> = voters.map(|node| (presence(node), name(node))).collect();
+    /// Combines the node table, as one node sees it, with each node's own status in `responses`.
+    fn of(mut rows: Vec<Value>, responses: &BTreeMap<u64, Value>) -> Result<Self, CliError> {
+        let views = responses.iter().map(|(id, response)| decode::<Cluster>(response).map(|it| (*id, it)));
+        let views = views.collect::<Result<BTreeMap<_, _>, _>>()?;
+        let leader = views.values().filter(|it| it.lease_left_ms != Some(0)).find_map(|it| it.view.leader);
+        let nodes = rows.iter_mut().map(|row| complete(row, responses, leader));
+        let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
+        let voters = nodes.iter().filter(|node| node.has_seat);
+        let voters: Vec<_> = voters.map(|node| (presence(node), node.name.clone())).collect();
         let strength: VoterCount = voters.iter().map(|(presence, _)| *presence).collect();
-        let absent = nodes.iter().filter(|node| !is_up(node)).count();
-        let problems = node_problems(&nodes, views);
-        let verdict = if leader.is_null() || !strength.has_quorum() {
+        let absent = nodes.iter().filter(|node| state(node) == "down").count();
+        let problems = node_problems(&nodes, &views);
+        let verdict = if leader.is_none() || !strength.has_quorum() {
             Verdict::NoQuorum
         } else if strength.tolerance() < 1 && nodes.len() > 2 {
             Verdict::Unsafe
@@ -150,18 +152,18 @@ impl ClusterView {
         } else {
             Verdict::Healthy
         };
-        let sentence = sentence(verdict, strength, &voters, leader_name(&nodes, &leader).as_deref());
+        let leader_name = nodes.iter().find(|node| Some(node.id) == leader).map(|node| node.name.as_str());
+        let sentence = sentence(verdict, strength, &voters, leader_name);
         let mut notes = notes(&nodes, strength);
         notes.extend(problems.iter().map(|problem| problem.note.clone()));
-        let waiting: Vec<_> = views.iter().filter(|(_, view)| view["takes_part"] == false).collect();
+        let waiting: Vec<_> = views.iter().filter(|(_, it)| it.takes_part == Some(false)).collect();
         notes.extend(waiting.iter().map(|(id, _)| {
             format!(
                 "node {id} cannot vote yet: its data directory was copied or moved, and no majority has confirmed it"
             )
         }));
-        notes.extend(
-            views.values().max_by_key(|view| view["applied"].as_u64()).into_iter().flat_map(removed_sessions),
-        );
+        let latest = views.values().map(|it| &it.view).max_by_key(|view| view.applied);
+        notes.extend(latest.into_iter().flat_map(removed_sessions));
         if nodes.len() <= 2 && verdict == Verdict::Healthy {
             notes.push(NO_TOLERANCE.to_owned());
         }
@@ -170,17 +172,17 @@ impl ClusterView {
             (Verdict::Degraded | Verdict::Unsafe, Some(problem)) if absent == 0 => problem.next.to_owned(),
             _ => next(verdict, &nodes, strength, &voters),
         };
-        Self { verdict, sentence, notes, next, nodes, leader }
+        Ok(Self { verdict, sentence, notes, next, nodes, rows, leader })
     }
 
     fn show(&self, output: &Output) {
         let (word, code) = self.verdict.labels();
         let whole = json!({
-            "verdict": code, "sentence": self.sentence, "leader": self.leader, "nodes": self.nodes,
+            "verdict": code, "sentence": self.sentence, "leader": self.leader, "nodes": self.rows,
             "notes": self.notes, "next": self.next,
         });
         let is_single =
-            self.verdict == Verdict::Healthy && matches!(&self.nodes[..], [it] if it["state"] == "serving");
+            self.verdict == Verdict::Healthy && matches!(&self.nodes[..], [it] if state(it) == "serving");
         output.sentence(&format!("{word}  {}", self.sentence), &whole);
         output.rows(&whole["nodes"], COLUMNS);
         let notes = self.notes.iter().filter(|note| !(is_single && *note == NO_TOLERANCE));
@@ -189,12 +191,10 @@ impl ClusterView {
 
     /// Returns the reason that no node can safely be stopped now, if there is one.
     pub(crate) fn restart_blocker(&self) -> Option<String> {
-        let unfit = self.nodes.iter().find(|node| node["state"] != "serving");
+        let unfit = self.nodes.iter().find(|node| state(node) != "serving");
         match (self.verdict, unfit) {
             (Verdict::Healthy, None) => None,
-            (Verdict::Healthy, Some(node)) => {
-                Some(format!("{} is {}", name(node), node["state"].as_str().unwrap_or("?")))
-            }
+            (Verdict::Healthy, Some(node)) => Some(format!("{} is {}", node.name, state(node))),
             (verdict, _) => {
                 let notes: String = self.notes.iter().flat_map(|note| ["; ", note]).collect();
                 Some(format!("{}: {}{notes}", verdict.labels().0, self.sentence))
@@ -204,58 +204,55 @@ impl ClusterView {
 
     /// Returns the nodes' names, in the order of their ids.
     pub(crate) fn names(&self) -> Vec<String> {
-        self.nodes.iter().map(name).collect()
+        self.nodes.iter().map(|node| node.name.clone()).collect()
     }
 }
 
 /// Adds a node's own status and the derived columns to its row.
-fn complete(node: &mut Value, views: &BTreeMap<u64, Value>, leader: &Value) {
-    let view = node["id"].as_u64().and_then(|id| views.get(&id));
-    node["answers"] = json!(view.is_some());
-    if leader.is_null() {
+///
+/// Returns the node, whose `is_reachable` says whether it responds or the leader has just heard from it.
+/// Without a leader, only a response counts.
+fn complete(
+    row: &mut Value,
+    responses: &BTreeMap<u64, Value>,
+    leader: Option<u64>,
+) -> Result<Node, CliError> {
+    if leader.is_none() {
         // These values come from a former leader, and are stale.
-        (node["silent_ms"], node["is_reachable"], node["lag"]) = (Value::Null, Value::Null, Value::Null);
+        (row["silent_ms"], row["is_reachable"], row["lag"]) = (Value::Null, Value::Null, Value::Null);
     }
-    node["applied"] = view.map_or(Value::Null, |view| view["applied"].clone());
-    node["requests"] = view.map_or(Value::Null, |view| view["requests_under_way"].clone());
-    node["disk"] = view.map_or(Value::Null, |view| view["disk"].clone());
-    node["disk_used"] = match node["disk"]["used_permille"].as_u64() {
-        Some(used) => json!(format!("{} %", used / 10)),
-        None => Value::Null,
-    };
-    node["seen"] = node["silent_ms"].as_u64().map_or(Value::Null, |silent| json!(ago(silent)));
-    node["state"] = match (is_up(node), node["standing"]["state"].as_str()) {
-        (false, _) => json!("down"),
-        (true, Some(state)) => json!(state),
-        (true, None) => Value::Null,
-    };
-    if node["role"] == "leader" && node["id"] != *leader {
-        node["role"] = json!("voter");
+    let mut node: Node = decode(row)?;
+    let response = responses.get(&node.id);
+    let has_recent_contact = node.silent_ms.is_some_and(|silent| silent < RECENT_CONTACT_MS);
+    node.is_reachable = Some(node.is_reachable != Some(false) && (response.is_some() || has_recent_contact));
+    if node.role == "leader" && Some(node.id) != leader {
+        node.role = "voter".to_owned();
     }
+    for (column, field) in [("applied", "applied"), ("requests", "requests_under_way"), ("disk", "disk")] {
+        row[column] = response.map_or(Value::Null, |response| response[field].clone());
+    }
+    let disk = response.map(decode::<NodeView>).transpose()?.and_then(|view| view.disk);
+    row["disk_used"] = json!(disk.map(|disk| format!("{} %", disk.used_permille / 10)));
+    row["answers"] = json!(response.is_some());
+    row["seen"] = json!(node.silent_ms.map(ago));
+    row["state"] = json!(state(&node));
+    row["role"] = json!(node.role);
+    Ok(node)
 }
 
-/// Describes the grants that removed nodes still hold, from a response of `/cluster` or `/machines`.
-pub(crate) fn removed_sessions(view: &Value) -> impl Iterator<Item = String> {
-    view["removed_sessions"].as_array().into_iter().flatten().map(|held| {
-        let (node, count, next) =
-            (&held["node"], &held["budgets"], held["next"].as_str().unwrap_or_default());
-        format!("removed node {node} still holds part of {count} budgets: run `{next}`")
+/// Describes the grants that removed nodes still hold.
+pub(crate) fn removed_sessions(view: &NodeView) -> impl Iterator<Item = String> {
+    view.removed_sessions.iter().map(|held| {
+        format!(
+            "removed node {} still holds part of {} budgets: run `{}`",
+            held.node, held.budgets, held.next
+        )
     })
 }
 
-/// Returns whether a node responds, or the leader has just heard from it. Without a leader, only a response
-/// counts.
-fn is_up(node: &Value) -> bool {
-    let has_recent_contact = node["silent_ms"].as_u64().is_some_and(|silent| silent < RECENT_CONTACT_MS);
-    node["is_reachable"] != false && (node["answers"] == true || has_recent_contact)
-}
-
-fn name(node: &Value) -> String {
-    node["name"].as_str().unwrap_or("?").to_owned()
-}
-
-fn leader_name(nodes: &[Value], leader: &Value) -> Option<String> {
-    nodes.iter().find(|node| !leader.is_null() && node["id"] == *leader).map(name)
+/// Returns `down`, or else the standing of a node from [`complete`].
+fn state(node: &Node) -> &str {
+    if node.is_reachable == Some(false) { "down" } else { node.standing.state.as_str() }
 }
 
 fn ago(millis: u64) -> String {
@@ -299,30 +296,28 @@ fn named(voters: &[(Presence, String)], wanted: Presence) -> Vec<&str> {
     voters.iter().filter(|(presence, _)| *presence == wanted).map(|(_, name)| name.as_str()).collect()
 }
 
-fn notes(nodes: &[Value], strength: VoterCount) -> Vec<String> {
+fn notes(nodes: &[Node], strength: VoterCount) -> Vec<String> {
     let mut notes = Vec::new();
     for node in nodes {
-        let (name, standing) = (name(node), &node["standing"]);
-        let reason = standing["reason"].as_str().map_or_else(String::new, |reason| format!(" \"{reason}\""));
-        let by = standing["by"].as_str().unwrap_or_default();
-        match standing["state"].as_str() {
-            Some("draining") => {
-                let sentence = standing["sentence"].as_str().unwrap_or_default();
+        let (name, standing) = (&node.name, &node.standing);
+        let reason =
+            standing.reason.clone().flatten().map_or_else(String::new, |reason| format!(" \"{reason}\""));
+        let by = standing.by.as_deref().unwrap_or_default();
+        match standing.state.as_str() {
+            "draining" => {
+                let sentence = standing.sentence.as_deref().unwrap_or_default();
                 notes.push(format!("{name} draining by {by}{reason}: {sentence}"));
             }
-            Some("drained") => {
-                let is_needed = node["has_seat"] == true && strength.tolerance() < 0;
+            "drained" => {
+                let is_needed = node.has_seat && strength.tolerance() < 0;
                 let what = if is_needed { "stopping it would lose the quorum" } else { "it can be stopped" };
                 notes.push(format!("{name} drained by {by}{reason}: {what}"));
             }
-            Some(_) | None => {}
+            _ => {}
         }
-        if node["is_to_be_replaced"] == true {
-            let newcomer = nodes.iter().find(|other| other["replaces"] == node["id"]);
-            notes.push(match newcomer {
-                Some(newcomer) => {
-                    format!("{} will replace {name} once it has caught up", self::name(newcomer))
-                }
+        if node.is_to_be_replaced {
+            notes.push(match nodes.iter().find(|other| other.replaces == Some(node.id)) {
+                Some(newcomer) => format!("{} will replace {name} once it has caught up", newcomer.name),
                 None => format!("{name} is waiting for its replacement to join"),
             });
         }
@@ -331,18 +326,18 @@ fn notes(nodes: &[Value], strength: VoterCount) -> Vec<String> {
 }
 
 /// Returns the nodes' problems, the worst first: diverged replicas, then unfit machines.
-fn node_problems(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<NodeProblem> {
-    let reports = || nodes.iter().filter_map(|node| Some((name(node), views.get(&node["id"].as_u64()?)?)));
-    let differing = reports().filter_map(|(own, view)| {
-        let ids = view["differs_from"].as_array().filter(|ids| !ids.is_empty())?;
-        let others: Vec<_> = nodes.iter().filter(|node| ids.contains(&node["id"])).map(name).collect();
-        Some(NodeProblem {
+fn node_problems(nodes: &[Node], views: &BTreeMap<u64, Cluster>) -> Vec<NodeProblem> {
+    let reports = || nodes.iter().filter_map(|node| Some((&node.name, &views.get(&node.id)?.view)));
+    let differing = reports().filter(|(_, view)| !view.differs_from.is_empty()).map(|(own, view)| {
+        let others = nodes.iter().filter(|node| view.differs_from.contains(&node.id));
+        let others: Vec<_> = others.map(|node| node.name.as_str()).collect();
+        NodeProblem {
             note: format!("REPLICAS_DIFFER the state of {own} has diverged from {}", others.join(", ")),
             next: "stop the node that differs from most others, and keep its directory: docs/operations/corruption.md",
-        })
+        }
     });
     let unfit = reports().filter_map(|(own, view)| {
-        let unfit: Unfit = serde_json::from_value(view["unfit"].clone()).ok()?;
+        let unfit: Unfit = serde_json::from_value(json!(view.unfit)).ok()?;
         Some(NodeProblem { note: format!("{own}: {unfit}"), next: "quorate doctor" })
     });
     differing.chain(unfit).collect()
@@ -354,8 +349,9 @@ const MOVED_NODES_ADVICE: &str = "start the missing nodes. If they cannot return
                          that no other copy is in use, run quorate recover moved --data-dir DIR, and \
                          start the node again";
 
-fn next(verdict: Verdict, nodes: &[Value], strength: VoterCount, voters: &[(Presence, String)]) -> String {
-    let in_state = |state: &str| nodes.iter().find(|node| node["state"] == state).map(name);
+fn next(verdict: Verdict, nodes: &[Node], strength: VoterCount, voters: &[(Presence, String)]) -> String {
+    let in_state =
+        |wanted: &str| nodes.iter().find(|node| state(node) == wanted).map(|node| node.name.clone());
     let leaving = || match (in_state("draining"), in_state("drained")) {
         (Some(node), _) => Some(format!("quorate node watch {node}")),
         (None, Some(node)) if strength.tolerance() < 0 => Some(format!("quorate node undrain {node}")),
@@ -366,10 +362,8 @@ fn next(verdict: Verdict, nodes: &[Value], strength: VoterCount, voters: &[(Pres
     };
     let missing = || named(voters, Presence::Missing).first().map(|node| (*node).to_owned());
     let has_successor = |old: &str| {
-        let old = nodes.iter().find(|node| name(node) == old);
-        old.is_some_and(|old| {
-            nodes.iter().any(|node| node["replaces"] == old["id"] && node["state"] != "down")
-        })
+        let old = nodes.iter().find(|node| node.name == old);
+        old.is_some_and(|old| nodes.iter().any(|node| node.replaces == Some(old.id) && state(node) != "down"))
     };
     match verdict {
         Verdict::NoQuorum if strength.has_quorum() => {
@@ -397,12 +391,12 @@ fn next(verdict: Verdict, nodes: &[Value], strength: VoterCount, voters: &[(Pres
 
 /// Returns whether a voter counts towards the quorum. A node that was just assigned a vote counts only once
 /// Raft's membership has followed.
-fn presence(node: &Value) -> Presence {
-    match node["state"].as_str() {
-        _ if node["role"] == "learner" => Presence::Missing,
-        Some("down") => Presence::Missing,
-        Some("draining" | "drained") => Presence::Leaving,
-        Some(_) | None => Presence::Staying,
+fn presence(node: &Node) -> Presence {
+    match state(node) {
+        _ if node.role == "learner" => Presence::Missing,
+        "down" => Presence::Missing,
+        "draining" | "drained" => Presence::Leaving,
+        _ => Presence::Staying,
     }
 }
 
@@ -425,7 +419,7 @@ mod tests {
     fn cluster_view(nodes: Vec<Value>, leader: &Value) -> ClusterView {
         let there = nodes.iter().filter(|node| node["is_reachable"] != false);
         let views = there.map(|node| (node["id"].as_u64().unwrap(), view(leader))).collect();
-        ClusterView::of(nodes, &views)
+        ClusterView::of(nodes, &views).unwrap()
     }
 
     fn of(voters: u64, down: u64) -> (u8, String) {
@@ -464,15 +458,15 @@ mod tests {
         let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &Value::Null)).collect();
         nodes[0]["role"] = json!("leader");
         let views = BTreeMap::from([(1, view(&Value::Null))]);
-        let cluster = ClusterView::of(nodes, &views);
+        let cluster = ClusterView::of(nodes, &views).unwrap();
         assert_eq!(cluster.verdict.exit(), 11);
         assert!(
             cluster.sentence.starts_with("1/3 voters reachable (need 2) · missing gw-2, gw-3"),
             "{}",
             cluster.sentence
         );
-        assert_eq!(cluster.nodes[0]["role"], "voter", "nobody leads");
-        assert_eq!(cluster.nodes[0]["applied"], 12);
+        assert_eq!(cluster.rows[0]["role"], "voter", "nobody leads");
+        assert_eq!(cluster.rows[0]["applied"], 12);
     }
 
     #[test]
@@ -500,7 +494,7 @@ mod tests {
         let mut waits = view(&Value::Null);
         waits["takes_part"] = json!(false);
         let nodes = (1..=3).map(|id| node(id, true, &Value::Null)).collect();
-        let cluster = ClusterView::of(nodes, &(1..=3).map(|id| (id, waits.clone())).collect());
+        let cluster = ClusterView::of(nodes, &(1..=3).map(|id| (id, waits.clone())).collect()).unwrap();
         assert_eq!((cluster.verdict.exit(), cluster.notes.len()), (11, 3));
         assert!(cluster.next.contains("quorate recover moved --data-dir DIR"), "{}", cluster.next);
     }
@@ -535,7 +529,7 @@ mod tests {
         let with = |field: &str, reports: Value| {
             let mut views: BTreeMap<_, _> = (1..=3).map(|id| (id, view(&json!(1)))).collect();
             views.get_mut(&3).unwrap()[field] = reports;
-            ClusterView::of((1..=3).map(|id| node(id, true, &json!(true))).collect(), &views)
+            ClusterView::of((1..=3).map(|id| node(id, true, &json!(true))).collect(), &views).unwrap()
         };
         let differs = with("differs_from", json!([1, 2]));
         assert_eq!(differs.notes, ["REPLICAS_DIFFER the state of gw-3 has diverged from gw-1, gw-2"]);
@@ -552,7 +546,7 @@ mod tests {
         let views =
             BTreeMap::from([(1, json!({ "leader": 1, "disk": { "used_permille": 223, "fill": "ample" } }))]);
         let cluster =
-            ClusterView::of(vec![node(1, true, &json!(true)), node(2, false, &json!(true))], &views);
-        assert_eq!([0, 1].map(|at| cluster.nodes[at]["disk_used"].clone()), [json!("22 %"), Value::Null]);
+            ClusterView::of(vec![node(1, true, &json!(true)), node(2, false, &json!(true))], &views).unwrap();
+        assert_eq!([0, 1].map(|at| cluster.rows[at]["disk_used"].clone()), [json!("22 %"), Value::Null]);
     }
 }

@@ -3,11 +3,11 @@
 
 use super::file_checks;
 use super::findings::{Findings, Severity, severity_of};
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::support::affected_keys;
+use quorate_gateway_admin::internal::{EncryptionSummary, Machine, Machines, Upgrade};
 use quorate_membership::{AUTHORITY_LEFT_MIN, Presence, UNREACHABLE_AFTER, VoterCount};
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 const SKEW_WARN_MS: u64 = 250;
@@ -19,11 +19,11 @@ const UNCOVERED_MAX: u64 = 100_000;
 const ROUND_TRIP_WARN_PERCENT: u64 = 80;
 
 /// The responses by node id, without the nodes that did not respond.
-type Responses = BTreeMap<u64, Value>;
+type Responses = BTreeMap<u64, Machines>;
 
 /// Queries all nodes, and checks their responses.
 pub(super) async fn examine(client: &Client, findings: &mut Findings) {
-    let first = match client.get("/machines").await {
+    let first = match client.get("/machines").await.and_then(|it| decode::<Machines>(&it)) {
         Ok(first) => first,
         Err(error) => {
             let next = if matches!(error, CliError::Refused { .. }) {
@@ -35,14 +35,14 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
             return;
         }
     };
-    let own = number(&first["node"]);
-    let address = |member: &Value| member["admin_address"].as_str().unwrap_or_default().to_owned();
-    let others = members(&first).map(|member| (number(&member["node"]), address(member)));
+    let own = first.view.node;
+    let others =
+        first.members.iter().map(|it| (it.member.node, it.admin_address.clone().unwrap_or_default()));
     let (mut responses, mut silent) = (Responses::new(), Vec::new());
     for (node, response) in
         client.try_get_from_each(others.filter(|(node, _)| *node != own), "/machines").await
     {
-        match response {
+        match response.and_then(|it| decode::<Machines>(&it).map_err(|error| error.to_string())) {
             Ok(response) => drop(responses.insert(node, response)),
             Err(cause) => silent.push(format!("node {node}: {cause}")),
         }
@@ -55,7 +55,7 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
 
 /// Names the keys whose own rules refuse some of their calls.
 async fn keys(client: &Client, findings: &mut Findings) {
-    let upgrade = match client.get("/upgrade?consistency=local").await {
+    let upgrade = match client.get("/upgrade?consistency=local").await.and_then(|it| decode::<Upgrade>(&it)) {
         Ok(upgrade) => upgrade,
         Err(error) => {
             return findings.add(
@@ -74,7 +74,7 @@ async fn keys(client: &Client, findings: &mut Findings) {
     }
 }
 
-fn check_responses(first: &Value, responses: &Responses, silent: &[String], findings: &mut Findings) {
+fn check_responses(first: &Machines, responses: &Responses, silent: &[String], findings: &mut Findings) {
     let asked = format!("{} of {} nodes respond", responses.len(), responses.len() + silent.len());
     let message = if silent.is_empty() { asked } else { format!("{asked}; {}", silent.join("; ")) };
     findings.add(
@@ -94,11 +94,12 @@ fn check_responses(first: &Value, responses: &Responses, silent: &[String], find
     certificates(first, findings);
     doubts(first, findings);
     snapshots(responses, findings);
-    encryption(&first["encryption"], findings);
+    // An older release does not report it.
+    if let Some(summary) = &first.encryption {
+        encryption(summary, findings);
+    }
     for (node, response) in responses {
-        for problem in
-            response["provider_problems"].as_array().into_iter().flatten().filter_map(Value::as_str)
-        {
+        for problem in &response.provider_problems {
             findings.add(
                 "providers",
                 (Severity::Warn, format!("node {node}: {problem}")),
@@ -108,34 +109,28 @@ fn check_responses(first: &Value, responses: &Responses, silent: &[String], find
     }
 }
 
-fn encryption(summary: &Value, findings: &mut Findings) {
-    let found = match (summary["key"].as_str(), summary["stored_credentials"].as_u64()) {
-        // An older release does not report it.
-        (_, None) => return,
+fn encryption(summary: &EncryptionSummary, findings: &mut Findings) {
+    let found = match (&summary.key, summary.stored_credentials) {
         (Some(key), _) => (Severity::Ok, format!("stored credentials are encrypted with key {key}")),
-        (None, Some(0)) => {
-            (Severity::Ok, "encryption at rest is off, and no credential is stored".to_owned())
-        }
-        (None, Some(count)) => {
+        (None, 0) => (Severity::Ok, "encryption at rest is off, and no credential is stored".to_owned()),
+        (None, count) => {
             (Severity::Warn, format!("encryption at rest is off; credentials stored in plain text: {count}"))
         }
     };
     findings.add("secrets", found, "set secrets.keys on every node, then run `quorate secrets encrypt`");
 }
 
-fn quorum(first: &Value, responses: &Responses, findings: &mut Findings) {
-    let leaders: BTreeSet<Option<u64>> =
-        responses.values().map(|response| response["leader"].as_u64()).collect();
-    let presence = |member: &Value| match member["standing"].as_str() {
-        _ if !responses.contains_key(&number(&member["node"])) => Presence::Missing,
+fn quorum(first: &Machines, responses: &Responses, findings: &mut Findings) {
+    let leaders: BTreeSet<Option<u64>> = responses.values().map(|response| response.view.leader).collect();
+    let presence = |machine: &Machine| match machine.standing.as_deref() {
+        _ if !responses.contains_key(&machine.member.node) => Presence::Missing,
         Some("serving") => Presence::Staying,
         Some(_) | None => Presence::Leaving,
     };
-    let strength: VoterCount =
-        members(first).filter(|member| member["is_voter"] == true).map(presence).collect();
+    let strength: VoterCount = first.members.iter().filter(|it| it.member.is_voter).map(presence).collect();
     let leads = match leaders.iter().next() {
         // A follower keeps naming a leader that has died.
-        _ if responses.values().all(|response| response["lease_left_ms"] == 0) => {
+        _ if responses.values().all(|response| response.lease_left_ms == Some(0)) => {
             (Severity::Fail, "there is no quorum: no node that responds has a lease".to_owned())
         }
         Some(Some(leader)) if leaders.len() == 1 => {
@@ -148,7 +143,7 @@ fn quorum(first: &Value, responses: &Responses, findings: &mut Findings) {
         leads,
         "check `quorate cluster status`: nodes are down or cannot reach each other",
     );
-    if members(first).count() == 1 && strength.tolerance() == 0 {
+    if first.members.len() == 1 && strength.tolerance() == 0 {
         return findings.ok("tolerance", "a single node; three would survive the loss of one");
     }
     findings.add(
@@ -162,9 +157,9 @@ fn quorum(first: &Value, responses: &Responses, findings: &mut Findings) {
 fn connectivity(responses: &Responses, findings: &mut Findings) {
     let mut unreachable = Vec::new();
     for (node, response) in responses {
-        for other in members(response).filter(|other| number(&other["node"]) != *node) {
-            if other["silent_ms"].as_u64().is_none_or(|silent| silent >= UNREACHABLE_AFTER.millis()) {
-                unreachable.push(format!("node {node} has no contact from node {}", number(&other["node"])));
+        for other in response.members.iter().map(|it| &it.member).filter(|other| other.node != *node) {
+            if other.silent_ms.is_none_or(|silent| silent >= UNREACHABLE_AFTER.millis()) {
+                unreachable.push(format!("node {node} has no contact from node {}", other.node));
             }
         }
     }
@@ -183,9 +178,9 @@ fn connectivity(responses: &Responses, findings: &mut Findings) {
 /// Checks the round trip that is nearest to its node's limit. An older release reports none.
 fn latency(responses: &Responses, findings: &mut Findings) {
     let measured = responses.iter().flat_map(|(node, response)| {
-        members(response).filter_map(move |peer| {
-            let (ms, limit) = (peer["round_trip_ms"].as_u64()?, response["round_trip_limit_ms"].as_u64()?);
-            Some((ms.saturating_mul(100).checked_div(limit)?, ms, limit, node, number(&peer["node"])))
+        response.members.iter().filter_map(move |peer| {
+            let (ms, limit) = (peer.round_trip_ms.flatten()?, response.round_trip_limit_ms?);
+            Some((ms.saturating_mul(100).checked_div(limit)?, ms, limit, node, peer.member.node))
         })
     });
     let Some((percent, ms, limit, node, peer)) = measured.max() else { return };
@@ -193,7 +188,7 @@ fn latency(responses: &Responses, findings: &mut Findings) {
         "a round trip from node {node} to node {peer} takes {ms} ms; the timeouts suit up to {limit} ms"
     );
     let mut severity = severity_of(percent, ROUND_TRIP_WARN_PERCENT, 100);
-    if responses.values().filter_map(|it| it["round_trip_limit_ms"].as_u64()).any(|other| other != limit) {
+    if responses.values().filter_map(|it| it.round_trip_limit_ms).any(|other| other != limit) {
         message.push_str(", but differ between the nodes");
         severity = severity.max(Severity::Warn);
     }
@@ -205,10 +200,11 @@ fn latency(responses: &Responses, findings: &mut Findings) {
 }
 
 /// Checks that a cluster in several zones survives the loss of any one.
-fn zones(first: &Value, findings: &mut Findings) {
-    let zones: BTreeSet<&str> = members(first).filter_map(|member| member["zone"].as_str()).collect();
-    let voters: Vec<_> = members(first).filter(|member| member["is_voter"] == true).collect();
-    let sizes = zones.iter().map(|zone| (voters.iter().filter(|it| it["zone"] == *zone).count(), zone));
+fn zones(first: &Machines, findings: &mut Findings) {
+    let zones: BTreeSet<&str> = first.members.iter().filter_map(zone_of).collect();
+    let voters: Vec<_> = first.members.iter().filter(|it| it.member.is_voter).collect();
+    let sizes =
+        zones.iter().map(|zone| (voters.iter().filter(|it| zone_of(it) == Some(*zone)).count(), zone));
     let Some((most, zone)) = sizes.max().filter(|_| zones.len() > 1) else { return };
     let message =
         format!("losing zone {zone} would leave {} of {} voters", voters.len() - most, voters.len());
@@ -219,8 +215,8 @@ fn zones(first: &Value, findings: &mut Findings) {
     );
 }
 
-fn releases(first: &Value, findings: &mut Findings) {
-    let releases: BTreeSet<&str> = members(first).filter_map(|member| member["release"].as_str()).collect();
+fn releases(first: &Machines, findings: &mut Findings) {
+    let releases: BTreeSet<&str> = first.members.iter().filter_map(|it| it.release.as_deref()).collect();
     let message = releases.iter().copied().collect::<Vec<_>>().join(", ");
     findings.add(
         "releases",
@@ -230,9 +226,7 @@ fn releases(first: &Value, findings: &mut Findings) {
 }
 
 fn replicas(responses: &Responses, findings: &mut Findings) {
-    let differs =
-        |response: &&Value| response["differs_from"].as_array().is_some_and(|others| !others.is_empty());
-    let count = responses.values().filter(differs).count();
+    let count = responses.values().filter(|response| !response.view.differs_from.is_empty()).count();
     let message = if count == 0 {
         "no replica has diverged".to_owned()
     } else {
@@ -246,7 +240,7 @@ fn replicas(responses: &Responses, findings: &mut Findings) {
 }
 
 fn ledger(responses: &Responses, findings: &mut Findings) {
-    let broken = responses.iter().find_map(|(node, it)| Some((node, it["broken_invariant"].as_str()?)));
+    let broken = responses.iter().find_map(|(node, it)| Some((node, it.view.broken_invariant.as_ref()?)));
     let finding = match broken {
         None => (Severity::Ok, "no node has found a broken invariant".to_owned()),
         Some((node, violation)) => (Severity::Fail, format!("node {node}: {violation}")),
@@ -255,16 +249,16 @@ fn ledger(responses: &Responses, findings: &mut Findings) {
 }
 
 fn machines(responses: &Responses, findings: &mut Findings) {
-    for (node, response) in responses {
-        let skew = response["clock_skew_ms"].as_i64().map_or(0, i64::unsigned_abs);
+    for (node, Machines { view, .. }) in responses {
+        let skew = view.clock_skew_ms.map_or(0, i64::unsigned_abs);
         let state = severity_of(skew, SKEW_WARN_MS, SKEW_FAIL_MS);
         findings.add(
             "clock",
             (state, format!("node {node}: {skew} ms of skew from the majority")),
             "synchronise its clock, for example with NTP",
         );
-        let fill = response["disk"]["fill"].as_str().unwrap_or("not checked yet");
-        let used = number(&response["disk"]["used_permille"]) / 10;
+        let fill = view.disk.as_ref().map_or("not checked yet", |disk| disk.fill.as_str());
+        let used = view.disk.as_ref().map_or(0, |disk| disk.used_permille / 10);
         let state = match fill {
             "read_only" => Severity::Fail,
             "filling" | "scarce" => Severity::Warn,
@@ -275,7 +269,7 @@ fn machines(responses: &Responses, findings: &mut Findings) {
             (state, format!("node {node}: {used} % used, {fill}")),
             "free space on its disk",
         );
-        if response["unfit"] == "stall" {
+        if view.unfit.as_deref() == Some("stall") {
             findings.add(
                 "writes",
                 (Severity::Warn, format!("node {node}: a disk write stalled for seconds")),
@@ -285,20 +279,19 @@ fn machines(responses: &Responses, findings: &mut Findings) {
     }
 }
 
-fn certificates(first: &Value, findings: &mut Findings) {
-    let now = number(&first["time_ms"]);
-    for member in members(first) {
-        let (node, certificate) = (number(&member["node"]), &member["certificate"]);
-        let (since, until) = (number(&certificate["since"]), number(&certificate["until"]));
-        let (left, lifetime) = (until.saturating_sub(now), until.saturating_sub(since));
-        let state = if certificate.is_null() || left > lifetime / 4 {
+fn certificates(first: &Machines, findings: &mut Findings) {
+    for machine in &first.members {
+        let (node, certificate) = (machine.member.node, machine.certificate.clone().flatten());
+        let (since, until) = certificate.as_ref().map_or((0, 0), |it| (it.since, it.until));
+        let (left, lifetime) = (until.saturating_sub(first.time_ms), until.saturating_sub(since));
+        let state = if certificate.is_none() || left > lifetime / 4 {
             Severity::Ok
         } else if left > 0 {
             Severity::Warn
         } else {
             Severity::Fail
         };
-        let message = if certificate.is_null() {
+        let message = if certificate.is_none() {
             format!("node {node}: none is known yet")
         } else {
             format!("node {node}: valid for {} more days", left / DAY_MS)
@@ -313,8 +306,8 @@ fn certificates(first: &Value, findings: &mut Findings) {
 
 /// Checks the authority's expiry. No certificate outlives it, and nodes cannot communicate without
 /// certificates.
-fn authority(first: &Value, findings: &mut Findings) {
-    let left = number(&first["authority_until_ms"]).saturating_sub(number(&first["time_ms"]));
+fn authority(first: &Machines, findings: &mut Findings) {
+    let left = first.authority_until_ms.unwrap_or(0).saturating_sub(first.time_ms);
     let state = match left {
         0 => Severity::Fail,
         _ => worse_if(left < AUTHORITY_LEFT_MIN.millis(), Severity::Warn),
@@ -326,15 +319,15 @@ fn authority(first: &Value, findings: &mut Findings) {
     );
 }
 
-fn doubts(first: &Value, findings: &mut Findings) {
-    let count = number(&first["sessions_in_doubt"]);
+fn doubts(first: &Machines, findings: &mut Findings) {
+    let count = first.sessions_in_doubt;
     let message = format!("{count} dead sessions hold unresolved grants");
     findings.add(
         "doubts",
         (worse_if(count > 0, Severity::Warn), message),
         "`quorate budget explain`, then `quorate budget resolve`",
     );
-    for held in crate::commands::cluster::status::removed_sessions(first) {
+    for held in crate::commands::cluster::status::removed_sessions(&first.view) {
         findings.add("removed", (Severity::Warn, held), "see docs/operations/lost-node.md");
     }
 }
@@ -342,7 +335,7 @@ fn doubts(first: &Value, findings: &mut Findings) {
 fn snapshots(responses: &Responses, findings: &mut Findings) {
     let uncovered = responses
         .values()
-        .map(|response| number(&response["applied"]).saturating_sub(number(&response["snapshot"])));
+        .map(|it| it.view.applied.unwrap_or(0).saturating_sub(it.view.snapshot.unwrap_or(0)));
     let most = uncovered.max().unwrap_or(0);
     let message = format!("at most {most} log entries since the latest snapshot");
     findings.add(
@@ -352,12 +345,8 @@ fn snapshots(responses: &Responses, findings: &mut Findings) {
     );
 }
 
-fn members(response: &Value) -> impl Iterator<Item = &Value> {
-    response["members"].as_array().into_iter().flatten()
-}
-
-fn number(value: &Value) -> u64 {
-    value.as_u64().unwrap_or(0)
+fn zone_of(machine: &Machine) -> Option<&str> {
+    machine.zone.as_ref()?.as_deref()
 }
 
 const fn worse_if(condition: bool, state: Severity) -> Severity {
@@ -367,7 +356,7 @@ const fn worse_if(condition: bool, state: Severity) -> Severity {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     fn response(node: u64, silent_of_others: u64) -> Value {
         let member = |other: u64| {
@@ -386,8 +375,8 @@ mod tests {
 
     fn found(responses: &[Value], silent: &[&str]) -> (Severity, String) {
         let mut findings = Findings::default();
-        let by_node =
-            responses.iter().map(|response| (number(&response["node"]), response.clone())).collect();
+        let responses: Vec<Machines> = responses.iter().map(|response| decode(response).unwrap()).collect();
+        let by_node = responses.iter().map(|response| (response.view.node, response.clone())).collect();
         let silent: Vec<_> = silent.iter().map(|node| (*node).to_owned()).collect();
         check_responses(&responses[0], &by_node, &silent, &mut findings);
         let bad = findings

@@ -1,10 +1,11 @@
 //! Tells a new user how to send a first request, once the node is ready.
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::commands::generate_starter_config::KEY_FILE;
 use crate::error::CliError;
-use crate::output::{Output, cell, example_request};
+use crate::output::{Output, cell, example_request, printable};
 use crate::read_input_file;
+use quorate_gateway_admin::internal::LoginToken;
 use quorate_node::Settings;
 use serde_json::{Value, json};
 use std::io::IsTerminal;
@@ -37,10 +38,10 @@ pub(crate) async fn welcome(settings: &Settings, output: &Output) -> Result<(), 
         let [key_path, token_path] = [&key_file, &token_file]
             .map(|path| format!("'{}'", path.display().to_string().replace('\'', r"'\''")));
         let (key, console) = if std::io::stdout().is_terminal() {
-            let link = client.post("/login/link", &json!({})).await?;
+            let link: LoginToken = decode(&client.post("/login/link", &json!({})).await?)?;
             (
                 read_input_file::read(&key_file)?,
-                format!("{admin}/console/#/login?token={}", cell(&link["token"])),
+                format!("{admin}/console/#/login?token={}", printable(link.token.expose())),
             )
         } else {
             (
