@@ -88,7 +88,7 @@ export async function budgets() {
 
 /**
  * Returns the subjects of an owner's tenants.
- * @type {(owner: Api["Owner"]) => string[]}
+ * @type {(owner: Partial<Api["Owner"]>) => string[]}
  */
 export const subjectsOf = ({ user, team, organisation }) =>
   Object.entries({ user, team, org: organisation }).flatMap(([kind, name]) => (name ? `${kind}:${name}` : []));

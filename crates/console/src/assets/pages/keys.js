@@ -35,7 +35,7 @@ export const KEY_COLUMNS = [
   ["State", (key) => badge(key.state)],
   ["Use", ({ role }) => (role === "client" ? "Calls models" : `Logs in as ${words(role).toLowerCase()}`)],
   ["Owner", (key) => ownerName(key.owner)],
-  ["Limited to", ({ allowed_models }) => allowed_models !== "all" && (allowed_models.join(", ") || "No model")],
+  ["Limited to", ({ allowed_models: only }) => Array.isArray(only) && (only.join(", ") || "No model")],
   ["Created", (key) => time(key.created_at), "right"],
 ];
 
@@ -97,7 +97,7 @@ async function rotation(key) {
   };
 }
 
-/** @type {(options: {style?: string, owner?: Api["Owner"], staysHere?: boolean}) => Child} */
+/** @type {(options: {style?: string, owner?: Partial<Api["Owner"]>, staysHere?: boolean}) => Child} */
 export function newKey({ style, owner = session.caller.owner, staysHere }) {
   const { fields = {} } = layoutOf("key");
   fields.label.isRequired = true;
@@ -114,7 +114,7 @@ export function newKey({ style, owner = session.caller.owner, staysHere }) {
 
 /**
  * Adds the team and the organisation that an owner implies.
- * @type {(owner: Api["Owner"]) => Promise<Api["Owner"]>}
+ * @type {(owner: Partial<Api["Owner"]>) => Promise<Partial<Api["Owner"]>>}
  */
 export async function completeOwner({ user, team, organisation }) {
   // A tenant outside the user's scope is one of their own.

@@ -240,7 +240,7 @@ export function toolsCard(entries = []) {
 
 /**
  * Returns what both a complete owner's team and its organisation allow.
- * @type {(owner: Api["Owner"]) => Promise<string[]>}
+ * @type {(owner: Partial<Api["Owner"]>) => Promise<string[]>}
  */
 export async function allowedTools({ user, team, organisation }) {
   if (user && user === session.caller.owner.user && !can("read_cluster")) return session.caller.mcp;

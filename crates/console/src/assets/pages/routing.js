@@ -76,7 +76,7 @@ const routeColumns = ({ of }) => [
 /** @type {(health: Health) => Column<Api["Model"]>[]} */
 const modelColumns = (health) => [
   ...healthColumns("model", health),
-  ["Price per million tokens", (model) => priceText(model.price), "right"],
+  ["Price per million tokens", (model) => priceText(model.price ?? undefined), "right"],
   ["Context", (model) => model.context_tokens && count(model.context_tokens), "right"],
 ];
 
