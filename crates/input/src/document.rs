@@ -182,4 +182,13 @@ mod tests {
             assert!(Document::parse(&text, format).unwrap_err().contains(cause), "{cause}");
         }
     }
+
+    #[test]
+    fn a_string_without_its_closing_quote_is_reported_on_its_own_line() {
+        for quote in ['"', '\''] {
+            let text = format!("a = [\n{{ b = {quote}cut }},\n]\nc = 1\n");
+            let error = Document::parse(&text, Format::Toml).unwrap_err();
+            assert!(error.starts_with("line 2: ") && error.contains("string"), "{error}");
+        }
+    }
 }
