@@ -193,6 +193,27 @@ def test_a_tight_budget_does_not_raise_the_default_limit_of_a_single_legacy_comp
     assert 16 < inbox.call()["max_tokens"] == int(response.headers[LIMIT]) < 4_000
 
 
+def test_a_single_legacy_completion_needs_room_only_for_its_default_limit(team):
+    own = team(usd="0.0002")
+    body = {"model": own.name, "prompt": "hi"}
+    assert post(own, "/v1/completions", json=body | {"max_tokens": 256}).status_code == 429
+    assert post(own, "/v1/completions", json=body).is_success
+
+
+def test_a_repeated_id_is_named_by_its_line(team, inbox):
+    own = team()
+    refused = upload(own, file_of([question(own)] * 3).replace(b'"r2"', b'"r0"'))
+    assert refusal(refused) == (400, 3) and "custom_id" in refused.text and inbox.posts == []
+
+
+def test_a_refused_upload_states_its_whole_cost_while_other_batches_run(team):
+    own = team(usd="0.4")
+    large = file_of([question(own, max_tokens=4_000)] * 100)
+    alone = upload(own, large).json()["error"]
+    assert send(own, [question(own, max_tokens=4_000)] * 10).is_success
+    assert upload(own, large).json()["error"] == alone and alone["code"] == "request_exceeds_budget"
+
+
 def test_a_file_of_release_0_3_gets_todays_parameters_and_limit(team, inbox):
     own = team(usd="0.4")
     file = upload(own, file_of([question(own)]))

@@ -11,8 +11,8 @@ use quorate_domain::Tokens;
 pub const N_STEPS: usize = 8;
 /// The lowest limit that a line gets, unless its client accepts less.
 pub const ORDINARY_ANSWER: Tokens = Tokens::new(1_024);
-/// The limit at which [`LEGACY_VENDORS`] stop a legacy completion that states none.
-const LEGACY_DEFAULT: Tokens = Tokens::new(16);
+/// The limit at which OpenAI and Azure stop a legacy completion that states none.
+pub const LEGACY_DEFAULT: Tokens = Tokens::new(16);
 const LEGACY_VENDORS: [&str; 3] = ["azure", "azure-deployments", "openai"];
 
 /// The limits among which a batch chooses, in rising order. The last is the model's own maximum.

@@ -98,14 +98,15 @@ impl BatchBudgets {
     }
 
     /// Leaves out the budgets that certainly cover the lowest step once their running jobs are refunded.
-    pub(crate) fn doubtful(mut self, node: &NodeContext) -> Self {
+    pub(crate) fn doubtful(&self, node: &NodeContext) -> Self {
         let ledger = node.ledger();
-        self.demands.retain(|budget, demand| {
-            let Some(budget) = ledger.budget(*budget) else { return false };
-            demand.amounts = [demand.amounts[0].saturating_sub(budget.current().held().get()); N_STEPS];
-            demand.amounts[0] > budget.free_at(ledger.time()).get()
+        let demands = self.demands.iter().filter_map(|(id, demand)| {
+            let budget = ledger.budget(*id)?;
+            let amount = demand.amounts[0].saturating_sub(budget.current().held().get());
+            let is_doubtful = amount > budget.free_at(ledger.time()).get();
+            is_doubtful.then_some((*id, Demand { amounts: [amount; N_STEPS], line: demand.line }))
         });
-        self
+        Self { demands: demands.collect(), ..Self::default() }
     }
 
     /// Reserves from all budgets or from none. Queues at most `timeout` at each.

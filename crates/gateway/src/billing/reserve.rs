@@ -206,7 +206,8 @@ impl Reserver {
             return self.overspend(request, target).await;
         };
         let (inference, model) = (&request.inference, &target.model.spec);
-        let lowered = self.lower_limit(request, (target, &size), &reservation).map(|(limit, _)| limit);
+        let lowered = inference.covered_limit(model, &size, &reservation).map(|(limit, _)| limit);
+        lowered.inspect(|_| self.node.metrics.output_limited());
         let estimate = inference.bound(model, &size, size.output);
         let mut reserved = self.hold(request, (target, Some(size)), reservation, (estimate, lowered));
         reserved.margin = Some(Box::new(margin));
@@ -305,30 +306,13 @@ impl Reserver {
                 .err()
                 .unwrap_or(RequestError::QuotaUnavailable));
         }
-        let lowered = size.and_then(|size| self.lower_limit(request, (target, &size), &reservation));
+        let lowered = size.and_then(|size| request.inference.covered_limit(&model.spec, &size, &reservation));
         if let Some((_, bound)) = &lowered {
             self.node.funds.shrink(&mut reservation, bound);
+            self.node.metrics.output_limited();
         }
         let limited = lowered.map_or((most, None), |(limit, bound)| (bound, Some(limit)));
         Ok(self.hold(request, (target, size), reservation, limited))
-    }
-
-    /// Returns the output limit to send and its bound, if the reservation does not cover the request as it is.
-    ///
-    /// The limit is never above the vendor's default, because a budget must not make a response longer.
-    fn lower_limit(
-        &self,
-        request: &Admitted,
-        (target, size): (&Target, &Size),
-        reservation: &Reservation,
-    ) -> Option<(Tokens, Cost)> {
-        let (inference, model) = (&request.inference, &target.model.spec);
-        let (limit, bound) = inference.covered_limit(model, size, reservation)?;
-        if let Some(default) = target.default_limit(inference).filter(|default| *default <= limit) {
-            return Some((default, inference.bound(model, size, default)));
-        }
-        self.node.metrics.output_limited();
-        Some((limit, bound))
     }
 
     /// Moves the reservation's permits to the request, and packages the rest for the attempt.

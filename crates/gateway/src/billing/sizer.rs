@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use quorate_catalog::{Allowance, BoundMode, ModelSpec, UnknownFields};
 use quorate_dialect::chat::{BoundOptions, ChatRequest, Unbounded};
 use quorate_domain::{BudgetId, ServiceTier, Subject, Tokens, Unit};
+use quorate_jobs::internal::LimitRange;
 use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost};
 use smallvec::SmallVec;
@@ -71,15 +72,18 @@ impl Sizer {
         let is_bounded =
             || is_limited || needs_a_bound(&provider_budget_lookup::of_target(&self.node, target));
         let limits_calls = chat.has_hosted_tools() && is_bounded();
+        // The default is sent, so that the bound does not depend on it (I16).
+        let has_default = LimitRange::vendor_default(chat, target.vendor()).is_some() && is_bounded();
         let mut rules = target.billing_rules;
         rules.lacks_output_max = rules.lacks_output_max
+            && !has_default
             && chat.output_limit().is_none()
             && !target.provider.dialect().requires_output_limit()
             && is_bounded();
         chat.set_image_rule(|| quorate_prices::internal::image_rule(&target.model.spec));
         chat.set_bound_options(BoundOptions {
             rules,
-            adds_output_limit: rules.lacks_output_max && takes_output_limit,
+            adds_output_limit: has_default || (rules.lacks_output_max && takes_output_limit),
             learned_overhead: self.estimates.overheads.of(&target.model, chat.prompt_kind()),
             default_calls: limits_calls.then_some(policy.hosted_tool_calls.get()),
             stated_calls_max: None,

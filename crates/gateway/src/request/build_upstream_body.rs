@@ -1,7 +1,7 @@
 //! Builds the body that a provider receives for a request.
 
 use super::decoded_inference::Inference;
-use super::requested_output::{adds_limit, stated_limit};
+use super::requested_output::{adds_limit, gets_legacy_default, stated_limit};
 use quorate_catalog::{ModelSpec, OutputLimitParameter};
 use quorate_dialect::chat::{ChatRequest, OutputLimitField, Rewrite};
 use quorate_dialect::{
@@ -78,8 +78,10 @@ fn output_limit(
     let is_fitted = request
         .output_limit()
         .is_some_and(|own| request.fitted_limit(own.0, model.output_tokens_max) != own.0);
-    let needs_limit =
-        (dialect.requires_output_limit() && !google_stops_first) || adds_limit(request, model) || is_fitted;
+    let needs_limit = (dialect.requires_output_limit() && !google_stops_first)
+        || adds_limit(request, model)
+        || gets_legacy_default(request)
+        || is_fitted;
     let limit = lowered_limit.map(|lowered| lowered.min(stated)).or(needs_limit.then_some(stated));
     if limit == Some(Tokens::ZERO) && request.output_limit().is_none() {
         return Err(Untranslatable::Missing { field: "max_tokens" });

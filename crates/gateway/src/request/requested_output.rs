@@ -5,6 +5,7 @@ use quorate_catalog::ModelSpec;
 use quorate_dialect::Operation;
 use quorate_dialect::chat::ChatRequest;
 use quorate_domain::Tokens;
+use quorate_jobs::internal::LEGACY_DEFAULT;
 
 /// The chunks that a stream may have beyond its limit, or a quarter of the limit if that is more. Annotations
 /// and empty chunks carry no token, but may not be recognised as such.
@@ -68,12 +69,20 @@ impl Inference {
 pub(super) fn stated_limit(request: &ChatRequest, model: &ModelSpec) -> Tokens {
     match request.output_limit() {
         Some(limit) => request.fitted_limit(limit.0, model.output_tokens_max).min(model.context_tokens),
+        None if gets_legacy_default(request) => LEGACY_DEFAULT.min(longest_output(model)),
         // A server that is sent no limit may generate until the context window is full.
         None if request.bound_options().rules.lacks_output_max && !adds_limit(request, model) => {
             model.context_tokens
         }
         None => model.output_tokens_max.min(model.context_tokens),
     }
+}
+
+/// Checks whether a legacy completion is sent its vendor's default. Only that adds a limit at a server that
+/// knows where the model stops.
+pub(super) fn gets_legacy_default(request: &ChatRequest) -> bool {
+    let terms = request.bound_options();
+    terms.adds_output_limit && !terms.rules.lacks_output_max
 }
 
 /// Checks whether the server must be sent the model's `output_tokens_max`, which it does not know.

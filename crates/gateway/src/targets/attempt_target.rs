@@ -13,7 +13,6 @@ use quorate_dialect::chat::ProviderError;
 use quorate_dialect::operations::TranscriptModel;
 use quorate_dialect::{BillingRules, PreparedRequest, ReasoningKey, TargetModel, Untranslatable, Vendor};
 use quorate_domain::{CredentialId, MonoTime, Name, Tokens};
-use quorate_jobs::internal::LimitRange;
 use quorate_routing::AttemptFailure;
 use quorate_upstream::Attempt;
 use quorate_upstream::Provider;
@@ -88,11 +87,6 @@ impl Target {
 
     pub(crate) fn vendor(&self) -> Option<&'static Vendor> {
         self.provider.vendor()
-    }
-
-    /// Returns the output limit that the vendor gives this request by default, if it has one.
-    pub(crate) fn default_limit(&self, inference: &Inference) -> Option<Tokens> {
-        LimitRange::vendor_default(inference.as_chat()?, self.vendor())
     }
 
     /// Returns whether the model runs on the operator's own server, and costs nothing.

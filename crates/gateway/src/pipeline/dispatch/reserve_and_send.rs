@@ -75,9 +75,6 @@ pub(super) async fn send(
 
     let sent_to = target.sent_at(services.node.now(), state.request.inference.is_stream());
     state.request.was_sent = true;
-    // The vendor's own default cuts nothing short.
-    let lowered_limit =
-        lowered_limit.filter(|it| Some(*it) != target.default_limit(&state.request.inference));
     state.exchange.lowered_limit = lowered_limit;
     reserved.job.iter_mut().for_each(|job| job.mark_sent());
     state.exchange.credential_number = target.provider.credential_number(target.credential.index);
