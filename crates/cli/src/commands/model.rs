@@ -6,6 +6,7 @@ use crate::support::parameter_flags::ParameterFlags;
 use crate::support::readable_values::show_settings;
 use clap::Args;
 use quorate_domain::Name;
+use quorate_input::number::count;
 use serde_json::{Map, Value, json};
 
 const WRITTEN: &str = "written by the operator";
@@ -58,16 +59,16 @@ pub(crate) struct ModelFields {
     #[arg(long, help_heading = "Other prices")]
     audio_output_price: Option<String>,
     /// The context window: the most tokens of prompt and output together.
-    #[arg(long)]
+    #[arg(long, value_parser = count)]
     context_tokens: Option<u64>,
     /// The most output tokens in a response.
-    #[arg(long)]
+    #[arg(long, value_parser = count)]
     output_tokens_max: Option<u64>,
     /// Tokens the provider bills for every request beyond its text.
-    #[arg(long, help_heading = "Token counting")]
+    #[arg(long, value_parser = count, help_heading = "Token counting")]
     overhead_per_request: Option<u64>,
     /// Tokens the provider bills for every message beyond its text.
-    #[arg(long, help_heading = "Token counting")]
+    #[arg(long, value_parser = count, help_heading = "Token counting")]
     overhead_per_message: Option<u64>,
     /// The tokenizer for counting prompts.
     ///
@@ -80,17 +81,17 @@ pub(crate) struct ModelFields {
     /// The most tokens that an image in a prompt can cost.
     ///
     /// Without it, a request with an image reserves the context window.
-    #[arg(long, help_heading = "Token counting")]
+    #[arg(long, value_parser = count, help_heading = "Token counting")]
     image_tokens_max: Option<u64>,
     /// The most tokens that an audio clip in a prompt can cost.
     ///
     /// Without it, a request with audio reserves the context window.
-    #[arg(long, help_heading = "Token counting")]
+    #[arg(long, value_parser = count, help_heading = "Token counting")]
     audio_tokens_max: Option<u64>,
     /// The most tokens that a file in a prompt can cost.
     ///
     /// Without it, a request with a file reserves the context window.
-    #[arg(long, help_heading = "Token counting")]
+    #[arg(long, value_parser = count, help_heading = "Token counting")]
     file_tokens_max: Option<u64>,
     /// A capability of the model besides text.
     ///
