@@ -180,7 +180,7 @@ def test_an_export_unsets_a_later_mode_of_the_cluster(tmp_path):
 def warns_of(file, subject):
     def is_logged():
         lines = (file.folder / "node.log").read_text().splitlines()
-        return any("`quorate apply`" in it and subject in it for it in lines)
+        return any("differs from the cluster" in it and subject in it for it in lines)
 
     eventually(is_logged, what=f"a warning about {subject}")
 
@@ -193,20 +193,20 @@ def test_a_restart_only_warns_of_modes_that_differ(tmp_path):
         node.admin.call("PUT", "/cluster/settings", {})
         node.admin.call("PUT", "/organisations/acme", {"bounds": {}})
     with running(file) as node:
-        warns_of(file, "cluster")
-        warns_of(file, "org:acme")
+        warns_of(file, "cluster differs in bounds")
+        warns_of(file, "organisation acme")
         assert modes(node.admin) == {"search": "estimate", "app": "strict"}
 
 
 def test_level_4_neither_stores_nor_shows_a_mode(tmp_path):
     file = NodeFile(tmp_path, found=True)
     file.env, file.before = {**os.environ, "QUORATE_LEVELS": "1-4"}, 'bounds.mode = "estimate"'
-    for _ in ("founding", "restart"):
-        with running(file) as node:
-            warns_of(file, "cluster")
-            assert "bounds" not in node.admin.get("/export")
-            assert not any("effective_bounds_mode" in it for it in (node.admin.key(), *node.admin.items("/keys")))
-        (tmp_path / "node.log").unlink()
+    refused = file.refused()
+    assert refused.returncode == 78 and "needs format level 5" in refused.stderr
+    with running(file) as node:
+        assert "needs format level 5" in node.run("doctor").stdout
+        assert "bounds" not in node.admin.get("/export")
+        assert not any("effective_bounds_mode" in it for it in (node.admin.key(), *node.admin.items("/keys")))
 
 
 def test_files_set_export_and_unset_modes(tmp_path):
@@ -220,10 +220,10 @@ def test_files_set_export_and_unset_modes(tmp_path):
         assert len(apply(FILE, "--dry-run")) == 5 and modes(node.admin) == {}
         apply(FILE)
         assert apply(node.run("export").stdout) == []
-        kept = node.admin.call("POST", "/apply?keep_existing=true", {"organisations": [{"name": "acme"}], **STRICT})
+        kept = node.admin.call("POST", "/apply?keep_existing=true", {"organisations": [{"name": "acme", **ESTIMATE}], **STRICT})
         assert len(kept["warnings"]) == 2 and modes(node.admin) == FILE_MODES
-        assert len(apply(FILE.replace('mode = "strict", ', "").replace('bounds.mode = "estimate"', ""))) == 1
-        assert len(apply('organisations = [{ name = "acme" }]\n[bounds]')) == 2
+        assert len(apply(FILE.replace('mode = "strict", ', "").replace('bounds.mode = "estimate"', ""))) == 2
+        assert len(apply('organisations = [{ name = "acme" }]\n[bounds]')) == 1
         assert modes(node.admin) == {"search": "estimate"}
         assert [it["action"] for it in node.admin.items("/audit") if it["object"] == "cluster"] == ["update"] * 2
     file.write_text(FILE.replace("Estimate", "estimat"))

@@ -94,6 +94,10 @@ def scoped_steps(admin, side):
     for path in ("/budgets", "/usage"):
         yield READERS, "GET", f"{path}?subject={subject}", None
     yield READERS - {"member"}, "GET", f"/teams/{side}", None
+    yield READERS, "GET", f"/managed-fields?object={subject.replace(':', ' ')}", None
+    admin.call("POST", f"{key}/disable")
+    admin.call("POST", f"{key}/enable")
+    yield OWNERS, "POST", f"/audit/{admin.items('/audit?limit=1')[0]['number']}/undo", {"dry_run": True}
     yield CLUSTER | ORG, "GET", f"/organisations/{side}", None
     yield ADMIN, "GET", f"/requests/{side}?bodies=true", None
     yield OWNERS, "POST", "/feedback", {"request_id": side, "score": 1}
@@ -202,7 +206,7 @@ def cluster_steps(admin, mcp_server):
         "providers models guardrails prompts vendors health audit cluster cluster/events machines nodes export".split()
     ):
         yield CLUSTER, "GET", f"/{path}", None
-    for path in "nodes/1 autopilot upgrade log tokens authority secrets".split():
+    for path in "nodes/1 autopilot upgrade log tokens authority secrets file-differences".split():
         yield CLUSTER, "GET", f"/{path}", None
 
 

@@ -118,12 +118,6 @@ class Sequence:
         print(f"  {file}: {before} -> {self.files[file]}, limit {self.limits[file]}")
         return before
 
-    def resets(self, file, it, before, old):
-        """Returns the defaults of the fields that a file has dropped, unless another file has set their values."""
-        shared = {pair for other in FILES if other != file for pair in map(repr, self.declared[other].get(it, {}).items())}
-        dropped = before.keys() - self.files[file][it].keys()
-        return {path: defaults(it[0])[path] for path in dropped if repr((path, old[path])) not in shared}
-
     def apply(self):
         file = self.rng.choice(FILES[1:])
         before = self.edit(file)
@@ -131,11 +125,14 @@ class Sequence:
         reported = {(it["kind"], it["object"]): it["fields"] for it in applied["drift"]}
         for it, fields in self.files[file].items():
             old, default = self.stored.get(it), defaults(it[0])
-            new = self.stored[it] = (old | self.resets(file, it, before[it], old) if old else default) | fields
+            new = self.stored[it] = (old or default) | {path: default[path] for path in before[it]} | fields
             self.declared[file][it] = dict(fields)
             assert (("deleted", self.title(it)) in reported) == (old is None), reported
             if old:
                 lost = {path for path in old if old[path] not in ((default | before[it])[path], new[path])}
+                others = [self.declared[other].get(it, {}) for other in FILES if other != file]
+                dropped = {path for path in before[it].keys() - fields.keys() if old[path] != new[path]}
+                lost |= {path for path in dropped if any(path in other for other in others)}
                 assert lost == set(reported.get(("overwritten", self.title(it)), [])), "a write was lost in silence"
         self.limit = self.limits[file]
 
@@ -147,7 +144,7 @@ class Sequence:
         for it, fields in self.files[NODE].items():
             if it in self.stored and fields != before[it]:
                 edited = {path: value for path, value in fields.items() if value != before[it].get(path)}
-                self.stored[it] |= self.resets(NODE, it, before[it], self.stored[it]) | edited
+                self.stored[it] |= {path: defaults(it[0])[path] for path in before[it].keys() - fields.keys()} | edited
                 self.declared[NODE][it] = dict(fields)
         if limit != self.limits[NODE]:
             self.limit = self.limits[NODE]

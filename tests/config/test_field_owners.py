@@ -265,13 +265,12 @@ def test_dropping_a_field_that_was_changed_elsewhere_is_drift(site, apply, name)
     assert drift(apply("--dry-run", teams=[{"name": name}])) == [("overwritten", f"team {name}", ["disabled"])]
 
 
-def test_a_restriction_can_move_to_another_file(site, apply, name):
+def test_dropping_a_field_that_another_file_sets_too_is_drift(site, apply, name):
     team = {"name": name, "allowed_models": ["chat"]}
     apply(teams=[team])
     site.apply({"teams": [team]}, name="security.toml")
-    assert drift(apply(teams=[{"name": name}])) == [("kept", f"team {name}", ["allowed_models"])]
-    site.apply({"teams": [{"name": name}]}, name="security.toml")
-    assert not site.get(f"/teams/{name}").get("allowed_models")
+    assert drift(apply(teams=[{"name": name}])) == [("overwritten", f"team {name}", ["allowed_models"])]
+    assert site.run("apply", site.save({"teams": [team]}, "security.toml"), "--check").returncode == 15
 
 
 def test_dropping_a_parameter_keeps_those_of_other_writers(site, apply, name):
@@ -292,7 +291,8 @@ def test_only_a_secret_from_elsewhere_is_overwritten(site, apply, name, provider
 
 
 def test_replace_enables_no_team(site, apply, name):
-    site.admin.call("POST", "/teams", {"name": name, "disabled": True})
+    apply(teams=[{"name": name, "disabled": False}])
+    site.edit(f"/teams/{name}", disabled=True)
     assert apply("--replace", teams=[{"name": name}])["changes"] == []
 
 
@@ -301,3 +301,25 @@ def test_an_apply_without_a_source_keeps_a_key_always_closed(site):
         key = site.admin.key(without_quorum=mode)
         site.admin.call("POST", "/apply", {"keys": [{"id": key["id"], "label": "renamed"}]})
         assert site.get(f"/keys/{key['id']}")["without_quorum"] == left
+
+
+def test_a_file_makes_a_temporary_increase_permanent(site, apply, name):
+    apply(budgets=[{"subject": f"tag:{name}", "limit": "100 requests"}])
+    path = f"/budgets/{site.budgets(f'tag:{name}')[0]['id']}"
+    site.admin.call("PUT", f"{path}/increase", {"amount": 50, "duration_ms": 3_600_000})
+    apply(budgets=[{"subject": f"tag:{name}", "limit": "150 requests"}])
+    assert (site.get(path)["limit"], site.get(path).get("increase")) == (150, None)
+
+
+def test_what_the_cluster_fills_in_is_no_drift(apply, name, provider):
+    model = {"name": name, "provider": name, "upstream_model": "gpt-4o"}
+    template = {"subject": f"end-user:{name}/*", "limit": "$1"}
+    same = {"providers": [{"name": name, "vendor": "openai", "base_url": provider.url}]}
+    apply(**same, models=[model], budgets=[template], organisations=[{"name": name, "bounds": ESTIMATE}])
+    applied = apply(
+        **same,
+        models=[model | {"output_limit_parameter": "max_tokens"}],
+        budgets=[template | {"end_users_max": 5}],
+        organisations=[{"name": name, "bounds": {}}],
+    )
+    assert (len(applied["changes"]), applied["drift"]) == (3, [])

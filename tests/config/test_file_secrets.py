@@ -146,3 +146,14 @@ def test_a_key_without_a_label_is_rotated_only_if_it_is_alone(site, apply, name)
     for secrets in ([first], [second], [second, third], [second, fourth]):
         put(*secrets)
     assert [site.chat(it) for it in (first, second, third, fourth)] == [401, 200, 200, 200]
+
+
+@pytest.mark.parametrize("has_label", [True, False])
+def test_a_key_that_has_moved_to_another_file_is_not_rotated(site, apply, name, has_label):
+    label, moved = {"label": name} if has_label else {}, mint()
+    entry = label | {"secret": site.secret(name, moved)}
+    apply(keys=[entry])
+    site.apply({"keys": [entry]}, name=f"{name}-other.toml")
+    apply(keys=[])
+    apply(keys=[label | {"secret": site.secret(f"{name}-new", mint())}])
+    assert site.chat(moved) == 200

@@ -101,7 +101,7 @@ def test_an_offboarded_user_and_a_moved_team_do_not_keep_the_node_from_starting(
     team = node.restart().get(f"/teams/{name}")
     assert (team["organisation"], team["description"]) == ("b", "edited") and not node.has("/users/ann")
     assert node.chat(node.admin.key()["secret"]) == 200
-    assert_reported(node, "user ann", f"team {name}")
+    assert_reported(node, "user ann was deleted in the cluster", f"team {name}")
 
 
 @EACH_WAY
@@ -153,6 +153,12 @@ def test_an_edit_that_was_applied_by_command_is_not_made_again(node, name, read_
     assert not node.has(f"/users/{name}") and [node.chat(old), node.chat(new)] == [401, 200]
 
 
+def test_an_older_copy_keeps_a_mode_that_a_newer_one_has_set(sites, provider):
+    node = sites(chat_route(provider)).start()
+    node.apply(node.objects | {"bounds": {"mode": "strict"}}, name=f"newer/{node.file.path.name}")
+    assert node.reload().get("/cluster/settings")["bounds"] == {"mode": "strict"}
+
+
 def test_an_edit_that_overwrites_the_console_is_logged(node, name):
     node.objects["teams"] = [{"name": name, "description": "file"}]
     node.reload().edit(f"/teams/{name}", description="console")
@@ -189,6 +195,13 @@ def test_a_reload_leaves_the_nodes_own_settings_alone(node):
     before = node.get("/log")
     node.objects["log"] = {"level": "debug"}
     assert node.reload().get("/log") == before
+    assert_reported(node, "[log] needs a restart")
+
+
+def test_an_empty_secret_is_named(node, name):
+    node.objects["keys"] = [{"label": name, "secret": node.secret(name, "\n")}]
+    assert_reported(node.reload(REJECTED), "is empty")
+    assert "is empty" in node.run("apply", node.file.path).stderr
 
 
 @pytest.mark.parametrize("damage", [None, pytest.param('{"cut', marks=pytest.mark.campaign)])
@@ -247,6 +260,7 @@ def test_a_watched_file_is_applied_when_it_or_a_secret_changes(sites, provider):
 
     node.save(toml(watched) + 'teams = [{name = "a", organisation = "missing"}]\n')
     eventually(lambda: metric(node, "quorate_apply_failed") == 1 and node.logged("line 4"), 60, "the failure")
+    assert "the file of [apply] is not applied" in node.doctor()
     node.save(watched | {"teams": [{"name": "a"}]})
     eventually(lambda: node.has("/teams/a") and metric(node, "quorate_apply_failed") == 0, 60, "the corrected file")
 

@@ -68,14 +68,13 @@ def test_the_admin_api_and_the_cli_name_finalize_and_afterwards_the_setting_is_s
         assert admin.get("/models/dear")["price"].items() >= PRICE.items()
 
 
-def test_a_configuration_file_with_a_new_setting_is_rejected_with_the_object_and_finalize(node):
+def test_a_new_setting_in_the_nodes_file_is_reported_with_its_line_and_finalize(node):
     node.objects = IN_FILE
-    process = node.start()
-    try:
-        assert process.popen.wait(120) == 78, process.tail()
-    finally:
-        process.kill()
-    assert "provider in-file" in process.tail() and "quorate upgrade finalize" in process.tail()
+    with running(node) as admin:
+        (report,) = eventually(lambda: admin.get("/file-differences")["nodes"])
+        cause, missing = report["differences"]
+        assert "line " in cause and "quorate upgrade finalize" in cause and "provider in-file" in missing
+        assert admin.items("/providers") == []
 
 
 def test_a_known_model_written_as_for_level_2_is_accepted_before_finalize(node):

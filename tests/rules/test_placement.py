@@ -121,9 +121,7 @@ def test_declarations_of_a_nodes_file_survive_a_restore_and_end_with_their_servi
     with running(file) as node:
         node.shown("snapshot", "save", tmp_path / "backup")
         node.admin.call("DELETE", "/mcp-servers/wiki")
-    file.before = file.before.replace(', region = "us"', "")
-    with running(file) as node:
-        assert declared(node.admin.get("/mcp-servers/wiki")) == {}
+        assert declared(node.admin.call("POST", "/mcp-servers", {"name": "wiki", "url": server.url})) == {}
     place = ("--data-dir", copy.data, "--name", "new", "--peer-address", copy.peer)
     assert run("snapshot", "restore", tmp_path / "backup", *place).returncode == 0
     (copy.data / "admin-token").write_text(node.token)
@@ -289,7 +287,7 @@ def test_finalize_needs_declarations_or_consent_for_the_keys_that_it_would_refus
     file = NodeFile(tmp_path, found=True)
     file.env, file.before = {**os.environ, "QUORATE_LEVELS": "1-4"}, FILE.replace("URL", server.url)
     ended = file.refused()
-    assert ended.returncode == 78 and "guardrails[0]: the cluster is at level 4, but this change needs format level 5" in ended.stderr
+    assert ended.returncode == 78 and "guardrails[1]: the cluster is at level 4, but this change needs format level 5" in ended.stderr
     file.env, file.before = None, ""
     declare, finalize = ("mcp", "set", "wiki", "--region", "eu"), ("upgrade", "finalize", "-m", "all nodes upgraded")
     with running(file) as node:

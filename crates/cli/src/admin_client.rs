@@ -409,6 +409,11 @@ pub(crate) fn decode<T: DeserializeOwned>(response: &Value) -> Result<T, CliErro
     T::deserialize(response).map_err(CliError::Undecodable)
 }
 
+/// Returns the secret that a response shows once.
+pub(crate) fn exposed(secret: Option<&Secret<String>>) -> &str {
+    secret.map_or("", |it| it.expose())
+}
+
 /// Escapes a text for a query string.
 pub(crate) fn escaped(text: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:/@*".contains(&byte);

@@ -16,6 +16,7 @@ mod support;
 use admin_client::Client;
 use arguments::{Arguments, Command, RemoteCommand};
 use clap::{CommandFactory, FromArgMatches};
+use commands::api_key::{KeyVerb, mint};
 use error::CliError;
 use output::Output;
 use std::process::ExitCode;
@@ -51,6 +52,8 @@ fn run(arguments: Arguments) -> Result<(), CliError> {
         Command::Dev(dev) => on_one_thread(dev.run()),
         Command::Doctor(doctor) => on_one_thread(doctor.run(connection, &output)),
         Command::Debug(debug) => on_one_thread(debug.run(connection)),
+        // The token's file may not exist before the cluster does.
+        Command::Remote(command) if matches!(*command, RemoteCommand::Key(KeyVerb::Mint)) => mint(&output),
         Command::Remote(command) => on_one_thread(run_remote(*command, &Client::new(connection)?, &output)),
     }
 }

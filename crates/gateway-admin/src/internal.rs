@@ -3,7 +3,8 @@
 pub use crate::audit_log::AuditEntry;
 pub use crate::changes_by_node::ObjectsFile;
 pub use crate::configuration::node_file::{
-    FILE_DIFFERENCES_REQUEST, FileError, NodeFile, create_missing, own_differences, source_of,
+    FILE_DIFFERENCES_REQUEST, FileError, NodeFile, create_missing, own_differences, report_objects_file,
+    source_of,
 };
 pub use crate::configuration::plan::FileDigests;
 pub use crate::configuration::responses::{

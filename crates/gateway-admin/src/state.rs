@@ -47,6 +47,7 @@ pub struct Admin {
     pub(crate) login_limit: LoginLimit,
     pub(crate) client_url: OnceLock<ClientUrl>,
     pub(crate) file_comparison: Mutex<Option<FileComparison>>,
+    pub(crate) objects_file_failure: Mutex<Option<String>>,
 }
 
 /// A node's identity provider and encryption keys.
@@ -105,6 +106,7 @@ impl Admin {
             login_limit: LoginLimit::default(),
             client_url: OnceLock::new(),
             file_comparison: Mutex::default(),
+            objects_file_failure: Mutex::default(),
         }
     }
 

@@ -141,13 +141,13 @@ fn attach(
     Ok(spec)
 }
 
-/// Removes what [`prepare`] has set for its vendor from a rendered model, unless the operator has `written` it too.
+/// Removes what [`prepare`] has set for its vendor from a rendered model, unless the operator has written it too.
 /// Another vendor might ignore that output limit.
-pub fn remove_vendor_settings(catalog: &Catalog, model: &mut Value, written: &Value) {
+pub fn remove_vendor_settings(catalog: &Catalog, model: &mut Value, was_written: impl Fn(&str) -> bool) {
     const FIELD: &str = "output_limit_parameter";
     let provider = model["provider"].as_str().and_then(|name| catalog.provider(name));
     let is_implied = provider.is_some_and(|it| Seller::of(&it.spec).wants_max_completion_tokens());
-    if is_implied && model[FIELD] == "max_completion_tokens" && written.get(FIELD).is_none() {
+    if is_implied && model[FIELD] == "max_completion_tokens" && !was_written(FIELD) {
         crate::json::remove(model, FIELD);
     }
 }

@@ -468,7 +468,7 @@ async fn set(client: &Client, key: &KeyName, flags: &KeyFields) -> Result<Value,
     client.put(&format!("{path}?expected_revision={revision}"), &key).await
 }
 
-fn mint(output: &Output) -> Result<(), CliError> {
+pub(crate) fn mint(output: &Output) -> Result<(), CliError> {
     let text = quorate_node::mint_key().map_err(|error| CliError::Io {
         what: "generate a key".to_owned(),
         cause: std::io::Error::other(error.to_string()),

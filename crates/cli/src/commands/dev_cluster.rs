@@ -4,7 +4,7 @@ mod cluster_directory;
 mod fake_provider_models;
 mod node_process;
 
-use crate::admin_client::{Client, decode};
+use crate::admin_client::{Client, decode, exposed};
 use crate::error::CliError;
 use crate::output::{example_request, tell};
 use clap::Args;
@@ -106,7 +106,7 @@ impl Dev {
             if !dir.has_started(id) {
                 all_ready(members).await?;
                 let made = members[0].client(Some(token.clone()))?.post("/tokens", &json!({})).await?;
-                dir.write_join_token(&decode::<JoinToken>(&made)?.token.unwrap_or_default())?;
+                dir.write_join_token(exposed(decode::<JoinToken>(&made)?.token.as_ref()))?;
             }
             members.push(NodeProcess::start(dir, id)?);
         }
@@ -203,7 +203,7 @@ async fn found(dir: &ClusterDirectory, first: &mut NodeProcess) -> Result<String
         response = client.post("/cluster/init", &json!({})).await;
     }
     match response {
-        Ok(done) => dir.save_token(&decode::<Founded>(&done)?.admin_token),
+        Ok(done) => dir.save_token(exposed(decode::<Founded>(&done)?.admin_token.as_ref())),
         Err(CliError::Refused { code, .. }) if code == "already_initialised" => dir.saved_token(),
         Err(error) => Err(error),
     }

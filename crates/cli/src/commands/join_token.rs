@@ -1,6 +1,6 @@
 //! `quorate token`: manages the join tokens of new nodes.
 
-use crate::admin_client::{Client, decode};
+use crate::admin_client::{Client, decode, exposed};
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::support::key_labels::with_labels;
@@ -48,7 +48,7 @@ impl TokenVerb {
         match self {
             Self::Create { ttl, uses } => {
                 let made = client.post("/tokens", &json!({ "ttl_ms": ttl, "uses": uses })).await?;
-                output.sentence(&decode::<JoinToken>(&made)?.token.unwrap_or_default(), &made);
+                output.sentence(exposed(decode::<JoinToken>(&made)?.token.as_ref()), &made);
                 tell("this is the only time the token is shown; keep it in a file that nobody else can read");
                 tell("next: quorate serve --config FILE --join-token-file FILE, on each new node");
             }

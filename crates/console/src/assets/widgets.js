@@ -9,7 +9,7 @@ import { go, here, href, refined } from "./location.js";
 /** @import { Child } from "./dom.js" */
 /**
  * @template Row
- * @typedef {[heading: string, cell: (row: Row) => Child, style?: "right" | "wide" | "wrap"]} Column
+ * @typedef {[heading: string, cell: (row: Row) => Child, style?: "right" | "wide" | "wrap" | "fold"]} Column
  */
 /**
  * @typedef {object} Field

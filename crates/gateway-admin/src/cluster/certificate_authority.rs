@@ -93,7 +93,7 @@ fn roots(authority: &Authority) -> Vec<responses::Root> {
     let describe = |root: &Root| responses::Root {
         id: root.id().to_string(),
         since: json_response::time(root.since),
-        until: json_response::time(root.until),
+        until: Some(json_response::time(root.until)),
         signs: root.id() == signer,
     };
     authority.trusted().map(describe).collect()

@@ -39,7 +39,7 @@ pub(crate) async fn init(
         cluster: initialised.cluster.get(),
         cluster_id: format!("{:016x}", initialised.cluster.get()),
         node: initialised.node.get(),
-        admin_token: initialised.admin_token.expose().clone(),
+        admin_token: Some(initialised.admin_token),
     };
     Ok((StatusCode::CREATED, Json(founded)))
 }

@@ -13,7 +13,7 @@ use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
-use quorate_domain::Span;
+use quorate_domain::{Secret, Span};
 use quorate_membership::{Command, Rejection, Token, TokenId};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -59,7 +59,7 @@ pub(crate) async fn create(
     admin.wait_until_applied().await?;
     let stored = replica.membership().read().tokens().iter().find(|(id, _)| *id == token.id).map(describe);
     let stored = stored.unwrap_or_else(|| JoinToken { id: token.id.to_string(), ..JoinToken::default() });
-    Ok((StatusCode::CREATED, Json(JoinToken { token: Some(token.expose()), ..stored })))
+    Ok((StatusCode::CREATED, Json(JoinToken { token: Some(Secret::new(token.expose())), ..stored })))
 }
 
 /// Lists the tokens without their secrets.

@@ -5,6 +5,9 @@ use quorate_catalog::Catalog;
 use quorate_catalog::internal::{Declaration, FieldDigests};
 use serde_json::Value;
 
+/// The fields that give a key its secret.
+pub(super) const KEY_SECRETS: [&str; 2] = ["/secret", "/sha256"];
+
 /// Returns whether a field of this name may hold a secret.
 pub(super) fn is_secret(name: &str) -> bool {
     ["credential", "headers", "secret", "sha256", "url", "password", "client_secret"].contains(&name)
@@ -37,11 +40,15 @@ pub(super) fn declaration<'a>(catalog: &'a Catalog, object: &str, source: &str) 
 ///
 /// A node thus does not repeat an edit that `quorate apply` has made, which would undo later changes.
 pub(super) fn with_applied_edits(
+    kind: &str,
     mut last: FieldDigests,
     declared: &FieldDigests,
     current: &FieldDigests,
 ) -> FieldDigests {
-    for (pointer, digest) in current {
+    // A rotation is never repeated, and must not be missed because two bytes are equal.
+    for (pointer, digest) in
+        current.iter().filter(|(it, _)| kind != "key" || !KEY_SECRETS.contains(&it.as_str()))
+    {
         let is_declared = |digest: u64| declared.get(pointer) == Some(&shortened(pointer, digest));
         // The whole digest of a secret is better evidence than a byte that matches both versions.
         let is_doubtful =
@@ -67,7 +74,10 @@ mod tests {
             (0x101, 1, 0x201, 0x101),
             (1, 1, 0x101, 0x101),
         ] {
-            assert_eq!(with_applied_edits(one(last), &one(declared), &one(current)), one(expected));
+            assert_eq!(
+                with_applied_edits("provider", one(last), &one(declared), &one(current)),
+                one(expected)
+            );
         }
     }
 }

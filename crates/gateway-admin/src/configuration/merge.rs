@@ -127,6 +127,7 @@ impl Versions<'_> {
         }
         // A team's receiver gets its stored secrets for no other destination, so those of the file are written again.
         let is_redirected = self.kind == "receiver"
+            && !stored["team"].is_null()
             && ["/url", "/smtp/host", "/smtp/port", "/smtp/security"].iter().any(|it| !self.is_unedited(it));
         for (pointer, value) in leaves(self.entry) {
             let is_on = is_empty_table(value) && is_switch(stored, &pointer, read);
@@ -144,17 +145,9 @@ impl Versions<'_> {
         merged
     }
 
-    /// Removes a dropped field, and a feature that it has turned on, unless another file sets that too.
+    /// Removes a dropped field, and a feature that it has turned on.
     fn reset<T: PartialEq>(&self, merged: &mut Value, stored: &Value, pointer: &str, read: Reader<'_, T>) {
-        if self.others.iter().any(|file| self.is_as_left_by(file, stored, pointer) == Some(true)) {
-            return;
-        }
-        let is_shared = |table: &str| {
-            let mut fields = self.others.iter().flat_map(|file| file.fields.keys());
-            fields.any(|it| it == table || tables_around(it).any(|outer| outer == table))
-        };
-        let is_unused = |table: &&str| self.entry.pointer(table).is_none() && !is_shared(table);
-        let tables: Vec<_> = tables_around(pointer).filter(is_unused).collect();
+        let tables: Vec<_> = tables_around(pointer).filter(|it| self.entry.pointer(it).is_none()).collect();
         fields::remove(merged, tables.iter().find(|it| is_switch(stored, it, read)).unwrap_or(&pointer));
         for table in tables.iter().rev() {
             if merged.pointer(table).is_some_and(is_empty_table) {
@@ -173,7 +166,8 @@ impl Versions<'_> {
         for pointer in protected_fields(self.kind) {
             // `disabled_by` goes with `disabled`.
             let leader = pointer.trim_end_matches("_by");
-            let is_own = covers(self.entry, leader) || self.last.is_some_and(|it| it.contains_key(leader));
+            let is_own = covers(self.entry, leader)
+                || self.own.and_then(|file| self.is_as_left_by(file, stored, leader)) == Some(true);
             let is_protected = |value: &&Value| match (leader, self.kind) {
                 _ if value.is_null() => false,
                 ("/disabled", _) => **value != false,
@@ -188,7 +182,8 @@ impl Versions<'_> {
         merged
     }
 
-    /// Returns the fields to which another writer has given a value that the file now replaces or resets.
+    /// Returns the fields to which another writer has given a value that the file now replaces or resets. That
+    /// includes a dropped field which another file sets too.
     ///
     /// A masked secret never equals the file's, so the caller must check that it changes.
     fn overwritten<T: PartialEq>(&self, stored: &Value, merged: &Value, read: Reader<'_, T>) -> Vec<String> {
@@ -210,9 +205,15 @@ impl Versions<'_> {
             }
             true => true,
             false if last.contains_key(pointer) => {
-                self.own.and_then(|file| self.is_as_left_by(file, stored, pointer)) == Some(false)
+                let is_shared = self.others.iter().any(|file| file.fields.contains_key(pointer));
+                (is_shared && !self.current.contains_key(pointer))
+                    || self.own.and_then(|file| self.is_as_left_by(file, stored, pointer)) == Some(false)
             }
-            false => differs(pointer, None),
+            // A table that the file has emptied is no new field.
+            false => {
+                differs(pointer, None)
+                    && !last.keys().any(|it| tables_around(it).any(|table| table == pointer))
+            }
         };
         all.iter()
             .filter(|it| differs(it, merged.pointer(it)) && is_foreign(it))

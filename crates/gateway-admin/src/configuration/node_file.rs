@@ -1,6 +1,7 @@
 //! Applies the edits of a node's own file, and reports how that file differs from the cluster
 //! (docs/apply.md#edit-a-nodes-file).
 
+use super::digests::KEY_SECRETS;
 use super::document::Entries;
 use super::key_entry::ResolvedKey;
 use super::merge::Strategy;
@@ -21,6 +22,7 @@ use futures_util::future::{BoxFuture, join_all};
 use quorate_catalog::{Catalog, Change};
 use quorate_domain::Amount;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -101,27 +103,31 @@ impl NodeFile {
                 tracing::warn!(warning, "an edit of the configuration file needs attention");
             }
             // An entry that returns may come from an older or a half-written copy, so it never counts as new.
+            // A key that has left the file loses only its secret's digest.
+            for (_, fields) in seen.iter_mut().filter(|(object, _)| object.starts_with("key ")) {
+                fields.retain(|pointer, _| !KEY_SECRETS.contains(&pointer.as_str()));
+            }
             seen.extend(plan.digests);
             Ok(seen)
         })
     }
 
-    /// Makes this the file whose differences the node reports, after the `failure` to apply its latest version.
-    pub fn report_to(&self, admin: &Admin, seen: FileDigests, failure: Option<String>) {
+    /// Makes this the file whose differences the node reports, after its `notes` on the latest version.
+    pub fn report_to(&self, admin: &Admin, seen: FileDigests, notes: Vec<String>) {
         let (file, source) = (self.path.display().to_string(), source_of(&self.path));
-        let (entries, own_source) = (Arc::clone(&self.entries), source.clone());
-        let is_empty = seen.is_empty() && failure.is_none();
+        let (entries, is_empty) = (Arc::clone(&self.entries), seen.is_empty() && notes.is_empty());
         let planner: Planner = Arc::new(move |plan, replica| {
-            Writer { source: own_source.clone(), ..Writer::default() }.plan(plan, replica, &entries);
+            Writer { source: source.clone(), ..Writer::default() }.plan(plan, replica, &entries);
             // Another node's file of the same name may have more objects.
             plan.dropped.retain(|object, _| seen.contains_key(object));
         });
         *admin.file_comparison.lock() = Some(Arc::new(move |admin| {
-            let (planner, file, source, failure) =
-                (Arc::clone(&planner), file.clone(), source.clone(), failure.clone());
+            let (planner, file, notes) = (Arc::clone(&planner), file.clone(), notes.clone());
             Box::pin(async move {
                 let plan = if is_empty { Plan::default() } else { write::plan(admin, &planner).await? };
-                Ok((file, failure.into_iter().chain(describe(&plan, &source)).collect()))
+                let mut found = describe(&plan);
+                found.retain(|it| !notes.iter().any(|note| note.ends_with(it)));
+                Ok((file, [notes, found].concat()))
             })
         }));
     }
@@ -167,29 +173,27 @@ async fn commit(admin: &Admin, planner: &Planner) -> Result<Plan, FileError> {
 }
 
 /// Returns a sentence for each difference. It names fields but no values, because it goes into the log.
-fn describe(plan: &Plan, source: &str) -> Vec<String> {
+fn describe(plan: &Plan) -> Vec<String> {
+    let deleted: BTreeSet<_> =
+        plan.drift.iter().filter(|it| it.kind == DriftKind::Deleted).map(|it| &it.object).collect();
     let changes =
         plan.changes().map(AppliedChange::from).map(|AppliedChange { action, object, after, .. }| {
             let names = after.as_object().into_iter().flat_map(|it| it.keys()).map(String::as_str);
             let fields: Vec<_> = names.filter(|name| *name != "completion").collect();
             match action.as_str() {
+                "create" if deleted.contains(&object) => {
+                    format!("{object} was deleted in the cluster, so remove it from the file: an apply would bring it back")
+                }
                 "create" => format!("{object} is in the file, but not in the cluster"),
                 "rotate" => format!("{object} has a new secret in the file, but the old one still works"),
                 "update" if !fields.is_empty() => format!("{object} differs in {}", fields.join(", ")),
                 _ => format!("the file would {action} {object}"),
             }
         });
-    let has_moved = |object: &str| {
-        plan.base
-            .declarations()
-            .get(object)
-            .into_iter()
-            .flatten()
-            .any(|it| it.is_listed && it.source != source)
-    };
-    let dropped = plan.dropped.iter().filter(|(object, _)| !has_moved(object));
-    let dropped =
-        dropped.map(|(_, shown)| format!("{shown} is no longer in the file, but still in the cluster"));
+    let dropped = plan.dropped.values().map(|shown| match shown.strip_prefix("key ") {
+        Some(id) => format!("{shown} is no longer in the file, but works until `quorate key revoke {id}`"),
+        None => format!("{shown} is no longer in the file, but still in the cluster"),
+    });
     let problems = plan.problems.iter().map(ToString::to_string);
     let mut all: Vec<_> =
         problems.chain(changes).chain(dropped).chain(plan.warnings.iter().cloned()).collect();
@@ -200,10 +204,17 @@ fn describe(plan: &Plan, source: &str) -> Vec<String> {
     all
 }
 
+/// Sets the reason why this node cannot apply the file of `[apply]`, which it reports among its differences.
+pub fn report_objects_file(admin: &Admin, failure: Option<String>) {
+    *admin.objects_file_failure.lock() = failure;
+}
+
 /// Compares this node's file with its replica. Returns `None` if it cannot, or has no file.
 pub async fn own_differences(admin: &Admin) -> Option<NodeDifferences> {
     let compare = admin.file_comparison.lock().clone()?;
-    let (file, differences) = compare(admin).await.ok()?;
+    let (file, mut differences) = compare(admin).await.ok()?;
+    let failure = admin.objects_file_failure.lock().clone();
+    differences.extend(failure.map(|it| format!("the file of [apply] is not applied: {it}")));
     Some(NodeDifferences { node: admin.replica().ok()?.node().get(), file, differences })
 }
 

@@ -48,7 +48,12 @@ impl BudgetPlan {
         let old_max = old.as_ref().and_then(|old| Some(old.end_users?.most));
         // The same limit must not end a temporary increase. Another one does, which its description shows.
         let keeps_limit = old.as_ref().is_some_and(|old| base_spec(ledger, old).limit == new.spec.limit);
-        let shown = |old: &BudgetReport| match keeps_limit || old.spec.limit == new.spec.limit {
+        let is_made_permanent =
+            old.as_ref().is_some_and(|old| !keeps_limit && old.spec.limit == new.spec.limit);
+        if let Some(old) = old.as_ref().filter(|_| is_made_permanent) {
+            self.end_increase(ledger, old);
+        }
+        let shown = |old: &BudgetReport| match keeps_limit || is_made_permanent {
             true => base_spec(ledger, old),
             false => old.spec.clone(),
         };
@@ -71,6 +76,14 @@ impl BudgetPlan {
         let spent = if takes_spend { spent_usd } else { Amount::ZERO };
         self.writes.extend(difference(name, before, after).map(|described| (new, spent, described)));
         Ok(kept)
+    }
+
+    /// Writes the limit without its increase. The ledger would keep an increase that adds up to the new limit.
+    fn end_increase(&mut self, ledger: &Ledger, old: &BudgetReport) {
+        let base = base_spec(ledger, old);
+        let described =
+            difference(audit_name(&base), settings_json(&old.spec, None), settings_json(&base, None));
+        self.writes.extend(described.map(|described| (base.into(), Amount::ZERO, described)));
     }
 
     /// Removes the budgets of these subjects that the document does not have. The flag says whether it has any of a subject.

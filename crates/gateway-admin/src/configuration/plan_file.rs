@@ -1,6 +1,6 @@
 //! Merges each entry of a file with its stored object, adds the result to a plan, and notes what the file has set.
 
-use super::digests::{declaration, digests, is_secret, stored_digest, with_applied_edits};
+use super::digests::{KEY_SECRETS, declaration, digests, is_secret, stored_digest, with_applied_edits};
 use super::document::Entries;
 use super::entries::{self, budget_name, find_budget};
 use super::fields;
@@ -111,7 +111,7 @@ impl FilePlanner<'_> {
         let catalog = &self.plan.base;
         let (current, own) = (digests(catalog, entry), declaration(catalog, object, source));
         let last = self.last.get(object).cloned().map(|last| match own {
-            Some(own) => with_applied_edits(last, &own.fields, &current),
+            Some(own) => with_applied_edits(kind, last, &own.fields, &current),
             None => last,
         });
         let all = catalog.declarations().get(object).into_iter().flatten();
@@ -121,7 +121,10 @@ impl FilePlanner<'_> {
         let merged = versions.merge(*strategy, read).map_err(|error| Problem::new(path, error));
         if matches!(merged, Ok(Some(_))) || (*strategy == Strategy::Edits && own.is_none()) {
             let fields = remembered(kind, source, current.clone());
-            let is_written = |pointer: &&String| !(strategy.follows_edits() && versions.is_unedited(pointer));
+            let is_written = |pointer: &&String| {
+                let is_equal = stored.is_some_and(|it| it.pointer(pointer) == entry.pointer(pointer));
+                is_equal || !(strategy.follows_edits() && versions.is_unedited(pointer))
+            };
             let written = fields.keys().filter(is_written).cloned().collect();
             let mut stored = own.map(|it| it.stored.clone()).unwrap_or_default();
             stored.retain(|pointer, _| fields.contains_key(pointer));
@@ -159,11 +162,14 @@ impl FilePlanner<'_> {
             if allows_repeats && last_paths[&name] != path {
                 continue;
             }
-            let mut stored = (kind.entry)(&self.plan.base, &name);
+            let (mut stored, object) =
+                ((kind.entry)(&self.plan.base, &name), &format!("{} {name}", kind.name));
             if let Some(model) = stored.as_mut().filter(|_| kind.name == "model") {
-                quorate_prices::internal::remove_vendor_settings(&self.plan.base, model, entry);
+                let was_written = |field: &str| {
+                    self.last.get(object).is_some_and(|it| it.contains_key(&format!("/{field}")))
+                };
+                quorate_prices::internal::remove_vendor_settings(&self.plan.base, model, was_written);
             }
-            let object = &format!("{} {name}", kind.name);
             let located = Located { path: &path, object, shown: object, entry };
             if let Some((change, extra)) = self.merge(located, stored.as_ref(), &kind.read) {
                 self.plan.extra.options.extend(extra.options);
@@ -177,7 +183,9 @@ impl FilePlanner<'_> {
     fn add_cluster(&mut self, entry: &Value) {
         const OBJECT: &str = "cluster";
         let first_field = entry.as_object().and_then(|it| it.keys().next());
-        if first_field.is_none() && self.last.get(OBJECT).is_none_or(FieldDigests::is_empty) {
+        // A node drops only what its own copy has set.
+        let last = if self.writer.strategy.follows_edits() { &self.writer.seen } else { &self.last };
+        if first_field.is_none() && last.get(OBJECT).is_none_or(FieldDigests::is_empty) {
             return;
         }
         let located = Located {
@@ -215,7 +223,8 @@ impl FilePlanner<'_> {
             }
         }
         let all = keys.iter().map(|(_, _, entry, key, digests)| (*entry, key, digests));
-        let predecessors = Predecessors::new(&self.plan.trial, &self.last, all);
+        let replaceable = self.last.iter().filter(|(object, fields)| self.is_replaceable(object, fields));
+        let predecessors = Predecessors::new(&self.plan.trial, replaceable, all);
         for (path, written, entry, key, digests) in &keys {
             let old = predecessors.of(&self.plan.trial, (entry, key, digests));
             let Some(old) = self.plan.accept(old.map_err(|cause| Problem::of_field(path, cause))) else {
@@ -231,6 +240,18 @@ impl FilePlanner<'_> {
                 self.add_budget(path, &budget, self.plan.has_key(id));
             }
         }
+    }
+
+    /// Returns whether a new secret may be meant for a key that the file has listed at some time.
+    fn is_replaceable(&self, object: &str, fields: &FieldDigests) -> bool {
+        let listing =
+            self.plan.base.declarations().get(object).into_iter().flatten().filter(|it| it.is_listed);
+        let (own, others): (Vec<_>, Vec<_>) = listing.partition(|it| it.source == self.writer.source);
+        let was_listed = match self.writer.seen.get(object) {
+            Some(seen) => KEY_SECRETS.iter().any(|it| seen.contains_key(*it)),
+            None => !own.is_empty(),
+        };
+        was_listed || (fields.contains_key("/label") && others.is_empty())
     }
 
     /// Returns the id of the entry's key.
@@ -280,11 +301,16 @@ impl FilePlanner<'_> {
         };
         let (object, replica) = (&budget_name(&spec), self.replica);
         let ledger = replica.ledger().read();
-        let stored = find_budget(&ledger, object).filter(|it| it.made_from.is_none()).map(|report| {
-            let mut stored = entries::budget(&ledger, &report);
-            stored["subject"] = entry["subject"].clone();
-            stored
-        });
+        // The default of `end_users_max` is stored, but no writer has chosen it.
+        let default_max = BudgetDefinition::from(spec.clone()).for_new_budget(self.plan.level).end_users_max;
+        let render = |spec: &BudgetSpec, max: Option<u32>| {
+            let mut rendered = entries::budget_entry(spec, max.filter(|it| Some(*it) != default_max));
+            rendered["subject"] = entry["subject"].clone();
+            rendered
+        };
+        let stored = find_budget(&ledger, object).filter(|it| it.made_from.is_none());
+        let stored =
+            stored.map(|it| render(&entries::base_spec(&ledger, &it), it.end_users.map(|it| it.most)));
         let located = Located { path, object, shown: &audit_name(&spec), entry };
         let Some((spec, end_users_max)) =
             self.merge(located, stored.as_ref(), &read_budget).filter(|_| is_wanted)
@@ -301,9 +327,7 @@ impl FilePlanner<'_> {
         {
             budget = budget.for_new_budget(self.plan.level);
         }
-        let mut planned = entries::budget_entry(&budget.spec, budget.end_users_max);
-        planned["subject"] = entry["subject"].clone();
-        self.budgets.insert(object.clone(), planned);
+        self.budgets.insert(object.clone(), render(&budget.spec, budget.end_users_max));
         self.plan.add_budget(path, &ledger, budget, spent.unwrap_or_default());
     }
 

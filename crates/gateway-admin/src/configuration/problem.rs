@@ -33,7 +33,11 @@ impl Problem {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}", self.path, if self.names_field { "." } else { ": " })?;
-        if let AdminError::Body(message) = &self.error { f.write_str(message) } else { self.error.fmt(f) }
+        if let AdminError::Body(message) = &self.error {
+            return f.write_str(message);
+        }
+        let is_too_new = matches!(self.error, AdminError::Level { .. });
+        write!(f, "{}{}", self.error, if is_too_new { "; see `quorate upgrade finalize`" } else { "" })
     }
 }
 

@@ -2,7 +2,6 @@
 
 use super::entries::declarable_keys;
 use super::key_entry::{KeyEntry, ResolvedKey};
-use super::plan::FileDigests;
 use quorate_catalog::internal::FieldDigests;
 use quorate_catalog::{ApiKey, Catalog};
 use quorate_domain::KeyId;
@@ -27,7 +26,7 @@ pub(super) struct Predecessors {
 impl Predecessors {
     pub(super) fn new<'a>(
         catalog: &Catalog,
-        last: &FileDigests,
+        last: impl Iterator<Item = (&'a String, &'a FieldDigests)>,
         entries: impl Iterator<Item = (&'a KeyEntry, &'a ResolvedKey, &'a FieldDigests)>,
     ) -> Self {
         let (mut named, mut n_claims, mut n_entries) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());

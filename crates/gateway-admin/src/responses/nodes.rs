@@ -1,5 +1,7 @@
 //! The responses about nodes: their records, the plans that change them, their tokens and their certificates.
 
+use quorate_domain::Secret;
+
 responses!(
     pub struct Node {
         pub id: u64,
@@ -123,7 +125,8 @@ responses!(
         /// The `cluster` in hexadecimal.
         pub cluster_id: String,
         pub node: u64,
-        pub admin_token: String,
+        #[schemars(with = "String")]
+        pub admin_token: Option<Secret<String>>,
     }
 
     pub struct Joined {
@@ -147,7 +150,7 @@ responses!(
         /// The secret. Only the response that creates the token has it.
         #[serde(skip_serializing_if = "Option::is_none")]
         #[schemars(with = "String")]
-        pub token: Option<String>,
+        pub token: Option<Secret<String>>,
     }
 
     pub struct Authority {
@@ -159,7 +162,8 @@ responses!(
     pub struct Root {
         pub id: String,
         pub since: String,
-        pub until: String,
+        #[schemars(with = "String")]
+        pub until: Option<String>,
         pub signs: bool,
     }
 

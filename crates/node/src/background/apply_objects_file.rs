@@ -7,7 +7,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_domain::{LogTime, Secret, Span};
 use quorate_gateway::admin::Admin;
-use quorate_gateway::admin::internal::{ObjectsFile, source_of};
+use quorate_gateway::admin::internal::{ObjectsFile, report_objects_file, source_of};
 use quorate_gateway::replica::Replica;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -45,6 +45,7 @@ pub(crate) async fn run(
             Ok(())
         };
         failed.set(result.is_err().into());
+        report_objects_file(&admin, result.clone().err());
         if let Err(error) = &result {
             if logged.as_ref() != Some(error) {
                 tracing::error!(error, file = %settings.file.display(), "cannot apply the objects file");

@@ -22,6 +22,8 @@ pub(crate) struct OwnFile {
     pub(crate) options: InitialOptions,
     /// The objects of a node that has no file.
     pub(crate) fallback: InitialState,
+    /// A note for each table of the node's own settings that was edited since its start.
+    pub(crate) pending: Vec<String>,
 }
 
 impl OwnFile {
@@ -57,7 +59,10 @@ impl OwnFile {
     async fn reload(&mut self) -> Result<()> {
         let Some(path) = self.options.file.as_ref().map(|it| it.path().to_owned()) else { return Ok(()) };
         let read = tokio::task::spawn_blocking(move || ConfigFile::read(&path)?.settings_to_serve());
-        self.options.file = read.await??.1.file;
+        let (_, later) = read.await??;
+        let changed = self.options.changed_tables(&later).into_iter();
+        self.pending = changed.map(|table| format!("the edit of [{table}] needs a restart")).collect();
+        self.options.file = later.file;
         self.apply().await
     }
 
@@ -90,13 +95,13 @@ impl OwnFile {
         let failure = result.err().map(|error| format!("{error:#}").replace("\n  -", ""));
         if let Some(file) = &self.options.file {
             let seen = seen_objects::read(&self.data_dir, self.cluster).unwrap_or_default();
-            file.report_to(&self.admin, seen, failure.clone());
+            file.report_to(&self.admin, seen, failure.iter().chain(&self.pending).cloned().collect());
         }
         let differences = own_differences(&self.admin).await.into_iter().flat_map(|it| it.differences);
         for difference in differences.filter(|it| Some(it) != failure.as_ref()) {
             tracing::warn!(
                 difference,
-                next = "correct the file, or run `quorate apply` with it",
+                next = "correct the file and reload, or see what `quorate apply --dry-run` would change",
                 "the configuration file differs from the cluster"
             );
         }

@@ -32,6 +32,10 @@ impl InitialState {
             if !key.secret.is_empty() {
                 let secret =
                     problems.take(&format!("keys[{at}].secret"), secret_reference::resolve(&key.secret))?;
+                if secret.expose().trim().is_empty() {
+                    problems.add(&format!("keys[{at}].secret"), secret_reference::EMPTY);
+                    return None;
+                }
                 key.secret.clone_from(secret.expose());
             }
             Some((at, key))

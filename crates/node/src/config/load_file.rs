@@ -6,6 +6,7 @@ use crate::config::{expand_route_patterns, secret_reference};
 use crate::{Config, ConfigError, FirstStart, Settings};
 use quorate_catalog::internal::{ListedOptions, Options, option_names};
 use quorate_consensus::Identity;
+use quorate_domain::Secret;
 use quorate_gateway::admin::AdminError;
 use quorate_gateway::admin::internal::NodeFile;
 use quorate_input::{Document, Problem, find_problems, normalize};
@@ -196,21 +197,28 @@ impl ConfigFile {
     /// checks them against that cluster when it runs. This method is unstable.
     ///
     /// # Errors
-    /// Every problem in the file. A missing object is one only if the node is about to found a cluster.
+    /// Every problem in the file. A missing object is one only if the node may yet found a cluster.
     #[doc(hidden)]
     pub fn settings_to_serve(&self) -> Result<(Settings, InitialOptions), ConfigError> {
         self.settings_and_options().or_else(|error| {
             let has_cluster = |(settings, _): &(Settings, _)| {
                 let identity = Identity::load(&settings.data_dir).ok().flatten();
-                settings.cluster.first_start != FirstStart::Found
+                matches!(settings.cluster.first_start, FirstStart::Join(_))
                     || identity.is_some_and(|it| it.place.is_some())
             };
             if !self.problems.is_empty() || !error.problems.iter().all(|it| it.contains(MISSING)) {
                 return Err(error);
             }
-            let own = self.tables.clone().into_iter().filter(|(name, _)| !is_applied(name));
-            self.check(own.collect()).ok().filter(has_cluster).ok_or(error)
+            self.check(self.own_tables()).ok().filter(has_cluster).ok_or(error)
         })
+    }
+
+    fn own_tables(&self) -> Map<String, Value> {
+        self.tables
+            .iter()
+            .filter(|(name, _)| !is_applied(name))
+            .map(|(name, it)| (name.clone(), it.clone()))
+            .collect()
     }
 
     fn check(&self, tables: Map<String, Value>) -> Result<(Settings, InitialOptions), Vec<String>> {
@@ -222,7 +230,15 @@ impl ConfigFile {
         let file = NodeFile::new(&self.path, self.resolve_objects()?).map_err(|error| {
             vec![if let AdminError::Body(problem) = error { problem } else { error.to_string() }]
         })?;
-        Ok((settings, InitialOptions { node, file: Some(file), can_reload: self.is_on_disk }))
+        Ok((
+            settings,
+            InitialOptions {
+                node,
+                file: Some(file),
+                own_tables: Some(Secret::new(self.own_tables())),
+                can_reload: self.is_on_disk,
+            },
+        ))
     }
 
     /// Returns the body of `POST /apply`, with the secrets of keys resolved.
@@ -260,6 +276,9 @@ impl ConfigFile {
         let keys = objects.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten();
         for (index, key) in keys.enumerate() {
             match key["secret"].as_str().filter(|it| !it.is_empty()).map(secret_reference::resolve) {
+                Some(Ok(secret)) if secret.expose().trim().is_empty() => {
+                    more.push(format!("keys[{index}].secret: {}", secret_reference::EMPTY));
+                }
                 Some(Ok(secret)) => key["secret"] = json!(secret.expose()),
                 Some(Err(cause)) => more.push(format!("keys[{index}].secret: {cause}")),
                 None => {}

@@ -23,6 +23,9 @@ pub enum ReferenceError {
     Unknown,
 }
 
+/// The problem of a reference that must have a value.
+pub(crate) const EMPTY: &str = "its variable or file is empty";
+
 /// Reads an environment variable.
 ///
 /// # Errors

@@ -200,6 +200,7 @@ impl Node {
             is_founder: founder.is_some(),
             options,
             fallback,
+            pending: Vec::new(),
         };
         let wait = match is_new {
             true if file.is_founder => Duration::MAX,

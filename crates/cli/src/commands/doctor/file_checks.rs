@@ -20,9 +20,10 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
         }
     };
     for NodeDifferences { node, file, differences } in &nodes {
-        let message = format!("{file} on node {node} differs from the cluster: {}", differences.join("; "));
-        let next = "correct the file and reload the node, or run `quorate apply` with it";
-        findings.add(CHECK, (Severity::Warn, message), next);
+        for difference in differences {
+            let next = "correct the file and reload, or see what `quorate apply --dry-run` would change";
+            findings.add(CHECK, (Severity::Warn, format!("{file} on node {node}: {difference}")), next);
+        }
     }
     if !silent_nodes.is_empty() {
         findings.ok(CHECK, format!("skipped for nodes {silent_nodes:?}, which did not compare a file"));

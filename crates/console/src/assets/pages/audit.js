@@ -18,14 +18,14 @@ export async function audit() {
     await listing(
       "/audit",
       [
-        ["Time", (row) => fullTime(row.at)],
-        ["Actor", (row) => subjectName(row.actor_label ?? row.actor)],
+        ["Entry", (row) => [h("div", `${row.number}`), h("small", fullTime(row.at))]],
+        ["Actor", (row) => subjectName(row.actor_label ?? row.actor), "fold"],
         [
           "Action",
           (row) => badge(row.action, ["delete", "revoke", "deactivate"].includes(row.action) ? "bad" : "accent"),
         ],
-        ["Object", (row) => (row.object_label ?? row.object).replace(/^login \d+$/, "login")],
-        ["Details", details, "wrap"],
+        ["Object", (row) => (row.object_label ?? row.object).replace(/^login \d+$/, "login"), "fold"],
+        ["Details", details, "fold"],
         can("write_keys") && ["Actions", undoButton, "right"],
       ],
       "Nothing has been changed yet.",

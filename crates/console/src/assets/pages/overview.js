@@ -54,7 +54,7 @@ function fileDifferences() {
         "ul",
         differences.map((text) => h("li", sentence(text))),
       ),
-      h("p", "Correct the file and reload the node, or run ", h("code", "quorate apply"), " with the file."),
+      h("p", "Correct the file and reload, or see what ", h("code", "quorate apply --dry-run"), " would change."),
     );
   get("/file-differences").then(
     ({ nodes }) => update(element, nodes.map(warning)),
