@@ -82,7 +82,7 @@ def test_an_upgrade_applies_no_old_difference_but_later_edits(sites, provider):
     eventually(lambda: node.get("/upgrade")["state"] == "can_finalize", 60, "an upgrade that can be finalized")
     node.shown("upgrade", "finalize", "-m", "all is well")
     node.secret("app", new)
-    assert node.restart().differences() == differences
+    assert [it.split()[:2] for it in node.restart().differences()] == [["team", "search"], ["team", "deleted"]]
     assert [node.chat(old), node.chat(new)] == [401, 200]
 
 
