@@ -1,8 +1,8 @@
 //! `POST /apply`: plans a whole document, and then writes it.
 
 use super::document::Entries;
+use super::file_planner::Writer;
 use super::merge::Strategy;
-use super::plan_file::Writer;
 use super::responses::{Applied, AppliedChange, Drift};
 use super::write::{self, Planner};
 use crate::auth::caller::Administrator;

@@ -3,10 +3,10 @@
 
 use super::digests::KEY_SECRETS;
 use super::document::Entries;
+use super::file_planner::Writer;
 use super::key_entry::ResolvedKey;
 use super::merge::Strategy;
 use super::plan::{FileDigests, Plan};
-use super::plan_file::Writer;
 use super::responses::{AppliedChange, Drift, DriftKind, FileDifferences, NodeDifferences};
 use super::validate::with_paths;
 use super::write::{self, Planner};
