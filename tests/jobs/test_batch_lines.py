@@ -200,12 +200,6 @@ def test_a_single_legacy_completion_needs_room_only_for_its_default_limit(team):
     assert post(own, "/v1/completions", json=body).is_success
 
 
-def test_a_repeated_id_is_named_by_its_line(team, inbox):
-    own = team()
-    refused = upload(own, file_of([question(own)] * 3).replace(b'"r2"', b'"r0"'))
-    assert refusal(refused) == (400, 3) and "custom_id" in refused.text and inbox.posts == []
-
-
 def test_a_refused_upload_states_its_whole_cost_while_other_batches_run(team):
     own = team(usd="0.4")
     large = file_of([question(own, max_tokens=4_000)] * 100)

@@ -12,7 +12,6 @@ use quorate_catalog::ModelSpec;
 use quorate_dialect::chat::OutputLimitField;
 use quorate_dialect::internal::{BatchEntry, limit_name, with_output_limit, with_vendor_fields};
 use quorate_dialect::jobs::JobApi;
-use quorate_dialect::wire::InvalidRequest;
 use quorate_dialect::{ClientApi, Operation, Vendor};
 use quorate_domain::{Tokens, Unit};
 use quorate_gateway_funds::Unsent;
@@ -20,8 +19,7 @@ use quorate_jobs::JobDetails;
 use quorate_jobs::internal::{FileFacts, JobLines, LimitRange, LimitSteps};
 use quorate_rules::internal::{DirectTarget, Purpose};
 use quorate_spool::internal::{Spool, SpoolReader};
-use std::collections::{BTreeSet, HashSet};
-use std::hash::BuildHasher;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// A batch whose lines have all been admitted.
@@ -41,8 +39,6 @@ pub(super) struct PreparedBatch<'a> {
     entries: Spool,
     unlimited: Vec<UnlimitedLine>,
     own_limits: BTreeSet<Tokens>,
-    /// The hashes of the lines' ids. Results are charged by id.
-    ids: HashSet<u64>,
     has_outdated_line: bool,
 }
 
@@ -70,7 +66,6 @@ impl<'a> PreparedBatch<'a> {
             entries: request.spool(),
             unlimited: Vec::new(),
             own_limits: BTreeSet::new(),
-            ids: HashSet::new(),
             has_outdated_line: false,
         }
     }
@@ -82,10 +77,6 @@ impl<'a> PreparedBatch<'a> {
         entry: BatchEntry,
         line: Line,
     ) -> Result<(), BatchError> {
-        if entry.id.as_ref().is_some_and(|id| !self.ids.insert(self.ids.hasher().hash_one(id))) {
-            let repeated = InvalidRequest::WrongType { field: "custom_id", expected: "unique in the batch" };
-            return Err(BatchError::at(number, repeated));
-        }
         let (comma, end) = if self.api == JobApi::OpenAiBatch {
             ("", "\n")
         } else {
