@@ -29,7 +29,7 @@ const SEEDS: &[(&str, u64)] = &[
     ("snapshot-not-in-memory", 0),
     ("read-not-confirmed", 1),
     ("lease-not-confirmed", 40),
-    ("lease-from-later", 89),
+    ("lease-from-later", 10),
     ("watermark-unsynced", 0),
     ("job-sent-unconfirmed", 22),
     ("no-wait-for-lease", 0),
