@@ -35,7 +35,7 @@ const SEEDS: &[(&str, u64)] = &[
     ("no-wait-for-lease", 0),
     ("no-wait-for-grant", 0),
     ("stale-lease-after-wait", 1),
-    ("stale-key-after-wait", 1),
+    ("stale-key-after-wait", 6),
 ];
 
 /// The same for the protocol's mutations that the usual search is too short for.
