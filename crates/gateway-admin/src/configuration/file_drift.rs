@@ -66,7 +66,7 @@ impl FilePlanner<'_> {
             let remaining = self.find(&object).filter(|shown| !changed.contains(shown));
             let old = declaration(&self.plan.base, &object, &self.writer.source).cloned();
             let was_listed = old.as_ref().is_none_or(|it| it.is_listed);
-            // A node keeps warning, because nobody may have seen its log.
+            // A node repeats this warning, because the operator may have missed it in the log.
             if let Some(old) = old.filter(|_| !self.writer.strategy.follows_edits()) {
                 let fields = if remaining.is_some() { old.fields } else { FieldDigests::new() };
                 self.declare(&object, Declaration { fields, is_listed: false, ..old });
