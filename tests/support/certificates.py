@@ -2,12 +2,15 @@
 
 import datetime
 import ipaddress
+import ssl
+import subprocess
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 PEM = serialization.Encoding.PEM
+LOOPBACK = "subjectAltName=IP:127.0.0.1"
 
 
 def issue(path, issuer=None, serial=1, days=1, names=()):
@@ -24,3 +27,17 @@ def issue(path, issuer=None, serial=1, days=1, names=()):
     )
     path.with_suffix(".pem").write_bytes(builder.sign(signer, hashes.SHA256()).public_bytes(PEM))
     return key, name
+
+
+def self_signed(path, *options):
+    """Writes PATH.pem and PATH.key as `openssl req -x509` does by default, and returns a server's context."""
+    certificate, key = path.with_suffix(".pem"), path.with_suffix(".key")
+    command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate]
+    subprocess.run([*command, *(options or ["-subj", "/CN=own", "-addext", LOOPBACK])], check=True, capture_output=True)
+    return server_context(path)
+
+
+def server_context(path):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(path.with_suffix(".pem"), path.with_suffix(".key"))
+    return context

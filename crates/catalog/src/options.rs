@@ -2,8 +2,9 @@
 //!
 //! People see them as fields of their object. The catalogue keeps them in a table beside the specs.
 
-use crate::ObjectId;
-use quorate_domain::{Name, Subject};
+use crate::provider::proxy::ProviderProxy;
+use crate::{BaseUrl, EntraAuth, ObjectId, Text};
+use quorate_domain::{Name, Span, Subject};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -11,13 +12,14 @@ use std::collections::BTreeMap;
 /// Options by their key, team, organisation or cluster.
 pub type OptionTable = BTreeMap<Subject, Options>;
 
-/// Options by their guardrail or MCP server.
-pub type ServiceTable = BTreeMap<ObjectId, ServiceOptions>;
+/// Options by their provider, model, guardrail, MCP server or receiver.
+pub type ObjectOptionTable = BTreeMap<ObjectId, ObjectOptions>;
 
-/// The options of an external guardrail or an MCP server. By default, all are unset.
+/// The options of an object that is no subject of budgets. Each kind has only some of them. By default, all
+/// are unset.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub struct ServiceOptions {
+pub struct ObjectOptions {
     /// A label of your choice for the external service's region. A key with a `region` can use only services in
     /// that region.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -25,6 +27,33 @@ pub struct ServiceOptions {
     /// Whether the external service stores nothing of a call. A key with `zero_retention` requires this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zero_retention: Option<bool>,
+    /// The vendor's name of the model behind a local name, such as `gpt-4o` for a deployment at Azure. The model
+    /// gets its prices, limits, request rules, tokenizer and its name on a bill from it. Write `VENDOR/NAME` for
+    /// another vendor's entry. See `docs/models.md#deployments-with-local-names`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub base_model: Option<Text>,
+    /// The proxy for this provider and its token services, in place of the node's: a URL such as
+    /// `http://proxy:3128`, or `direct` for none. A URL with a password must come from `${env:NAME}` or
+    /// `${file:/path}`. See `docs/providers.md#proxies-and-private-authorities`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub proxy: Option<ProviderProxy>,
+    /// For a receiver of the cluster with `smtp`: logs in with OAuth. With `{ entra = { … } }`, `smtp.password`
+    /// is the application's secret. With `"google"`, it is the content of a credential file. See
+    /// `docs/alerts.md#email-with-oauth`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub smtp_oauth: Option<SmtpOauth>,
+}
+
+/// The service that issues a mail server's tokens. It is written as `"google"` or `{"entra": {}}`.
+// It has no URL, because a changed URL would carry the stored secret to another host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum SmtpOauth {
+    /// Gets tokens for Gmail, as a user with a refresh token or as a service account with delegation.
+    Google,
+    /// Gets tokens for Microsoft 365, as an application. The default scope is that of Exchange Online.
+    Entra(EntraAuth),
 }
 
 /// The options of a key, a team, an organisation or the cluster. By default, all are unset.
@@ -40,6 +69,48 @@ pub struct Options {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<WithoutQuorum>")]
     pub without_quorum: Option<QuorumMode>,
+    /// The addresses from which the leader loads prices on a schedule. By default, nothing is loaded. See
+    /// `docs/prices.md#load-prices-on-a-schedule`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub price_source: Option<PriceSource>,
+}
+
+/// A schedule for loading price files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PriceSource {
+    /// From 1 to 4 URLs of price files. Where the files disagree, the higher price counts.
+    #[schemars(with = "Vec<String>")]
+    pub urls: Vec<BaseUrl>,
+    /// The time between two loads, which is at least a second. The default is six hours.
+    #[serde(default, rename = "interval_ms", skip_serializing_if = "Option::is_none")]
+    pub interval: Option<Span>,
+}
+
+impl PriceSource {
+    const URLS_MAX: usize = 4;
+    const INTERVAL_MIN: Span = Span::from_millis(1_000);
+    const INTERVAL_DEFAULT: Span = Span::from_millis(6 * 60 * 60 * 1_000);
+
+    /// Returns the time between two loads.
+    #[must_use]
+    pub fn interval(&self) -> Span {
+        self.interval.unwrap_or(Self::INTERVAL_DEFAULT)
+    }
+
+    /// Checks the number of URLs and the interval.
+    ///
+    /// # Errors
+    /// The message begins with the field.
+    pub fn check(&self) -> Result<(), String> {
+        if !(1..=Self::URLS_MAX).contains(&self.urls.len()) {
+            return Err(format!("price_source.urls: write from 1 to {} URLs", Self::URLS_MAX));
+        }
+        if self.interval() < Self::INTERVAL_MIN {
+            return Err("price_source.interval_ms: must be at least a second".to_owned());
+        }
+        Ok(())
+    }
 }
 
 /// The treatment of a key's requests on a node whose lease has ended. Such a node has had no contact with a
@@ -114,7 +185,7 @@ impl Options {
     }
 }
 
-impl ServiceOptions {
+impl ObjectOptions {
     /// Returns whether no option is set.
     #[must_use]
     pub fn is_empty(&self) -> bool {

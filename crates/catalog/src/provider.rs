@@ -7,6 +7,7 @@ pub(crate) mod credential_pool;
 pub(crate) mod health_check_settings;
 pub(crate) mod media_host;
 pub(crate) mod passthrough_paths;
+pub(crate) mod proxy;
 
 use crate::{
     Auth, BaseUrl, Credential, CredentialPool, Fraction, HeaderName, HealthCheck, MediaHost, Multiplier,
@@ -82,8 +83,8 @@ pub struct ProviderSpec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProviderTls {
-    /// The path of a PEM file with the provider's private certificate authorities, which replace the
-    /// system's. See `docs/providers.md#proxies-and-private-authorities`.
+    /// The path of a PEM file with the server's self-signed certificate, or with its private certificate
+    /// authorities. They replace the system's. See `docs/providers.md#proxies-and-private-authorities`.
     pub ca_file: Option<Text>,
     /// The path of a PEM file with a client certificate, followed by its chain.
     pub certificate_file: Option<Text>,

@@ -105,7 +105,7 @@ impl AlertReceiver {
                     HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("application/json"))]);
                 let body = slack_message(text("message")).to_string().into_bytes();
                 let sent = http.deliver((Method::POST, url.expose().clone()), headers, body).await;
-                sent.map(|()| Vec::new()).map_err(|error| error.describe(|_| None))
+                sent.map(|()| Vec::new()).map_err(|error| error.describe(slack_error))
             }
         }
     }
@@ -117,9 +117,25 @@ fn slack_message(message: &str) -> Value {
     json!({ "text": format!("Quorate: {escaped}"), "mrkdwn": false })
 }
 
+/// Returns the code in an error response, such as `channel_is_archived`. Other text may quote the secret URL.
+fn slack_error(body: &str) -> Option<&str> {
+    const CODE_BYTES_MAX: usize = 64;
+    let in_json = body.split_once(r#""error":""#).and_then(|(_, rest)| rest.split('"').next());
+    let code = in_json.unwrap_or(body).trim();
+    let is_code = code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+    (is_code && (1..=CODE_BYTES_MAX).contains(&code.len())).then_some(code)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_slacks_code_is_taken_from_an_error() {
+        assert_eq!(slack_error("no_service\n"), Some("no_service"));
+        assert_eq!(slack_error(r#"{"ok":false,"error":"trigger_not_found"}"#), Some("trigger_not_found"));
+        assert_eq!(["", "Cannot POST /services/T0/B0/secret"].map(slack_error), [None, None]);
+    }
 
     #[test]
     fn a_name_cannot_mention_a_channel() {

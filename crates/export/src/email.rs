@@ -4,11 +4,12 @@ use lettre::Message;
 use lettre::message::header::ContentType;
 use lettre::message::{Mailbox, Mailboxes};
 use lettre::transport::smtp::Error as SmtpError;
-use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
+use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::ClientId;
 use quorate_domain::Secret;
+use quorate_upstream::internal::MailTokens;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -18,6 +19,14 @@ const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The length of a subject line, or of a server's error.
 const LINE_CHARS_MAX: usize = 200;
+
+/// The enhanced status codes with which Microsoft 365 and Gmail reject a login, and their causes.
+const LOGIN_FAILURES: [(&str, &str); 4] = [
+    ("5.7.30", "it no longer accepts passwords; set smtp_oauth"),
+    ("5.7.139", "its policy forbids it; turn on SMTP AUTH for the mailbox, and use smtp_oauth"),
+    ("5.7.9", "it wants an app password or smtp_oauth"),
+    ("5.7.14", "the account must first sign in with a browser"),
+];
 
 /// The moment at which a connection to a mail server starts TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +58,8 @@ pub struct Email {
     pub(crate) server: MailServer,
     from: Mailbox,
     to: Vec<Mailbox>,
+    /// With these, the password is exchanged for a token, and never sent to the server.
+    tokens: Option<MailTokens>,
 }
 
 impl Email {
@@ -62,7 +73,14 @@ impl Email {
         to: impl Iterator<Item = &'a str>,
     ) -> Result<Self, String> {
         let to = to.map(|address| mailbox("to", address)).collect::<Result<_, _>>()?;
-        Ok(Self { server, from: mailbox("smtp.from", from)?, to })
+        Ok(Self { server, from: mailbox("smtp.from", from)?, to, tokens: None })
+    }
+
+    /// Logs in with OAuth, if there are tokens. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_oauth(self, tokens: Option<MailTokens>) -> Self {
+        Self { tokens, ..self }
     }
 
     /// Checks an address such as `ann@example.com` or `Ann <ann@example.com>`.
@@ -78,8 +96,11 @@ impl Email {
     pub(crate) async fn send(&self, addresses: &[SocketAddr], alert: &Value) -> Result<Vec<String>, String> {
         let message = self.message(alert).map_err(|error| error.to_string())?;
         let exchange = Box::pin(async {
+            let credentials = self.credentials().await?;
             let mut connection = self.connect(addresses).await.map_err(|error| describe(&error))?;
-            self.log_in(&mut connection).await?;
+            if let Some(credentials) = credentials {
+                self.log_in(&mut connection, &credentials).await?;
+            }
             let sent = self.transfer(&mut connection, &message).await;
             drop(tokio::time::timeout(QUIT_TIMEOUT, connection.quit()).await);
             sent
@@ -104,16 +125,28 @@ impl Email {
         Ok(connection)
     }
 
-    async fn log_in(&self, connection: &mut AsyncSmtpConnection) -> Result<(), String> {
-        let Some((username, password)) = &self.server.login else { return Ok(()) };
-        let credentials = Credentials::new(username.clone(), password.expose().clone());
-        // The server's own text may quote the password.
-        connection.auth(DEFAULT_MECHANISMS, &credentials).await.map(drop).map_err(|error| {
-            match error.status() {
-                Some(code) => format!("the mail server rejected the username or password ({code})"),
-                None => "the mail server did not complete a PLAIN or LOGIN authentication".to_owned(),
+    async fn credentials(&self) -> Result<Option<Credentials>, String> {
+        let Some((username, password)) = &self.server.login else { return Ok(None) };
+        let secret = match &self.tokens {
+            Some(tokens) => {
+                tokens.issue(username, password).await.map_err(|it| format!("smtp_oauth: {it}"))?
             }
-        })
+            None => password.clone(),
+        };
+        Ok(Some(Credentials::new(username.clone(), secret.expose().clone())))
+    }
+
+    async fn log_in(
+        &self,
+        connection: &mut AsyncSmtpConnection,
+        credentials: &Credentials,
+    ) -> Result<(), String> {
+        let offers_oauth = connection.server_info().supports_auth_mechanism(Mechanism::Xoauth2);
+        let uses_oauth = self.tokens.is_some();
+        let mechanisms = if uses_oauth { &[Mechanism::Xoauth2][..] } else { DEFAULT_MECHANISMS };
+        let Err(error) = connection.auth(mechanisms, credentials).await else { return Ok(()) };
+        let code = error.status().map(|code| code.to_string());
+        Err(login_failure(code.as_deref(), &error.to_string(), uses_oauth, offers_oauth))
     }
 
     async fn transfer(
@@ -160,6 +193,30 @@ fn mailbox(field: &str, text: &str) -> Result<Mailbox, String> {
     }
     let parsed = text.trim().parse::<Mailbox>().ok().filter(|it| it.email.to_string().is_ascii());
     parsed.ok_or_else(|| format!("{field}: {text:?} is not an ASCII email address such as ann@example.com"))
+}
+
+/// Describes a failed login without the server's own text, which may quote the password.
+fn login_failure(code: Option<&str>, text: &str, uses_oauth: bool, offers_oauth: bool) -> String {
+    const TOKEN_ADVICE: &str = "check that the application may send mail as smtp.username";
+    let known = LOGIN_FAILURES.iter().find(|(status, _)| text.split(' ').any(|word| word == *status));
+    match (code, known) {
+        (Some(code), Some((status, cause))) => {
+            format!("the mail server rejected the login ({code} {status}): {cause}")
+        }
+        _ if uses_oauth && !offers_oauth => {
+            "the mail server does not offer XOAUTH2; remove smtp_oauth".into()
+        }
+        (Some(code), None) if uses_oauth => {
+            format!("the mail server rejected the token ({code}): {TOKEN_ADVICE}")
+        }
+        // Gmail rejects a token with a further challenge.
+        (None, _) if uses_oauth => format!("the mail server did not accept the token: {TOKEN_ADVICE}"),
+        (Some(code), None) => format!("the mail server rejected the username or password ({code})"),
+        (None, _) => {
+            let advice = if offers_oauth { "; it offers OAuth, so set smtp_oauth" } else { "" };
+            format!("the mail server did not complete a PLAIN or LOGIN authentication{advice}")
+        }
+    }
 }
 
 fn describe(error: &SmtpError) -> String {

@@ -5,7 +5,8 @@ use crate::settings::Settings;
 use crate::verify::{KeySet, read_header};
 use arc_swap::ArcSwapOption;
 use quorate_domain::{Clock, LogTime, MonoTime};
-use reqwest::{Certificate, Client, RequestBuilder, StatusCode};
+use quorate_tls::internal::{Trust, alpn_protocols};
+use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::Deserialize;
 use serde_json::Value;
 use std::error::Error;
@@ -69,7 +70,12 @@ impl Issuer {
         let builder = settings.proxies.expose().iter().cloned().fold(builder, reqwest::ClientBuilder::proxy);
         let builder = match &settings.authorities {
             _ if !is_secure => builder.no_proxy().tls_certs_only([]),
-            Some(pem) => builder.tls_certs_only(Certificate::from_pem_bundle(pem)?),
+            Some(pem) => {
+                let unusable = || SsoError::Off("certificate in PEM format in sso.ca_file");
+                let mut tls = Trust::from_pem(pem).ok_or_else(unusable)?.builder().with_no_client_auth();
+                tls.alpn_protocols = alpn_protocols();
+                builder.tls_backend_preconfigured(tls)
+            }
             None => builder,
         };
         let http = builder.user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION"))).build()?;

@@ -1,9 +1,12 @@
 //! Translates LiteLLM's `config.yaml`. Every setting ends up in the report. Pure.
 
+mod api_choice;
+mod catalogue;
 mod deployment;
 mod fallbacks;
 mod guardrails;
 mod mcp_servers;
+mod operations;
 mod pricing;
 mod provider;
 mod request_settings;
@@ -13,6 +16,7 @@ mod track_used_settings;
 mod vendors;
 mod wildcards;
 
+pub(crate) use catalogue::Catalogue;
 pub use track_used_settings::Environment;
 pub use vendors::key_variables;
 
@@ -27,7 +31,7 @@ use track_used_settings::Section;
 /// Returns our configuration. References to credentials stay references; others are read from `environment`.
 #[must_use]
 pub fn translate(config: &Value, environment: Environment<'_>) -> (Value, Report) {
-    let (translated, report, _) = translate_with_rules(config, environment);
+    let (translated, report, _) = translate_with_rules(config, environment, &Catalogue::default());
     (translated, report)
 }
 
@@ -35,13 +39,14 @@ pub fn translate(config: &Value, environment: Environment<'_>) -> (Value, Report
 pub(crate) fn translate_with_rules(
     config: &Value,
     environment: Environment<'_>,
+    catalogue: &Catalogue,
 ) -> (Value, Report, Vec<ServerRules>) {
     let report = RefCell::default();
     let in_file = |name: &str| config["environment_variables"][name].as_str().map(str::to_owned);
     let environment =
         |name: &str| in_file(name).filter(|it| !it.starts_with("os.environ/")).or_else(|| environment(name));
     let mut output = Output(json!({ "node": { "litellm_api": true } }));
-    let rules = output.read(Section::root(config, &report, &environment));
+    let rules = output.read(Section::root(config, &report, &environment), catalogue);
     (output.0, report.into_inner(), rules)
 }
 
@@ -49,14 +54,14 @@ pub(crate) fn translate_with_rules(
 struct Output(Value);
 
 impl Output {
-    fn read(&mut self, mut root: Section<'_>) -> Vec<ServerRules> {
+    fn read(&mut self, mut root: Section<'_>, catalogue: &Catalogue) -> Vec<ServerRules> {
         // The router's settings override the library's.
         let mut settings = [root.section("router_settings"), root.section("litellm_settings")];
         let defaults = RouterDefaults::read(&mut settings);
         let credentials =
             root.take("credential_list", "the providers of the models that name one").unwrap_or_default();
         let entries = root.fields.get("model_list").cloned().unwrap_or_default();
-        root.each("model_list", |entry| self.add_deployment(entry, &credentials, &defaults));
+        root.each("model_list", |entry| self.add_deployment(entry, &credentials, &defaults, catalogue));
         for entry in wildcards::entries_for_named_models(&entries, &settings) {
             // The wildcard's settings are reported already. A failure is reported where the name is used.
             let unused = RefCell::default();
@@ -64,6 +69,7 @@ impl Output {
                 Section::root(&entry, &unused, root.environment),
                 &credentials,
                 &defaults,
+                catalogue,
             );
         }
         self.set_balancing(&mut settings[0]);

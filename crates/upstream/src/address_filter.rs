@@ -66,6 +66,22 @@ impl Resolve for AddressFilter {
     }
 }
 
+/// A DNS resolver that filters only one host. Token services have no address rules, but a provider's proxy has.
+pub(crate) struct ProxyFilter {
+    pub(crate) host: String,
+    pub(crate) filter: AddressFilter,
+}
+
+impl Resolve for ProxyFilter {
+    fn resolve(&self, name: Name) -> Resolving {
+        if name.as_str() == self.host {
+            return self.filter.resolve(name);
+        }
+        let found = tokio::net::lookup_host((name.as_str().to_owned(), 0));
+        Box::pin(found.map_ok(|found| Box::new(found) as Addrs).err_into::<BoxError>())
+    }
+}
+
 impl Service<dns::Name> for AddressFilter {
     type Response = vec::IntoIter<SocketAddr>;
     type Error = BoxError;

@@ -1,16 +1,36 @@
-//! The proxy for a node's requests to providers, token services, exporters and alert receivers.
+//! The proxy for a node's requests to providers, token services, exporters and alert receivers, and the
+//! proxy that one provider has instead.
 
 use http::Uri;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use quorate_domain::Secret;
 use reqwest::{ClientBuilder, NoProxy, Proxy, Url};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 /// A proxy would reach its own machine and its own cloud identity at these addresses.
-const ALWAYS_DIRECT: &str = "localhost,127.0.0.0/8,::1,169.254.0.0/16,fd00:ec2::/32,metadata.google.internal";
+const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
+const METADATA: &str = "169.254.0.0/16,fd00:ec2::/32,metadata.google.internal";
+
+const INVALID: &str =
+    "write http://HOST:PORT or https://HOST:PORT, perhaps with USER:PASSWORD@; SOCKS is not supported";
 
 /// The proxy configuration is global, like the TLS provider, because it describes the machine's network.
 static INSTALLED: OnceLock<Egress> = OnceLock::new();
+
+static DIRECT: Egress = Egress { proxies: Vec::new(), matcher: None, hosts: Vec::new() };
+
+/// The way to a provider and its token services.
+#[derive(Clone, Debug, Default)]
+pub enum ProxyChoice {
+    /// The node's proxy, if it has one.
+    #[default]
+    OfNode,
+    /// No proxy.
+    Direct,
+    /// The proxy at this URL, which may be a reference.
+    Own(Secret<String>),
+}
 
 /// The proxies for HTTP and HTTPS. The default has none.
 #[derive(Clone, Default)]
@@ -27,9 +47,16 @@ impl Egress {
     /// # Errors
     /// A URL is invalid. The message does not repeat it, because it may hold a password.
     pub fn new(http: Option<&str>, https: Option<&str>, no_proxy: &str) -> Result<Self, &'static str> {
-        const INVALID: &str = "write http://HOST:PORT or https://HOST:PORT, perhaps with USER:PASSWORD@; SOCKS is not supported";
-        let mut exceptions =
-            format!("{ALWAYS_DIRECT},{}", no_proxy.replace("*.", ".").replace([' ', ';'], ","));
+        Self::except(http, https, &format!("{LOOPBACK},{no_proxy}"))
+    }
+
+    /// Takes one provider's proxy. With `carries_loopback`, only metadata services are exceptions.
+    pub(crate) fn only(url: &str, carries_loopback: bool) -> Result<Self, &'static str> {
+        Self::except(Some(url), Some(url), if carries_loopback { "" } else { LOOPBACK })
+    }
+
+    fn except(http: Option<&str>, https: Option<&str>, no_proxy: &str) -> Result<Self, &'static str> {
+        let mut exceptions = format!("{METADATA},{}", no_proxy.replace("*.", ".").replace([' ', ';'], ","));
         if exceptions.split(',').any(|entry| entry == "*") {
             // The matcher applies the wildcard only to names.
             exceptions.push_str(",0.0.0.0/0,::/0");
@@ -38,12 +65,7 @@ impl Egress {
         let mut egress = Self::default();
         for (text, is_for_https) in [(http, false), (https, true)] {
             let Some(text) = text else { continue };
-            // As in curl. TLS to the provider runs inside the tunnel.
-            let scheme = if text.contains("://") { "" } else { "http://" };
-            let url = quorate_input::address::url(&format!("{scheme}{}", text.trim()))
-                .ok()
-                .and_then(|url| Url::parse(&url).ok())
-                .ok_or(INVALID)?;
+            let url = parse_proxy(text)?;
             egress.hosts.extend(url.host_str().map(str::to_owned));
             matcher = if is_for_https { matcher.https(url.as_str()) } else { matcher.http(url.as_str()) };
             let proxy = if is_for_https { Proxy::https(url) } else { Proxy::http(url) };
@@ -65,18 +87,38 @@ impl Egress {
 
     /// Returns a builder that uses the installed proxies, and never those of the environment by itself.
     pub fn client_builder() -> ClientBuilder {
-        let proxies = INSTALLED.get().into_iter().flat_map(|egress| &egress.proxies);
-        proxies.cloned().fold(ClientBuilder::new().no_proxy(), ClientBuilder::proxy)
+        Self::installed().builder()
     }
 
-    /// Returns the installed proxy for an origin, unless that is reached directly.
-    pub(crate) fn proxy_for(origin: &Uri) -> Option<Intercept> {
-        INSTALLED.get()?.matcher.as_ref()?.intercept(origin)
+    pub(crate) fn installed() -> &'static Self {
+        INSTALLED.get().unwrap_or(&DIRECT)
     }
 
+    pub(crate) fn builder(&self) -> ClientBuilder {
+        self.proxies.iter().cloned().fold(ClientBuilder::new().no_proxy(), ClientBuilder::proxy)
+    }
+
+    /// Returns the proxy for an origin, unless that is reached directly.
+    pub(crate) fn proxy_for(&self, origin: &Uri) -> Option<Intercept> {
+        self.matcher.as_ref()?.intercept(origin)
+    }
+
+    pub(crate) fn host(&self) -> Option<&str> {
+        self.hosts.first().map(String::as_str)
+    }
+
+    /// Returns whether the host is the node's own proxy.
     pub(crate) fn is_proxy(host: &str) -> bool {
-        INSTALLED.get().is_some_and(|egress| egress.hosts.iter().any(|proxy| proxy == host))
+        Self::installed().hosts.iter().any(|proxy| proxy == host)
     }
+}
+
+/// Reads a proxy's URL. The error does not repeat it.
+pub(crate) fn parse_proxy(text: &str) -> Result<Url, &'static str> {
+    // As in curl. TLS to the provider runs inside the tunnel.
+    let scheme = if text.contains("://") { "" } else { "http://" };
+    let url = quorate_input::address::url(&format!("{scheme}{}", text.trim()));
+    url.ok().and_then(|url| Url::parse(&url).ok()).ok_or(INVALID)
 }
 
 impl fmt::Debug for Egress {
@@ -98,5 +140,17 @@ mod tests {
             };
             assert_eq!(["*", "*.internal"].map(is_proxied), [false, true], "{origin}");
         }
+    }
+
+    #[test]
+    fn a_providers_proxy_may_carry_loopback_but_never_metadata() {
+        let is_proxied = |carries_loopback, origin: &str| {
+            Egress::only("proxy:3128", carries_loopback)
+                .unwrap()
+                .proxy_for(&origin.parse().unwrap())
+                .is_some()
+        };
+        assert_eq!([true, false].map(|it| is_proxied(it, "http://localhost:1")), [true, false]);
+        assert!(!is_proxied(true, "http://metadata.google.internal"));
     }
 }

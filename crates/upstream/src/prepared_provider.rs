@@ -19,7 +19,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// The interval at which a node tries again to resolve a provider's missing credentials.
 const MISSING_CREDENTIAL_RETRY: Duration = Duration::from_secs(30);
 
-const TLS_FILES_READ_EVERY: Duration = Duration::from_secs(300);
+const FILES_READ_EVERY: Duration = Duration::from_secs(300);
 
 /// A provider that is ready for requests.
 pub struct Provider {
@@ -33,6 +33,8 @@ pub struct Provider {
     pub(crate) connections: Arc<HttpClientCache>,
     /// The TLS configuration for WebSockets, if the provider has its own TLS files.
     pub(crate) socket_tls: Option<rustls::ClientConfig>,
+    /// Whether its certificates or its proxy come from files, which may be replaced.
+    pub(crate) reads_files: bool,
     pub(crate) clock: Arc<dyn Clock>,
     prepared_at: MonoTime,
     /// The credentials that resolve on this node. There is at least one.
@@ -60,6 +62,7 @@ impl Provider {
             pool,
             connections,
             socket_tls: None,
+            reads_files: false,
             prepared_at: clock.mono(),
             clock,
             credentials: prepared_credentials.iter().map(|prepared| prepared.id).collect(),
@@ -156,7 +159,7 @@ impl Provider {
     /// Returns whether it is time to look again for missing credentials or renewed certificates.
     pub(crate) fn is_outdated(&self) -> bool {
         (self.prepared_credentials.len() < self.n_configured && self.age() >= MISSING_CREDENTIAL_RETRY)
-            || (self.socket_tls.is_some() && self.age() >= TLS_FILES_READ_EVERY)
+            || (self.reads_files && self.age() >= FILES_READ_EVERY)
     }
 
     fn age(&self) -> Duration {

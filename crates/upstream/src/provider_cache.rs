@@ -1,6 +1,7 @@
 //! The node's cache of providers. Each is prepared once per revision of its settings.
 
-use crate::cloud_auth::{AuthContext, S3Credentials, S3Identity};
+use crate::cloud_auth::{AuthContext, MailIssuer, MailTokens, S3Credentials, S3Identity};
+use crate::egress_proxy::{ProxyChoice, parse_proxy};
 use crate::error::TransportError;
 use crate::http_client_cache::HttpClientCache;
 use crate::{
@@ -54,6 +55,13 @@ impl Upstream {
         S3Credentials::spawn(name, identity, &self.context)
     }
 
+    /// Returns the source of a mail server's tokens. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn mail_tokens(&self, issuer: MailIssuer) -> MailTokens {
+        MailTokens::new(issuer, self.context.clone())
+    }
+
     /// Prepares requests to one URL. No connection is opened yet.
     ///
     /// # Errors
@@ -90,12 +98,27 @@ impl Upstream {
         revision: Revision,
         settings: impl FnOnce() -> S,
     ) -> Result<Arc<Provider>, ProviderUnusable> {
+        self.provider_with_proxy(name, revision, || (settings().into(), ProxyChoice::OfNode))
+    }
+
+    /// Works like [`Self::provider`], with a choice of proxy. It is unstable.
+    ///
+    /// # Errors
+    /// The provider cannot be used from this node.
+    #[doc(hidden)]
+    pub fn provider_with_proxy(
+        &self,
+        name: &Name,
+        revision: Revision,
+        settings: impl FnOnce() -> (ProviderSetup, ProxyChoice),
+    ) -> Result<Arc<Provider>, ProviderUnusable> {
         if let Some(provider) =
             self.providers.read().get(name).and_then(|prepared| prepared.current(revision))
         {
             return Ok(provider);
         }
-        let provider = Arc::new(self.prepare(name, &settings().into())?);
+        let (setup, proxy) = settings();
+        let provider = Arc::new(self.prepare(name, &setup, &proxy)?);
         let mut providers = self.providers.write();
         // If two callers prepared the provider at once, the first copy wins, so that only one copy fetches
         // temporary credentials.
@@ -140,25 +163,80 @@ impl Upstream {
         Ok(if tls.is_empty() { Ok(()) } else { tls.config(*http).map(drop) }?)
     }
 
+    /// Checks that this node can resolve a provider's proxy, and may use it. It sends nothing, and is unstable.
+    ///
+    /// # Errors
+    /// A variable or file is missing, or the address is invalid or forbidden.
+    #[doc(hidden)]
+    pub fn check_proxy(&self, name: &Name, proxy: &ProxyChoice) -> Result<(), ProviderUnusable> {
+        self.context_for(name, proxy).map(drop)
+    }
+
     /// Prepares a provider outside the cache. It has its own connections, which end with it.
     ///
     /// # Errors
     /// The provider cannot be used from this node.
     pub fn prepare_uncached(&self, name: &Name, setup: &ProviderSetup) -> Result<Provider, ProviderUnusable> {
-        let context =
-            AuthContext { connections: Arc::new(HttpClientCache::new(self.pool)), ..self.context.clone() };
-        Self { pool: self.pool, context, providers: RwLock::default() }.prepare(name, setup)
+        self.prepare_uncached_with_proxy(name, setup, &ProxyChoice::OfNode)
     }
 
-    fn prepare(&self, name: &Name, setup: &ProviderSetup) -> Result<Provider, ProviderUnusable> {
+    /// Works like [`Self::prepare_uncached`], with a choice of proxy. It is unstable.
+    ///
+    /// # Errors
+    /// The provider cannot be used from this node.
+    #[doc(hidden)]
+    pub fn prepare_uncached_with_proxy(
+        &self,
+        name: &Name,
+        setup: &ProviderSetup,
+        proxy: &ProxyChoice,
+    ) -> Result<Provider, ProviderUnusable> {
+        let context =
+            AuthContext { connections: Arc::new(HttpClientCache::new(self.pool)), ..self.context.clone() };
+        Self { pool: self.pool, context, providers: RwLock::default() }.prepare(name, setup, proxy)
+    }
+
+    /// Returns the context whose connections take the provider's proxy.
+    fn context_for(&self, name: &Name, proxy: &ProxyChoice) -> Result<AuthContext, ProviderUnusable> {
+        let invalid = |advice: &str| ProviderUnusable::Client {
+            provider: name.clone(),
+            source: TransportError::of_connection(format!("proxy: {advice}").into()),
+        };
+        let url = match proxy {
+            ProxyChoice::OfNode => return Ok(self.context.clone()),
+            ProxyChoice::Direct => None,
+            ProxyChoice::Own(written) => {
+                let unreadable = |source| ProviderUnusable::Credential { provider: name.clone(), source };
+                let text = self.context.credentials.resolve(written).map_err(unreadable)?;
+                let url = parse_proxy(text.expose()).map_err(invalid)?;
+                let refused = |source| ProviderUnusable::Address { provider: name.clone(), source };
+                self.pool.private_addresses.check_host(&url).map_err(refused)?;
+                Some(url)
+            }
+        };
+        let connections = self.context.connections.through(url).map_err(invalid)?;
+        Ok(AuthContext { connections, ..self.context.clone() })
+    }
+
+    fn prepare(
+        &self,
+        name: &Name,
+        setup: &ProviderSetup,
+        proxy: &ProxyChoice,
+    ) -> Result<Provider, ProviderUnusable> {
         let ProviderSetup { settings, http, tls } = setup;
         let (vendor, base_url) = (settings.vendor(name)?, settings.base_url(name)?);
         self.pool
             .private_addresses
             .check_host(&base_url)
             .map_err(|source| ProviderUnusable::Address { provider: name.clone(), source })?;
-        let AuthContext { clock, connections, .. } = &self.context;
-        let credentials = settings.prepare_credentials(name, vendor, &self.context)?;
+        if vendor.is_some_and(|it| it.name.starts_with("azure")) && base_url.path() == "/" {
+            // Azure's own 404 does not say why. A relay in front of Azure may need no path.
+            tracing::warn!(provider = %name, "base_url has no path, but Azure serves its API below /openai/v1");
+        }
+        let context = self.context_for(name, proxy)?;
+        let AuthContext { clock, connections, .. } = &context;
+        let credentials = settings.prepare_credentials(name, vendor, &context)?;
         let tls =
             tls.read().map_err(|source| ProviderUnusable::Credential { provider: name.clone(), source })?;
         let unusable = |source| ProviderUnusable::Client { provider: name.clone(), source };
@@ -172,6 +250,8 @@ impl Upstream {
             .transpose()
             .map_err(TransportError::of_tls)
             .map_err(unusable)?;
+        provider.reads_files =
+            !tls.is_empty() || matches!(proxy, ProxyChoice::Own(it) if it.expose().starts_with("${file:"));
         Ok(provider)
     }
 }

@@ -1,9 +1,10 @@
-//! Builds a provider's TLS configuration: its private authority, client certificate and HTTP versions.
+//! Builds a provider's TLS configuration: whom it trusts, its client certificate and HTTP versions.
 
 use crate::CredentialError;
+use quorate_tls::internal::{Trust, alpn_protocols};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, Error, RootCertStore};
+use rustls::{ClientConfig, Error};
 use rustls_platform_verifier::BuilderVerifierExt;
 
 /// The HTTP version used with a provider.
@@ -19,7 +20,7 @@ pub enum HttpVersion {
 /// The paths of PEM files.
 #[derive(Clone, Debug, Default)]
 pub struct TlsFiles {
-    /// The authorities, in place of the system's.
+    /// The authorities or the server's own certificate, in place of the system's authorities.
     pub authorities: Option<String>,
     /// A client certificate with its chain.
     pub certificate: Option<String>,
@@ -59,9 +60,7 @@ impl TlsMaterial {
         let builder = match &self.authorities {
             None => ClientConfig::builder().with_platform_verifier()?,
             Some(pem) => {
-                let mut roots = RootCertStore::empty();
-                certificates(pem, "tls.ca_file")?.into_iter().try_for_each(|root| roots.add(root))?;
-                ClientConfig::builder().with_root_certificates(roots)
+                Trust::from_pem(pem.as_bytes()).ok_or_else(|| no_certificate("tls.ca_file"))?.builder()
             }
         };
         let mut config = match &self.identity {
@@ -71,20 +70,22 @@ impl TlsMaterial {
                     Error::General("tls.key_file has no unencrypted private key in PEM format".to_owned())
                 };
                 let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(no_key)?;
-                builder.with_client_auth_cert(certificates(pem, "tls.certificate_file")?, key)?
+                builder.with_client_auth_cert(chain(pem)?, key)?
             }
         };
         config.alpn_protocols = match http {
-            HttpVersion::Negotiated => vec![b"h2".into(), b"http/1.1".into()],
+            HttpVersion::Negotiated => alpn_protocols(),
             HttpVersion::Http1 => vec![b"http/1.1".into()],
         };
         Ok(config)
     }
 }
 
-fn certificates(pem: &str, field: &str) -> Result<Vec<CertificateDer<'static>>, Error> {
+fn chain(pem: &str) -> Result<Vec<CertificateDer<'static>>, Error> {
     let all = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>();
-    all.ok()
-        .filter(|all| !all.is_empty())
-        .ok_or_else(|| Error::General(format!("{field} has no certificate in PEM format")))
+    all.ok().filter(|all| !all.is_empty()).ok_or_else(|| no_certificate("tls.certificate_file"))
+}
+
+fn no_certificate(field: &str) -> Error {
+    Error::General(format!("{field} has no certificate in PEM format"))
 }

@@ -1,5 +1,6 @@
 //! Checks the rules that tie an alert receiver to its team and to the cluster's mail server.
 
+use crate::options::SmtpOauth;
 use crate::{Catalog, ObjectId, ReceiverKind, ReceiverSpec, Rejection, Smtp, TeamSpec};
 use quorate_domain::Name;
 
@@ -15,9 +16,27 @@ impl Catalog {
     /// # Errors
     /// There is neither.
     pub fn mail_server<'a>(&'a self, receiver: &'a ReceiverSpec) -> Result<&'a Smtp, &'static str> {
+        self.mail_server_with_owner(receiver).map(|(smtp, _)| smtp)
+    }
+
+    /// Returns the token service of the server that [`Self::mail_server`] returns. It is unstable.
+    ///
+    /// # Errors
+    /// There is no server, or its receiver may not use OAuth.
+    #[doc(hidden)]
+    pub fn mail_oauth(&self, receiver: &ReceiverSpec) -> Result<Option<SmtpOauth>, &'static str> {
+        let (_, owner) = self.mail_server_with_owner(receiver)?;
+        let options = self.options_of_object(&ObjectId::Receiver(owner.name.clone()));
+        owner.check_options(&options).map(|()| options.smtp_oauth)
+    }
+
+    fn mail_server_with_owner<'a>(
+        &'a self,
+        receiver: &'a ReceiverSpec,
+    ) -> Result<(&'a Smtp, &'a ReceiverSpec), &'static str> {
         let others = self.receivers.values().map(|it| &it.spec);
         let shared = others.filter(|it| it.team.is_none() && it.name != receiver.name);
-        [receiver].into_iter().chain(shared).find_map(|it| it.smtp.as_ref()).ok_or(
+        [receiver].into_iter().chain(shared).find_map(|it| Some((it.smtp.as_ref()?, it))).ok_or(
             "smtp: the cluster has no mail server: give one here, or ask an admin for an email receiver of \
              the cluster that has one",
         )

@@ -1,5 +1,6 @@
 //! `quorate receiver`.
 
+use super::provider::auth;
 use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output, cell, tell};
@@ -71,9 +72,20 @@ pub(crate) struct ReceiverFields {
     /// The password, or a reference.
     #[arg(long, help_heading = "Email")]
     smtp_password: Option<String>,
+    /// Log in with OAuth: `entra,tenant=TENANT,client_id=ID` or `google`.
+    ///
+    /// The password is then the application's secret, or the content of Google's credential file. `-` turns
+    /// OAuth off.
+    #[arg(long, value_name = "ISSUER", value_parser = issuer, help_heading = "Email")]
+    smtp_oauth: Option<Value>,
     /// The sender's address.
     #[arg(long, alias = "from", help_heading = "Email")]
     smtp_from: Option<String>,
+}
+
+fn issuer(text: &str) -> Result<Value, &'static str> {
+    let issuer = auth(text).ok().filter(|it| it.get("aws").is_none());
+    issuer.ok_or("write entra,tenant=TENANT,client_id=ID or google; or - for none")
 }
 
 impl ReceiverVerb {
@@ -118,6 +130,7 @@ impl Fields for ReceiverFields {
             .with("username", self.smtp_username.clone())
             .with("password", self.smtp_password.clone())
             .with("from", self.smtp_from.clone());
+        let no_server = self.smtp_host.clone().filter(|host| host == "-");
         FieldMap::default()
             .with("kind", self.kind.clone())
             .with("team", self.team.clone())
@@ -126,7 +139,8 @@ impl Fields for ReceiverFields {
             .with("secret", self.secret.clone())
             .with("to", listed(&self.to))
             .nested("smtp", smtp)
-            .with("smtp", self.smtp_host.clone().filter(|host| host == "-"))
+            .with("smtp", no_server.clone())
+            .with("smtp_oauth", self.smtp_oauth.clone().or(no_server.map(Value::String)))
     }
 
     fn list(objects: &Value, output: &Output) {

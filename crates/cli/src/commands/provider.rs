@@ -90,7 +90,7 @@ pub(crate) struct ProviderFields {
     /// Use HTTP/1.1 even if the provider offers HTTP/2: true or false.
     #[arg(long, help_heading = "Timeouts and retries")]
     http1_only: Option<bool>,
-    /// A PEM file on each node with the provider's private certificate authority.
+    /// A PEM file on each node with the provider's self-signed certificate or private authority.
     #[arg(long, value_name = "FILE", help_heading = "Authentication and TLS")]
     tls_ca_file: Option<String>,
     /// A PEM file on each node with a client certificate for the provider.
@@ -99,6 +99,11 @@ pub(crate) struct ProviderFields {
     /// A PEM file with the client certificate's key, unless the certificate's file has it.
     #[arg(long, value_name = "FILE", help_heading = "Authentication and TLS")]
     tls_key_file: Option<String>,
+    /// The provider's own proxy, such as `http://proxy:3128`, or `direct` for none.
+    ///
+    /// Write `${env:NAME}` or `${file:/path}` for a URL with a password. `-` restores the node's proxy.
+    #[arg(long, value_name = "URL", help_heading = "Authentication and TLS")]
+    proxy: Option<String>,
     /// The factor for the prices of all its models, such as 0.8 for a discount of 20 %.
     #[arg(long, value_name = "FACTOR", allow_hyphen_values = true, help_heading = "Charging")]
     price_factor: Option<String>,
@@ -148,7 +153,7 @@ fn disconnect_policy(text: &str) -> Result<Value, String> {
 }
 
 /// Converts a value such as `aws,region=eu-west-1,role=ARN` to the admin API's form.
-fn auth(text: &str) -> Result<Value, String> {
+pub(super) fn auth(text: &str) -> Result<Value, String> {
     let (kind, parts) = text.split_once(',').map_or((text, None), |(kind, parts)| (kind, Some(parts)));
     let mut fields = Map::new();
     for part in parts.into_iter().flat_map(|parts| parts.split(',')) {
@@ -223,6 +228,7 @@ impl Fields for ProviderFields {
             .with("headers", (!headers.is_empty()).then_some(headers))
             .nested("timeouts", timeouts)
             .with("http1_only", self.http1_only)
+            .with("proxy", self.proxy.clone())
             .with("price_factor", self.price_factor.clone())
             .with("forward_credential", self.forward_credential)
             .with("passthrough", (!self.passthrough.is_empty()).then_some(passthrough))

@@ -1,5 +1,7 @@
 //! Provider definitions, with omitted fields filled in from the vendor's preset.
 
+use super::cloud_address::{AddressError, WrittenAddress};
+use quorate_catalog::internal::add_provider_options_to_schema;
 use quorate_catalog::{
     Auth, BaseUrl, Credential, CredentialPool, Dialect, Fraction, HeaderName, HealthCheck, MediaHost,
     Multiplier, PassthroughPath, ProviderSpec, ProviderTls, RetryRules, Timeouts, WhenClientLeaves,
@@ -22,6 +24,7 @@ pub(crate) struct ResolvedProvider(pub(crate) ProviderSpec);
 /// retries and health checks.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(transform = add_provider_options_to_schema)]
 pub struct ProviderInput {
     /// The name by which models and guardrails refer to the provider.
     name: Name,
@@ -34,9 +37,10 @@ pub struct ProviderInput {
     #[serde(default)]
     dialect: Option<Dialect>,
     /// The URL of the provider's API. The default is the vendor's. It is required without a vendor, or if the
-    /// vendor has no fixed address.
+    /// vendor has no fixed address. For Azure, it may be any endpoint or target URI that the portal shows.
     #[serde(default)]
-    base_url: Option<BaseUrl>,
+    #[schemars(with = "Option<BaseUrl>")]
+    base_url: Option<WrittenAddress>,
     /// The provider's API key, or a list of up to 32 keys. If a key is a reference, each node resolves it
     /// when it needs the value.
     #[serde(default)]
@@ -66,8 +70,8 @@ pub struct ProviderInput {
     /// Whether to use HTTP/1.1 even if the provider offers HTTP/2.
     #[serde(default)]
     http1_only: bool,
-    /// The provider's private certificate authorities, and a client certificate. The files must exist on each
-    /// node.
+    /// The provider's self-signed certificate or private authorities, and a client certificate. The files must
+    /// exist on each node.
     #[serde(default)]
     tls: Option<Box<ProviderTls>>,
     /// The factor by which the prices of all the provider's models are multiplied, such as `"0.8"` for a
@@ -113,6 +117,8 @@ pub(crate) enum ProviderError {
     UnknownVendor { vendor: String },
     #[error("vendor {vendor} uses a different `dialect`: omit either `vendor` or `dialect`")]
     DialectMismatch { vendor: &'static str },
+    #[error(transparent)]
+    Address(#[from] AddressError),
     #[error("`tls` needs an https `base_url`, and `key_file` needs `certificate_file`")]
     Tls,
     #[error("`price_factor` is a factor of at most 4; write \"0.8\" to take 20 % off")]
@@ -136,9 +142,7 @@ impl TryFrom<ProviderInput> for ResolvedProvider {
     type Error = ProviderError;
 
     fn try_from(mut input: ProviderInput) -> Result<Self, ProviderError> {
-        if let (None, None, Some(url)) = (&input.vendor, input.dialect, &input.base_url) {
-            input.vendor = Vendor::at_address(url.as_str()).and_then(|vendor| vendor.name.parse().ok());
-        }
+        let address = input.take_address()?;
         let vendor = input.vendor.as_ref().map(vendor).transpose()?;
         let dialect = vendor.map(dialect);
         if let (Some(vendor), Some(given)) = (vendor, input.dialect)
@@ -146,7 +150,7 @@ impl TryFrom<ProviderInput> for ResolvedProvider {
         {
             return Err(ProviderError::DialectMismatch { vendor: vendor.name });
         }
-        let base_url = match input.base_url {
+        let base_url = match address {
             Some(base_url) => base_url,
             None => base_url(&input.name, vendor)?,
         };
@@ -178,6 +182,21 @@ impl TryFrom<ProviderInput> for ResolvedProvider {
             background_share: input.background_share,
             passthrough: input.passthrough,
         }))
+    }
+}
+
+impl ProviderInput {
+    /// Returns the given base URL, and fills in the vendor that it reveals.
+    fn take_address(&mut self) -> Result<Option<BaseUrl>, AddressError> {
+        let Some(written) = self.base_url.take() else { return Ok(None) };
+        // Passthrough may call any API of an Azure resource, below its bare address.
+        let is_literal = !self.passthrough.is_empty() || (self.vendor.is_none() && self.dialect.is_some());
+        let (url, revealed) = written.resolve(self.vendor.as_ref().map(Name::as_str), is_literal)?;
+        if self.vendor.is_none() && self.dialect.is_none() {
+            let vendor = revealed.or_else(|| Some(Vendor::at_address(url.as_str())?.name));
+            self.vendor = vendor.and_then(|name| name.parse().ok());
+        }
+        Ok(Some(url))
     }
 }
 

@@ -6,7 +6,8 @@ use super::plan::Plan;
 use super::problem::Problem;
 use crate::budgets::parse_definition::BudgetInput;
 use crate::catalog::kinds::KINDS;
-use quorate_catalog::{Catalog, Change, Command, Founding, Keyring, Pepper, TenancyTables};
+use quorate_catalog::internal::ListedOptions;
+use quorate_catalog::{Catalog, Change, Command, Founding, Keyring, ObjectId, Pepper, TenancyTables};
 use quorate_domain::{Amount, ClusterId, KeyId, LogTime, Secret};
 use quorate_ledger::Ledger;
 use quorate_membership::Levels;
@@ -24,9 +25,19 @@ pub struct Validated {
 
 /// Checks the objects of a file. Each key has its index in the file, and its secret resolved.
 #[must_use]
-pub fn validate(objects: Document, keys: &[(usize, KeyEntry)], budgets: &[BudgetInput]) -> Validated {
+pub fn validate(
+    objects: Document,
+    options: ListedOptions,
+    keys: &[(usize, KeyEntry)],
+    budgets: &[BudgetInput],
+) -> Validated {
     let mut plan = Plan::new(empty_catalog(), Levels::OURS.max, Keyring::default(), LogTime::default());
     let ledger = Ledger::default();
+    // A model may be complete only with its options, and a receiver must suit its own.
+    let models = objects.models.iter().map(|it| ObjectId::Model(it.name.clone())).zip(options.models);
+    let receivers =
+        objects.receivers.iter().map(|it| ObjectId::Receiver(it.name.clone())).zip(options.receivers);
+    plan.extra.services.extend(models.chain(receivers));
     plan.add_objects(with_paths(objects.changes()));
     for (at, entry) in keys {
         let path = format!("keys[{at}]");

@@ -2,8 +2,10 @@
 
 use super::circuit_breakers::TargetHealth;
 use crate::node_context::NodeContext;
-use quorate_catalog::{CredentialPool, Provider as ProviderConfig, ProviderSpec, ProviderTls};
+use quorate_catalog::internal::ProviderProxy;
+use quorate_catalog::{CredentialPool, ObjectId, Provider as ProviderConfig, ProviderSpec, ProviderTls};
 use quorate_domain::{Name, Secret};
+use quorate_upstream::internal::ProxyChoice;
 use quorate_upstream::{
     Auth, AwsRole, CredentialNamer, HttpVersion, MediaClient, Provider, ProviderSettings, ProviderSetup,
     ProviderUnusable, Timeouts, TlsFiles, Upstream,
@@ -27,24 +29,33 @@ impl Providers {
     /// # Errors
     /// This node cannot use the provider, for example because it cannot read a credential.
     pub(crate) fn prepare(&self, config: &ProviderConfig) -> Result<Arc<Provider>, ProviderUnusable> {
-        self.upstream.provider(&config.spec.name, config.revision, || self.setup(&config.spec))
+        let setup = || (self.setup(&config.spec), self.stored_proxy(&config.spec));
+        self.upstream.provider_with_proxy(&config.spec.name, config.revision, setup)
     }
 
     /// Checks that this node has the provider's variables and files.
     pub(crate) fn check(&self, config: &ProviderConfig) -> Result<(), String> {
         self.upstream
             .check(&self.setup(&config.spec))
-            .map_err(|cause| format!("provider {}: {cause}", config.spec.name))
+            .map_err(|cause| format!("provider {}: {cause}", config.spec.name))?;
+        let proxy = self.stored_proxy(&config.spec);
+        self.upstream.check_proxy(&config.spec.name, &proxy).map_err(|cause| cause.to_string())
     }
 
     /// Returns a connection that requests do not share. All of the provider's credentials must resolve.
     pub(super) fn prepare_uncached(
         &self,
         spec: &ProviderSpec,
+        proxy: Option<&ProviderProxy>,
     ) -> Result<Provider, Box<dyn std::error::Error>> {
         let setup = self.setup(spec);
         self.upstream.check(&setup)?;
-        Ok(self.upstream.prepare_uncached(&spec.name, &setup)?)
+        Ok(self.upstream.prepare_uncached_with_proxy(&spec.name, &setup, &proxy_choice(proxy))?)
+    }
+
+    fn stored_proxy(&self, spec: &ProviderSpec) -> ProxyChoice {
+        let options = self.node.catalog().options_of_object(&ObjectId::Provider(spec.name.clone()));
+        proxy_choice(options.proxy.as_ref())
     }
 
     fn setup(&self, spec: &ProviderSpec) -> ProviderSetup {
@@ -84,6 +95,14 @@ impl Providers {
             }
         }
         states
+    }
+}
+
+fn proxy_choice(proxy: Option<&ProviderProxy>) -> ProxyChoice {
+    match proxy.map(ProviderProxy::address) {
+        None => ProxyChoice::OfNode,
+        Some(None) => ProxyChoice::Direct,
+        Some(Some(address)) => ProxyChoice::Own(Secret::new(address.to_owned())),
     }
 }
 

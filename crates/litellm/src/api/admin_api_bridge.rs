@@ -1,5 +1,6 @@
 //! One request to the management API, and its way to the admin API.
 
+use crate::config::Catalogue;
 use crate::parse_loose_values::{is_unset, items, text};
 use axum::body::{Body, to_bytes};
 use axum::extract::{FromRequestParts, RawPathParams, Request};
@@ -174,6 +175,12 @@ impl Call {
             .is_serving()
             .then(|| json!({ "status": "healthy", "db": "connected" }))
             .ok_or(not_ready)
+    }
+
+    /// Returns the cluster's model catalogue.
+    pub(super) fn catalogue(&self) -> Catalogue {
+        let own = self.backend.admin.model_catalogue();
+        own.map_or_else(Catalogue::default, |(catalog, now, level)| Catalogue { catalog, now, level })
     }
 
     /// Takes a key's id, its secret, or LiteLLM's hash of it.

@@ -94,7 +94,8 @@ pub(super) async fn delete(call: Call) -> Reply {
 /// Writes a provider and a model, both called `id`, and makes the model a target of the route.
 async fn write(call: &Call, id: &str, name: &str) -> Reply {
     let entry = json!({ "model_name": name, "litellm_params": call.input["litellm_params"], "model_info": call.input["model_info"] });
-    let (mut objects, report) = config::translate(&json!({ "model_list": [entry] }), &|_| None);
+    let (mut objects, report, _) =
+        config::translate_with_rules(&json!({ "model_list": [entry] }), &|_| None, &call.catalogue());
     let findings = report.0.iter().filter(|it| it.verdict == Verdict::Unsupported);
     let warnings: Vec<_> = findings
         .filter_map(|it| Some(format!("model{}: {}", it.setting.strip_prefix("model_list[0]")?, it.note)))

@@ -1,8 +1,9 @@
 //! Translates one entry of `model_list` into a provider, a model and a route's target.
 
+use super::catalogue::Catalogue;
 use super::request_settings::RouterDefaults;
 use super::track_used_settings::Section;
-use super::{Output, pricing, provider, wildcards};
+use super::{Output, operations, pricing, provider, wildcards};
 use crate::limits;
 use crate::parse_loose_values::{items, push, scaled, set, text};
 use crate::report::Verdict::Unsupported;
@@ -18,6 +19,7 @@ impl Output {
         mut entry: Section<'_>,
         credentials: &Value,
         defaults: &RouterDefaults,
+        catalogue: &Catalogue,
     ) -> Result<(), String> {
         let name = entry.text("model_name", "routes.name")?.ok_or("it has no model_name")?;
         let (mut params, mut info) = (entry.section("litellm_params"), entry.section("model_info"));
@@ -26,21 +28,15 @@ impl Output {
                 "it is private to a team, and a route is open to every key without allowed_models".to_owned()
             );
         }
-        if let Some(wanted) = params.take("litellm_credential_name", "providers.credential") {
-            let found = items(credentials).iter().find(|it| it["credential_name"] == wanted);
-            for (key, value) in found
-                .and_then(|it| it["credential_values"].as_object())
-                .ok_or("credential_list lacks its credential")?
-            {
-                params.fields.entry(key).or_insert_with(|| value.clone());
-            }
-        }
+        add_named_credential(&mut params, credentials)?;
         let is_proxy = params.fields.get("model").is_some_and(|it| text(it).starts_with("litellm_proxy/"));
-        let (mut provider, upstream) = provider::translate(&mut params)?;
+        let provider::Translated { mut provider, model } =
+            provider::translate([&mut info, &mut params], defaults.openai_uses_responses)?;
+        let written = text(&model["upstream_model"]);
         provider["timeouts"] = defaults.timeouts(&mut params);
         provider["retry"] = json!({ "again": MODEL_FAILURES });
         let existing = self.route(&name).map(|it| it["prefix"] == true);
-        let (route, upstream) = wildcards::route((&name, existing), &upstream, &provider, &entry)?;
+        let (route, upstream) = wildcards::route((&name, existing), &written, &provider, &entry)?;
         if self.routes().any(|it| it["name"] == route["name"] && it["prefix"] != route["prefix"]) {
             return Err(
                 "a model name and a wildcard that differ only by the * need the same route name".to_owned()
@@ -50,9 +46,11 @@ impl Output {
             return Err(format!("a route has at most {} targets", RouteSpec::TARGETS_MAX));
         }
         if provider["vendor"] == "azure" {
-            pricing::guess_base_model(&name, upstream, [&mut info, &mut params]);
+            pricing::guess_base_model(catalogue, &name, upstream, [&mut info, &mut params]);
         }
-        let mut model = pricing::model(&mut provider, upstream, is_proxy, [&mut info, &mut params])?;
+        let sections = [&mut info, &mut params];
+        let mut model = pricing::model(catalogue, (&mut provider, model), upstream, is_proxy, sections)?;
+        check_it_serves(catalogue, (&provider, &model), [&info, &params])?;
         set(&mut model, "parameters", defaults.parameters(&mut params));
         set(&mut model, "cooldown", defaults.cooldown(&mut params));
         let (limits, weights) = limits_and_weights([&mut params, &mut entry])?;
@@ -139,6 +137,32 @@ impl Output {
             }
         }
     }
+}
+
+/// Adds the values of the entry of `credential_list` that a deployment names.
+fn add_named_credential(params: &mut Section<'_>, credentials: &Value) -> Result<(), String> {
+    let Some(wanted) = params.take("litellm_credential_name", "providers.credential") else { return Ok(()) };
+    let found = items(credentials).iter().find(|it| it["credential_name"] == wanted);
+    let values = found.and_then(|it| it["credential_values"].as_object());
+    for (key, value) in values.ok_or("credential_list lacks its credential")? {
+        params.fields.entry(key).or_insert_with(|| value.clone());
+    }
+    Ok(())
+}
+
+/// Fails if the gateway has no endpoint for a model, and reports one that its vendor has retired.
+fn check_it_serves(
+    catalogue: &Catalogue,
+    (provider, model): (&Value, &Value),
+    [info, params]: [&Section<'_>; 2],
+) -> Result<(), String> {
+    let (vendor, mode) = (text(&provider["vendor"]), info.fields.get("mode").map(text).unwrap_or_default());
+    let name = text(model.get("base_model").unwrap_or(&model["upstream_model"]));
+    operations::check(&vendor, &name, &mode, params)?;
+    if let Some(note) = catalogue.retirement(provider, model) {
+        params.note(Unsupported, "model", note);
+    }
+    Ok(())
 }
 
 fn read_budget(section: &mut Section<'_>, target: &str) -> Result<Value, String> {

@@ -1,14 +1,14 @@
 //! Finds the prices and token limits of a deployment. Only a model on the operator's own server may be free.
 
+use super::catalogue::Catalogue;
 use super::track_used_settings::Section;
+use super::vendors;
 use crate::parse_loose_values::{set, text};
 use crate::report::Verdict::Unsupported;
-use quorate_catalog::stored::LEVEL_JSON;
-use quorate_catalog::{Catalog, Listing};
+use quorate_catalog::Listing;
 use quorate_dialect::Vendor;
 use quorate_domain::{PicoUsdPerToken, UnitPrice};
-use quorate_gateway_admin::Document;
-use quorate_prices::{embedded_listing, embedded_names, is_self_hosted};
+use quorate_prices::{embedded_names, is_self_hosted};
 use serde_json::{Value, json};
 use std::net::IpAddr;
 
@@ -30,11 +30,16 @@ const UNIT_PRICES: [(&str, &str); 2] =
     [("output_cost_per_image", "per_image"), ("input_cost_per_character", "per_character")];
 
 /// An Azure deployment can have any name. LiteLLM prices it by the model in its responses.
-pub(super) fn guess_base_model(name: &str, upstream: &str, [info, params]: [&mut Section<'_>; 2]) {
+pub(super) fn guess_base_model(
+    catalogue: &Catalogue,
+    name: &str,
+    upstream: &str,
+    [info, params]: [&mut Section<'_>; 2],
+) {
     let is_unpriced = [&info, &params]
         .iter()
         .all(|it| ["base_model", RATES[0].0].iter().all(|key| !it.fields.contains_key(*key)));
-    let is_listed = |model| embedded_listing("azure", model).is_some();
+    let is_listed = |model| catalogue.listing("azure", model).is_some();
     if is_unpriced && !is_listed(upstream) && is_listed(name) {
         info.fields.insert("base_model".to_owned(), json!(name));
         params.note(
@@ -45,14 +50,16 @@ pub(super) fn guess_base_model(name: &str, upstream: &str, [info, params]: [&mut
     }
 }
 
-/// Returns a model without its names, with what the catalogue cannot supply.
+/// Adds to a model what the catalogue cannot supply.
 pub(super) fn model(
-    provider: &mut Value,
+    catalogue: &Catalogue,
+    (provider, mut model): (&mut Value, Value),
     upstream: &str,
     is_proxy: bool,
     mut sections: [&mut Section<'_>; 2],
 ) -> Result<Value, String> {
-    let mut model = json!({ "upstream_model": upstream });
+    model["upstream_model"] = json!(upstream);
+    set_base_model(catalogue, (provider, &mut model), &mut sections)?;
     for section in &mut sections {
         read_prices(&mut model, section)?;
     }
@@ -69,7 +76,7 @@ pub(super) fn model(
     // `openai/` with another address and an unknown model is some other server with the same API.
     if provider["vendor"] == "openai"
         && !provider["base_url"].is_null()
-        && embedded_listing("openai", upstream).is_none()
+        && catalogue.listing("openai", upstream).is_none()
     {
         if is_wildcard {
             model["output_limit_parameter"] = json!("max_tokens");
@@ -77,7 +84,7 @@ pub(super) fn model(
             provider.as_object_mut().and_then(|fields| fields.remove("vendor"));
         }
     }
-    if is_wildcard && is_complete(provider, &model)? {
+    if is_wildcard && catalogue.is_complete(provider, &model)? {
         let ([input, output_rate], assumed) = assumed_rates(is_paid);
         model["unlisted"] =
             json!({ "input": input, "output": output_rate, "context_tokens": ASSUMED_CONTEXT });
@@ -90,19 +97,18 @@ pub(super) fn model(
         }
         return Ok(model);
     }
-    let is_unpriced =
-        model["price"].is_null() && embedded_listing(&text(&provider["vendor"]), upstream).is_none();
+    let is_unpriced = model["price"].is_null() && catalogue.listing_of(provider, &model).is_none();
     if is_paid
         && is_unpriced
-        && !is_complete(provider, &model)?
-        && let Some(listing) = namesake(&text(&provider["base_url"]), upstream)
+        && !catalogue.is_complete(provider, &model)?
+        && let Some(listing) = namesake(catalogue, &text(&provider["base_url"]), upstream)
     {
         let note =
             format!("priced as {} at {}: correct its price if yours differs", listing.name, listing.vendor);
         params.note(Unsupported, "model", note);
         copy_listing(&mut model, &listing);
     }
-    assume_the_rest(&mut model, provider, is_paid, params)?;
+    assume_the_rest(catalogue, &mut model, provider, is_paid, params)?;
     Ok(model)
 }
 
@@ -113,6 +119,7 @@ fn assumed_rates(is_paid: bool) -> ([&'static str; 2], String) {
 
 /// Fills in what neither the file nor the catalogue has, and reports it.
 fn assume_the_rest(
+    catalogue: &Catalogue,
     model: &mut Value,
     provider: &Value,
     is_paid: bool,
@@ -120,7 +127,7 @@ fn assume_the_rest(
 ) -> Result<(), String> {
     let (upstream, output) = (&text(&model["upstream_model"]), model["output_tokens_max"].as_u64());
     let (([input, output_rate], assumed), is_wildcard) = (assumed_rates(is_paid), upstream.ends_with('*'));
-    if !is_complete(provider, model)? && model["context_tokens"].is_null() {
+    if !catalogue.is_complete(provider, model)? && model["context_tokens"].is_null() {
         model["context_tokens"] = json!(ASSUMED_CONTEXT.max(output.unwrap_or(0)));
         params.note(
             Unsupported,
@@ -131,7 +138,7 @@ fn assume_the_rest(
     // The nodes decide for each name of a self-hosted wildcard whether it is free.
     let is_free_by_name =
         is_wildcard && !is_paid && model["price"].is_null() && is_self_hosted(&text(&provider["vendor"]));
-    if !is_free_by_name && !is_complete(provider, model)? {
+    if !is_free_by_name && !catalogue.is_complete(provider, model)? {
         // LiteLLM knew this price from the responses, so a guess would be worse than what it had.
         if model["price"].is_null() && provider["vendor"] == "azure" {
             return Err("its price is unknown: set model_info.base_model, or input_cost_per_token and output_cost_per_token".to_owned());
@@ -149,7 +156,7 @@ fn assume_the_rest(
     // Without this, a budget would refuse requests that have no `max_tokens`.
     if model["output_tokens_max"].is_null()
         && !model["context_tokens"].is_null()
-        && embedded_listing(&text(&provider["vendor"]), upstream).is_none()
+        && catalogue.listing_of(provider, model).is_none()
     {
         model["output_tokens_max"] = model["context_tokens"].clone();
     }
@@ -192,12 +199,12 @@ fn short_name(model: &str) -> String {
 }
 
 /// Finds a paid model of the same name: at the address's vendor, else at its maker, else the most expensive.
-fn namesake(url: &str, upstream: &str) -> Option<Listing> {
+fn namesake(catalogue: &Catalogue, url: &str, upstream: &str) -> Option<Listing> {
     let wanted = short_name(upstream);
     let rates = |it: &Listing| (it.price.output, it.price.input);
     let at = |vendor: &str| {
         let names = embedded_names(vendor).filter(|name| short_name(name) == wanted).map(|it| -> &str { it });
-        let listings = names.chain([upstream]).filter_map(|name| embedded_listing(vendor, name));
+        let listings = names.chain([upstream]).filter_map(|name| catalogue.listing(vendor, name));
         listings.filter(|it| it.price.input != PicoUsdPerToken::FREE).max_by_key(rates)
     };
     let mut preferred =
@@ -222,17 +229,54 @@ fn copy_token_rate(price: &mut Value) -> Option<String> {
     Some(format!("its {missing} price is unknown and set to its {written} price: correct price.{missing}"))
 }
 
-fn read_prices(model: &mut Value, section: &mut Section<'_>) -> Result<(), String> {
-    if let Some(base) = section.text("base_model", "models.price and the token limits")? {
-        let (vendor, name) = base.split_once('/').unwrap_or(("azure", &base));
-        match [vendor, "openai", "anthropic", "bedrock"]
-            .iter()
-            .find_map(|vendor| embedded_listing(vendor, name))
-        {
-            Some(listing) => copy_listing(model, &listing),
-            None => section.reject("base_model", "it is not in the model catalogue"),
+/// Replaces the model's `base_model` with LiteLLM's, and spells it as the catalogue does.
+fn set_base_model(
+    catalogue: &Catalogue,
+    (provider, model): (&Value, &mut Value),
+    sections: &mut [&mut Section<'_>; 2],
+) -> Result<(), String> {
+    let vendor = text(&provider["vendor"]);
+    let implied = model.as_object_mut().and_then(|fields| fields.remove("base_model")).as_ref().map(text);
+    let mut base = implied.map(|name| (find_base_model(catalogue, &vendor, &name), name));
+    for section in sections {
+        let Some(name) = section.text("base_model", "models.base_model")?.filter(|it| !it.is_empty()) else {
+            continue;
+        };
+        let listing = find_base_model(catalogue, &vendor, &name);
+        if listing.is_none() {
+            section.reject("base_model", "it is not in the model catalogue");
         }
+        base = Some((listing, name));
     }
+    // On one's own server, another vendor's model lends only its price. Its tokenizer would be wrong.
+    let is_identity = catalogue.has_base_models()
+        && !text(&model["upstream_model"]).ends_with('*')
+        && !is_self_hosted(&vendor);
+    match base {
+        Some((Some(it), _)) if is_identity => {
+            model["base_model"] = json!(format!("{}/{}", it.vendor, it.name));
+        }
+        Some((Some(listing), _)) => copy_listing(model, &listing),
+        // The name still selects its family's rules, and a later price file may list it.
+        Some((None, name)) if is_identity => model["base_model"] = json!(split_prefix(&vendor, &name).1),
+        Some((None, _)) | None => {}
+    }
+    Ok(())
+}
+
+fn find_base_model(catalogue: &Catalogue, vendor: &str, base_model: &str) -> Option<Listing> {
+    let (vendor, name) = split_prefix(vendor, base_model);
+    let vendors = [vendor, "azure", "openai", "anthropic", "bedrock"];
+    vendors.into_iter().find_map(|vendor| catalogue.listing(vendor, name))
+}
+
+/// Splits LiteLLM's name of a model into our vendor and the rest. `vendor` is that of a name without a prefix.
+fn split_prefix<'a>(vendor: &'a str, model: &'a str) -> (&'a str, &'a str) {
+    let known = |(prefix, name)| Some((vendors::of_prefix(prefix, &|_| None)?.vendor, name));
+    model.split_once('/').and_then(known).unwrap_or((vendor, model))
+}
+
+fn read_prices(model: &mut Value, section: &mut Section<'_>) -> Result<(), String> {
     for (theirs, ours) in RATES {
         if let Some(picos) = section.number(theirs, 12, "models.price") {
             model["price"][ours] = json!(PicoUsdPerToken::new(picos).usd_per_million());
@@ -244,15 +288,6 @@ fn read_prices(model: &mut Value, section: &mut Section<'_>) -> Result<(), Strin
         }
     }
     Ok(())
-}
-
-/// Reads both as a node would, and returns whether the catalogue can fill in the rest.
-fn is_complete(provider: &Value, model: &Value) -> Result<bool, String> {
-    let (mut provider, mut model) = (provider.clone(), model.clone());
-    (provider["name"], model["name"], model["provider"]) = (json!("it"), json!("it"), json!("it"));
-    let document: Document = serde_json::from_value(json!({ "providers": [provider], "models": [model] }))
-        .map_err(|it| it.to_string())?;
-    Ok(quorate_prices::prepare(&Catalog::default(), &document.changes(), LEVEL_JSON).is_ok())
 }
 
 #[cfg(test)]

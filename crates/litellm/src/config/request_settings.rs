@@ -40,6 +40,8 @@ pub(super) struct RouterDefaults {
     cooldown_ms: Option<u64>,
     has_cooldowns: bool,
     drops_unsupported: bool,
+    /// Whether all models with the prefix `openai/` are called through the Responses API.
+    pub(super) openai_uses_responses: bool,
     /// Unlike the other defaults, these win over a deployment's.
     parameters: Value,
 }
@@ -62,6 +64,9 @@ impl RouterDefaults {
             cooldown_ms: cooldown(router, allowed_fails),
             has_cooldowns: !router.fields.get("disable_cooldowns").is_some_and(is_true),
             drops_unsupported: drops_unsupported(&mut common) | drops_unsupported(library),
+            openai_uses_responses: library
+                .take("route_all_chat_openai_to_responses", "models.request_rules.api")
+                .is_some_and(|it| is_true(&it)),
             parameters: parameters(&mut common),
         }
     }

@@ -40,6 +40,7 @@ const OTHERS: &[(&str, Verdict, &str)] = &[
         Unnecessary,
         "the model catalogue supplies what a model takes",
     ),
+    ("check_provider_endpoint", Unnecessary, "/v1/models lists the names that a wildcard serves"),
     ("api_version", Unnecessary, "Azure's v1 API has no versions"),
     ("id", Unnecessary, "models go by their names"),
     (

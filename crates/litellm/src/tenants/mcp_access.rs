@@ -25,7 +25,8 @@ impl McpServers {
     /// Takes the names of the cluster's servers, and LiteLLM's configuration if there is one.
     #[must_use]
     pub fn new(names: &BTreeSet<String>, config: &Value, environment: Environment<'_>) -> Self {
-        let (.., mut servers) = config::translate_with_rules(config, environment);
+        let (.., mut servers) =
+            config::translate_with_rules(config, environment, &config::Catalogue::default());
         servers.retain(|server| names.contains(&server.name));
         Self {
             servers,

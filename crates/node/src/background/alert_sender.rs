@@ -4,11 +4,14 @@ use crate::config::alerts_section::AlertSettings;
 use crate::config::receiver_addresses::{check_syntax, parse_url};
 use crate::config::secret_reference;
 use futures_util::future::{BoxFuture, join_all};
+use quorate_catalog::internal::SmtpOauth;
 use quorate_catalog::{Credential, Keyring, ReceiverKind, ReceiverSpec, Reference, SmtpSecurity, Text};
 use quorate_domain::{Clock, Name, Secret};
 use quorate_export::{AlertReceiver, Email, MailServer, MailTls, Webhook};
 use quorate_gateway::admin::{AlertSender, FileReceiver, TestDelivery};
 use quorate_gateway::replica::Replica;
+use quorate_upstream::Upstream;
+use quorate_upstream::internal::MailIssuer;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +25,8 @@ pub(crate) struct Sender {
     pub(crate) replica: Arc<dyn Replica>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) keyring: Keyring,
+    /// The client for the token services of mail servers.
+    pub(crate) upstream: Upstream,
 }
 
 impl Sender {
@@ -40,7 +45,10 @@ impl Sender {
     }
 
     fn email(&self, spec: &ReceiverSpec) -> Result<Email, String> {
-        let smtp = self.replica.catalog().read().mail_server(spec)?.clone();
+        let (smtp, oauth) = {
+            let catalog = self.replica.catalog().read();
+            (catalog.mail_server(spec)?.clone(), catalog.mail_oauth(spec)?)
+        };
         let login = smtp.username.as_ref().map(|username| {
             let password = self.reveal("smtp.password", smtp.password.as_ref());
             password.map(|password| (username.to_string(), password))
@@ -54,7 +62,8 @@ impl Sender {
             SmtpSecurity::None => MailTls::Never,
         };
         let server = MailServer { host: smtp.host.as_str().trim().to_owned(), port: smtp.port(), tls, login };
-        Email::new(server, smtp.from.as_str(), spec.to.iter().map(Text::as_str))
+        let email = Email::new(server, smtp.from.as_str(), spec.to.iter().map(Text::as_str))?;
+        Ok(email.with_oauth(oauth.map(|oauth| self.upstream.mail_tokens(mail_issuer(oauth)))))
     }
 
     fn reveal(&self, field: &str, credential: Option<&Credential>) -> Result<Secret<String>, String> {
@@ -123,6 +132,17 @@ impl AlertSender for Sender {
         let of_file = (self.settings.iter().flat_map(|settings| &settings.receivers))
             .map(|it| self.test_one((it.name.clone(), it.kind), Ok(it.target.clone()), alert));
         Box::pin(join_all(of_cluster.chain(of_file)))
+    }
+}
+
+fn mail_issuer(oauth: SmtpOauth) -> MailIssuer {
+    match oauth {
+        SmtpOauth::Google => MailIssuer::Google,
+        SmtpOauth::Entra(entra) => MailIssuer::Entra {
+            tenant: entra.tenant.map(|it| it.to_string()),
+            client_id: entra.client_id.map(|it| it.to_string()),
+            scope: entra.scope.map(String::from),
+        },
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::config::collect_all_problems::Problems;
 use crate::config::file_format::Config;
 use crate::config::{receiver_addresses, secret_reference};
+use quorate_catalog::internal::ListedOptions;
 use quorate_catalog::{ApiKeyText, Catalog, Change, KeySpec};
 use quorate_gateway::admin::internal::validate;
 use quorate_gateway::admin::{Document, KeyEntry, ResolvedKey, Wanted};
@@ -22,7 +23,7 @@ pub struct InitialState {
 
 impl InitialState {
     /// Extracts the initial state from a configuration, and validates it against an empty cluster.
-    pub(crate) fn read(config: Config, problems: &mut Problems) -> Self {
+    pub(crate) fn read(config: Config, options: ListedOptions, problems: &mut Problems) -> Self {
         let Config { providers, models, routes, organisations, teams, users, .. } = config;
         let Config { guardrails, prompts, receivers, mcp_servers, keys, budgets, .. } = config;
         for (at, receiver) in receivers.iter().enumerate() {
@@ -53,7 +54,7 @@ impl InitialState {
             receivers,
             mcp_servers,
         };
-        let validated = validate(objects, &keys, &budgets);
+        let validated = validate(objects, options, &keys, &budgets);
         problems.0.extend(validated.problems);
         let mut state = Self { changes: validated.changes, ..Self::default() };
         for (_, entry) in keys {

@@ -223,10 +223,11 @@ impl ConfigFile {
 
     fn check(&self, tables: Map<String, Value>) -> Result<(Settings, InitialOptions), Vec<String>> {
         let mut tables = Value::from(tables);
-        take_object_options(&mut tables);
         let malformed = |error: serde_json::Error| vec![error.to_string()];
+        let listed = serde_json::from_value(ListedOptions::take(&mut tables)).map_err(malformed)?;
+        Options::take(&mut tables);
         let node = serde_json::from_value(NodeOptions::take(&mut tables)).map_err(malformed)?;
-        let settings = Settings::check(serde_json::from_value(tables).map_err(malformed)?)?;
+        let settings = Settings::check_with(serde_json::from_value(tables).map_err(malformed)?, listed)?;
         let file = NodeFile::new(&self.path, self.resolve_objects()?).map_err(|error| {
             vec![if let AdminError::Body(problem) = error { problem } else { error.to_string() }]
         })?;

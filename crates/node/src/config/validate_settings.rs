@@ -8,6 +8,7 @@ use crate::config::memory_and_connection_limits::Capacity;
 use crate::wallet_tally_file::require_tmpfs;
 use crate::{AlertSettings, InitialState, RecordSettings, SecuritySettings, environment, logging};
 use quorate_catalog::BaseUrl;
+use quorate_catalog::internal::ListedOptions;
 use quorate_consensus::MachineLimits;
 use quorate_domain::{Name, Span, Tokens};
 use quorate_gateway::server::{CorsOrigins, Forwarding};
@@ -128,6 +129,11 @@ impl Settings {
     /// # Errors
     /// Every problem, each with its path.
     pub fn check(config: Config) -> Result<Self, Vec<String>> {
+        Self::check_with(config, ListedOptions::default())
+    }
+
+    /// Validates a configuration whose objects have these options.
+    pub(crate) fn check_with(config: Config, options: ListedOptions) -> Result<Self, Vec<String>> {
         let mut problems = Problems::default();
         let cluster = cluster_section::check(&config, &mut problems);
         check_ports_and_sizes(&config, &mut problems);
@@ -193,7 +199,7 @@ impl Settings {
             revocation_bound: revocation_bound.unwrap_or(RevocationBound::DEFAULT),
             idempotency,
             apply: config.apply.clone(),
-            beginning: InitialState::read(config, &mut problems),
+            beginning: InitialState::read(config, options, &mut problems),
         };
         if problems.0.is_empty() { Ok(settings) } else { Err(problems.0) }
     }

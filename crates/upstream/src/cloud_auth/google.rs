@@ -15,6 +15,8 @@ use std::collections::BTreeMap;
 
 /// The scope for all of Google Cloud. The account's roles limit its permissions.
 const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
+/// The only scope that Gmail accepts for SMTP.
+const MAIL_SCOPE: &str = "https://mail.google.com/";
 const TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 
 const CREDENTIAL: &str = "Google's credential file";
@@ -131,6 +133,21 @@ impl Google {
         Ok(issued)
     }
 
+    /// Issues a token for Gmail. A service account acts as the user `mailbox`.
+    pub(super) async fn issue_for_mail(
+        &self,
+        mailbox: &str,
+        context: &AuthContext,
+    ) -> Result<Issued, AuthError> {
+        match self.read_file(context).await?.map(|file| file.account) {
+            Some(Principal::AuthorizedUser(user)) => user.issue(context).await,
+            Some(Principal::ServiceAccount(account)) => {
+                account.issue(json!({ "scope": MAIL_SCOPE, "sub": mailbox }), context).await
+            }
+            Some(_) | None => Err(Fault::Malformed("mail needs a service account or a user").at(CREDENTIAL)),
+        }
+    }
+
     async fn read_file(&self, context: &AuthContext) -> Result<Option<CredentialFile>, AuthError> {
         let contents = match &self.credential {
             Some(credential) => context.credentials.resolve(credential).map(Some).map_err(Fault::from),
@@ -158,7 +175,7 @@ impl Google {
 impl Principal {
     async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
         match self {
-            Self::ServiceAccount(account) => account.issue(context).await,
+            Self::ServiceAccount(account) => account.issue(json!({ "scope": SCOPE }), context).await,
             Self::ExternalAccount(account) => account.issue(context).await,
             Self::AuthorizedUser(user) => user.issue(context).await,
             Self::ExternalAccountAuthorizedUser => {
@@ -189,12 +206,12 @@ impl Principal {
 }
 
 impl ServiceAccount {
-    async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
+    /// Requests a token. `claims` say what it is for.
+    async fn issue(&self, mut claims: Value, context: &AuthContext) -> Result<Issued, AuthError> {
         const TTL_S: u64 = 3_600;
         let now = context.clock.wall().millis() / 1_000;
-        let (issuer, audience) = (&self.client_email, &self.token_uri);
-        let claims =
-            json!({ "iss": issuer, "aud": audience, "scope": SCOPE, "iat": now, "exp": now + TTL_S });
+        (claims["iss"], claims["aud"]) = (json!(self.client_email), json!(self.token_uri));
+        (claims["iat"], claims["exp"]) = (json!(now), json!(now + TTL_S));
         let signed = sign_google_jwt::signed(self.private_key_id.as_deref(), &claims, &self.private_key);
         let request = signed.and_then(|assertion| {
             let grant = ("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer");

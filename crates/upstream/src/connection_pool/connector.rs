@@ -11,8 +11,9 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
-use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use rustls::{CertificateError, ClientConfig};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -54,7 +55,7 @@ impl Connector {
     /// have no certificate authorities.
     pub(crate) fn new(
         origin: Uri,
-        (timeout, private): (Duration, PrivateAddresses),
+        (timeout, private, egress): (Duration, PrivateAddresses, &Egress),
         tls: impl FnOnce() -> Result<ClientConfig, rustls::Error>,
     ) -> Result<Self, rustls::Error> {
         let mut tcp = HttpConnector::new_with_resolver(AddressFilter(private));
@@ -67,7 +68,7 @@ impl Connector {
         tcp.set_keepalive_retries(Some(KEEP_ALIVE_PROBES));
         #[cfg(target_os = "linux")]
         tcp.set_tcp_user_timeout(Some(UNACKNOWLEDGED_TIMEOUT));
-        let proxy = Egress::proxy_for(&origin);
+        let proxy = egress.proxy_for(&origin);
         let needs_tls = is_https(&origin) || proxy.as_ref().is_some_and(|proxy| is_https(proxy.uri()));
         let tls = needs_tls.then(tls).transpose()?.map(Arc::new);
         Ok(Self { origin, timeout, tcp, tls, proxy })
@@ -140,7 +141,17 @@ async fn handshake(
     socket: Socket,
 ) -> Result<TlsStream<Socket>, BoxError> {
     let name = ServerName::try_from(host.host().unwrap_or_default().trim_matches(['[', ']']).to_owned())?;
-    Ok(TlsConnector::from(tls).connect(name, socket).await?)
+    TlsConnector::from(tls).connect(name, socket).await.map_err(with_advice)
+}
+
+/// Names the setting that makes a certificate trusted. For the system, a self-signed one is `Other`.
+fn with_advice(error: io::Error) -> BoxError {
+    use CertificateError::{BadSignature, Other, UnknownIssuer};
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
+    if matches!(cause, Some(rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature | Other(_)))) {
+        return format!("{error}; to trust it, name the certificate or its authority in tls.ca_file").into();
+    }
+    error.into()
 }
 
 fn is_https(uri: &Uri) -> bool {

@@ -1,0 +1,3 @@
+//! Items for Quorate's other crates. They are unstable.
+
+pub use crate::trust::{Trust, alpn_protocols};
