@@ -191,7 +191,7 @@ def test_a_refused_url_names_its_cause_costs_nothing_and_keeps_its_query_secret(
             (listed, [files.link("text")], "not the image"),
             (listed, [files.link("huge")], "too large"),
             (listed, [files.link("medium")] * 3, "too large"),
-            (listed, [files.link("png", n=n) for n in range(33)], "more than 32"),
+            (listed, [files.link("png", n=n) for n in range(1001)], "more than 1000"),
             (hasty, [files.link("slow")], "too slow"),
         ]:
             reply = ask(gateway, route, *map(image, urls), key=key)
@@ -226,3 +226,9 @@ def test_a_listed_host_cannot_be_private_on_a_node_that_forbids_that(tmp_path, f
         route = declare(gateway, provider.url.replace("127.0.0.1", "localhost"), [files.host])
         assert "has a private or forbidden address" in ask(gateway, route, image(files.link("png"))).text
     assert files.requests == []
+
+
+def test_a_long_conversation_keeps_all_of_its_images(gateway, files, provider):
+    route = declare(gateway, provider.url, [files.host])
+    reply = ask(gateway, route, *(image(files.link("png", n=n)) for n in range(40)))
+    assert reply.status_code == 200 and len(files.requests) == 40, reply.text

@@ -1,6 +1,7 @@
 //! Finds the images and documents that a request names by URL, and puts their bytes in their place.
 
 use crate::wire::editable_json::Json;
+use crate::wire::google_field_names::GOOGLE_FILES_URL;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -151,7 +152,8 @@ fn link_of(part: &mut Json<'_>) -> Option<MediaLink> {
         let text = part.at(path)?.text()?;
         let (scheme, _) = text.trim_start().split_once(':')?;
         let is_link = ["http", "https"].iter().any(|it| it.eq_ignore_ascii_case(scheme));
-        let url = is_link.then(|| text.into_owned())?;
+        // Only Google can read the files that it stores.
+        let url = (is_link && !text.starts_with(GOOGLE_FILES_URL)).then(|| text.into_owned())?;
         Some(MediaLink {
             url,
             is_image: shape == Shape::OpenAiImage || part.is("type", "image"),

@@ -14,6 +14,7 @@ pub use seal::{IdSealer, seal_ids};
 use super::item_references::{ITEM_REFERENCE, first_reference};
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::wire::JsonBody;
+use crate::wire::google_field_names::{GOOGLE_FILES_HOST, GOOGLE_FILES_URL};
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::field_names::ANY_URL;
 use crate::wire::request_error::InvalidRequest;
@@ -43,9 +44,6 @@ pub struct IdError {
     /// The reason.
     pub error: UnsealError,
 }
-
-/// The host of Google's Files API, which serves all files of an account.
-const GOOGLE_FILES_HOST: &str = "generativelanguage.googleapis.com";
 
 /// The fields whose value is the URL of an image or a file.
 const URL_FIELDS: [&str; 5] = ["image_url", "file_url", "file_data", "fileUri", "file_uri"];
@@ -147,7 +145,8 @@ pub fn open_ids(
     let root = FieldValue { field: "", parent: "", object: &Node::default(), value: body.root() };
     for_each_string(&root, free_form, &mut |found| {
         if found.is_url() {
-            return url_error(found.field, &found.text()?).map_or(Ok(()), |error| Err(found.error(error)));
+            edits.extend(found.open_url(body.bytes(), open)?);
+            return Ok(());
         }
         if found.field == "type" && found.value.text().is_none_or(|text| text == ITEM_REFERENCE) {
             return Err(found.error(UnsealError::Unknown(found.text()?)));
@@ -202,6 +201,20 @@ impl FieldValue<'_> {
         }
     }
 
+    /// Returns the edit for the URI of a file that the client has at Google. Any other URL must be safe as it is.
+    fn open_url(
+        &self,
+        body: &[u8],
+        open: &mut dyn FnMut(&str, IdUse) -> Option<String>,
+    ) -> Result<Option<Edit<'static>>, IdError> {
+        let url = self.text()?;
+        let Some(name) = google_file(self.field, &url).and_then(|name| open(name, IdUse::Object)) else {
+            return url_error(self.field, &url).map_or(Ok(None), |error| Err(self.error(error)));
+        };
+        let uri = serde_json::Value::String([GOOGLE_FILES_URL, &name].concat());
+        Ok(Some((self.value.span(body), Insert::Owned(uri.to_string()))))
+    }
+
     fn text(&self) -> Result<String, IdError> {
         self.value.decode().map_err(|error| self.error(UnsealError::Invalid(not_json(&error))))
     }
@@ -216,6 +229,17 @@ impl FieldValue<'_> {
         URL_FIELDS.contains(&self.field)
             || (self.field == "url" && (self.parent == "source" || self.parent.ends_with(ANY_URL)))
     }
+}
+
+/// Returns the name of the file at Google that a URL refers to.
+fn google_file<'a>(field: &str, url: &'a str) -> Option<&'a str> {
+    let name = url.strip_prefix(GOOGLE_FILES_URL).or_else(|| takes_bare_name(field).then_some(url))?;
+    name.starts_with("files/").then_some(name)
+}
+
+/// Google also accepts a bare file name. In other fields, a value without a scheme is inline data.
+fn takes_bare_name(field: &str) -> bool {
+    matches!(field, "fileUri" | "file_uri")
 }
 
 /// Returns an error for a URL that must not reach the provider. From its own storage or disk, the provider
@@ -235,8 +259,7 @@ fn url_error(field: &str, text: &str) -> Option<UnsealError> {
             is_google_file.then(|| UnsealError::Unknown(url.split('?').take(1).collect()))
         }
         Some(_) => Some(UnsealError::Invalid(InvalidRequest::WrongType { field: "url", expected: EXPECTED })),
-        // Google also accepts a bare file name. In other fields, a value without a scheme is inline data.
-        None if matches!(field, "fileUri" | "file_uri") => Some(UnsealError::Unknown(url)),
+        None if takes_bare_name(field) => Some(UnsealError::Unknown(url)),
         None => None,
     }
 }

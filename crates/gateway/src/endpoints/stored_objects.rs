@@ -1,11 +1,18 @@
-//! The endpoints for objects that providers store: responses, files and batches.
+//! The endpoints for objects that providers store: responses, conversations, files, caches and batches.
 
 mod batch_input;
 mod batch_job;
 mod batch_lists;
 mod batch_objects;
+mod cache_charge;
+mod cache_request;
+mod conversations;
 mod file_copy;
+mod file_lists;
 mod files;
+mod google_caches;
+mod google_files;
+mod google_objects;
 mod inline_api;
 mod inline_batches;
 mod list_owned;
@@ -17,8 +24,10 @@ mod result_screen;
 mod results;
 mod settle_seen_jobs;
 mod storage_provider;
+mod upload_session;
 
 pub(super) use inline_batches::create_inline_batch;
+pub(super) use responses::screening;
 
 use crate::pipeline::Services;
 use crate::request::Endpoint;
@@ -53,9 +62,8 @@ pub(super) fn routes() -> Router<Arc<Services>> {
         .route("/v1/responses/{id}", get(responses::call).delete(responses::call))
         .route("/v1/responses/{id}/input_items", get(responses::call))
         .route("/v1/responses/{id}/cancel", post(responses::call))
-        .route("/v1/files", get(files::list).post(files::upload))
-        .route("/v1/files/{id}", get(files::show).delete(files::delete))
-        .route("/v1/files/{id}/content", get(results::file))
+        .merge(conversations::routes())
+        .merge(file_routes())
         .route("/v1/batches", get(list_batches).post(openai_batches::create))
         .route("/v1/batches/{id}", get(show_batch).post(batch_objects::gemini).delete(batch_objects::gemini))
         .route("/v1/batches/{id}/cancel", post(batch_objects::openai))
@@ -70,7 +78,41 @@ pub(super) fn routes() -> Router<Arc<Services>> {
         )
 }
 
+fn file_routes() -> Router<Arc<Services>> {
+    let list = async |services, request: Request| {
+        if is_from_gemini_client(request.headers()) {
+            google_files::list(services, request).await
+        } else {
+            files::list(services, request).await
+        }
+    };
+    let call = async |services, id, request: Request| {
+        if is_from_gemini_client(request.headers()) {
+            google_files::call(services, id, request).await
+        } else {
+            files::call(services, id, request).await
+        }
+    };
+    let router = Router::new()
+        .route("/v1/files", get(list).post(files::upload))
+        .route("/v1/files/{id}", get(call).delete(call))
+        .route("/v1/files/{id}/content", get(results::file))
+        .route("/v1/files/{id}/url", get(files::signed_url))
+        .route("/v1beta/files", get(google_files::list))
+        .route("/v1beta/files/{id}", get(google_files::call).delete(google_files::call));
+    let cache = google_caches::call;
+    ["v1", "v1beta"].into_iter().fold(router, |router, version| {
+        router
+            .route(&format!("/upload/{version}/files"), post(google_files::upload))
+            .route(
+                &format!("/{version}/cachedContents"),
+                get(google_caches::list).post(google_caches::create),
+            )
+            .route(&format!("/{version}/cachedContents/{{id}}"), get(cache).patch(cache).delete(cache))
+    })
+}
+
 /// Returns whether a request is from Google's SDK, which also uses OpenAI's paths below `/v1`.
 fn is_from_gemini_client(headers: &HeaderMap) -> bool {
-    headers.contains_key("x-goog-api-key")
+    inline_api::api_of(headers) == ClientApi::Gemini
 }

@@ -39,9 +39,7 @@ pub(crate) fn open_in_body(
     let mut open_id = |id: &str, id_use| {
         let provider =
             if matches!(id_use, IdUse::Comparison | IdUse::Reasoning) { &mut None } else { &mut provider };
-        // The gateway issues no ids in Gemini's API.
-        let own = open(node, id, key, provider).filter(|_| api != ClientApi::Gemini);
-        own.or_else(|| match id_use {
+        open(node, id, key, provider).or_else(|| match id_use {
             IdUse::Object => None,
             IdUse::Media | IdUse::Comparison => (!all_nodes_seal(node)).then(|| id.to_owned()),
             // The provider's own id has been looked up among the owner's items.
@@ -63,11 +61,32 @@ pub(crate) fn open(
     key: &ApiKey,
     provider: &mut Option<Name>,
 ) -> Option<String> {
-    let object = node.catalog().unseal(id, key).or_else(|| {
+    let object = node.catalog().unseal(id, key).or_else(|| open_resource(node, id, key)).or_else(|| {
         let (prefix, rest) = id.split_at(id.find('_')? + 1);
         node.catalog().unseal(&[RESPONSE_PREFIX, rest].concat(), key).filter(|it| it.id.starts_with(prefix))
     })?;
     (*provider.get_or_insert_with(|| object.provider.clone()) == object.provider).then_some(object.id)
+}
+
+/// Returns the client's name for a resource at Google, such as `files/abc`. Its id is in hexadecimal, because
+/// Google's SDKs read only lower-case letters and digits from a URI.
+pub(crate) fn seal_resource(node: &NodeContext, name: &str, key: &ApiKey, provider: &Name) -> Option<String> {
+    let (collection, _) = name.split_once('/')?;
+    let object =
+        StoredObjectRef { kind: StoredObjectKind::Response, provider: provider.clone(), id: name.to_owned() };
+    let sealed = node.catalog().seal(&object, key)?;
+    let digits = sealed.strip_prefix(RESPONSE_PREFIX)?.bytes().flat_map(|byte| [byte >> 4, byte & 15]);
+    let digits: String = digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect();
+    Some(format!("{collection}/{digits}"))
+}
+
+/// Reverses [`seal_resource`]. The object's id is the provider's name for it, in the same collection.
+pub(crate) fn open_resource(node: &NodeContext, name: &str, key: &ApiKey) -> Option<StoredObjectRef> {
+    let (collection, digits) = name.split_once('/')?;
+    let byte = |at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok().map(char::from);
+    let sealed: String = (0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+    let object = node.catalog().unseal(&[RESPONSE_PREFIX, &sealed].concat(), key)?;
+    (object.id.split_once('/')?.0 == collection).then_some(object)
 }
 
 pub(crate) fn open_error(error: UnsealError) -> RequestError {
@@ -88,8 +107,6 @@ pub(crate) struct OwnerIdSealer {
     node: Arc<NodeContext>,
     key: Arc<ApiKey>,
     provider: Name,
-    /// The kind of a file whose field does not tell its kind.
-    pub(crate) file_kind: StoredObjectKind,
     /// Whether the response itself is stored. A compaction is not, so its id stays the provider's.
     pub(crate) is_response_stored: bool,
     /// Whether its reasoning is stored, as it is unless `store` is false.
@@ -115,7 +132,6 @@ impl OwnerIdSealer {
             node: Arc::clone(node),
             key: Arc::clone(key),
             provider: provider.clone(),
-            file_kind: StoredObjectKind::File,
             is_response_stored: true,
             is_reasoning_stored: true,
             is_message_stored: false,
@@ -128,9 +144,13 @@ impl OwnerIdSealer {
 
 impl IdSealer for OwnerIdSealer {
     fn seal(&self, field: &str, id: &str) -> Option<String> {
-        let prefix = id.split_once(['_', '-'])?.0;
+        let prefix = id.split_once(['_', '-']).map_or("", |(prefix, _)| prefix);
         let kind = match prefix {
-            "container" | "cntr" | "cfile" => StoredObjectKind::Response,
+            _ if id.is_empty() => return None,
+            "cfile" => StoredObjectKind::Response,
+            _ if field == "input_file_id" => StoredObjectKind::Requests,
+            _ if field.contains("file_id") => StoredObjectKind::File,
+            "container" | "cntr" | "conv" => StoredObjectKind::Response,
             "msg" if self.is_message_stored => StoredObjectKind::Response,
             "audio" if all_nodes_seal(&self.node) => StoredObjectKind::Response,
             "rs" if !self.is_reasoning_stored => return None,
@@ -140,8 +160,7 @@ impl IdSealer for OwnerIdSealer {
             }
             "resp" if self.is_response_stored => StoredObjectKind::Response,
             "batch" => StoredObjectKind::Batch,
-            "file" if field == "input_file_id" => StoredObjectKind::Requests,
-            "file" => self.file_kind,
+            "file" => StoredObjectKind::File,
             _ => return None,
         };
         if prefix == "resp"

@@ -1,5 +1,6 @@
 //! Decides whether an `image_url` points to an image, or to a document or video.
 
+use crate::wire::google_field_names::GOOGLE_FILES_HOST;
 use serde::Deserialize;
 use std::borrow::Cow;
 
@@ -35,8 +36,11 @@ pub(super) fn points_to_image(url: &str) -> bool {
     // URL parsers disagree on the host if the authority has user info or escapes.
     let is_ambiguous = authority.contains(['@', '%']) || !authority.is_ascii();
     let is_youtube = |label: &str| matches!(label, "youtube" | "youtu" | "youtube-nocookie");
+    // An uploaded file has the type of its upload.
+    let is_stored = authority == GOOGLE_FILES_HOST;
     let is_video = authority != "img.youtube.com" && authority.split('.').any(is_youtube);
     !is_ambiguous
         && !is_video
+        && !is_stored
         && !matches!(without_query.rsplit('.').next(), Some("pdf" | "mp4" | "mov" | "webm"))
 }

@@ -1,6 +1,6 @@
 //! The table of the request fields that name a stored object.
 //!
-//! An object for which no response seals an id, such as a conversation, is always refused.
+//! An object for which no response seals an id, such as a vector store, is always refused.
 
 use crate::api_and_operation_enums::client_api::ClientApi;
 
@@ -56,13 +56,14 @@ const SKILL: IdField = IdField { prefix: "skill_", ..field("skill_id") };
 const OPENAI_FIELDS: IdFields = IdFields {
     references: &[
         field("previous_response_id"),
+        field("previous_request_id"),
         IdField { id_use: IdUse::Comparison, ..field("comparison_response_id") },
         field("file_id"),
         field("file_ids"),
         field("input_file_id"),
         IdField { parents: &["", "extra_body"], ..field("conversation") },
         id_of(&["conversation"]),
-        IdField { parents: &["", "extra_body", "tools"], ..field("container") },
+        IdField { parents: &["", "extra_body", "tools", "definition"], ..field("container") },
         id_of(&["container"]),
         field("container_id"),
         field("vector_store_ids"),

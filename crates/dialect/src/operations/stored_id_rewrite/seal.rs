@@ -19,11 +19,19 @@ pub trait IdSealer: fmt::Debug + Send + Sync {
 
     /// Observes each `encrypted_content` and reasoning id of a response, which are forwarded unchanged.
     fn saw_encrypted(&self, _content: &str) {}
+
+    /// Seals a whole body, if the sealer is for a format that has its ids in places of its own.
+    fn seal_body(&self, _body: &Bytes) -> Option<Bytes> {
+        None
+    }
 }
 
 /// Replaces the provider's ids in a response with sealed ids. A body that is not JSON is returned unchanged.
 #[must_use]
 pub fn seal_ids(body: &Bytes, seal: &dyn IdSealer) -> Bytes {
+    if let Some(sealed) = seal.seal_body(body) {
+        return sealed;
+    }
     let (json, mut edits) = (JsonBody::around_request(body.clone()), Vec::new());
     if json.is_valid() {
         seal_within(("", json.root()), body, seal, &mut edits);
@@ -87,6 +95,9 @@ fn is_searched(parent: &str, field: &str) -> bool {
     if parent == "tools" {
         return matches!(field, "container" | "environment" | "input_image_mask");
     }
+    if field == "conversation" {
+        return matches!(parent, "" | "response");
+    }
     matches!(
         field,
         "annotation" | "annotations" | "audio" | "choices" | "citation" | "citations" | "container" | "content"
@@ -100,11 +111,13 @@ fn id_prefixes(parent: &str, field: &str, object: Node<'_>) -> Option<&'static [
     Some(match (parent, field) {
         // A list of input items repeats the ids that the client chose.
         ("data", "id") if object.get("type").is_some() => return None,
-        ("" | "response" | "data" | "message", "id") => &["resp_", "msg_", "file-", "file_", "batch_"],
-        (_, "previous_response_id" | "comparison_response_id") => &["resp_"],
-        (_, "file_id" | "file_ids" | "input_file_id" | "output_file_id" | "error_file_id") => {
-            &["file-", "file_", "cfile_"]
+        ("" | "response" | "data" | "message", "id") => {
+            &["resp_", "msg_", "file-", "file_", "batch_", "conv_"]
         }
+        ("conversation", "id") => &["conv_"],
+        (_, "previous_response_id" | "comparison_response_id") => &["resp_"],
+        // Each vendor has its own form of these.
+        (_, "file_id" | "file_ids" | "input_file_id" | "output_file_id" | "error_file_id") => &[""],
         ("container", "id") | ("tools", "container") | (_, "container_id") => &["container_", "cntr_"],
         ("audio", "id") => &["audio_"],
         ("output" | "item", "id") | ("", "item_id") => &["ig_", REASONING_ID_PREFIX],

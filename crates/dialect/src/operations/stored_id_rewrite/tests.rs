@@ -186,6 +186,21 @@ fn each_field_takes_an_own_id_and_is_named_for_any_other() {
 }
 
 #[test]
+fn an_own_file_at_google_is_sent_by_its_full_uri() {
+    let uri = |name| format!("{GOOGLE_FILES_URL}{name}");
+    for (api, path, own) in [
+        (ClientApi::Gemini, "contents[].parts[].fileData.fileUri", uri("files/1!")),
+        (ClientApi::Gemini, "contents[].parts[].file_data.file_uri", "files/1!".to_owned()),
+        (ClientApi::OpenAi, "messages[].content[].image_url.url", uri("files/1!")),
+    ] {
+        let sent = Ok(nested(path, &uri("files/1")).into());
+        assert_eq!(opened(api, &nested(path, &own)), sent);
+        assert_eq!(opened(api, &nested(path, &own).replace('/', "\\/")), sent);
+        assert!(opened(api, &nested(path, own.trim_end_matches('!'))).is_err(), "{own}");
+    }
+}
+
+#[test]
 fn an_operators_objects_and_a_clients_data_pass() {
     use ClientApi::{Anthropic, Gemini, OpenAi, Responses};
     for (api, path) in [
@@ -227,6 +242,8 @@ fn ids_are_sealed_only_where_the_provider_writes_them() {
         ("response.output[].environment.container_id", "cntr_1", true),
         ("tools[].container", "cntr_1", true),
         ("part.annotations[].file_id", "cfile_1", true),
+        ("part.annotations[].file_id", "assistant-1", true),
+        ("output_file_id", "497f6eca-6276-4993", true),
         ("item.id", "ig_1", true),
         ("item_id", "ig_1", true),
         ("item_id", "rs_0123456789abcdef0123456789abcdef0123456789abcdef", true),

@@ -4,13 +4,13 @@ use crate::error::{RequestError, excerpt};
 use crate::guardrails::requested_in_header;
 use crate::pipeline::{ExchangeGuard, Services};
 use crate::request::stored_id_mapping::OwnerIdSealer;
-use crate::request::{DirectCall, Payer, attribution};
+use crate::request::{Charged, DirectCall, Payer, attribution};
 use crate::request::{PROVIDER_ERROR, ProviderFault};
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Extensions, HeaderMap, StatusCode, Uri};
 use parking_lot::Mutex;
-use quorate_catalog::{ApiKey, Provider, Route, StoredObjectKind, StoredObjectRef};
+use quorate_catalog::{ApiKey, Model, Provider, Route, StoredObjectKind, StoredObjectRef};
 use quorate_domain::{Name, Secret};
 use quorate_gateway_admin::ClientAddress;
 use quorate_rules::internal::{DirectTarget, Purpose, Rule};
@@ -40,6 +40,20 @@ impl DirectRequest {
         let (mut head, ()) = http::Request::new(()).into_parts();
         (head.headers, head.extensions) = (self.headers.expose().clone(), self.extensions.clone());
         head
+    }
+
+    /// Returns the URL at which the client reaches this gateway.
+    pub(crate) fn gateway_url(&self) -> String {
+        let mut head = self.head();
+        head.uri = self.uri.clone();
+        self.services.mcp.shared.settings().base_url(&head)
+    }
+
+    /// Notes the charge of the latest call, and its model, in the request's record.
+    pub(crate) fn record(&self, model: Option<&Arc<Model>>, charged: Charged) {
+        let mut exchange = self.exchange.lock();
+        exchange.attempts.last_mut().into_iter().for_each(|attempt| attempt.model = model.cloned());
+        exchange.add_charge(charged);
     }
 
     /// Starts a body that counts against this key's share of the disk.

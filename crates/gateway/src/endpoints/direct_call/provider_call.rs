@@ -10,7 +10,7 @@ use crate::request::{DirectCall, caller_credential};
 use axum::response::Response;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
-use http::{HeaderValue, Method};
+use http::{HeaderMap, HeaderValue, Method};
 use quorate_dialect::UpstreamBody;
 use quorate_dialect::operations::IdSealer;
 use quorate_domain::{MonoTime, Name};
@@ -19,6 +19,9 @@ use quorate_spool::internal::SpoolReader;
 use quorate_upstream::internal::StreamedBody;
 use quorate_upstream::{Attempt, Provider};
 use std::sync::Arc;
+
+/// How often a `GET` follows a redirect within its provider's host.
+const REDIRECTS_MAX: usize = 3;
 
 /// One HTTP request to a provider, without its body.
 pub(crate) struct ProviderCall {
@@ -35,8 +38,10 @@ pub(crate) struct ProviderCall {
 pub(crate) struct Payload {
     chunks: Vec<Bytes>,
     streamed: Option<StreamedBody>,
-    /// `None` for JSON.
-    content_type: Option<HeaderValue>,
+    /// The headers that describe it. Without a `Content-Type`, it is JSON.
+    headers: HeaderMap,
+    /// Whether the call's URL authorises it, so that the caller's own credential is not needed.
+    is_presigned: bool,
 }
 
 impl Payload {
@@ -46,7 +51,7 @@ impl Payload {
 
     /// Takes chunks of the client's body, which keep its `Content-Type`.
     pub(crate) fn of_client(request: &DirectRequest, chunks: Vec<Bytes>) -> Self {
-        Self { chunks, streamed: None, content_type: request.headers.expose().get(CONTENT_TYPE).cloned() }
+        Self { chunks, ..Self::of_type(request.headers.expose().get(CONTENT_TYPE).cloned()) }
     }
 
     /// Takes a spool's content, and the text before and after it.
@@ -55,7 +60,21 @@ impl Payload {
         around: [Bytes; 2],
         content_type: Option<HeaderValue>,
     ) -> Self {
-        Self { chunks: Vec::new(), streamed: Some(streamed(content, around)), content_type }
+        Self { streamed: Some(streamed(content, around)), ..Self::of_type(content_type) }
+    }
+
+    /// Adds headers that are not forwarded by themselves.
+    pub(crate) fn with_headers(mut self, headers: HeaderMap) -> Self {
+        self.headers.extend(headers);
+        self
+    }
+
+    pub(crate) fn presigned(self) -> Self {
+        Self { is_presigned: true, ..self }
+    }
+
+    fn of_type(content_type: Option<HeaderValue>) -> Self {
+        Self { headers: content_type.into_iter().map(|it| (CONTENT_TYPE, it)).collect(), ..Self::default() }
     }
 }
 
@@ -72,15 +91,23 @@ pub(crate) struct PreparedCall {
 impl PreparedCall {
     /// Sends the call. Also returns the provider's status, if it responded.
     pub(crate) async fn send(self) -> (Option<CallStatus>, Result<DirectResponse, RequestError>) {
-        let Self { services, provider, attempt, streamed, guard, has_caller_credential } = self;
+        let Self { services, provider, mut attempt, streamed, guard, has_caller_credential } = self;
         let forwarded = has_caller_credential.then(|| attempt.headers.clone());
+        let mut redirects_left = if attempt.method == Method::GET { REDIRECTS_MAX } else { 0 };
         let response = loop {
             let sent = match &streamed {
                 Some(body) => provider.send_streamed(attempt.clone(), body).await,
                 None => provider.send(attempt.clone()).await,
             };
             let error = match sent {
-                Ok(response) => break response,
+                Ok(response) => {
+                    let path = attempt.wording.own_path.as_deref().filter(|_| redirects_left > 0);
+                    let Some(url) = path.and_then(|path| response.redirect_within(&provider, path)) else {
+                        break response;
+                    };
+                    (attempt.wording.own_path, redirects_left) = (Some(url.into()), redirects_left - 1);
+                    continue;
+                }
                 Err(error) => attempt_error(&error),
             };
             if !guard.may_resend().await {
@@ -158,10 +185,10 @@ impl ProviderCall {
             return Err(RequestError::NoUsableProvider);
         }
         let mut headers = request.upstream_headers.clone();
-        headers.extend(payload.content_type.map(|it| (CONTENT_TYPE, it)));
+        headers.extend(payload.headers);
         // It would make the provider do something else than the gateway has checked.
         headers.remove("x-http-method-override");
-        if config.spec.forward_credential {
+        if config.spec.forward_credential && !payload.is_presigned {
             let credential = caller_credential::for_provider(request.headers.expose(), &prepared);
             headers.extend(credential.ok_or_else(|| RequestError::NoCallerCredential(provider.to_string()))?);
         }

@@ -1,10 +1,15 @@
 //! Holds the reservation of a direct call until it is known whether the provider may bill the call.
 
 use super::authenticated_request::DirectRequest;
-use crate::admission::Permit;
+use crate::admission::{Coverage, Permit};
+use crate::billing::{NO_TURN_COOLDOWN, background_demand, provider_budget_lookup};
 use crate::error::RequestError;
-use crate::request::Payer;
-use quorate_wallet::Reservation;
+use crate::request::{Payer, Permits, RequestOptions};
+use quorate_catalog::{ModelSpec, ProviderSpec};
+use quorate_domain::Subject;
+use quorate_gateway_funds::HeldTurn;
+use quorate_wallet::{Cost, Reservation};
+use std::num::NonZeroU8;
 
 /// The maximum cost of a call, reserved from all of its budgets.
 ///
@@ -30,6 +35,67 @@ impl<'a> DirectReservation<'a> {
         request.exchange.lock().attribution = Some(payer.attribution.clone());
         let (permit, held) = request.services.admit_direct(payer).await?;
         Ok(Self::new(request, permit, held))
+    }
+
+    /// Does the same for a call that its provider bills, and so also pays the budgets of that provider, its first
+    /// credential and the model. A background key waits for its turn, which lasts as long as the call.
+    pub(crate) async fn admit_at(
+        request: &'a DirectRequest,
+        payer: &mut Payer,
+        provider: &ProviderSpec,
+        model: Option<&ModelSpec>,
+    ) -> Result<(Self, Option<HeldTurn>), RequestError> {
+        let name = &provider.name;
+        let mut subjects =
+            vec![Subject::Provider(name.clone()), Subject::Credential(name.clone(), NonZeroU8::MIN)];
+        subjects.extend(model.map(|model| Subject::Model(model.name.clone())));
+        let bound = payer.direct.as_ref().map_or(Cost::NOTHING, |call| call.bound);
+        payer.direct.iter_mut().for_each(|call| call.subjects.clone_from(&subjects));
+        loop {
+            let (is_background, keys) = (payer.background_wait().is_some(), &request.services.admission.keys);
+            let mut turn = if is_background {
+                Self::wait_for_turn(request, provider, &subjects, bound).await?
+            } else {
+                None
+            };
+            payer.key = keys.admit(&payer.key, payer.headers.expose(), Coverage::Unlimited).await?;
+            let reservation = Self::admit(request, payer).await?;
+            if is_background || payer.background_wait().is_none() {
+                turn.iter_mut().for_each(HeldTurn::mark_reserved);
+                return Ok((reservation, turn));
+            }
+            // The key's class has changed while the call queued.
+            payer.permits = Permits::default();
+        }
+    }
+
+    /// Waits for a background key's share of the provider's limits, if it has any.
+    async fn wait_for_turn(
+        request: &DirectRequest,
+        provider: &ProviderSpec,
+        subjects: &[Subject],
+        bound: Cost,
+    ) -> Result<Option<HeldTurn>, RequestError> {
+        let (services, number) = (&request.services, request.exchange.lock().number);
+        let (turns, budgets) = (
+            &services.reserver.capacity.turns,
+            provider_budget_lookup::of_subjects(&services.node, subjects),
+        );
+        if budgets.is_empty() {
+            return Ok(None);
+        }
+        let demand = background_demand(provider, &budgets, &bound.into());
+        let waiting = async {
+            if let Some(turn) = turns.try_take(&demand) {
+                return Some(turn);
+            }
+            let (longest, places) = services.background_waits.get()?;
+            let (_place, _counted) = (places.try_acquire().ok()?, services.node.metrics.background_waiting());
+            let longest = RequestOptions::shorten_wait(request.headers.expose(), *longest);
+            tokio::time::timeout(longest, turns.wait(number, vec![demand])).await.ok()?
+        };
+        let turn = services.node.drain.stop_waiting().run_until_cancelled(waiting).await;
+        turn.ok_or(RequestError::NotReady)?.map(Some).ok_or(RequestError::CoolingDown(NO_TURN_COOLDOWN))
     }
 
     /// Sets what to do if the reservation is charged in full.

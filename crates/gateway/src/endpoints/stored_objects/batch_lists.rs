@@ -1,7 +1,7 @@
 //! Lists a client's batches in any of the three APIs.
 
 use super::batch_objects::{anthropic_view, gemini_view};
-use super::inline_api::{InlineApi, parameter};
+use super::inline_api::{InlineApi, page_size, parameter};
 use super::list_owned::list_own;
 use super::owner_tag::owner_tags;
 use super::results::{Chunks, listed_gemini};
@@ -17,7 +17,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use http::header::CONTENT_TYPE;
-use quorate_catalog::{StoredObjectKind, StoredObjectRef};
+use quorate_catalog::{Dialect, StoredObjectKind, StoredObjectRef};
 use quorate_dialect::ClientApi;
 use quorate_dialect::jobs::ListedJob;
 use quorate_domain::Name;
@@ -28,7 +28,8 @@ use std::sync::Arc;
 
 pub(super) async fn openai(State(services): State<Arc<Services>>, request: Request) -> Response {
     direct_call::serve(services, request, async |request| {
-        list_own(request, "batches", &[StoredObjectKind::Batch]).await
+        list_own(request, storage_provider(request, Dialect::OpenAi)?, "batches", &[StoredObjectKind::Batch])
+            .await
     })
     .await
 }
@@ -120,9 +121,4 @@ async fn own_batches(request: &DirectRequest, api: InlineApi) -> Result<(Name, V
         cursor = Some(next);
     }
     Ok((provider, own))
-}
-
-/// Returns the size of a page that the client asks for in this parameter.
-fn page_size(request: &DirectRequest, name: &str, default: usize) -> usize {
-    parameter(request, name).and_then(|size| size.parse().ok()).filter(|size| *size > 0).unwrap_or(default)
 }

@@ -1,6 +1,7 @@
 //! Retrieves, cancels or deletes a batch in any of the three APIs.
 
 use super::inline_api::InlineApi;
+use super::owner_tag::sealed;
 use super::{results, settle_seen_jobs};
 use crate::endpoints::direct_call::{self, DirectRequest, PathParams, ProviderCall};
 use crate::error::{RequestError, excerpt};
@@ -14,7 +15,6 @@ use http::Method;
 use quorate_catalog::{Dialect, StoredObjectKind, StoredObjectRef};
 use quorate_dialect::ClientApi;
 use quorate_dialect::jobs::JobApi;
-use quorate_dialect::operations::seal_ids;
 use quorate_domain::Name;
 use quorate_jobs::internal::rename_gemini_batch;
 use serde_json::Value;
@@ -88,7 +88,9 @@ async fn forward(
     };
     settle_seen_jobs::settle_if_ended(request, api, batch, &object).await;
     let view = match api {
-        JobApi::OpenAiBatch | JobApi::BackgroundResponse => seal_ids(&object, &request.sealer(provider)),
+        JobApi::OpenAiBatch | JobApi::BackgroundResponse => {
+            sealed(request, provider, StoredObjectKind::Batch, &object)
+        }
         JobApi::AnthropicBatch => anthropic_view(request, provider, &object),
         // Google documents an empty response.
         JobApi::GeminiBatch => Bytes::from_static(b"{}"),

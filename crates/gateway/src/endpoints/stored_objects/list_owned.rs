@@ -2,14 +2,14 @@
 //! entries with the client's owner tag are returned.
 
 use super::owner_tag::{StoredObject, client_view, owner_tags};
-use super::storage_provider::storage_provider;
 use crate::billing::jobs::PAGES_MAX;
 use crate::endpoints::direct_call::{DirectRequest, ProviderCall, encode_id};
 use crate::error::RequestError;
 use crate::request::response_from;
 use axum::response::Response;
 use bytes::Bytes;
-use quorate_catalog::{Dialect, StoredObjectKind};
+use quorate_catalog::StoredObjectKind;
+use quorate_domain::Name;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;
@@ -37,10 +37,11 @@ struct ClientPage<'a> {
 /// nor has a batch whose `metadata` is full, so those are recognised by their job.
 pub(super) async fn list_own(
     request: &DirectRequest,
+    provider: Name,
     path: &str,
     kinds: &[StoredObjectKind],
 ) -> Result<Response, RequestError> {
-    let (provider, tags) = (storage_provider(request, Dialect::OpenAi)?, owner_tags(request));
+    let tags = owner_tags(request);
     let jobs = request.services.jobs.of_owner(&tags, &provider, None);
     let outputs: BTreeSet<_> =
         jobs.into_iter().flat_map(|job| job.details.files.into_iter().chain([job.provider_id])).collect();
@@ -65,7 +66,12 @@ pub(super) async fn list_own(
             .iter()
             .filter(is_own)
             .map(|entry| {
-                client_view(request, &Bytes::copy_from_slice(entry.get().as_bytes()), &provider, &tags)
+                client_view(
+                    request,
+                    (kinds[0], &Bytes::copy_from_slice(entry.get().as_bytes())),
+                    &provider,
+                    &tags,
+                )
             })
             .collect();
         // After that many pages, the client gets an empty one with the provider's `has_more`.

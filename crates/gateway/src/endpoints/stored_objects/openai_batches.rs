@@ -3,7 +3,7 @@
 use super::batch_input::BatchInput;
 use super::batch_job::BatchJob;
 use super::file_copy::FileCopy;
-use super::owner_tag::{describe, owner_tag, owner_tags, show_file};
+use super::owner_tag::{self, describe, owner_tag, owner_tags, show_file};
 use super::prepared_batch::PreparedBatch;
 use crate::admission::Permit;
 use crate::endpoints::direct_call::{
@@ -21,7 +21,7 @@ use quorate_catalog::{Catalog, StoredObjectKind, StoredObjectRef};
 use quorate_dialect::ClientApi;
 use quorate_dialect::internal::{BatchForm, with_marker};
 use quorate_dialect::jobs::JobApi;
-use quorate_dialect::operations::{Batch, seal_ids, unseal_ids};
+use quorate_dialect::operations::{Batch, unseal_ids};
 use quorate_dialect::wire::InvalidRequest;
 use quorate_jobs::internal::FileNotes;
 use quorate_spool::internal::SpoolReader;
@@ -134,6 +134,7 @@ async fn start(
     let body =
         unseal_ids(ClientApi::OpenAi, &batch.request.body, open).map_err(stored_id_mapping::open_error)?;
     let payload = Payload::json(with_marker(&body, &job.marker));
-    let view = |object: Bytes| seal_ids(&object, &batch.request.sealer(&file.provider));
+    let view =
+        |object: Bytes| owner_tag::sealed(batch.request, &file.provider, StoredObjectKind::Batch, &object);
     Ok(job.create(batch, ProviderCall::new(Method::POST, API.collection().to_owned()), payload, view).await?)
 }

@@ -7,10 +7,15 @@ use axum::response::Response;
 use bytes::Bytes;
 use quorate_catalog::{StoredObjectKind, StoredObjectRef};
 use quorate_dialect::operations::seal_ids;
+use quorate_dialect::wire::replace_ranges;
 use quorate_domain::Name;
 use quorate_jobs::internal::FileNotes;
 use serde::Deserialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
+
+/// The kinds of stored object that are files.
+pub(super) const FILE_KINDS: [StoredObjectKind; 2] = [StoredObjectKind::File, StoredObjectKind::Requests];
 
 /// The fields of a stored object that the gateway reads.
 #[derive(Deserialize)]
@@ -48,21 +53,48 @@ pub(super) fn owner_tags(request: &DirectRequest) -> Vec<String> {
 /// Converts a stored object for the client: removes the owner tag and the notes from its name, and seals its ids.
 pub(super) fn client_view(
     request: &DirectRequest,
-    object: &Bytes,
+    (kind, object): (StoredObjectKind, &Bytes),
     provider: &Name,
     tags: &[String],
 ) -> Bytes {
     let purpose = serde_json::from_slice::<StoredObject>(object).ok().and_then(|object| object.purpose);
-    let mut seal = request.sealer(provider);
-    if purpose.as_deref() == Some("batch") {
-        seal.file_kind = StoredObjectKind::Requests;
-    }
+    let kind = if purpose.as_deref() == Some("batch") { StoredObjectKind::Requests } else { kind };
     let text = String::from_utf8_lossy(object).into_owned();
     let text = tags.iter().fold(text, |text, tag| match text.split_once(&format!("{tag}-")) {
         Some((before, name)) => format!("{before}{}", FileNotes::split(name).1),
         None => text,
     });
-    seal_ids(&text.into(), &seal)
+    sealed(request, provider, kind, &text.into())
+}
+
+/// Seals the ids in a file or a batch. Its own id is of this kind, whichever form its vendor has given it.
+pub(super) fn sealed(
+    request: &DirectRequest,
+    provider: &Name,
+    kind: StoredObjectKind,
+    object: &Bytes,
+) -> Bytes {
+    #[derive(Deserialize)]
+    struct WithId<'a> {
+        #[serde(borrow)]
+        id: &'a RawValue,
+    }
+    let with_sealed_id = || {
+        let WithId { id } = serde_json::from_slice(object).ok()?;
+        let own =
+            StoredObjectRef { kind, provider: provider.clone(), id: serde_json::from_str(id.get()).ok()? };
+        let sealed = request.services.node.catalog().seal(&own, &request.key)?;
+        // The sealer would take the result for an id of the provider, so this comes last.
+        let others = seal_ids(object, &request.sealer(provider));
+        let WithId { id } = serde_json::from_slice(&others).ok()?;
+        let start = id.get().as_ptr().addr() - others.as_ptr().addr();
+        Some(
+            replace_ranges(&others, [(start..start + id.get().len(), format!("\"{sealed}\"").into())])
+                .concat()
+                .into(),
+        )
+    };
+    with_sealed_id().unwrap_or_else(|| object.clone())
 }
 
 /// Converts the provider's file object for the client.
@@ -73,7 +105,7 @@ pub(super) async fn show_file(
 ) -> Result<Response, RequestError> {
     match response.buffer().await {
         Ok((body, status, headers)) => {
-            let body = client_view(request, &body, provider, &owner_tags(request));
+            let body = client_view(request, (StoredObjectKind::File, &body), provider, &owner_tags(request));
             Ok(response_from(status, headers, body.into()))
         }
         Err(error) => error.into_result(),
@@ -85,7 +117,9 @@ pub(super) async fn describe(
     request: &DirectRequest,
     file: &StoredObjectRef,
 ) -> Result<StoredObject, BufferError> {
-    let response =
-        ProviderCall::get(format!("files/{}", encode_id(&file.id))).send(request, &file.provider).await;
+    let response = ProviderCall::get(format!("files/{}", encode_id(&file.id)))
+        .opaque()
+        .send(request, &file.provider)
+        .await;
     StoredObject::read(&file.provider, response.map_err(BufferError::Failed)?).await
 }

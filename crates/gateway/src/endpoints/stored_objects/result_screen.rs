@@ -39,7 +39,7 @@ pub(super) fn guardrails(
     let mut routes = if has_routes { Vec::new() } else { request.guarded_routes_to(provider) };
     let (catalog, mut requested) =
         (request.services.node.catalog(), requested_in_header(request.headers.expose()));
-    if let Some(Origin { routes: names, guardrails }) = origin {
+    if let Some(Origin { routes: names, guardrails, .. }) = origin {
         routes.extend(names.iter().filter_map(|name| catalog.route(name)));
         requested
             .extend(guardrails.iter().filter(|it| catalog.guardrails().contains_key(it.as_str())).cloned());

@@ -1,8 +1,7 @@
 //! Streams the results of a batch to its client, through the output guardrails.
 
-use super::files::FILE_KINDS;
-use super::inline_api::InlineApi;
-use super::owner_tag::{describe, owner_tags};
+use super::inline_api::{InlineApi, api_of};
+use super::owner_tag::{FILE_KINDS, describe, owner_tags};
 use super::result_screen::{ResultScreen, guardrails};
 use super::settle_seen_jobs::{self, batch_of_file, job_of};
 use crate::billing::jobs::Account;
@@ -61,15 +60,17 @@ pub(super) async fn file(
             if job.is_some() || purpose.as_deref() == Some("batch_output") {
                 screen = ResultScreen::new(request, (JobApi::OpenAiBatch, provider), job)?;
             } else {
-                refuse_unscreened(
-                    &guardrails(request, provider, Some(&Origin::default()))?,
-                    "the content of a file",
-                )?;
+                refuse_guarded_content(request, provider)?;
             }
         }
         relay_lines(request, provider, format!("files/{}/content", encode_id(&file.id)), screen).await
     };
-    direct_call::serve(services, request, download).await
+    direct_call::serve_in(api_of(request.headers()), services, request, download).await
+}
+
+/// Refuses the content of a file to a caller that has guardrails.
+pub(super) fn refuse_guarded_content(request: &DirectRequest, provider: &Name) -> Result<(), RequestError> {
+    refuse_unscreened(&guardrails(request, provider, Some(&Origin::default()))?, "the content of a file")
 }
 
 pub(super) async fn anthropic(

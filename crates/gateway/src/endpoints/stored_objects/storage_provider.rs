@@ -22,17 +22,33 @@ pub(super) fn storage_provider(request: &DirectRequest, dialect: Dialect) -> Res
     }
 }
 
-/// Returns the provider for a file. Among several, the route that the client names in `model` can choose it.
-pub(super) fn file_provider(request: &DirectRequest, model: Option<&str>) -> Result<Name, RequestError> {
-    let route = model.and_then(|name| request.services.admission.keys.route(&request.key, name).ok());
-    if let (Some(route), None) = (route, request.headers.expose().get(X_PROVIDER)) {
-        let mut usable = usable_providers(request, Dialect::OpenAi, false)?;
-        usable.retain(|provider| request.services.node.catalog().route_reaches(&route.spec, provider));
-        if let (Some(only), true) = (usable.pop_first(), usable.is_empty()) {
-            return Ok(only);
-        }
+/// Returns the provider for a file. Among several, the route that the client names in `model` can choose it. Other
+/// vendors imitate Anthropic's and Google's APIs without their files, so those two are preferred.
+pub(super) fn file_provider(
+    request: &DirectRequest,
+    dialect: Dialect,
+    model: Option<&str>,
+) -> Result<Name, RequestError> {
+    if request.headers.expose().contains_key(X_PROVIDER) {
+        return storage_provider(request, dialect);
     }
-    storage_provider(request, Dialect::OpenAi)
+    let route = model.and_then(|name| request.services.admission.keys.route(&request.key, name).ok());
+    let mut usable = usable_providers(request, dialect, false)?;
+    if let Some(route) = route {
+        usable.retain(|provider| request.services.node.catalog().route_reaches(&route.spec, provider));
+    }
+    if usable.len() > 1 {
+        usable.retain(|provider| {
+            ["anthropic", "gemini"].iter().any(|vendor| has_vendor(request, provider, vendor))
+        });
+    }
+    usable.pop_first().filter(|_| usable.is_empty()).map_or_else(|| storage_provider(request, dialect), Ok)
+}
+
+pub(super) fn has_vendor(request: &DirectRequest, provider: &Name, vendor: &str) -> bool {
+    request
+        .provider(provider)
+        .is_ok_and(|it| it.spec.vendor.as_ref().is_some_and(|own| own.as_str() == vendor))
 }
 
 /// Returns the provider named in [`X_PROVIDER`], which must be behind one of the key's models.
@@ -50,7 +66,7 @@ pub(super) fn named_provider(
 
 /// Returns the providers of the targets whose conditions match the request, and that meet the key's requirements.
 /// With `any_body`, conditions on fields count as met, because a batch's lines may meet them.
-fn usable_providers(
+pub(super) fn usable_providers(
     request: &DirectRequest,
     dialect: Dialect,
     any_body: bool,
@@ -74,7 +90,7 @@ fn usable_providers(
     Ok(providers.filter(|it| stores_objects(it, dialect)).map(|it| it.spec.name.clone()).collect())
 }
 
-const fn invalid_header() -> RequestError {
+pub(super) const fn invalid_header() -> RequestError {
     let takes = "the name of one of the providers behind your models (required if there are several)";
     RequestError::InvalidHeader { name: X_PROVIDER, takes }
 }
