@@ -5,7 +5,7 @@
 //! object has versions.
 
 mod budget_name;
-mod history;
+pub(crate) mod history;
 mod plan_budget;
 mod plan_object;
 pub(crate) mod recorded;
@@ -13,6 +13,7 @@ mod refusal;
 mod scope;
 mod write_budget;
 mod write_object;
+mod write_routes;
 
 use crate::auth::caller::Administrator;
 use crate::blocking::blocking;
@@ -70,7 +71,12 @@ pub(crate) async fn undo(
     history.check()?;
 
     caller.reason = Some(history.reason_of_undo(caller.reason.as_deref()));
+    let together: Vec<_> =
+        history::together(&log, number).iter().filter_map(|entry| History::of(&log, entry.number)).collect();
     let Effects { changes, warnings, withdrawn } = match &history.change.target {
+        _ if together.len() > 1 => {
+            Box::pin(write_routes::write(&admin, &caller, &together, catalog, dry_run)).await?
+        }
         Target::Budget(name) => {
             Box::pin(write_budget::hard(&admin, &caller, &history, name, dry_run)).await?
         }

@@ -6,7 +6,7 @@ use crate::load_balancing_order::TargetOrder;
 use crate::priority_groups::PriorityGroups;
 use crate::{AttemptFailure, Breadth, Cause, RetryBudget, SeededRng, TargetChoice, TargetStats};
 use quorate_catalog::RouteSpec;
-use quorate_domain::Name;
+use quorate_domain::{Name, Tokens};
 use std::time::Duration;
 
 /// The limits on one request's attempts.
@@ -231,12 +231,11 @@ impl Plan {
 
     /// Records the failure of the attempt that [`Plan::next_step`] returned.
     pub fn failed(&mut self, failure: AttemptFailure) {
-        self.last = Some(failure);
         if failure.cause == Cause::OtherAccount {
-            // The search for the right account uses up no attempt, and does not decide how the plan ends.
-            self.n_attempts -= 1;
-            return;
+            return self.pass_over();
         }
+        self.last = Some(failure);
+        let is_fallback = self.has_failed();
         if matches!(failure.cause, Cause::Unsuited | Cause::Unusable) {
             // Nothing was sent, so this does not count as an attempt.
             self.n_attempts -= 1;
@@ -252,11 +251,52 @@ impl Plan {
                 if self.groups.as_deref().is_some_and(PriorityGroups::has_own_retries) => {}
             Remedy::OtherCredential => self.retry_same_target = true,
             Remedy::AnyTarget { pause } => self.schedule_retry(pause, Delay::Repeat),
-            Remedy::Fallback(Reason::ContextWindow) => self.switch_to(self.too_long),
-            Remedy::Fallback(Reason::ContentPolicy) => self.switch_to(self.forbidden),
+            Remedy::Fallback(Reason::ContextWindow) => self.switch_to(self.too_long, |_| is_fallback),
+            Remedy::Fallback(Reason::ContentPolicy) => self.switch_to(self.forbidden, |_| false),
             Remedy::Fallback(Reason::Budget) => self.switch_to_cheaper(),
             Remedy::OtherTarget | Remedy::None => {}
         }
+    }
+
+    /// Records that the provider does not know the target's model. If it has a spare credential, that is tried
+    /// first. The request then continues with the indices for which `may_follow` is true.
+    #[doc(hidden)]
+    pub fn model_unknown(&mut self, has_spare: bool, may_follow: impl Fn(usize) -> bool) {
+        self.pass_over();
+        self.retry_same_target = has_spare;
+        self.order = self.order.skipping(self.n_tried).without(|index| !may_follow(index.into()));
+        self.n_tried = 0;
+    }
+
+    /// Records that the prompt is too long for the target. `window` returns the context window at an index.
+    ///
+    /// Returns whether the request has a larger target. That target's result then says more about it.
+    #[doc(hidden)]
+    pub fn too_long(&mut self, window: impl Fn(usize) -> Option<Tokens>) -> bool {
+        let own = window(self.current);
+        let is_larger = |index: u8| own.is_some() && window(index.into()) > own;
+        let sent = (0..=u8::MAX).filter(|index| self.sent.contains(*index));
+        let has_larger = sent.chain(self.order.indices().iter().copied()).any(is_larger);
+        if has_larger {
+            let (is_fallback, retry) = (self.has_failed(), self.retry);
+            self.pass_over();
+            self.switch_to(self.too_long, |index| is_fallback || is_larger(index));
+            self.retry = retry;
+        } else {
+            self.failed(Cause::TooLong.into());
+        }
+        has_larger
+    }
+
+    /// Moves on from a target that did no work. That uses up no attempt, and does not decide how the plan ends.
+    const fn pass_over(&mut self) {
+        self.last = None;
+        self.n_attempts -= 1;
+    }
+
+    /// Returns whether an earlier target has failed or was held back.
+    const fn has_failed(&self) -> bool {
+        !matches!(self.end, GiveUp::NoTarget)
     }
 
     /// Leaves out the rest of a group that has had its attempts, and lets the next one follow a rejection.
@@ -337,15 +377,14 @@ impl Plan {
         pause + Duration::from_millis(self.rng.below(jitter_max + 1))
     }
 
-    /// Continues with these fallbacks. The remaining targets would reject the request too, so they follow only
-    /// on a route that falls back on any error.
-    fn switch_to(&mut self, mut fallbacks: TargetOrder) {
-        if self.groups.as_ref().is_some_and(|groups| groups.falls_back_on_any_error) {
-            let rest =
-                self.order.skipping(self.n_tried).without(|index| fallbacks.indices().contains(&index));
-            fallbacks = fallbacks.then(rest.indices().iter().copied());
-        }
-        self.order = fallbacks.without(|index| self.sent.contains(index));
+    /// Continues with these fallbacks, and then with the remaining targets that `may_accept` the request. On a
+    /// route that falls back on any error, all remaining targets follow.
+    fn switch_to(&mut self, fallbacks: TargetOrder, may_accept: impl Fn(u8) -> bool) {
+        let keeps_all = self.groups.as_ref().is_some_and(|groups| groups.falls_back_on_any_error);
+        let is_out = |index| fallbacks.indices().contains(&index) || !(keeps_all || may_accept(index));
+        let rest = self.order.skipping(self.n_tried).without(is_out);
+        self.order =
+            fallbacks.then(rest.indices().iter().copied()).without(|index| self.sent.contains(index));
         (self.n_tried, self.retry, self.deferred) = (0, None, None);
     }
 

@@ -12,6 +12,7 @@
 //! | `attempt_failure` | Classifies a failure: which retry may help, and which breaker counts it |
 //! | `target_health` | Holds a node's circuit breakers and failed health checks |
 //! | `circuit_breaker`, `credential_pool` | Implement one breaker, and the choice of a credential |
+//! | `unknown_models` | Keeps requests away from the models that their providers do not know |
 //! | `retry_budget`, `seeded_rng` | Limit a node's retries, and supply reproducible random numbers |
 
 mod choose_credential;
@@ -29,6 +30,7 @@ mod retry_budget;
 mod seeded_rng;
 mod session_affinity;
 mod target_health;
+mod unknown_models;
 
 pub use choose_credential::CredentialCriteria;
 pub use circuit_breaker::{CoolDown, StreamPart};

@@ -3,9 +3,10 @@
 use crate::choose_credential::CredentialBreakers;
 use crate::circuit_breaker::{Breaker, CoolDown, StreamPart};
 use crate::classify_attempt_failure::Blame;
+use crate::unknown_models::UnknownModels;
 use crate::{Affinity, AttemptFailure, Cause, CredentialCriteria};
 use quorate_catalog::CooldownPolicy;
-use quorate_domain::{CredentialId, MonoTime, Name, Span};
+use quorate_domain::{CredentialId, MonoTime, Name, Revision, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ use std::collections::BTreeMap;
 pub enum TargetStatus {
     /// The target can be used.
     Healthy,
-    /// Its provider fails its health checks. It is tried only after the healthy targets.
+    /// Its provider fails its health checks, or does not know the model. It is tried only after the healthy
+    /// targets.
     Down,
     /// A breaker holds its requests back. Other targets are tried before the request waits for it.
     CoolingDown,
@@ -42,6 +44,7 @@ pub struct Health {
     failed_checks: BTreeMap<Name, u8>,
     /// For models with a [`CooldownPolicy`], the end of the current window and the failures in it.
     recent_failures: BTreeMap<Name, (MonoTime, u32)>,
+    unknown_models: UnknownModels,
 }
 
 /// The effects of recording a failure.
@@ -90,7 +93,9 @@ impl Health {
     pub fn status(&self, key: TargetKey<'_>, now: MonoTime) -> TargetStatus {
         let choice = CredentialCriteria { affinity: Affinity::from_random(0), tried: &[] };
         match self.choose(key, choice, now) {
-            Ok(_) if self.is_down(key.provider) => TargetStatus::Down,
+            Ok(_) if self.is_down(key.provider) || self.unknown_models.is_avoided(key.model, now) => {
+                TargetStatus::Down
+            }
             Ok(_) => TargetStatus::Healthy,
             Err(_) => TargetStatus::CoolingDown,
         }
@@ -108,6 +113,7 @@ impl Health {
     ) -> Result<usize, CoolDown> {
         let index = self.choose(key, choice, now)?;
         self.breakers(key).for_each(|breaker| breaker.enter(now));
+        self.unknown_models.postpone(key.model, now);
         if let Some(id) = key.credentials.get(index) {
             self.credentials.each(*id, key.model, |breaker| breaker.enter(now));
         }
@@ -155,6 +161,19 @@ impl Health {
             && self.models.is_empty()
             && self.credentials.is_empty()
             && self.failed_checks.is_empty()
+            && self.unknown_models.is_empty()
+    }
+
+    /// Records that the provider does not know this revision of a model. No breaker counts that.
+    #[doc(hidden)]
+    pub fn found_unknown(&mut self, model: &Name, revision: Revision, now: MonoTime) {
+        self.unknown_models.record(model, revision, now);
+    }
+
+    /// Notes a model's current revision. An edit may have corrected an unknown model.
+    #[doc(hidden)]
+    pub fn note_revision(&mut self, model: &Name, revision: Revision) {
+        self.unknown_models.forget_earlier(model, revision);
     }
 
     /// Returns whether a provider is failing its health checks.
@@ -267,6 +286,7 @@ impl Health {
         self.breakers(key).for_each(&update);
         self.credentials.each(id, key.model, &update);
         self.credentials.forget_old(now);
+        self.unknown_models.forget(key.model, now);
         self.providers.retain(|_, breaker| !breaker.is_obsolete(now));
         self.models.retain(|_, breaker| !breaker.is_obsolete(now));
     }

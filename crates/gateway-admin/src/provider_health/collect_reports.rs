@@ -24,7 +24,7 @@ pub(crate) struct Observed {
 /// The observations of all nodes that responded.
 pub(crate) struct ClusterHealth {
     /// Every model, with its provider.
-    pub(super) models: BTreeMap<Name, (Name, Observed)>,
+    pub(crate) models: BTreeMap<Name, (Name, Observed)>,
     /// Every provider.
     pub(crate) providers: BTreeMap<Name, Observed>,
     pub(crate) missing: Vec<MissingNode>,

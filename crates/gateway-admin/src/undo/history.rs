@@ -12,6 +12,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const REASON_START: &str = "undo of entry ";
+/// The start of the reason of the entries that replace a model.
+pub(crate) const REPLACEMENT_REASON_START: &str = "replacement of model ";
 
 /// The entry to undo, and the rest of the log.
 pub(super) struct History<'a> {
@@ -55,17 +57,26 @@ impl<'a> History<'a> {
                 continue;
             }
             match undone_by(later) {
-                Some(other) if other > number => undone.insert(other),
-                Some(other) if other == number => {
+                Some(other) if other > number && !self.is_together_with(other) => {
+                    undone.insert(other);
+                    undone.extend(together(self.later, other).iter().map(|it| it.number));
+                }
+                Some(other) if other == number || self.is_together_with(other) => {
                     return Err(Refusal::Conflict(format!(
                         "entry {} has already undone entry {number}",
                         later.number
                     )));
                 }
                 Some(_) | None => return Err(self.conflict_with(later)),
-            };
+            }
         }
         Ok(())
+    }
+
+    /// Returns whether this entry and another one are undone together.
+    fn is_together_with(&self, number: u64) -> bool {
+        let others = [self.earlier, self.later].map(|log| together(log, number).first());
+        others.into_iter().flatten().any(|other| is_same_step(other, self.entry))
     }
 
     /// Returns the object's fields without the change, or `None` if the change created it.
@@ -128,6 +139,23 @@ impl<'a> History<'a> {
             _ => false,
         }
     }
+}
+
+/// Returns the entries of all routes in which one command has replaced a model, or has undone that, if the
+/// entry with this number is one of them.
+pub(super) fn together(log: &[Arc<Entry>], number: u64) -> &[Arc<Entry>] {
+    let Ok(at) = log.binary_search_by_key(&number, |it| it.number) else { return &[] };
+    let is_same = |other: &&Arc<Entry>| is_same_step(other, &log[at]);
+    let first = at - log[..at].iter().rev().take_while(is_same).count();
+    &log[first..at + log[at..].iter().take_while(is_same).count()]
+}
+
+fn is_same_step(one: &Entry, other: &Entry) -> bool {
+    let is_route_update = |it: &Entry| it.change.action == "update" && it.change.object.starts_with("route ");
+    [REPLACEMENT_REASON_START, REASON_START].iter().any(|start| one.reason.starts_with(start))
+        && (one.at, &one.actor, &one.reason) == (other.at, &other.actor, &other.reason)
+        && is_route_update(one)
+        && is_route_update(other)
 }
 
 fn undone_by(entry: &Entry) -> Option<u64> {

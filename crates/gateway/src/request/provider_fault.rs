@@ -2,6 +2,7 @@
 
 use http::{HeaderMap, HeaderValue, StatusCode};
 use quorate_dialect::chat::{ProviderError, read_response};
+use quorate_dialect::internal::is_unknown_model;
 use quorate_domain::Name;
 use quorate_records::Text;
 use quorate_upstream::Provider;
@@ -25,6 +26,8 @@ pub(crate) struct ProviderFault {
     pub(crate) code: Option<Text>,
     /// It may quote the prompt.
     pub(crate) message: Option<String>,
+    /// Whether the provider says that it does not know a model.
+    pub(crate) is_unknown_model: bool,
 }
 
 impl ProviderFault {
@@ -49,6 +52,7 @@ impl ProviderFault {
             status,
             code: code.map(|code| Text::copy(code)),
             message: Some(redacted(error.message.trim(), &secrets)).filter(|message| !message.is_empty()),
+            is_unknown_model: is_unknown_model(status, error),
         })
     }
 

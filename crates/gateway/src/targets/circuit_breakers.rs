@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use quorate_catalog::Model;
 use quorate_domain::{CredentialId, MonoTime};
 use quorate_gateway_admin::CallError;
+use quorate_gateway_admin::internal::MODEL_UNKNOWN;
 use quorate_routing::{
     Affinity, AttemptFailure, Cause, CoolDown, CredentialCriteria, FailureEffects, Health, StreamPart,
     TargetKey, TargetStatus,
@@ -67,7 +68,10 @@ impl TargetHealth {
 
     /// Returns the health of a model whose provider has these credentials.
     pub(crate) fn standing(&self, model: &Model, credentials: &[CredentialId]) -> TargetStatus {
-        self.query(|health| health.status(subject(model, credentials), self.node.now()))
+        self.query(|health| {
+            health.note_revision(&model.spec.name, model.revision);
+            health.status(subject(model, credentials), self.node.now())
+        })
     }
 
     /// Starts an attempt at a target, and chooses its credential.
@@ -134,11 +138,23 @@ impl TargetHealth {
 
     /// Records that a call was not made, because this node lacks a variable or a file of the provider.
     pub(super) fn record_unusable(&self, load: &Load, model: &Model) {
-        let (now, mut calls) = (self.node.now(), load.calls.lock());
-        let (counts, latest) = calls.at(model, now);
-        (counts.requests, counts.errors) = (counts.requests + 1, counts.errors + 1);
-        let code = ErrorCode::NoUsableProvider.as_str().to_owned();
-        latest.note_error(CallError { at_us: now.micros(), status: None, code });
+        count_error(load, model, (None, ErrorCode::NoUsableProvider.as_str()), self.node.now());
+    }
+
+    /// Returns whether the provider has an untried credential, whose account may have other models.
+    pub(crate) fn has_other_account(&self, sent: &SentTo, exchange: &Exchange) -> bool {
+        let (subject, tried, now) = (subject_of(sent), &exchange.credentials, self.node.now());
+        !sent.has_caller_credential && self.query(|it| it.has_spare(subject, Cause::NotPermitted, tried, now))
+    }
+
+    /// Records that the provider does not know a model. A caller's own account says nothing about that.
+    pub(crate) fn record_unknown_model(&self, sent: &SentTo, status: Option<u16>) {
+        if sent.has_caller_credential {
+            return;
+        }
+        let now = self.node.now();
+        self.update(|health| health.found_unknown(&sent.model.spec.name, sent.model.revision, now));
+        count_error(&sent.load, &sent.model, (status, MODEL_UNKNOWN), now);
     }
 
     fn record_success(&self, sent: &SentTo) {
@@ -204,6 +220,13 @@ fn count_response(sent: &SentTo, is_complete: bool, now: MonoTime) {
     if is_complete {
         latest.succeeded_at_us = now.micros();
     }
+}
+
+fn count_error(load: &Load, model: &Model, (status, code): (Option<u16>, &str), now: MonoTime) {
+    let mut calls = load.calls.lock();
+    let (counts, latest) = calls.at(model, now);
+    (counts.requests, counts.errors) = (counts.requests + 1, counts.errors + 1);
+    latest.note_error(CallError { at_us: now.micros(), status, code: code.to_owned() });
 }
 
 fn count_failure(sent: &SentTo, cause: Cause, attempt: &AttemptSummary, now: MonoTime) {

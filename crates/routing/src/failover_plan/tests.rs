@@ -360,3 +360,36 @@ proptest::proptest! {
         assert_eq!(tried(Cause::AfterContent.into()), groups[..1]);
     }
 }
+
+#[test]
+fn an_unknown_model_uses_up_no_attempt() {
+    let route = RouteSpec { retries: Some(0), ..route(Strategy::Weighted, &[1, 0, 0, 0]) };
+    let mut plan = plan(&route, POLICY, healthy).once();
+    let expected = [0, 0, 1, 3].map(Step::Send).into_iter().chain([Step::GiveUp(GiveUp::NoTarget)]);
+    let report = |plan: &mut Plan, has_spare: &bool| plan.model_unknown(*has_spare, |index| index != 2);
+    play(&mut plan, &[true, false, false, false], report, &expected.collect::<Vec<_>>());
+}
+
+/// Returns the targets with these context windows that a request is sent to, if they fail with `causes`.
+fn sent_with_windows(windows: &[u64], causes: &[Cause]) -> Vec<usize> {
+    let mut plan = plan(&route(Strategy::Ordered, &vec![1; windows.len()]), POLICY, healthy);
+    let (mut indices, mut causes) = (Vec::new(), causes.iter());
+    while let Step::Send(index) = plan.next_step(&RetryBudget::default()) {
+        indices.push(index);
+        match causes.next() {
+            Some(Cause::TooLong) => _ = plan.too_long(|index| Some(Tokens::new(windows[index]))),
+            Some(cause) => plan.failed((*cause).into()),
+            None => break,
+        }
+    }
+    indices
+}
+
+#[test]
+fn a_target_that_is_too_small_gives_way_to_those_that_may_be_large_enough() {
+    use Cause::{Timeout, TooLong};
+    assert_eq!(sent_with_windows(&[9, 1, 9], &[Timeout, TooLong]), [0, 1, 2]);
+    assert_eq!(sent_with_windows(&[9, 9, 9], &[Timeout, TooLong]), [0, 1, 2]);
+    assert_eq!(sent_with_windows(&[5, 5, 1, 9], &[TooLong]), [0, 3]);
+    assert_eq!(sent_with_windows(&[5, 5, 1], &[TooLong]), [0]);
+}

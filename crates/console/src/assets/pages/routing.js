@@ -3,7 +3,7 @@
 import { can, get, items, mayUse, path } from "../api.js";
 import { changeButton } from "../change.js";
 import { h } from "../dom.js";
-import { count, duration, exactDuration, percent, targetNames, time, words } from "../format.js";
+import { count, duration, exactDuration, percent, sentence, targetNames, time, words } from "../format.js";
 import { learns, STRATEGIES } from "../forms/layouts.js";
 import { href } from "../location.js";
 import { createObject, editAndDelete, objectLink, settingsCard } from "../objects.js";
@@ -12,6 +12,7 @@ import { badge, card, failure, heading, link, listing, partial, stat, table, tab
 import { limitsCard } from "./budgets.js";
 import { addModels, CONNECTION_TEST, newProvider, priceText, testProvider } from "./connect.js";
 import { evidence } from "./learning.js";
+import { loadRetirements, replaceButton, retirementNotice } from "./replacement.js";
 import { monthTotals } from "./spend.js";
 
 /** @import { Api } from "../api.js" */
@@ -96,7 +97,10 @@ export async function routing({ id }) {
   const [tab, links] = tabs(can("read_cluster") ? ["routes", "models", "providers"] : ["routes"]);
   const kind = /** @type {Upstream | "route"} */ (tab.slice(0, -1));
   if (id) return kind === "route" ? route(id) : upstream(kind, id);
-  const health = await loadHealth(kind === "provider" ? kind : "model");
+  const [health, retirements] = await Promise.all([
+    loadHealth(kind === "provider" ? kind : "model"),
+    loadRetirements(),
+  ]);
   const style = (/** @type {string} */ own) => (own === kind ? "primary" : "");
   const whenEmpty = [`There are no ${tab} yet.`, can("configure") && " Connect a provider, and pick its models."];
   const lists = {
@@ -113,6 +117,7 @@ export async function routing({ id }) {
       newRoute(style("route")),
     ),
     links,
+    retirements.map(retirementNotice),
     partial(health.report),
     await lists[kind](),
     health.report.items.length > 0 &&
@@ -148,12 +153,14 @@ async function route(name) {
  * @type {(kind: Upstream, name: string) => Promise<Child>}
  */
 async function upstream(kind, name) {
-  const [object, health, related, limits] = await Promise.all([
+  const [object, health, related, limits, retirements] = await Promise.all([
     get(path(`/${kind}s/{name}`, name)),
     loadHealth(kind),
     kind === "provider" ? modelsAt(name) : routesTo(name),
     limitsCard([`${kind}:${name}`]),
+    kind === "model" ? loadRetirements() : [],
   ]);
+  const retirement = retirements.find(({ model }) => model === name);
   const isProvider = !("provider" in object);
   const own = health.of(name);
   const { requests = 0, errors = 0, last_error: error } = own;
@@ -162,7 +169,7 @@ async function upstream(kind, name) {
     heading(
       `${words(kind)} ${name}`,
       [healthBadge(own), !isProvider && [" at ", objectLink("provider", object.provider)]],
-      isProvider && testProvider(object),
+      isProvider ? testProvider(object) : replaceButton(name, retirement?.successor),
       editAndDelete(
         kind,
         object,
@@ -171,6 +178,7 @@ async function upstream(kind, name) {
       ),
     ),
     partial(health.report),
+    retirement && h("p.notice.warn", sentence(retirement.message)),
     own.credentials_rejected &&
       h("p.notice.warn", "The provider rejects its API key. Edit the provider to replace the key."),
     h(

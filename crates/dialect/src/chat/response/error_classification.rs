@@ -2,6 +2,8 @@
 //!
 //! Few providers have codes for these, so most are recognised by their message.
 
+pub(crate) mod unknown_model;
+
 use super::provider_error::ProviderError;
 use std::time::Duration;
 

@@ -6,11 +6,12 @@ use super::hedge_leg_coordination::HedgeLeg;
 use super::no_target_error;
 use super::routing_inputs::plan;
 use super::state::DispatchState;
+use super::unknown_model::UnknownModel;
 use super::wait_in_background;
 use crate::error::{RequestError, discourage_retry};
 use crate::pipeline::provider_response::ProviderResponse;
 use crate::request::{BackgroundWait, Charged, FailedAttempt, Outcome};
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use quorate_routing::{AttemptFailure, Cause, GiveUp, Plan, Step};
 use std::time::Duration;
 
@@ -35,6 +36,17 @@ impl Served for ProviderResponse {
     }
 }
 
+/// The errors of a request's targets so far. The client gets the first of them that exists.
+#[derive(Default)]
+struct Errors {
+    last: Option<Response>,
+    /// An account cannot decrypt the request, or a model is smaller than another. It is reported only if no
+    /// target that might take the request is left.
+    mismatch: Option<Response>,
+    /// A provider does not know its model. That must not hide an error after which the client may retry.
+    unknown_model: Option<Response>,
+}
+
 /// Tries the plan's targets until one succeeds.
 ///
 /// # Errors
@@ -52,8 +64,7 @@ pub(crate) async fn try_targets<T: Served>(state: &mut DispatchState<'_>, plan: 
 
 async fn follow<T: Served>(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<T, Outcome> {
     let services = state.services;
-    // A failed decryption is reported only if no account that might decrypt the request is left.
-    let (mut last, mut undecryptable) = (None, None);
+    let mut errors: Option<Box<Errors>> = None;
     loop {
         if state.client.is_gone() && state.request.was_sent {
             // Another attempt would be billed, and its response discarded.
@@ -65,18 +76,13 @@ async fn follow<T: Served>(state: &mut DispatchState<'_>, mut plan: Plan) -> Res
                 Ok(response) => return Ok(response),
                 Err(FailedAttempt::Target { failure, mut response, charged }) => {
                     state.exchange.add_charge(charged);
-                    record_failure(state, &mut plan, failure);
+                    let is_passed_over = record_failure(state, &mut plan, failure, &response);
                     if may_have_run(failure.cause, charged) && state.request.has_side_effects(&services.node)
                     {
                         discourage_retry(response.headers_mut());
                         return Err(response.into());
                     }
-                    if failure.cause == Cause::OtherAccount {
-                        undecryptable.get_or_insert(response);
-                    } else if !failure.cause.is_auth_rejection() {
-                        // An error about the gateway's own credentials is never passed on.
-                        last = last.filter(|_| plan.keeps_earlier_error()).or(Some(response));
-                    }
+                    errors.get_or_insert_default().add(&plan, (failure.cause, is_passed_over), response);
                     state.exchange.skip_wait();
                 }
                 Err(FailedAttempt::HeldBack(cooldown)) => {
@@ -107,13 +113,32 @@ async fn follow<T: Served>(state: &mut DispatchState<'_>, mut plan: Plan) -> Res
                 if state.leg.is_some() && state.client.is_gone() {
                     return Err(Outcome::client_gone());
                 }
-                let last = last.or(undecryptable.filter(|_| reason == GiveUp::NoTarget));
+                let last = errors.and_then(|errors| errors.for_client(reason));
                 let error = || {
                     no_target_error::error(&services.targets.models, state.request, reason).into_response()
                 };
                 return Err(last.unwrap_or_else(error).into());
             }
         }
+    }
+}
+
+impl Errors {
+    fn add(&mut self, plan: &Plan, (cause, is_passed_over): (Cause, bool), response: Response) {
+        let is_unsent = matches!(cause, Cause::Unsuited | Cause::Unusable);
+        if cause == Cause::OtherAccount || (is_passed_over && cause == Cause::TooLong) {
+            self.mismatch.get_or_insert(response);
+        } else if is_passed_over {
+            self.unknown_model.get_or_insert(response);
+        } else if !(cause.is_auth_rejection() || (is_unsent && self.mismatch.is_some())) {
+            // An error about the gateway's own credentials is never passed on.
+            self.last = self.last.take().filter(|_| plan.keeps_earlier_error()).or(Some(response));
+        }
+    }
+
+    fn for_client(self, reason: GiveUp) -> Option<Response> {
+        let is_none_left = !matches!(reason, GiveUp::CoolingDown(_) | GiveUp::CredentialsRefused);
+        self.last.or(self.mismatch.or(self.unknown_model).filter(|_| is_none_left))
     }
 }
 
@@ -125,11 +150,30 @@ fn may_have_run(cause: Cause, charged: Charged) -> bool {
     is_midway || cause == Cause::ErrorInside(None) || charged != Charged::NOTHING
 }
 
-/// Counts a target's failure, and reports it to the plan.
-fn record_failure(state: &DispatchState<'_>, plan: &mut Plan, failure: AttemptFailure) {
+/// Counts a target's failure, and reports it to the plan. Returns whether the plan passes over the target,
+/// because its model is unknown or smaller than another.
+fn record_failure(
+    state: &DispatchState<'_>,
+    plan: &mut Plan,
+    failure: AttemptFailure,
+    response: &Response,
+) -> bool {
     state.services.node.metrics.attempt_failed(failure.cause);
-    plan.failed(failure);
-    if state.request.route.spec.fall_back_on_any_error && failure.is_final() {
+    let (models, request) = (&state.services.targets.models, &*state.request);
+    let stored = |index| models.stored(request.route.spec.models().nth(index)?);
+    let is_passed_over = if let Some(UnknownModel { is_made_up }) = response.extensions().get() {
+        let is_wildcard = |index| stored(index).is_some_and(|model| model.spec.is_wildcard());
+        plan.model_unknown(failure.has_spare, |index| !is_made_up || is_wildcard(index));
+        true
+    } else if failure.cause == Cause::TooLong && request.inference.as_chat().is_some() {
+        plan.too_long(|index| {
+            Some(models.complete(&stored(index)?, request.wildcard_name())?.spec.context_tokens)
+        })
+    } else {
+        plan.failed(failure);
+        false
+    };
+    if request.route.spec.fall_back_on_any_error && failure.is_final() && !is_passed_over {
         // Such a failure is otherwise not logged, because the client sees it.
         let (label, cause) = (&state.exchange.label, failure.cause);
         tracing::warn!(
@@ -143,6 +187,7 @@ fn record_failure(state: &DispatchState<'_>, plan: &mut Plan, failure: AttemptFa
     if !state.exchange.attempts.is_empty() && state.is_too_late_to_retry() {
         plan.too_late();
     }
+    is_passed_over
 }
 
 /// Finds more to try for a plan that has given up: the client's next fallback route, the hedge's target, or the
