@@ -7,6 +7,7 @@ pub(crate) mod billing_rules;
 pub(crate) mod dialect_differences;
 mod hosted_vendor_table;
 pub(crate) mod model_rules;
+mod name_pattern;
 mod row;
 mod self_hosted;
 

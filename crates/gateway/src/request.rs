@@ -19,6 +19,7 @@ mod guardrail_prompt_cache_outcomes;
 mod header_options;
 mod id_and_log_label;
 mod idempotency_key;
+pub(crate) mod interaction;
 mod key_owners;
 mod lifecycle_state;
 mod mcp_target;
@@ -35,12 +36,12 @@ pub(crate) mod stored_id_mapping;
 mod stream_copy;
 pub(crate) mod trace_context;
 
-pub(crate) use admitted::Admitted;
+pub(crate) use admitted::{Admitted, RefusedLimits};
 pub(crate) use attempt_summary::{
     AttemptSummary, CLIENT_CLOSED, CUT_BY_BUDGET, INCOMPLETE_AUDIO, PROVIDER_ERROR, error_code,
 };
 pub(crate) use background_wait::BackgroundWait;
-pub(crate) use build_upstream_body::{limit_field, target_model};
+pub(crate) use build_upstream_body::{limit_field, non_chat_body, target_model};
 pub(crate) use called_endpoint::{BodyFormat, Endpoint};
 pub use charged_amount::Charged;
 pub(crate) use charged_amount::{add_costs, max_costs, token_counts};

@@ -6,15 +6,19 @@ mod complete_model_from_catalogue;
 pub(crate) mod connection_test;
 pub(crate) mod health_checks;
 mod load_tracker;
+mod offered_models;
 mod outages;
 mod provider_connections;
 mod reasoning_affinity;
 mod recent_calls;
 mod recent_map;
+mod server_lists;
+mod wildcard_names;
 
 pub(crate) use attempt_target::{CredentialChoice, SentTo, Target};
 pub(crate) use circuit_breakers::TargetHealth;
 pub(crate) use complete_model_from_catalogue::Models;
+pub(crate) use offered_models::{Limits, Offer, Offers};
 pub(crate) use provider_connections::{Providers, tls_files};
 pub(crate) use reasoning_affinity::ReasoningOrigins;
 pub(crate) use recent_map::RecentMap;
@@ -33,6 +37,7 @@ use std::sync::Arc;
 /// Everything that this node knows about targets.
 pub(crate) struct Targets {
     pub(crate) models: Models,
+    pub(crate) offers: Offers,
     pub(crate) providers: Providers,
     pub(crate) health: TargetHealth,
     pub(crate) loads: Loads,
@@ -45,6 +50,7 @@ impl Targets {
     pub(crate) fn new(node: &Arc<NodeContext>, upstream: Arc<quorate_upstream::Upstream>) -> Self {
         Self {
             models: Models::new(node),
+            offers: Offers::new(node),
             providers: Providers::new(node, upstream),
             health: TargetHealth::new(node),
             loads: Loads::default(),

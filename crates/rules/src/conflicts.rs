@@ -141,7 +141,8 @@ impl<'a> Trial<'a> {
         let guardrails = catalog.guardrails_of(self.caller.key).chain(&route.guardrails).chain(of_helpers);
         self.screenings.extend(guardrails.map(|name| (name, model.region.as_ref(), model.zero_retention)));
         // Only its name tells a realtime model from another.
-        let is_realtime = model.upstream_model.as_str().contains("realtime");
+        let identity = catalog.base_model(&model.name).unwrap_or(&model.upstream_model);
+        let is_realtime = identity.as_str().contains("realtime");
         if (is_realtime || serves(model, "gpt-realtime"))
             && catalog.providers().get(&model.provider).is_some_and(|it| it.spec.dialect == Dialect::OpenAi)
             && let Err(Refusal::Parameter(name)) = session_parameters(route, model)

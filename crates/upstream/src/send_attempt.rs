@@ -9,10 +9,10 @@ use crate::response_reader::{RequestInfo, UpstreamResponse, needs_no_decoding};
 use crate::share_request_body::share;
 use crate::streamed_body::StreamedBody;
 use crate::url_cache::Address;
-use crate::{AddressRefused, AttemptError, PreSendCheck, Provider};
+use crate::{AddressRefused, AttemptError, PreSendCheck, Provider, header_forwarding, untyped_stream};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
 use quorate_dialect::{Dialect, Heading, Operation, Seal, Translated, Translation, Untranslatable, Wording};
 use quorate_domain::{MonoTime, Span};
@@ -188,8 +188,26 @@ impl Provider {
             on_timeout.send(error)?;
             (sending.await, deadlines.lifted())
         };
-        let response = result.map_err(|error| self.attempt_error(error))?;
-        Ok(UpstreamResponse::new(self, response, deadlines, &info))
+        let mut response = result.map_err(|error| self.attempt_error(error))?;
+        if !response.headers().contains_key(CONTENT_TYPE)
+            && response.status().is_success()
+            && !attempt.wording.is_unread
+        {
+            let (wait, _) = deadlines.left(Awaited::Chunk, self.clock.mono());
+            response = Box::pin(untyped_stream::with_type(response, wait)).await;
+        }
+        let plan_limits =
+            self.uses_callers_account(&attempt).then(|| header_forwarding::plan_limits(response.headers()));
+        let mut response = UpstreamResponse::new(self, response, deadlines, &info);
+        plan_limits.into_iter().for_each(|limits| response.headers.extend(limits));
+        Ok(response)
+    }
+
+    /// Checks whether the attempt has the caller's own credential. No other header of these names is forwarded.
+    fn uses_callers_account(&self, attempt: &Attempt) -> bool {
+        let is_credential = |name: &HeaderName| name == AUTHORIZATION || name == self.credential_header().0;
+        let configured = &self.credential_at(attempt.credential).headers;
+        attempt.headers.keys().any(is_credential) && !configured.keys().any(is_credential)
     }
 
     /// Waits for the temporary credential, or returns `None` if the provider takes a static header.
@@ -215,7 +233,7 @@ impl Provider {
         let encoded = match own_path {
             Some(path) => Translated { path, body, ignored },
             None => {
-                let encoded = self.dialect.encode_request(attempt.operation, &body);
+                let encoded = self.dialect.encode_request_at(attempt.operation, &body, form_model.as_deref());
                 let encoded = encoded.and_then(|encoded| {
                     encoded.with_vendor_fields(self.vendor.map_or(&[], |vendor| vendor.differences))
                 });

@@ -22,6 +22,11 @@ pub(crate) struct ModelFields {
     /// The default is the part of the name after the first slash.
     #[arg(long)]
     upstream_model: Option<String>,
+    /// The vendor's name of the model behind a local name, such as gpt-4o for a deployment at Azure.
+    ///
+    /// The model gets its prices, limits and request rules from it. Write VENDOR/NAME for another vendor's entry.
+    #[arg(long)]
+    base_model: Option<String>,
     /// Dollars per million prompt tokens.
     #[arg(long)]
     input_price: Option<String>,
@@ -228,6 +233,7 @@ impl Fields for ModelFields {
         FieldMap::default()
             .with("provider", self.provider.as_ref().map(ToString::to_string))
             .with("upstream_model", self.upstream_model.clone())
+            .with("base_model", self.base_model.clone())
             .nested("price", price)
             .with("context_tokens", self.context_tokens)
             .with("output_tokens_max", self.output_tokens_max)

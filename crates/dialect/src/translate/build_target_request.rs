@@ -167,7 +167,9 @@ fn encode(
         }
         ProviderApi::Anthropic => anthropic::request::encode(parsed),
         ProviderApi::Gemini => gemini::request::encode(parsed, target.is_vertex()),
-        ProviderApi::Bedrock => bedrock::request::encode(parsed, fit.is_claude, fit.cites_documents),
+        ProviderApi::Bedrock => {
+            bedrock::request::encode(parsed, target.name, fit.is_claude, fit.cites_documents)
+        }
         ProviderApi::Cohere => cohere::request::encode(parsed),
     };
     let vendor = target.vendor.filter(|_| fit.api != ProviderApi::Responses);

@@ -9,6 +9,7 @@ use crate::vendors::Vendor;
 use crate::vendors::dialect_differences::PathStyle;
 use crate::wire::google_field_names::is_google_name;
 use crate::wire::json_scan::borrowed_value::Node;
+use crate::wire::percent_encoding::encode_segment;
 use crate::wire::translated_request::TranslatedRequest;
 use crate::wire::upstream_body::UpstreamBody;
 
@@ -52,6 +53,18 @@ impl UpstreamBody {
     /// Returns `None` if the provider has no such endpoint or the request cannot be translated for it.
     #[must_use]
     pub fn count_request(&self, dialect: Dialect, vendor: Option<&Vendor>) -> Option<CountRequest> {
+        self.count_request_of("", dialect, vendor)
+    }
+
+    /// Does the same for a request that may name a deployment of `base_model`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn count_request_of(
+        &self,
+        base_model: &str,
+        dialect: Dialect,
+        vendor: Option<&Vendor>,
+    ) -> Option<CountRequest> {
         let TranslatedRequest { path, body, .. } = match &self.own_path {
             Some(path) => {
                 TranslatedRequest { path: path.clone(), body: self.body.clone(), ignored: Vec::new() }
@@ -94,7 +107,8 @@ impl UpstreamBody {
             }
             (Dialect::Bedrock, _) => {
                 // Bedrock counts only for Claude, and takes no inference profile such as `eu.anthropic.…`.
-                let (model, _method) = path[path.find("anthropic.")?..].split_once('/')?;
+                let names = [encode_segment(base_model), path.into_owned()];
+                let model = names.iter().find_map(|it| it[it.find("anthropic.")?..].split('/').next())?;
                 let body = format!(r#"{{"input":{{"converse":{{{}}}}}}}"#, listed(BEDROCK_FIELDS));
                 (format!("model/{model}/count-tokens"), body)
             }

@@ -31,6 +31,20 @@ impl Dialect {
         operation: Operation,
         body: &Bytes,
     ) -> Result<TranslatedRequest, Untranslatable> {
+        self.encode_request_at(operation, body, None)
+    }
+
+    /// Does the same with the request's [`UpstreamBody::form_model`].
+    ///
+    /// # Errors
+    /// The request uses a feature that the provider lacks.
+    #[doc(hidden)]
+    pub fn encode_request_at(
+        self,
+        operation: Operation,
+        body: &Bytes,
+        path_model: Option<&str>,
+    ) -> Result<TranslatedRequest, Untranslatable> {
         match (self, operation) {
             (Self::OpenAi, _) => Ok(TranslatedRequest {
                 path: operation.path().into(),
@@ -42,7 +56,7 @@ impl Dialect {
             }
             (_, Operation::Chat) => self.encode_chat(ClientApi::OpenAi, body, OutputLimitField::MaxTokens),
             (Self::Gemini, Operation::Embeddings) => gemini::embeddings::encode_request(body),
-            (Self::Bedrock, Operation::Embeddings) => bedrock::embeddings::encode_request(body),
+            (Self::Bedrock, Operation::Embeddings) => bedrock::embeddings::encode_request(body, path_model),
             (Self::Cohere, Operation::Embeddings) => cohere::embeddings::encode_request(body),
             (Self::Cohere, Operation::Rerank) => cohere::rerank::encode_request(body),
             (Self::Anthropic | Self::Gemini | Self::Bedrock | Self::Cohere, _) => {

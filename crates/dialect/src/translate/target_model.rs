@@ -25,7 +25,8 @@ pub struct TargetModel<'a> {
     pub dialect: Dialect,
     /// The provider's vendor, if the operator named one.
     pub vendor: Option<&'a Vendor>,
-    /// The provider's name for the model.
+    /// The name from which the model's rules follow. For a deployment with a local name it is the vendor's, and
+    /// [`Rewrite::model`](crate::chat::Rewrite::model) has the name to send.
     pub name: &'a str,
     /// The operator's rules, which take precedence over the built-in ones.
     pub overrides: Option<&'a RequestRules>,

@@ -3,6 +3,7 @@
 //! A row applies if the model's dialect, vendor and name match each list that the row has. For each rule the
 //! first row that sets it counts, so specific rows come before general ones.
 
+use super::name_pattern;
 use crate::api_and_operation_enums::dialect::Dialect;
 use quorate_domain::RequestRules;
 use serde::Deserialize;
@@ -33,10 +34,10 @@ struct Row {
     dialects: Vec<Dialect>,
     #[serde(default)]
     vendors: Vec<String>,
-    /// Prefixes of the [`family_name`]. One that ends with `$` is the whole name.
+    /// [Patterns](name_pattern) for the start of the [`family_name`]. One that ends with `$` is the whole name.
     #[serde(default)]
     models: Vec<String>,
-    /// Fragments, one of which the name must also contain.
+    /// Patterns, one of which the name must also contain.
     #[serde(default)]
     containing: Vec<String>,
     /// Where the vendor documents these rules.
@@ -67,8 +68,8 @@ impl Row {
         }
         any(&self.dialects, |listed| *listed == dialect)
             && any(&self.vendors, |listed| listed == vendor)
-            && any(&self.models, |prefix| name.starts_with(prefix))
-            && any(&self.containing, |fragment| name.contains(fragment))
+            && any(&self.models, |pattern| name_pattern::starts(name, pattern))
+            && any(&self.containing, |pattern| name_pattern::contains(name, pattern))
     }
 }
 
@@ -202,6 +203,34 @@ mod tests {
         for row in ROWS.iter() {
             assert!(row.source.len() > 10, "{row:?}");
             assert!(row.vendors.iter().all(|vendor| Vendor::named(vendor).is_some()), "{row:?}");
+        }
+    }
+
+    #[test]
+    fn a_later_version_has_the_rules_of_the_newest_in_its_family() {
+        let claude =
+            [(Dialect::Anthropic, "anthropic"), (Dialect::Bedrock, "bedrock"), (Dialect::OpenAi, "")];
+        let gpt = [(Dialect::OpenAi, "openai"), (Dialect::OpenAi, "azure"), (Dialect::Bedrock, "bedrock")];
+        let gemini =
+            [(Dialect::Gemini, "gemini"), (Dialect::Gemini, "vertex"), (Dialect::OpenAi, "openrouter")];
+        for (providers, newest, later) in [
+            (claude, "claude-opus-5-5", "claude-opus-5-9 claude-opus-5-12 claude-opus-9 claude-opus-10-1"),
+            (claude, "claude-sonnet-5-5", "claude-sonnet-6 claude-sonnet-7-20290101 claude-haiku-7"),
+            (claude, "claude-fable-5-2", "claude-fable-6"),
+            (gpt, "gpt-6.2-sol", "gpt-6.4-x gpt-7 gpt-8.1-sol gpt-10"),
+            (gpt, "gpt-5.6-sol", "gpt-5.9 gpt-5.10"),
+            (gpt, "o4-mini", "o5-mini"),
+            (gemini, "gemini-4-neon", "gemini-4.5-pro gemini-6-flash gemini-10-pro"),
+        ] {
+            for (dialect, vendor) in providers {
+                let rules = |model| {
+                    let rules = ModelRules::match_rows(dialect, vendor, model);
+                    (rules.layers, rules.facts)
+                };
+                for model in later.split(' ') {
+                    assert_eq!(rules(model), rules(newest), "{model} at {vendor}");
+                }
+            }
         }
     }
 

@@ -16,7 +16,7 @@ pub struct UpstreamBody {
     pub is_unread: bool,
     /// The chunks that follow `body`, if the request is too large to copy into one buffer.
     pub rest: Vec<Bytes>,
-    /// The model of a multipart body. Some vendors need it in the path.
+    /// The model for vendors that need it in the path, if the body is multipart or names the model behind a profile.
     pub form_model: Option<String>,
 }
 

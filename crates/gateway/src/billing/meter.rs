@@ -9,6 +9,7 @@ use quorate_catalog::{ModelSpec, UsageLimits};
 use quorate_dialect::chat::Usage;
 use quorate_dialect::internal::OutputSize;
 use quorate_domain::{InferenceRegion, MonoTime, ServiceTier, Tokens};
+use quorate_prices::internal::identity;
 use quorate_wallet::Cost;
 use std::time::Duration;
 
@@ -112,7 +113,7 @@ impl Meter {
 
     /// Returns the most tokens a second of all choices together.
     fn top_speed(&self, model: &ModelSpec) -> u64 {
-        let name = model.upstream_model.as_str().to_ascii_lowercase();
+        let name = identity(model).to_ascii_lowercase();
         let listed = TOP_SPEEDS.iter().find(|(part, _)| name.contains(part));
         let listed = listed.filter(|_| self.limits.service_tier == ServiceTier::Ordinary);
         listed.map_or(FASTEST, |(_, speed)| *speed).saturating_mul(self.choices)

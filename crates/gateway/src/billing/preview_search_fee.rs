@@ -5,6 +5,7 @@
 
 use quorate_catalog::{ModelSpec, Prices};
 use quorate_domain::UnitPrice;
+use quorate_prices::internal::identity;
 
 /// OpenAI's fee for every other web search: USD 0.01. It is also assumed for a model without a fee.
 const ORDINARY_FEE: UnitPrice = UnitPrice::new(10_000_000_000);
@@ -17,7 +18,7 @@ const WITHOUT_REASONING: [&str; 3] = ["gpt-4", "chatgpt-4", "gpt-5-chat"];
 /// or the operator's, and applies to both tools.
 #[cold]
 pub(super) fn prices_with_search(model: &ModelSpec, has_preview_tool: bool) -> Prices {
-    let name = model.upstream_model.as_str().to_ascii_lowercase();
+    let name = identity(model).to_ascii_lowercase();
     let name = name.rsplit('/').next().unwrap_or_default().trim_start_matches("ft:");
     let is_dearer = (has_preview_tool || name.contains("-search-preview"))
         && WITHOUT_REASONING.iter().any(|prefix| name.starts_with(prefix));

@@ -8,6 +8,7 @@ use crate::request::Admitted;
 use crate::targets::Target;
 use quorate_dialect::operations::{CountRequest, counted_tokens};
 use quorate_domain::{Span, Tokens};
+use quorate_prices::internal::identity;
 use quorate_rules::internal::Purpose;
 use quorate_upstream::ResponseKind;
 use std::time::Duration;
@@ -33,7 +34,8 @@ pub(super) async fn count(
     let chat = request.inference.as_chat().filter(|chat| chat.is_countable() && !limit.timeout.is_zero())?;
     let (model, dialect) = (&target.model.spec, target.provider.dialect());
     let mut prepared = target.prepare(node, request, None).ok()?;
-    let CountRequest { upstream, omitted_bytes } = prepared.body.count_request(dialect, target.vendor())?;
+    let CountRequest { upstream, omitted_bytes } =
+        prepared.body.count_request_of(identity(model), dialect, target.vendor())?;
     let timeout = TIMEOUT.min(limit.timeout);
     let permit = Permit::for_model(keys, Purpose::Count, request, model).ok()?;
     let headers = request.upstream_headers_for(&target.label, &mut prepared, &target.model_for(request));

@@ -15,6 +15,7 @@ use quorate_catalog::{
 use quorate_dialect::chat::{ReportedUsage, Usage};
 use quorate_dialect::operations::Workload;
 use quorate_domain::{BilledUnits, HostedTool, Name, ServiceTier, Tokens, ToolCalls};
+use quorate_prices::internal::{PriceList, identity};
 use quorate_wallet::Cost;
 use std::sync::Arc;
 
@@ -165,14 +166,20 @@ impl Settler {
     #[cold]
     fn prices_of(&self, upstream_model: &str, target: &Target) -> Option<Box<Prices>> {
         let own = &target.model.spec;
-        let is_wanted = |model: &&ModelSpec| {
-            model.provider == own.provider && model.upstream_model.as_str() == upstream_model
-        };
-        if is_wanted(&own) {
+        if [own.upstream_model.as_str(), identity(own)].contains(&upstream_model) {
             return Some(Box::new(own.price));
         }
-        let declared =
-            self.node.catalog().models().values().map(|model| &model.spec).find(is_wanted).cloned();
+        let (declared, list) = {
+            let catalog = self.node.catalog();
+            let list_of = |model: &ModelSpec| PriceList::for_model(&catalog, &model.name);
+            let all = catalog.models().values().map(|model| &model.spec);
+            let mut others = all.filter(|model| model.provider == own.provider);
+            let named = others.clone().find(|model| model.upstream_model.as_str() == upstream_model);
+            let declared = named.or_else(|| {
+                others.find(|model| list_of(model).identity(model, &target.config.spec) == upstream_model)
+            });
+            (declared.cloned(), declared.map_or_else(|| PriceList::of(&catalog), list_of))
+        };
         let spec = declared.or_else(|| {
             let left_out = [RequiredField::InputPrice, RequiredField::OutputPrice].into();
             Some(ModelSpec {
@@ -182,7 +189,7 @@ impl Settler {
                 ..own.clone()
             })
         })?;
-        let completed = quorate_prices::complete(&spec, &target.config.spec, None, self.node.clock.wall());
+        let completed = list.complete(&spec, &target.config.spec, None, self.node.clock.wall());
         Some(Box::new(Prices { factor: own.price.factor, ..completed.ok()?.spec.price }))
     }
 

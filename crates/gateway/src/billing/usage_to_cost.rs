@@ -7,6 +7,7 @@ use quorate_dialect::BillingRules;
 use quorate_dialect::chat::{CostField, OtherModelUsage, Usage};
 use quorate_dialect::operations::Workload;
 use quorate_domain::{HostedTool, PicoUsdPerToken, Tokens, ToolCalls, UnitPrice};
+use quorate_prices::internal::identity;
 use quorate_wallet::Cost;
 
 /// Groq bills a shorter recording as this many seconds (console.groq.com/docs/speech-to-text).
@@ -23,7 +24,7 @@ pub(crate) fn chat_cost(usage: &Usage, model: &ModelSpec) -> Cost {
 
 /// Adds the search that some models make for every request, and that their usage does not report.
 pub(crate) fn with_unasked_search(usage: Usage, model: &ModelSpec) -> Usage {
-    let searches = BillingRules::of(None, model.upstream_model.as_str()).unasked_searches.min(1);
+    let searches = BillingRules::of(None, identity(model)).unasked_searches.min(1);
     Usage { tool_calls: usage.tool_calls.max(ToolCalls::NONE.plus(HostedTool::WebSearch, searches)), ..usage }
 }
 

@@ -8,6 +8,7 @@ use quorate_dialect::{
     Dialect, NativeRequest, PreparedRequest, ReasoningKey, TargetModel, Untranslatable, UpstreamBody, Vendor,
 };
 use quorate_domain::Tokens;
+use quorate_prices::internal::identity;
 
 /// The most that Gemini models generate without a limit. Vertex AI rejects a limit above a model's own
 /// maximum.
@@ -26,11 +27,12 @@ impl Inference {
         lowered_limit: Option<Tokens>,
         key: impl FnOnce() -> ReasoningKey,
     ) -> Result<PreparedRequest, Untranslatable> {
+        let name = model.upstream_model.as_str();
         let body = match self {
             Self::Chat(request) => {
                 let limit = output_limit(request, native, (model, target.dialect), lowered_limit)?;
                 let output_limit = limit.map(|limit| (target.limit_field, limit));
-                let changes = Rewrite { model: Some(target.name), output_limit, include_usage: true };
+                let changes = Rewrite { model: Some(name), output_limit, include_usage: true };
                 let mut prepared = request.prepare(target, native, &changes, key)?;
                 let is_lowered = lowered_limit.is_some()
                     || limit.zip(request.output_limit()).is_some_and(|(sent, own)| sent < own.0);
@@ -40,17 +42,17 @@ impl Inference {
                 return Ok(prepared);
             }
             Self::NonChat(request) if request.stream() && target.dialect.is_openai() => {
-                UpstreamBody::native(request.with_model(target.name), request.operation().path().into())
+                UpstreamBody::native(request.with_model(name), request.operation().path().into())
             }
             Self::NonChat(request) => {
                 target.check_input_count(request)?;
-                UpstreamBody::internal(request.with_model(target.name))
+                non_chat_body(model, target, |name| Ok(UpstreamBody::internal(request.with_model(name))))?
             }
             Self::Turn(turn) => UpstreamBody::internal(turn.body.clone()),
             Self::Form(request) if target.dialect.is_openai() => {
                 let path = request.operation().path();
-                let form = UpstreamBody::native_chunks(request.with_model(target.name), path.into());
-                UpstreamBody { form_model: Some(target.name.to_owned()), ..form }
+                let form = UpstreamBody::native_chunks(request.with_model(name), path.into());
+                UpstreamBody { form_model: Some(name.to_owned()), ..form }
             }
             Self::Form(request) => {
                 return Err(Untranslatable::Unsupported { field: request.operation().path() });
@@ -58,6 +60,21 @@ impl Inference {
         };
         Ok(body.into())
     }
+}
+
+/// Builds the body of a request other than chat, by passing the model's name to `build`.
+///
+/// At Bedrock the model's family decides the format, and only the path has the name of a profile.
+pub(crate) fn non_chat_body(
+    model: &ModelSpec,
+    target: &TargetModel<'_>,
+    build: impl FnOnce(&str) -> Result<UpstreamBody, Untranslatable>,
+) -> Result<UpstreamBody, Untranslatable> {
+    let name = model.upstream_model.as_str();
+    if target.dialect != Dialect::Bedrock {
+        return build(name);
+    }
+    Ok(UpstreamBody { form_model: Some(name.to_owned()), ..build(target.name)? })
 }
 
 /// Returns the output limit to write into the request, unless the client's can stay. Dialects that require one
@@ -97,7 +114,7 @@ pub(crate) const fn limit_field(model: &ModelSpec) -> OutputLimitField {
     }
 }
 
-/// Describes a model for translation.
+/// Describes a completed model for translation. The result has its identity, and not the name to send.
 pub(crate) fn target_model<'a>(
     model: &'a ModelSpec,
     (dialect, vendor): (Dialect, Option<&'a Vendor>),
@@ -106,7 +123,7 @@ pub(crate) fn target_model<'a>(
     TargetModel {
         dialect,
         vendor,
-        name: model.upstream_model.as_str(),
+        name: identity(model),
         overrides: model.request_rules.as_deref(),
         limit_field: limit_field(model),
         adds_cache_marks,

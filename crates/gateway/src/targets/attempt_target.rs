@@ -3,7 +3,9 @@
 use super::load_tracker::{InFlight, Load};
 use crate::admission::Permit;
 use crate::node_context::NodeContext;
-use crate::request::{Admitted, Charged, FailedAttempt, Inference, Label, ProviderFault, target_model};
+use crate::request::{
+    Admitted, Charged, FailedAttempt, Inference, Label, ProviderFault, non_chat_body, target_model,
+};
 use axum::response::Response;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
@@ -166,11 +168,14 @@ impl Target {
     ) -> Result<PreparedRequest, Untranslatable> {
         let (spec, model) = (&self.model.spec, self.model_for(request));
         if let Some(call) = &request.native_call {
-            return call.upstream_body(&self.provider, model.name, lowered_limit).map(Into::into);
+            let build = |name: &str| call.upstream_body(&self.provider, name, lowered_limit);
+            return non_chat_body(spec, &model, build).map(Into::into);
         }
         // A request was authenticated, so the cluster is founded and has a key.
-        let key =
-            || ReasoningKey(node.catalog().reasoning_key(&spec.provider, model.name).unwrap_or_default());
+        let key = || {
+            let key = node.catalog().reasoning_key(&spec.provider, spec.upstream_model.as_str());
+            ReasoningKey(key.unwrap_or_default())
+        };
         request.inference.prepare(request.native.as_deref(), (spec, &model), lowered_limit, key)
     }
 

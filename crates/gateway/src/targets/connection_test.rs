@@ -6,6 +6,7 @@ use super::provider_connections::Providers;
 use crate::admission::Probe;
 use crate::node_context::NodeContext;
 use futures_util::future::try_join_all;
+use quorate_catalog::internal::ProviderProxy;
 use quorate_catalog::{Dialect, ProviderSpec, Text};
 use quorate_dialect::Vendor;
 use quorate_domain::{Name, Span};
@@ -51,8 +52,13 @@ const CONTEXT_FIELDS: [&str; 8] = [
 ];
 
 /// Tests every credential of a provider, and returns the first failure or the models of the first credential.
-pub(crate) async fn run(node: &NodeContext, providers: &Providers, spec: &ProviderSpec) -> ProviderTest {
-    let provider = match providers.prepare_uncached(spec) {
+pub(crate) async fn run(
+    node: &NodeContext,
+    providers: &Providers,
+    spec: &ProviderSpec,
+    proxy: Option<&ProviderProxy>,
+) -> ProviderTest {
+    let provider = match providers.prepare_uncached(spec, proxy) {
         Ok(provider) => provider,
         Err(error) => return failure(None, sentence(&*error)),
     };
@@ -70,6 +76,19 @@ pub(crate) async fn run(node: &NodeContext, providers: &Providers, spec: &Provid
         Err(failure) => failure,
     };
     ProviderTest { latency_ms: node.now().since(start).as_millis().try_into().ok(), ..result }
+}
+
+/// Returns a provider's own list of models, or else the reason why there is none.
+pub(super) async fn list_models(
+    node: &NodeContext,
+    provider: &Provider,
+    spec: &ProviderSpec,
+) -> Result<Vec<ListedModel>, String> {
+    let path = list_path(spec).ok_or(NO_LIST)?;
+    let probe = Probe::get(path.into(), node.now().plus(Span::from_millis(TIMEOUT_S * 1_000)));
+    let response = send(provider, spec, probe).await.map_err(|failure| failure.message)?;
+    let list = read_list(response, spec).await;
+    if list.ok == Some(false) { Err(list.message) } else { Ok(list.models) }
 }
 
 fn vendor_name(spec: &ProviderSpec) -> &str {

@@ -2,6 +2,7 @@
 
 import { can, session } from "../api.js";
 import { ALERT_KINDS } from "../format.js";
+import { BASE_MODEL } from "./base_model.js";
 import { LIMITS } from "./limit.js";
 import { toolAccess } from "./tools.js";
 
@@ -107,6 +108,15 @@ export const LAYOUTS = {
   cluster: () => ({
     bounds: { ...bounds("Default (strict)"), isRare: false },
     without_quorum: { ...withoutQuorum("Default (closed)"), isRare: false },
+    price_source: {
+      label: "Load prices on a schedule",
+      isRare: false,
+      hint: "A higher price applies by itself, and a lower one waits for approval.",
+      fields: {
+        urls: { label: "Addresses of price files", hint: "", item: { label: "Address" } },
+        interval_ms: { label: "Every", unset: "6 hours", hint: "" },
+      },
+    },
   }),
   organisation: () => ({ ...tenant(), mcp: toolAccess("Those given to its teams or keys") }),
   team: tenant,
@@ -150,12 +160,18 @@ export const LAYOUTS = {
       hint: "Reading on gets the usage of a stream whose client has disconnected.",
     },
     health_check: { isRare: true, hint: "Each node calls the provider regularly, and avoids it while it fails." },
+    proxy: {
+      isRare: true,
+      unset: "The node's own",
+      hint: `A URL such as http://proxy:3128, or direct for none. Write \${env:NAME} for a URL with a password.`,
+    },
   }),
 
   model: () => ({
     name: { hint: "Routes refer to the model by this name." },
     provider: { from: "/providers", hint: "" },
     upstream_model: { label: "Name at the provider" },
+    base_model: BASE_MODEL,
     price: {
       isRequired: true,
       hint: "In US dollars per million tokens. An empty price is the catalogue's, or free on your own server.",
@@ -366,6 +382,13 @@ export const LAYOUTS = {
         password: { input: "secret", hint: "" },
         from: { label: "Sender", hint: "" },
       },
+    },
+    smtp_oauth: {
+      label: "Logs in with OAuth",
+      unset: "No, with the password",
+      choices: { entra: "Microsoft 365", google: "Google" },
+      when: (receiver) => receiver.kind === "email" && Boolean(receiver.smtp) && !receiver.team,
+      hint: "The password is then the application's secret, or the content of Google's credential file.",
     },
     url: { label: "URL", input: "secret", isRequired: true, when: kindIs("slack", "webhook"), hint: "" },
     secret: { label: "Signing secret", isRequired: true, input: "secret", when: kindIs("webhook") },

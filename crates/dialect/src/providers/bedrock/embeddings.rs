@@ -30,11 +30,14 @@ impl<'a> TitanRequest<'a> {
     }
 }
 
-/// Encodes an embeddings request in the format of the model's family.
+/// Encodes an embeddings request in the format of the model's family. A `profile` replaces the model in the path.
 ///
 /// # Errors
 /// The model belongs to no known family, the inputs are token arrays, or there are too many inputs.
-pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+pub(crate) fn encode_request(
+    body: &Bytes,
+    profile: Option<&str>,
+) -> Result<TranslatedRequest, Untranslatable> {
     let mut rest = ObjectReader::of(body)?;
     let model: String = rest.take("model")?.unwrap_or_default();
     let body = if model.contains("amazon.titan-embed-text") {
@@ -45,7 +48,7 @@ pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untransl
         return Err(Untranslatable::Unsupported { field: "embeddings" });
     };
     let body = body.map_err(|_| Untranslatable::Unreadable { field: "input" })?.into();
-    let path = format!("model/{}/invoke", percent_encoding::encode_segment(&model)).into();
+    let path = format!("model/{}/invoke", percent_encoding::encode_segment(profile.unwrap_or(&model))).into();
     Ok(TranslatedRequest { path, body, ignored: rest.remaining().map(str::to_owned).collect() })
 }
 

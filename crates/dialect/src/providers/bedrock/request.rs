@@ -34,17 +34,18 @@ struct Tier {
     kind: &'static str,
 }
 
-/// Encodes a chat request for Bedrock.
+/// Encodes a chat request for Bedrock. `base_model` is the model behind the request's, which may be a profile.
 ///
 /// # Errors
 /// The request uses a feature that Bedrock does not support.
 pub(crate) fn encode(
     mut parsed: ParsedRequest<'_>,
+    base_model: &str,
     is_claude: bool,
     cites_documents: bool,
 ) -> Result<TranslatedRequest, Untranslatable> {
     parsed.rest.reject("logprobs")?;
-    let supports_error_status = is_claude || parsed.model.contains("amazon.nova");
+    let supports_error_status = is_claude || base_model.contains("amazon.nova");
     let Messages { system, messages, ignored, .. } =
         Messages::of(supports_error_status, cites_documents, mem::take(&mut parsed.turns))?;
     let is_sequential = parsed.rest.take("parallel_tool_calls")? == Some(false);

@@ -18,7 +18,10 @@ pub(super) fn are_cached_by_input(services: &Services, endpoint: &Endpoint, requ
     let has_one_model = || {
         let catalog = services.node.catalog();
         let models = request.route.spec.models().filter_map(|name| catalog.models().get(name));
-        let mut names = models.map(|model| (&model.spec.upstream_model, &model.spec.parameters));
+        let mut names = models.map(|model| {
+            let model = &model.spec;
+            (catalog.base_model(&model.name).unwrap_or(&model.upstream_model), &model.parameters)
+        });
         names.next().is_some_and(|first| names.all(|name| name == first))
     };
     let has_fallbacks = || request.preferences.as_ref().is_some_and(|it| !it.fallback_routes.is_empty());
