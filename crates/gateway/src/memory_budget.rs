@@ -109,6 +109,11 @@ impl MemoryClaim {
         self.cover(body.bytes().len().max(body.tree_bytes() / BODY_COPIES))
     }
 
+    /// Does the same for bytes that exist only once.
+    pub(crate) fn cover_copy(&mut self, bytes: usize) -> Result<(), RequestError> {
+        self.cover(bytes.div_ceil(BODY_COPIES))
+    }
+
     /// Releases the part for the body, which a stream does not keep.
     pub(crate) fn release_body(&mut self) {
         self.release(self.bytes.saturating_sub(STREAM_BYTES_MAX));

@@ -65,6 +65,8 @@ pub enum DirectTarget {
 pub enum Content {
     /// The gateway cannot read it.
     Opaque,
+    /// It names no model, and guardrails screen it before it is sent.
+    Screened,
     /// The gateway has decoded it.
     Decoded {
         /// The provider's names of the models that it asks for, apart from one that a route has chosen.

@@ -3,6 +3,7 @@
 //! A translated item is named after the provider's id for its response or call. Some servers repeat those, so such
 //! an item gets a new id here. A provider's own item keeps its id, because the provider checks it.
 
+use crate::operations::item_references::is_lost_reasoning;
 use crate::wire::JsonBody;
 use crate::wire::editable_json::Json;
 use crate::wire::json_scan::borrowed_value::Node;
@@ -129,10 +130,7 @@ impl ItemCollector {
     fn collect(&mut self, item: Node<'_>, index: u64) {
         let Some(id) = self.new_id((item, "id"), index) else {
             // The provider would look for the id of reasoning that it has not stored.
-            let is_lost = self.unstored_id.is_some()
-                && item.text_at("type").is_some_and(|kind| kind == "reasoning")
-                && item.get("encrypted_content").is_none()
-                && item.get("content").is_none_or(|parts| parts.items().next().is_none());
+            let is_lost = self.unstored_id.is_some() && is_lost_reasoning(item);
             let json = if is_lost { String::new() } else { item.raw().to_owned() };
             let own = item.text_at("id").map(|id| OutputItem { id: id.into(), json });
             return self.finished.extend(own);

@@ -75,6 +75,13 @@ fn reference(item: Node<'_>, counts_reasoning: bool) -> Option<String> {
     id.map(String::from)
 }
 
+/// Checks whether an item of a response that is not stored is reasoning that no provider can read again.
+pub(crate) fn is_lost_reasoning(item: Node<'_>) -> bool {
+    item.text_at("type").is_some_and(|kind| kind == "reasoning")
+        && item.get(ENCRYPTED_CONTENT).is_none()
+        && item.get("content").is_none_or(|parts| parts.items().next().is_none())
+}
+
 fn has_ciphertext(item: Node<'_>) -> bool {
     item.get(ENCRYPTED_CONTENT).is_some_and(|text| text.raw() != r#""""#)
 }

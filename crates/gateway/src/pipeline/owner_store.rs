@@ -5,7 +5,9 @@
 use super::services::Services;
 use crate::request::Admitted;
 use quorate_cache::{Cache, Entry, Head, Key};
-use quorate_domain::{Clock, Span};
+use quorate_catalog::ApiKey;
+use quorate_domain::{Clock, Name, Span};
+use quorate_rules::internal::StorePermit;
 use std::sync::Arc;
 
 /// As long as OpenAI keeps a response.
@@ -23,12 +25,31 @@ pub(super) struct OwnerStore {
 impl OwnerStore {
     /// Returns `None` if the request asks for zero retention, or its route forbids storage.
     pub(super) fn of(services: &Services, request: &Admitted, kind: &'static str) -> Option<Self> {
-        let (node, key, route) = (&services.node, &request.payer.key, &request.route.spec);
+        let route = &request.route.spec;
         // A model's forced `store` concerns only its provider.
         let forced = route.parameters.as_ref().and_then(|it| it.forced.get("store")?.as_bool());
         let permit = request.caller().store_permit().filter(|_| forced != Some(false))?;
+        Self::with_permit(services, (&request.payer.key, permit), &route.name, kind)
+    }
+
+    /// Does the same for a direct call. A purge of `route` removes the entries.
+    pub(super) fn of_key(
+        services: &Services,
+        key: &ApiKey,
+        route: &Name,
+        kind: &'static str,
+    ) -> Option<Self> {
+        Self::with_permit(services, (key, StorePermit::of_key(key)?), route, kind)
+    }
+
+    fn with_permit(
+        Services { node, .. }: &Services,
+        (key, permit): (&ApiKey, StorePermit),
+        route: &Name,
+        kind: &'static str,
+    ) -> Option<Self> {
         let catalog = node.catalog();
-        let origin = catalog.cache_origin(key, &route.name);
+        let origin = catalog.cache_origin(key, route);
         Some(Self {
             cache: Arc::clone(node.cache_for(permit)?),
             clock: Arc::clone(&node.clock),

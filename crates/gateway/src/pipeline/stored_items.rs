@@ -17,12 +17,15 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::unfold;
 use http::header::CONTENT_LENGTH;
+use parking_lot::Mutex;
 use quorate_cache::Key;
 use quorate_catalog::ApiKey;
 use quorate_catalog::internal::item_id_in;
+use quorate_dialect::ClientApi;
 use quorate_dialect::content::{ItemCollector, OutputItem};
 use quorate_dialect::internal::{references_in, replace_references};
 use quorate_dialect::wire::{InvalidRequest, JsonBody};
+use quorate_domain::Name;
 
 const KIND: &str = "item";
 const REFERENCES_MAX: usize = 4_096;
@@ -30,7 +33,7 @@ const REFERENCES_MAX: usize = 4_096;
 const LOOKUP_BATCH: usize = 32;
 
 /// Stores the items of one response.
-pub(super) struct ItemWriter {
+pub(crate) struct ItemWriter {
     store: OwnerStore,
     collector: ItemCollector,
 }
@@ -77,6 +80,20 @@ pub(super) async fn resolve_references(
     Ok(Some(replace_references(body, &items, counts_reasoning)))
 }
 
+/// Does the same for the body of a direct call, and indexes the result.
+pub(crate) async fn resolve_in_call(
+    services: &Services,
+    exchange: &Mutex<ExchangeGuard>,
+    key: &ApiKey,
+    body: Bytes,
+) -> Result<JsonBody, RequestError> {
+    let (mut part, body) = (exchange.lock().for_line(ClientApi::Responses, key.id), JsonBody::new(body));
+    let body = resolve_references(services, &mut part, key, &body).await?.map_or(body, JsonBody::new);
+    drop(part);
+    exchange.lock().cover_json(&body)?;
+    Ok(body)
+}
+
 /// Names an item by the provider's id, because a list of input items shows that one.
 fn name_of(id: String) -> String {
     item_id_in(&id).unwrap_or(id)
@@ -101,8 +118,14 @@ impl ItemWriter {
         Some(Box::new(Self { store, collector: ItemCollector::new(salt.short()) }))
     }
 
+    /// Returns a writer for a retrieved response of this route, unless the key asks for zero retention.
+    pub(crate) fn of_retrieved(services: &Services, key: &ApiKey, route: &Name) -> Option<Box<Self>> {
+        let store = OwnerStore::of_key(services, key, route, KIND)?;
+        Some(Box::new(Self { store, collector: ItemCollector::default() }))
+    }
+
     /// Stores each item before the client sees its end, so that the next request finds it on any node.
-    pub(super) async fn store(mut self: Box<Self>, response: Response) -> Response {
+    pub(crate) async fn store(mut self: Box<Self>, response: Response) -> Response {
         if !response.status().is_success() {
             return response;
         }

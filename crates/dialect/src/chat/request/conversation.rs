@@ -18,6 +18,9 @@ use sha2::{Digest, Sha256};
 /// and differs in every request.
 pub(crate) const BILLING_LINE: &str = "\"x-anthropic-billing-header:";
 
+/// Precedes the id of the previous interaction, which the view of an interaction has as its `cachedContent`.
+pub(crate) const STORED_INTERACTION: &str = "interactions/";
+
 /// Fields that agents move or change from turn to turn, and that no model reads.
 const MARKS: &[&str] = &["cache_control", "client_metadata", "prompt_cache_breakpoint"];
 
@@ -50,7 +53,9 @@ impl<'a> Conversation<'a> {
             && !features.has_linked_media
             && !features.has_hidden_pass
             && !features.hosted.iter().any(|it| it.tool == HostedTool::ToolSearch)
-            && features.without_allowance.is_none();
+            && features.without_allowance.is_none()
+            // An OpenAI conversation grows between two requests that are alike.
+            && !(features.has_opaque_content && request.client_json().root().all("conversation").next().is_some());
         is_stable.then(|| Self { request, api: request.native().0, root: request.client_json().root() })
     }
 
@@ -85,6 +90,9 @@ impl<'a> Conversation<'a> {
     /// Returns the provider's id of the stored turn that the request continues.
     #[must_use]
     pub fn previous_id(&self) -> Option<String> {
+        if self.api == ClientApi::Gemini {
+            return self.root.text_at("cachedContent")?.strip_prefix(STORED_INTERACTION).map(str::to_owned);
+        }
         let id = if self.request.has_thread() {
             self.root.get("thread")?.text_at("previous_message_id")
         } else {
@@ -105,7 +113,7 @@ impl<'a> Conversation<'a> {
     /// Returns the most tokens that the prompt can have beyond a known part, unless that has no bound.
     #[must_use]
     pub fn added_to(&self, known: KnownPart, model: &ModelBounds) -> Option<Tokens> {
-        let is_id = |name: &str| name == "thread" || name == "previous_response_id";
+        let is_id = |name: &str| matches!(name, "cachedContent" | "previous_response_id" | "thread");
         let new: Vec<_> = match known {
             KnownPart::Stored => self.root.fields().filter(|(name, _)| !is_id(name)).collect(),
             KnownPart::Messages(count) => {

@@ -7,6 +7,7 @@ use crate::error::RequestError;
 use crate::guardrails::refuse_unscreened;
 use crate::pipeline::Services;
 use crate::pipeline::respond::retrieval::{Origin, Retrieval};
+use crate::pipeline::stored_items::ItemWriter;
 use crate::request::is_event_stream;
 use axum::body::to_bytes;
 use axum::extract::{Request, State};
@@ -29,7 +30,7 @@ pub(super) async fn call(
         Method::DELETE => (Method::DELETE, ""),
         _ => (Method::GET, if request.uri().path().ends_with("/input_items") { "/input_items" } else { "" }),
     };
-    let mut retrieval = None;
+    let (mut retrieval, mut items) = (None, None);
     let forward = async |request: &DirectRequest| {
         let response = request.unseal(&id, &[StoredObjectKind::Response])?;
         let mut hides_output = false;
@@ -39,6 +40,11 @@ pub(super) async fn call(
             // No guardrail may make a cancellation fail.
             Method::POST => hides_output = !matches!(screening(request, &response).await, Ok(None)),
             _ => retrieval = screening(request, &response).await?,
+        }
+        if method == Method::GET && suffix.is_empty() {
+            let (services, key) = (&request.services, &request.key);
+            let route = Origin::route_of_items(services, key, &response.id).await;
+            items = route.and_then(|route| ItemWriter::of_retrieved(services, key, &route));
         }
         let path = format!("responses/{}{suffix}{}", encode_id(&response.id), request.query());
         let relayed = ProviderCall::new(method, path).send_and_seal(request, &response.provider).await?;
@@ -50,15 +56,18 @@ pub(super) async fn call(
         settle_seen_jobs::settle_if_ended(request, JobApi::BackgroundResponse, &response, &body).await;
         Ok(Response::from_parts(head, if hides_output { without_output(&body) } else { body }.into()))
     };
-    let response = Box::pin(direct_call::serve(services, request, forward)).await;
-    match retrieval {
-        Some(retrieval) => Box::pin(retrieval.apply(response)).await,
+    let mut response = Box::pin(direct_call::serve(services, request, forward)).await;
+    if let Some(retrieval) = retrieval {
+        response = Box::pin(retrieval.apply(response)).await;
+    }
+    match items {
+        Some(items) => Box::pin(items.store(response)).await,
         None => response,
     }
 }
 
-/// Returns what the guardrails do with a response, if it has any.
-async fn screening(
+/// Returns what the guardrails do with a response or a conversation, if it has any.
+pub(in crate::endpoints) async fn screening(
     request: &DirectRequest,
     response: &StoredObjectRef,
 ) -> Result<Option<Retrieval>, RequestError> {
@@ -68,9 +77,11 @@ async fn screening(
     if all.is_empty() {
         return Ok(None);
     }
-    // Both would show a text in pieces that no guardrail recognises.
+    // These would show a text in pieces that no guardrail recognises.
     let query = percent_decode_str(request.uri.query().unwrap_or_default()).decode_utf8_lossy();
-    if let Some(content) = ["logprobs", "starting_after"].into_iter().find(|name| query.contains(name)) {
+    if let Some(content) =
+        ["last_event_id", "logprobs", "starting_after"].into_iter().find(|name| query.contains(name))
+    {
         let on_output = all.iter().filter(|it| it.spec.screens_output());
         refuse_unscreened(on_output.filter(|it| it.spec.action != GuardrailAction::Observe), content)?;
     }

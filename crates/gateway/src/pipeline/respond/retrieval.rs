@@ -19,7 +19,7 @@ use http::HeaderMap;
 use quorate_catalog::{ApiKey, StoredObjectRef};
 use quorate_dialect::ClientApi;
 use quorate_dialect::content::HiddenTurns;
-use quorate_domain::Secret;
+use quorate_domain::{Name, Secret};
 use quorate_guardrails::{Placeholders, Rule, Screen};
 use quorate_jobs::JobDetails;
 use serde::de::DeserializeOwned;
@@ -33,6 +33,9 @@ const KIND: &str = "origin";
 pub(crate) struct Origin {
     pub(crate) routes: Vec<String>,
     pub(crate) guardrails: Vec<String>,
+    /// Whether it is a background response whose items are kept once the client retrieves them.
+    #[serde(default)]
+    keeps_items: bool,
 }
 
 /// An origin that waits for the id of its response.
@@ -50,11 +53,18 @@ impl Origin {
         let has_guardrails = !services.node.catalog().guardrails().is_empty();
         if has_guardrails { stored(services, key, (KIND, id)).await } else { None }
     }
+
+    /// Returns the route of the background response with this provider's id, if its items may be kept.
+    pub(crate) async fn route_of_items(services: &Services, key: &ApiKey, id: &str) -> Option<Name> {
+        let origin: Self = stored(services, key, (KIND, id)).await?;
+        Name::parse_route(origin.routes.first().filter(|_| origin.keeps_items)?).ok()
+    }
 }
 
 impl From<JobDetails> for Origin {
     fn from(job: JobDetails) -> Self {
-        Self { routes: job.routes.iter().map(ToString::to_string).collect(), guardrails: job.guardrails }
+        let routes = job.routes.iter().map(ToString::to_string).collect();
+        Self { routes, guardrails: job.guardrails, keeps_items: false }
     }
 }
 
@@ -70,7 +80,8 @@ impl OriginWriter {
         let mut routes = vec![request.route.spec.name.to_string()];
         routes.extend(fallbacks.map(|route| route.spec.name.to_string()));
         let guardrails = request.directives.iter().flat_map(|it| it.requested.clone()).collect();
-        let origin = serde_json::to_vec(&Origin { routes, guardrails }).ok()?;
+        let keeps_items = is_stored && request.is_background();
+        let origin = serde_json::to_vec(&Origin { routes, guardrails, keeps_items }).ok()?;
         Some(Box::new(Self(OwnerStore::of(services, request, KIND)?, origin)))
     }
 
@@ -133,11 +144,18 @@ impl Retrieval {
         Ok(())
     }
 
+    /// Screens a response in another API than the Responses API.
+    pub(crate) const fn in_api(mut self, api: ClientApi) -> Self {
+        self.output.api = api;
+        self
+    }
+
     /// Takes the response of a request that has passed `finish`.
     pub(crate) async fn apply(self, response: Response) -> Response {
+        let api = self.output.api;
         let response = self.output.apply(response).await;
         match self.pseudonyms {
-            Some(pseudonyms) => restore(ClientApi::Responses, pseudonyms, response).await,
+            Some(pseudonyms) => restore(api, pseudonyms, response).await,
             None => response,
         }
     }
