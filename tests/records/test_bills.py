@@ -192,6 +192,7 @@ def test_the_vendors_sdks_send_the_same_requests_and_parse_the_responses(world):
     def with_anthropic():
         analytics = anthropic.Anthropic(api_key=ADMIN_KEY, base_url=vendors.url, **strict).beta.organization.analytics
         query = {"starting_at": rfc3339(start), "ending_at": rfc3339(end), "time_bucket_width": "1d", "limit": 1_000}
+        query["products"] = ["messages_api", "message_batches_api", "managed_agents_api", "claude_code"]
         costs = analytics.cost.list(**query, group_by=["model", "workspace_id", "cost_type", "token_type"])
         assert sum(Decimal(row.cost.amount) for row in costs) == expected * 100
         tokens = sum(
@@ -201,6 +202,14 @@ def test_the_vendors_sdks_send_the_same_requests_and_parse_the_responses(world):
 
     for source, with_sdk in (("openai", with_openai), ("anthropic", with_anthropic)):
         assert requests_of(lambda source=source: check(world.node, source, "--from", FIRST)) == requests_of(with_sdk)
+
+
+def test_anthropics_own_apps_do_not_count_as_traffic_that_bypassed_the_gateway(world):
+    world.vendors.usage.append(replace(world.right[0], product="cowork"))
+    try:
+        assert verdicts(check(world.node, "anthropic")[1]) == PLANTED
+    finally:
+        world.vendors.usage.pop()
 
 
 def test_openrouters_sdk_parses_the_activity(world):

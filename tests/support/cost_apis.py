@@ -30,6 +30,7 @@ class Usage:
     output_tokens: int
     prices: tuple[int, int]
     project: str = "ours"
+    product: str = "messages_api"
 
     def classes(self) -> list[tuple[int, Decimal]]:
         """Returns the tokens and dollars of the input, and those of the output."""
@@ -161,7 +162,8 @@ class Vendors:
     def analytics(self, query: Query, rows_of: Callable[[Usage], Iterable[Json]]) -> Json:
         days = self.anthropic_days(query)
         assert len(days) <= 31 and query["time_bucket_width"] == ["1d"]
-        rows = [bounds(day) | row for day in days for usage in self.on(day) for row in rows_of(usage)]
+        wanted = [it for day in days for it in self.on(day) if it.product in query.get("products[]", [it.product])]
+        rows = [bounds(usage.day) | row for usage in wanted for row in rows_of(usage)]
         return page(rows, query) | {"data_refreshed_at": self.refreshed_at}
 
     def analytics_cost(self, query: Query) -> Json:

@@ -2,6 +2,8 @@
 
 use crate::day::{DAY_MS, Day};
 use quorate_domain::LogTime;
+use schemars::JsonSchema;
+use serde::Deserialize;
 
 const MONTHS: [&str; 12] = [
     "january",
@@ -24,11 +26,13 @@ const SERIAL_OF_1970: u64 = 25_569;
 const SERIALS: std::ops::Range<u64> = 43_831..60_000;
 
 /// The order of a date such as `01/02/2026`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub enum DateOrder {
     /// The day comes first.
+    #[serde(rename = "dmy")]
     DayFirst,
     /// The month comes first.
+    #[serde(rename = "mdy")]
     MonthFirst,
 }
 

@@ -21,6 +21,12 @@ mod file;
 mod report;
 mod statement;
 
+/// Items for our other crates. They are unstable.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::file::{export_time, unpack};
+}
+
 pub use api::{ApiError, CostApi, Fetch};
 pub use bill::{Bill, Tolerance};
 pub use compare::{Charge, Spend, compare};

@@ -6,11 +6,11 @@ use crate::decimal::Decimal;
 use crate::statement::BillTokens;
 use quorate_domain::Name;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The comparison of one bill.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BillReport {
     /// The bill's name.
     pub bill: String,
@@ -41,7 +41,7 @@ pub struct BillReport {
 }
 
 /// The comparison of one model on one day.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BillRow {
     /// The day in UTC.
     pub day: Day,
@@ -66,7 +66,7 @@ pub struct BillRow {
 }
 
 /// What one side counted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BillSide {
     /// The amount.
     pub usd: Decimal,
@@ -77,7 +77,7 @@ pub struct BillSide {
 }
 
 /// One billed name on one day.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BillItem {
     /// The name on the bill.
     pub item: String,
@@ -90,7 +90,7 @@ pub struct BillItem {
 }
 
 /// The result of a comparison.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BillStatus {
     /// The difference is within the tolerance.
@@ -108,7 +108,7 @@ pub enum BillStatus {
 }
 
 /// A likely cause of a difference.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "`BillCause::words` describes each")]
 pub enum BillCause {
@@ -142,7 +142,8 @@ impl BillCause {
             ),
             Self::UnknownModel => (
                 "unknown_model",
-                "no model has this billed name: add it to `models` if it is yours, or to `ignore`",
+                "no model has this billed name: set your model's `base_model`, or add the name to \
+                 `models` or `ignore`",
             ),
             Self::Timing => ("timing", "a nearby day makes up for it, as when a job straddles midnight"),
             Self::ToolFees => {

@@ -43,7 +43,7 @@ pub struct BillLine {
     /// What the line is for.
     #[serde(default)]
     pub kind: BillLineKind,
-    /// The amount in US dollars.
+    /// The amount in US dollars. A negative one is a credit, and never counts.
     pub usd: Decimal,
     /// The billed tokens, if the vendor states them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -88,11 +88,13 @@ impl BillTokens {
     pub(crate) fn of_item(item: &str, count: u64) -> Self {
         let item = item.to_ascii_lowercase();
         let has = |signs: &[&str]| signs.iter().any(|sign| item.contains(sign));
-        if has(&["outp"]) {
+        let has_word =
+            |words: &[&str]| item.split(|it: char| !it.is_alphanumeric()).any(|word| words.contains(&word));
+        if has(&["outp"]) || has_word(&["opt", "out"]) {
             Self::new(0, 0, count)
-        } else if has(&["uncached", "no_cache", "write", "creation"]) {
+        } else if has(&["uncached", "no_cache", "write", "creation"]) || has_word(&["wr"]) {
             Self::new(count, 0, 0)
-        } else if has(&["cache", "cchd"]) {
+        } else if has(&["cach", "cchd"]) || has_word(&["cd", "ch"]) {
             Self::new(count, count, 0)
         } else if has(&["inp", "embedding"]) {
             Self::new(count, 0, 0)
@@ -129,23 +131,25 @@ pub(crate) fn token_unit(unit: &str) -> Option<i32> {
 #[error("the bill has more than {LINES_MAX} different lines: take fewer days")]
 pub(crate) struct TooManyLines;
 
-type LineKey = (Day, String, [Option<String>; 2], BillLineKind);
+type LineKey = (Day, String, [Option<String>; 2], BillLineKind, bool);
 
-/// Lines, added up by day, item and project.
+/// Lines, added up by day, item and project. Negative amounts stay apart, so that a refund cancels no
+/// traffic.
 #[derive(Debug, Default)]
 pub(crate) struct LineSums(BTreeMap<LineKey, (Decimal, Option<BillTokens>)>);
 
 impl LineSums {
     pub(crate) fn add(&mut self, line: BillLine) -> Result<(), TooManyLines> {
         let cut = |name: String| name.chars().take(NAME_CHARS_MAX).collect::<String>();
-        let key = (line.day, cut(line.item), [line.project.map(cut), line.project_name.map(cut)], line.kind);
+        let projects = [line.project.map(cut), line.project_name.map(cut)];
+        let key = (line.day, cut(line.item), projects, line.kind, line.usd < Decimal::ZERO);
         let (usd, tokens) = self.0.entry(key).or_default();
         (*usd, *tokens) = (*usd + line.usd, BillTokens::sum(*tokens, line.tokens));
         if self.0.len() > LINES_MAX { Err(TooManyLines) } else { Ok(()) }
     }
 
     pub(crate) fn into_lines(self) -> Vec<BillLine> {
-        let line = |((day, item, [project, project_name], kind), (usd, tokens)): (LineKey, _)| BillLine {
+        let line = |((day, item, [project, project_name], kind, _), (usd, tokens)): (LineKey, _)| BillLine {
             day,
             item,
             project,

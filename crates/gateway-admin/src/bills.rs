@@ -3,3 +3,4 @@
 mod compare_with_spend;
 mod daily_alerts;
 pub(crate) mod list_and_check;
+mod uploaded_files;

@@ -12,6 +12,8 @@ use serde_json::value::RawValue;
 pub(super) const ANALYTICS_BETA: &str = "analytics-usage-cost-2026-08-24";
 const ANALYTICS_DAYS_KEPT: u64 = 456;
 const ANALYTICS_DAYS_PER_QUERY: u64 = 31;
+/// The products that can pass a gateway. By default the analytics also count chat, Cowork and the other apps.
+const PRODUCTS: [&str; 4] = ["messages_api", "message_batches_api", "managed_agents_api", "claude_code"];
 
 #[derive(Deserialize)]
 struct CostRow {
@@ -71,7 +73,11 @@ pub(super) fn analytics_queries(days: Days) -> Vec<Query> {
     let (mut queries, mut first) = (Vec::new(), days.first);
     while first <= days.last {
         let part = Days { first, last: first.plus(ANALYTICS_DAYS_PER_QUERY - 1) }.within(days);
-        let of = |groups: &[&str]| parameters(part, ("time_bucket_width", "1000"), groups);
+        let of = |groups: &[&str]| {
+            let mut all = parameters(part, ("time_bucket_width", "1000"), groups);
+            all.extend(PRODUCTS.map(|product| ("products[]", product.to_owned())));
+            all
+        };
         queries.push(Query {
             path: "organizations/analytics/cost",
             parameters: of(&["model", "workspace_id", "cost_type", "token_type"]),

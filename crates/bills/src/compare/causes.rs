@@ -16,8 +16,6 @@ pub(super) fn find(cell: &Cell, days: &[Cell], tolerance: Tolerance) -> Vec<Bill
     let is_within_assumed = reported - allowed <= cell.billed && cell.billed < charged.usd;
     match cell.billed_tokens {
         _ if cell.model == TOOL_FEES => vec![BillCause::ToolFees],
-        // A credit is neither traffic nor a price.
-        _ if cell.billed < Decimal::ZERO => vec![BillCause::Unknown],
         _ if cell.is_unknown => vec![BillCause::Bypassed, BillCause::UnknownModel],
         _ if charged.usd == Decimal::ZERO && charged.tokens.total == 0 && cell.billed > Decimal::ZERO => {
             vec![BillCause::Bypassed]
@@ -78,7 +76,8 @@ fn by_tokens(cell: &Cell, billed: BillTokens, tolerance: Tolerance) -> Vec<BillC
     }
 }
 
-/// Without tokens, a ratio that repeats points to a price, and a day that agrees shows that the price is right.
+/// Without tokens, a ratio that repeats points to a price, and a day that agrees shows that the price is
+/// right.
 fn by_other_days(cell: &Cell, days: &[Cell]) -> BillCause {
     let ratio = |cell: &Cell| cell.billed.ratio(cell.charged.usd);
     let is_same =

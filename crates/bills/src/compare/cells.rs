@@ -1,6 +1,7 @@
 //! Adds up both sides by day and model.
 
-use super::model_names::{ModelNames, WILDCARD, is_tool_fee, matches, unknown_name};
+use super::left_out::LeftOut;
+use super::model_names::{ModelNames, WILDCARD, is_tool_fee, unknown_name};
 use super::spend::{Charge, Spend};
 use crate::bill::{Bill, Tolerance};
 use crate::day::{Day, Days};
@@ -97,13 +98,15 @@ pub(super) fn collect(
     (read, shown): (Days, Days),
     warnings: &mut Vec<String>,
 ) -> Vec<Cell> {
-    let names = ModelNames::new(bill, spend);
+    let is_used = |line: &&BillLine| line.usd != Decimal::ZERO || line.tokens.is_some_and(|it| it.total > 0);
+    let lines = lines.iter().filter(|line| read.contains(line.day)).filter(is_used).collect();
+    let mut left_out = LeftOut::new(shown);
+    let lines = left_out.keep_traffic(bill, of_projects(bill, lines, warnings));
+    let names = ModelNames::new(bill, spend, &lines.iter().map(|line| line.item.as_str()).collect());
     let unknown = bill.models.values().filter(|model| names.of_model(model).is_none());
     warnings
         .extend(unknown.map(|model| format!("`models` names {model}, which is no model of these providers")));
-    let is_used = |line: &&BillLine| line.usd != Decimal::ZERO || line.tokens.is_some_and(|it| it.total > 0);
-    let lines = lines.iter().filter(|line| read.contains(line.day)).filter(is_used).collect();
-    let lines = of_projects(bill, lines, warnings);
+    warnings.extend(names.warnings());
     let mut usage = lines.iter().filter(|line| line.kind == BillLineKind::Usage).peekable();
     let has_no_names = usage.peek().is_some() && usage.all(|line| line.item.is_empty());
 
@@ -114,14 +117,10 @@ pub(super) fn collect(
     }
     let charged: BTreeSet<_> = cells.0.keys().cloned().collect();
     let is_charged = |model: &str, day| charged.contains(&(model.to_owned(), day));
-    let (mut models, mut left_out) = (BTreeMap::new(), Decimal::ZERO);
     for line in lines {
-        let (is_ignored, model) = *models.entry(line.item.as_str()).or_insert_with(|| {
-            (bill.ignore.iter().any(|pattern| matches(pattern, &line.item)), names.of_item(&line.item))
-        });
-        let (model, is_unknown) = match (if is_ignored { BillLineKind::NotUsage } else { line.kind }, model) {
-            (BillLineKind::NotUsage, _) | (BillLineKind::OtherService, None) => {
-                left_out += if shown.contains(line.day) { line.usd } else { Decimal::ZERO };
+        let (model, is_unknown) = match (line.kind, names.of_item(&line.item)) {
+            (BillLineKind::OtherService, None) => {
+                left_out.add_other_service(line);
                 continue;
             }
             _ if has_no_names => (ALL_MODELS, false),
@@ -134,10 +133,7 @@ pub(super) fn collect(
         };
         cells.add_line(model, is_unknown, line);
     }
-    if left_out != Decimal::ZERO {
-        warnings
-            .push(format!("{left_out} USD of taxes, credits, other services and ignored lines is left out"));
-    }
+    warnings.extend(left_out.warning());
     cells.0.into_values().collect()
 }
 

@@ -1,41 +1,80 @@
 //! Finds the model that a billed name means.
 //!
 //! A vendor bills an alias under its dated name, and its console and the clouds spell that in their own ways.
-//! So models are compared by family: `claude-haiku-4-5-20251001`, `Claude Haiku 4.5` and
-//! `USE1-Claude4.5Haiku-input-tokens` are one.
+//! So names are compared by their [`Words`]: `claude-haiku-4-5-20251001`, `Claude Haiku 4.5` and
+//! `USE1-Claude4.5Haiku-input-tokens` are one model.
 
+use super::meter::Meter;
 use super::spend::Spend;
+use super::vocabulary::{self, MODALITIES, is_in};
+use super::words::{Words, is_number};
 use crate::bill::Bill;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The upstream name of a wildcard model. Its row also has the requests without a model.
 pub(super) const WILDCARD: &str = "*";
-/// Words that follow a model's name in the name of a meter.
-const METER_WORDS: &str =
-    "input inp output outp cache cached cchd batch token tokens global glbl regional regnl mantle";
-/// The same, but only after a space: `gpt-4o-audio` is another model than `gpt-4o`.
-const MODALITIES: [&str; 3] = ["text", "audio", "image"];
-/// No model's name has more parts.
-const PARTS_MAX: usize = 12;
 
-/// The rows that a bill's models have. The models of a family share one.
+/// The rows that a bill's models have. An alias shares one with its snapshots.
 pub(super) struct ModelNames<'a> {
-    /// The row of each family.
-    families: BTreeMap<String, String>,
+    /// The provider's names for the models, each with its row.
+    upstream: Vec<(Words, &'a str)>,
     /// The row of each model, by the model's name.
-    models: BTreeMap<&'a str, String>,
-    /// The operator's patterns, longest first, with their models.
-    patterns: Vec<(&'a str, &'a str)>,
+    models: BTreeMap<&'a str, &'a str>,
+    /// The row of each billed item that has one.
+    items: BTreeMap<&'a str, &'a str>,
+    /// The rows that a billed item does not tell apart.
+    shared: Vec<SharedRow<'a>>,
 }
 
-/// A run of letters or of digits in a name.
-struct Part {
-    text: String,
-    starts_word: bool,
+/// Rows that are compared as one.
+struct SharedRow<'a> {
+    name: String,
+    rows: BTreeSet<&'a str>,
+    /// One of the items that fit several of them.
+    item: &'a str,
 }
 
 impl<'a> ModelNames<'a> {
-    pub(super) fn new(bill: &'a Bill, spend: &'a Spend) -> Self {
+    pub(super) fn new(bill: &'a Bill, spend: &'a Spend, items: &BTreeSet<&'a str>) -> Self {
+        let mut names = Self::of_models(spend);
+        let mut patterns: Vec<_> = bill.models.iter().collect();
+        patterns.sort_by_key(|(pattern, _)| std::cmp::Reverse(pattern.len()));
+        let own_words: Vec<_> = names.upstream.iter().flat_map(|(name, _)| name.words.clone()).collect();
+        let mut known: BTreeSet<&str> = vocabulary::all().collect();
+        known.extend(own_words.iter().map(String::as_str));
+        for item in items {
+            let rows = match patterns.iter().find(|(pattern, _)| matches(pattern, item)) {
+                Some((_, model)) => BTreeSet::from([names.row_of_model(model).unwrap_or(model)]),
+                None => names.rows_of_item(item, &known),
+            };
+            names.items.extend(rows.first().map(|row| (*item, *row)));
+            if rows.len() > 1 {
+                names.share(rows, item);
+            }
+        }
+        names
+    }
+
+    /// Returns the row of one of the gateway's models, by its own name or by the provider's.
+    pub(super) fn of_model(&self, name: &str) -> Option<&str> {
+        self.row_of_model(name).map(|row| self.shown(row))
+    }
+
+    /// Returns the row of a billed item.
+    pub(super) fn of_item(&self, item: &str) -> Option<&str> {
+        self.items.get(item).map(|row| self.shown(row))
+    }
+
+    /// Returns a sentence for each row that several models share because a billed name is ambiguous.
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.shared.iter().map(|SharedRow { name, item, .. }| {
+            format!(
+                "{item:?} fits several models, so they share the row {name}: `models` can name the right one"
+            )
+        })
+    }
+
+    fn of_models(spend: &'a Spend) -> Self {
         let charged: BTreeSet<_> =
             spend.charges.iter().filter_map(|charge| charge.model.as_deref()).collect();
         let configured =
@@ -44,66 +83,85 @@ impl<'a> ModelNames<'a> {
         let deleted = charged.into_iter().filter(|name| !spend.upstream_models.contains_key(*name));
         let is_any = |name: &str| name.ends_with('/') || name.ends_with("/passthrough");
         let deleted = deleted.map(|name| (name, if is_any(name) { WILDCARD } else { name }));
-        let mut all: Vec<_> = configured.chain(deleted).collect();
-        all.sort_by_key(|(_, upstream)| (upstream.len(), *upstream));
-        let (mut families, mut models) = (BTreeMap::new(), BTreeMap::new());
-        for (name, upstream) in all {
-            let row = match family(upstream) {
-                Some(family) => families.entry(family).or_insert(upstream.to_owned()).clone(),
-                None => upstream.to_owned(),
-            };
-            models.insert(name, row);
+        let mut all: Vec<_> =
+            configured.chain(deleted).map(|(name, id)| (name, id, Words::of_model(id))).collect();
+        // An alias comes before its snapshots, so that they find its row.
+        all.sort_by_key(|(_, id, words)| (words.snapshot.is_some(), id.len(), *id));
+        let mut names = Self {
+            upstream: Vec::new(),
+            models: BTreeMap::new(),
+            items: BTreeMap::new(),
+            shared: Vec::new(),
+        };
+        for (name, id, words) in all {
+            let row = names.rows_of_id(&words).next().unwrap_or(id);
+            names.models.insert(name, row);
+            names.upstream.push((words, row));
         }
-        let mut patterns: Vec<_> =
-            bill.models.iter().map(|(pattern, model)| (pattern.as_str(), model.as_str())).collect();
-        patterns.sort_by_key(|(pattern, _)| std::cmp::Reverse(pattern.len()));
-        Self { families, models, patterns }
+        names
     }
 
-    /// Returns the row of one of the gateway's models, by its own name or by the provider's.
-    pub(super) fn of_model(&self, name: &str) -> Option<&str> {
-        self.models.get(name).or_else(|| self.families.get(&family(name)?)).map(String::as_str)
+    fn row_of_model(&self, name: &str) -> Option<&'a str> {
+        self.models.get(name).copied().or_else(|| self.rows_of_id(&Words::of_model(name)).next())
     }
 
-    /// Returns the row of a billed item.
-    pub(super) fn of_item(&self, item: &str) -> Option<&str> {
-        if let Some((_, model)) = self.patterns.iter().find(|(pattern, _)| matches(pattern, item)) {
-            return Some(self.of_model(model).unwrap_or(model));
-        }
-        let by_family = |segment: &str| self.families.get(&family(segment)?);
-        let found = (segments(item).find_map(by_family))
-            .or_else(|| segments(item).find_map(|segment| self.models.get(segment)))
-            .or_else(|| segments(item).find_map(|segment| self.within(segment)));
-        found.map(String::as_str)
+    fn rows_of_id(&self, id: &Words) -> impl Iterator<Item = &'a str> {
+        let is_same = |words: &Words| words.is_same_model(id) && words.may_be_same_snapshot(id);
+        self.upstream.iter().filter(move |(words, _)| is_same(words)).map(|(_, row)| *row)
     }
 
-    /// Finds the longest name of a model inside the name of a meter.
-    fn within(&self, segment: &str) -> Option<&String> {
-        let parts = parts(segment);
-        let mut spans = (1..=PARTS_MAX.min(parts.len()))
-            .rev()
-            .flat_map(|length| (0..=parts.len() - length).map(move |start| start..start + length));
-        spans.find_map(|span| {
-            let is_whole = parts.get(span.end).map_or(parts[span.start].starts_word, |next| {
-                METER_WORDS.split(' ').any(|word| word == next.text)
-                    || (next.starts_word && MODALITIES.contains(&next.text.as_str()))
-            });
-            let is_fine_tuned = span.start > 0 && parts[span.start - 1].text == "ft";
-            (is_whole && !is_fine_tuned).then(|| self.families.get(&signature(&parts[span])?)).flatten()
+    /// Returns the rows that fit an item best. An id goes before a model's own name, and that before a meter.
+    fn rows_of_item(&self, item: &str, known: &BTreeSet<&str>) -> BTreeSet<&'a str> {
+        let mut by_id =
+            segments(item).map(|it| self.rows_of_id(&Words::of_model(it)).collect::<BTreeSet<_>>());
+        let by_name = || segments(item).find_map(|it| self.models.get(it)).map(|row| BTreeSet::from([*row]));
+        by_id.find(|rows| !rows.is_empty()).or_else(by_name).unwrap_or_else(|| {
+            // Azure and Google put a dash between the product, the meter and the region.
+            let item = item.to_lowercase().replace(['–', '—'], "-").replace(" - ", "|");
+            readings(item).iter().flat_map(|it| self.nearest(&Meter::new(segments(it), known))).collect()
         })
     }
+
+    fn nearest(&self, meter: &Meter) -> Vec<&'a str> {
+        let fitting: Vec<_> =
+            self.upstream.iter().filter_map(|(words, row)| Some((meter.distance(words)?, *row))).collect();
+        let least = fitting.iter().map(|(distance, _)| *distance).min();
+        fitting.into_iter().filter(|(distance, _)| Some(*distance) == least).map(|(_, row)| row).collect()
+    }
+
+    fn share(&mut self, mut rows: BTreeSet<&'a str>, item: &'a str) {
+        let (joined, others): (Vec<_>, _) = self.shared.drain(..).partition(|it| !it.rows.is_disjoint(&rows));
+        rows.extend(joined.into_iter().flat_map(|it| it.rows));
+        let name = rows.iter().copied().collect::<Vec<_>>().join(" + ");
+        self.shared = others;
+        self.shared.push(SharedRow { name, rows, item });
+    }
+
+    fn shown(&self, row: &'a str) -> &str {
+        self.shared.iter().find(|it| it.rows.contains(row)).map_or(row, |it| &it.name)
+    }
+}
+
+/// Returns an item once for each version that it names, as Google's `Gemini 3.0 / 3.1 Pro` does.
+fn readings(item: String) -> Vec<String> {
+    let both = item.split_once(" / ").and_then(|(left, right)| {
+        let ((start, first), (second, end)) = (left.rsplit_once(' ')?, right.split_once(' ')?);
+        let versions = Some([first, second]).filter(|both| both.iter().all(|it| is_number(it)))?;
+        Some(versions.map(|version| format!("{start} {version} {end}")).to_vec())
+    });
+    both.unwrap_or_else(|| vec![item])
 }
 
 /// Returns the name of an item that no model has, without its class of tokens.
 pub(super) fn unknown_name(item: &str) -> &str {
     let name = item.split_once(", ").map_or(item, |(name, _)| name);
-    name.rsplit_once(' ').filter(|(_, last)| MODALITIES.contains(last)).map_or(name, |(name, _)| name)
+    name.rsplit_once(' ').filter(|(_, last)| is_in(&[MODALITIES], last)).map_or(name, |(name, _)| name)
 }
 
 /// Returns whether an item is the fee of a hosted tool.
 pub(super) fn is_tool_fee(item: &str) -> bool {
-    let item = item.to_lowercase().replace('_', " ");
-    ["tool call", "web search", "file search", "code execution", "code interpreter"]
+    let item = item.to_lowercase().replace(['_', '-'], " ");
+    ["tool call", "web search", "file search", "code execution", "code interpreter", "grounding"]
         .iter()
         .any(|sign| item.contains(sign))
 }
@@ -128,69 +186,6 @@ fn fits(pattern: &str, text: &str) -> bool {
     })
 }
 
-/// Returns what the names of one model have in common.
-fn family(name: &str) -> Option<String> {
-    let name = name.rsplit('/').next()?.replacen("ft:", "ft-", 1);
-    // A colon begins a variant, the owner of a fine-tuned model, or the end of Bedrock's `-v1:0`.
-    let mut name = match name.split_once(':') {
-        Some((name, rest)) if rest.starts_with(|it: char| it.is_ascii_digit()) => {
-            name.rsplit_once("-v").map_or(name, |(name, _)| name)
-        }
-        Some((name, _)) => name,
-        None => &name,
-    };
-    // Bedrock puts the region and the maker first, as in `us.anthropic.`.
-    while let Some((label, rest)) = name.split_once('.')
-        && label.bytes().all(|byte| byte.is_ascii_alphabetic())
-        && rest.bytes().take(2).all(|byte| byte.is_ascii_alphabetic())
-    {
-        name = rest;
-    }
-    signature(&parts(name))
-}
-
-/// Joins the first part, the other words in alphabetical order, and the numbers in their own order.
-fn signature(parts: &[Part]) -> Option<String> {
-    let (first, rest) = parts.split_first()?;
-    let (numbers, mut words): (Vec<_>, Vec<_>) =
-        rest.iter().map(|part| part.text.as_str()).partition(|text| is_number(text));
-    words.sort_unstable();
-    Some(format!("{}/{}/{}", first.text, words.join("-"), numbers.join("-")))
-}
-
-/// Splits a name, and drops its date, its revision and the zero of `2.0`.
-fn parts(name: &str) -> Vec<Part> {
-    let (mut all, mut previous) = (Vec::<Part>::new(), ' ');
-    for character in name.to_lowercase().chars() {
-        let continues = previous.is_alphanumeric() && previous.is_ascii_digit() == character.is_ascii_digit();
-        match all.last_mut() {
-            _ if !character.is_alphanumeric() => {}
-            Some(part) if continues => part.text.push(character),
-            Some(_) | None => {
-                all.push(Part { text: character.into(), starts_word: previous.is_whitespace() });
-            }
-        }
-        previous = character;
-    }
-    let mut date_parts_left = 0;
-    all.retain(|Part { text, .. }| {
-        let digits = if is_number(text) { text.len() } else { 0 };
-        let is_rest_of_date = date_parts_left > 0 && digits == 2;
-        date_parts_left = match digits {
-            4 if text.starts_with("20") => 2,
-            _ if is_rest_of_date => date_parts_left - 1,
-            _ => 0,
-        };
-        let is_revision = text == "latest" || text == "0" || (digits == 3 && text.starts_with('0'));
-        !(is_rest_of_date || is_revision || matches!(digits, 4 | 8))
-    });
-    all
-}
-
-fn is_number(text: &str) -> bool {
-    text.starts_with(|it: char| it.is_ascii_digit())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -212,7 +207,6 @@ mod tests {
         let spend = Spend { upstream_models: upstream_models.collect(), ..Spend::default() };
         let mut bill = Bill::of_file(Vec::new());
         bill.models.insert("5 Mini * Tokens".to_owned(), "m8".to_owned());
-        let names = ModelNames::new(&bill, &spend);
         for (item, expected) in [
             ("gpt-4o-2024-08-06, cached input", Some(0)),
             ("batch api | gpt-4o-2024-11-20, output", Some(0)),
@@ -232,8 +226,9 @@ mod tests {
             ("m2", Some(2)),
             ("", None),
         ] {
+            let names = ModelNames::new(&bill, &spend, &[item].into());
             assert_eq!(names.of_item(item), expected.map(|at| upstream[at]), "{item}");
         }
-        assert_eq!(names.of_model("m1"), Some("gpt-4o"));
+        assert_eq!(ModelNames::new(&bill, &spend, &[].into()).of_model("m1"), Some("gpt-4o"));
     }
 }

@@ -83,6 +83,12 @@ impl Survey {
             self.are_all_whole &= amount.unit.is_none() && !cell.contains(['.', ',', 'e', 'E']);
             self.n_amounts += 1;
         }
+        // A line that costs nothing shows the decimal mark only in its other amounts.
+        let others = columns.worth.iter().chain(columns.savings.iter().map(|(at, _)| at));
+        for cell in others.filter_map(|at| row.get(*at)) {
+            let Ok(other) = Written::of(cell) else { continue };
+            self.amounts.add(other.only_mark(), other.ambiguous_mark(), row, cell)?;
+        }
         if let Some(cell) = row.get(columns.quantity.map(|(quantity, _)| quantity)) {
             self.quantities.add(Written::of(cell)?.only_mark(), None, row, cell)?;
         }

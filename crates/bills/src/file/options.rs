@@ -1,6 +1,8 @@
 //! What a user can state about an ambiguous file, and the error that asks for it.
 
 use crate::dates::DateOrder;
+use schemars::JsonSchema;
+use serde::Deserialize;
 
 /// The notation of a file. What is not given is detected.
 #[derive(Clone, Copy, Debug, Default)]
@@ -14,7 +16,8 @@ pub struct FileOptions {
 }
 
 /// The unit of a column of US dollars.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum AmountUnit {
     /// Dollars.
     Dollars,
@@ -23,7 +26,8 @@ pub enum AmountUnit {
 }
 
 /// The character before the decimals. The other one separates thousands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum DecimalMark {
     /// As in `1,234.5`.
     Point,

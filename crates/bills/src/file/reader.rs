@@ -1,5 +1,6 @@
 //! Converts the rows of files to the lines of a bill.
 
+use super::charges::item;
 use super::columns::{Columns, letters};
 use super::notation::Notation;
 use super::numbers::Written;
@@ -11,8 +12,8 @@ use crate::decimal::Decimal;
 use crate::statement::{BillLine, BillLineKind, BillTokens, LineSums, token_unit};
 use quorate_domain::LogTime;
 
-/// FOCUS's category of the services that serve models, as [`letters`] returns it.
-const AI_CATEGORY: &str = "aiandmachinelearning";
+/// The item of what a commitment or a credit took off a line's amount.
+const COVERED: &str = "Commitments and credits";
 
 /// The sum of a bill's files. A cloud splits a large export into several.
 #[derive(Debug, Default)]
@@ -36,8 +37,10 @@ impl FileReader {
         let table = Table::open(text)?;
         let notation = Notation::detect(&table, self.options)?;
         table.for_each_row(|row| {
-            let line = line(&table.columns, notation, row)?;
-            self.sums.add(line).map_err(|error| error.to_string())
+            let mut line = line(&table.columns, notation, row)?;
+            let reductions = take_reductions(&mut line, &table.columns, notation, row)?;
+            let mut lines = reductions.into_iter().chain([line]);
+            lines.try_for_each(|line| self.sums.add(line)).map_err(|error| error.to_string())
         })
     }
 
@@ -56,7 +59,7 @@ fn line(columns: &Columns, notation: Notation, row: Row<'_>) -> Result<BillLine,
         None if item.is_empty() => Decimal::ZERO,
         None => return Err(format!("{} has no amount", quoted(&item))),
     };
-    let own_key = row.get(columns.own_key_amount).map(|cell| dollars(cell, None, notation)).transpose()?;
+    let added = row.get(columns.added_amount).map(|cell| dollars(cell, None, notation)).transpose()?;
     Ok(BillLine {
         day: day(columns, notation, row, kind)?,
         project: row.get(columns.project).map(str::to_owned),
@@ -64,28 +67,42 @@ fn line(columns: &Columns, notation: Notation, row: Row<'_>) -> Result<BillLine,
         tokens: if kind == BillLineKind::NotUsage { None } else { tokens(columns, notation, row, &item)? },
         kind,
         item,
-        usd: usd + own_key.unwrap_or_default(),
+        usd: usd + added.unwrap_or_default(),
     })
 }
 
-fn item(columns: &Columns, row: Row<'_>) -> (BillLineKind, String) {
-    if let Some(category) = row.get(columns.charge_category).filter(|it| letters(it) != "usage") {
-        return (BillLineKind::NotUsage, category.to_owned());
+/// Returns a line of its own for each reduction of a line, and raises the line to what its traffic is worth.
+fn take_reductions(
+    line: &mut BillLine,
+    columns: &Columns,
+    notation: Notation,
+    row: Row<'_>,
+) -> Result<Vec<BillLine>, String> {
+    let mut reductions = Vec::new();
+    for (at, name) in &columns.savings {
+        // An export may have a list of credits in place of their sum.
+        let cell = row.get(*at).filter(|cell| !cell.starts_with(['[', '{']));
+        let usd = cell.map(|cell| dollars(cell, None, notation)).transpose()?.unwrap_or_default();
+        reductions.push((name.as_str(), -usd.abs()));
     }
-    if row.get(columns.service_category).is_some_and(|it| letters(it) != AI_CATEGORY) {
-        // A marketplace's service is named after its model. The details of other services would only add lines.
-        return (BillLineKind::OtherService, row.get(columns.service).unwrap_or_default().to_owned());
-    }
-    let class = row.get(columns.token_type).or_else(|| row.get(columns.cost_type));
-    let item = match (row.get(columns.model), class) {
-        (None, None) => {
-            let mut parts: Vec<_> = columns.description.iter().filter_map(|at| row.get(*at)).collect();
-            parts.dedup();
-            parts.join(" | ")
+    let is_covered = columns.covered_by.iter().any(|at| row.get(*at).is_some_and(|cell| cell != "[]"));
+    if line.kind != BillLineKind::NotUsage && (is_covered || line.usd == Decimal::ZERO) {
+        let amounts =
+            columns.worth.iter().filter_map(|at| row.get(*at)).map(|it| dollars(it, None, notation));
+        let worth = amounts.collect::<Result<Vec<_>, _>>()?.into_iter().find(|usd| *usd > Decimal::ZERO);
+        if let Some(worth) = worth.filter(|worth| *worth > line.usd) {
+            reductions.push((COVERED, line.usd - worth));
+            line.usd = worth;
         }
-        (model, class) => model.into_iter().chain(class).collect::<Vec<_>>().join(", "),
+    }
+    let as_line = |(item, usd): (&str, Decimal)| BillLine {
+        item: item.to_owned(),
+        kind: BillLineKind::NotUsage,
+        usd,
+        tokens: None,
+        ..line.clone()
     };
-    (BillLineKind::Usage, item.split_whitespace().collect::<Vec<_>>().join(" "))
+    Ok(reductions.into_iter().filter(|(_, usd)| *usd != Decimal::ZERO).map(as_line).collect())
 }
 
 fn dollars(cell: &str, currency: Option<&str>, notation: Notation) -> Result<Decimal, String> {
@@ -131,7 +148,10 @@ fn tokens(
     if input.or(output).is_some() {
         return Ok(Some(BillTokens::new(input.unwrap_or(0), cached.unwrap_or(0), output.unwrap_or(0))));
     }
-    let quantity = columns.quantity.and_then(|(at, unit)| row.get(at).zip(token_unit(row.get(unit)?)));
+    // Google names the unit only in the item.
+    let shift =
+        |unit: &str| token_unit(unit).or((unit == "count" && item.contains("token count")).then_some(0));
+    let quantity = columns.quantity.and_then(|(at, unit)| row.get(at).zip(shift(row.get(unit)?)));
     let total = match quantity {
         Some((cell, 0)) if !cell.starts_with('-') => Some(count(cell)?),
         // A correction has a negative quantity.

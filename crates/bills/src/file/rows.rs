@@ -1,12 +1,16 @@
-//! Splits a file into rows: finds the delimiter and the header, and skips titles, totals and notes.
+//! Splits a file into rows: finds the delimiter and the header, and skips titles, units, totals and notes.
 
 use super::columns::{Columns, letters};
 use super::options::FileError;
-use csv::{Reader, ReaderBuilder, StringRecord, Trim};
+use csv::{ReaderBuilder, StringRecord, Trim};
+use std::io::Read;
 
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// The header is looked for in this many rows.
 const TITLE_ROWS_MAX: usize = 30;
+/// The longest row. A cell takes far more memory than its delimiter, and a node reads the files that it is
+/// sent.
+const ROW_BYTES_MAX: u64 = 1 << 20;
 /// What exports write for no value.
 const EMPTY: [&str; 6] = ["", "-", "--", "null", "n/a", "none"];
 const TOTALS: [&str; 6] = ["total", "totals", "grand total", "subtotal", "sum", "summe"];
@@ -27,7 +31,7 @@ pub(super) struct Row<'a>(&'a StringRecord);
 impl<'a> Table<'a> {
     pub(super) fn open(text: &'a str) -> Result<Self, FileError> {
         for delimiter in DELIMITERS {
-            let rows = reader(text, delimiter).into_records().map_while(Result::ok).take(TITLE_ROWS_MAX);
+            let rows = records(text, delimiter).map_while(Result::ok).take(TITLE_ROWS_MAX);
             for (header_index, header) in rows.enumerate() {
                 let columns =
                     Columns::of(&header).map_err(|reason| FileError::at(Row(&header).line(), reason))?;
@@ -48,8 +52,8 @@ impl<'a> Table<'a> {
         &self,
         mut visit: impl FnMut(Row<'_>) -> Result<(), String>,
     ) -> Result<(), FileError> {
-        for record in reader(self.text, self.delimiter).into_records().skip(self.header_index + 1) {
-            let record = record.map_err(|error| FileError(error.to_string()))?;
+        for record in records(self.text, self.delimiter).skip(self.header_index + 1) {
+            let record = record?;
             let row = Row(&record);
             if self.is_data(row) {
                 self.check_width(row)
@@ -70,7 +74,7 @@ impl<'a> Table<'a> {
         }
         let is_total = row.0.iter().any(says_total);
         let is_note = row.0.iter().filter(|cell| !cell.is_empty()).count() <= 1
-            || (row.get(amount).is_none() && !date.contains(|it: char| it.is_ascii_digit()))
+            || ![date, row.get(amount).unwrap_or_default()].concat().contains(|it: char| it.is_ascii_digit())
             || row.0.get(0).is_some_and(|first| first.starts_with('#'));
         // Files that were joined repeat their header.
         !is_total && !is_note && letters(date) != letters(&self.header[day])
@@ -106,8 +110,19 @@ impl<'a> Row<'a> {
     }
 }
 
-fn reader(text: &str, delimiter: u8) -> Reader<&[u8]> {
+fn records(text: &str, delimiter: u8) -> impl Iterator<Item = Result<StringRecord, FileError>> {
     let mut builder = ReaderBuilder::new();
     builder.has_headers(false).flexible(true).trim(Trim::All).delimiter(delimiter);
-    builder.from_reader(text.as_bytes())
+    let mut reader = builder.from_reader(text.as_bytes().take(0));
+    std::iter::from_fn(move || {
+        let (mut record, line) = (StringRecord::new(), reader.position().line());
+        reader.get_mut().set_limit(ROW_BYTES_MAX);
+        match reader.read_record(&mut record) {
+            _ if reader.get_ref().limit() == 0 => {
+                Some(Err(FileError::at(line, "it has more than 1 MiB: a quote may not be closed")))
+            }
+            Ok(is_read) => is_read.then_some(Ok(record)),
+            Err(error) => Some(Err(FileError(error.to_string()))),
+        }
+    })
 }

@@ -26,6 +26,7 @@ fn every_notation_gives_the_same_bill() {
         "sep=;\nDate;Model;Amount\n01/12/2026;o3;1\u{a0}234,50 $\n13/12/2026;o3;−0,25 $\n",
         "Bill, December\n\nDATE\tMODEL\tTotal Cost\n12/1/26\to3\t$1,234.50\n12/13/26\to3\t($0.25)\nTotal\t\t$1,234.25\n",
         "date,model,cost\n1-Dec-26, o3 ,\"USD 1,234.50\"\n,,\n13-Dec-26,o3,0.25-\n,Total,1234.25\nExported today\n",
+        "date,model,cost\n,,$\n2026-12-01,o3,1234.5\n2026-12-13,o3,-0.25\n",
         "date|model|cost_cents\n46357|o3|123450\n46357|Total|123450\n46369|o3|-25\n",
         "date,model,cost\n2026-12-01T01:00Z,o3,1.2E+3\ndate,model,cost\n2026-12-01T02:00Z,o3,34.5\n20261213,o3,-25¢\n",
     ] {

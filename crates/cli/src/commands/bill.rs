@@ -3,12 +3,13 @@
 mod print_report;
 mod read_files;
 
-use crate::admin_client::Client;
+use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::output::{Column, Output};
 use clap::{Args, Subcommand};
+use quorate_bills::{BillReport, BillStatus};
 use read_files::BillFiles;
-use serde_json::{Value, json};
+use serde_json::json;
 
 const BILLS: &[Column] = &[
     ("NAME", "/name"),
@@ -95,26 +96,25 @@ impl Check {
             "exported_at": self.files.exported_at(&lines),
         });
         let response = client.post_and_wait("/bills/check", &request).await?;
-        let reports = response["items"].as_array().map_or(&[][..], Vec::as_slice);
         output.json_only(&response);
+        let reports: Vec<BillReport> = decode(&response["items"])?;
         if output.is_table() {
             reports.iter().for_each(|report| print_report::print(report, self.all, output));
         }
-        verdict(reports)
+        verdict(&reports)
     }
 }
 
 /// Returns the error for the worst status of the reports.
-fn verdict(reports: &[Value]) -> Result<(), CliError> {
+fn verdict(reports: &[BillReport]) -> Result<(), CliError> {
     let outcomes = [
-        ("failed", 1, "could not be checked"),
-        ("differs", 13, "differs from the gateway's spend"),
-        ("partial", 10, "was not compared, because the spend of a node is missing"),
+        (BillStatus::Failed, 1, "could not be checked"),
+        (BillStatus::Differs, 13, "differs from the gateway's spend"),
+        (BillStatus::Partial, 10, "was not compared, because the spend of a node is missing"),
     ];
     for (status, exit, what) in outcomes {
-        let matching = reports.iter().filter(|report| report["status"] == status);
-        let sentences: Vec<_> =
-            matching.filter_map(|it| Some(format!("the bill {} {what}", it["bill"].as_str()?))).collect();
+        let matching = reports.iter().filter(|report| report.status == status);
+        let sentences: Vec<_> = matching.map(|it| format!("the bill {} {what}", it.bill)).collect();
         if !sentences.is_empty() {
             return Err(CliError::BillCheck(exit, sentences.join("; ")));
         }

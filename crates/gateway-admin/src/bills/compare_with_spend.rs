@@ -4,7 +4,9 @@ use crate::error::AdminError;
 use crate::node_traits::bill_source::BillSource;
 use crate::state::Admin;
 use quorate_bills::{Bill, BillReport, BillTokens, Charge, Day, Days, Spend, Statement};
+use quorate_catalog::{Catalog, ModelSpec};
 use quorate_domain::{Name, NanoUsd};
+use quorate_prices::internal::PriceList;
 use quorate_records::{ClusterResult, Field, Filter, Interval, ReportRow, SpendQuery, Text, TimeRange};
 use std::time::Duration;
 
@@ -45,7 +47,8 @@ pub(super) async fn compare(
     let rows = report.into_rows();
     let upstream_models = {
         let catalog = admin.replica()?.catalog().read();
-        // A deleted provider can have spend, but a misspelt one must not look as if all traffic had bypassed it.
+        // A deleted provider can have spend, but a misspelt one must not look as if all traffic had bypassed
+        // it.
         let has_spend = |name: &Name| rows.iter().any(|row| row.values[0].as_deref() == Some(name.as_str()));
         let unknown =
             bill.providers.iter().find(|it| !catalog.providers().contains_key(*it) && !has_spend(it));
@@ -54,14 +57,7 @@ pub(super) async fn compare(
         }
         let specs = catalog.models().values().map(|model| &model.spec);
         let specs = specs.filter(|spec| bill.providers.contains(&spec.provider));
-        specs
-            .map(|spec| {
-                (
-                    spec.name.to_string(),
-                    if spec.is_wildcard() { "*" } else { spec.upstream_model.as_str() }.to_owned(),
-                )
-            })
-            .collect()
+        specs.map(|spec| (spec.name.to_string(), billed_name(&catalog, spec))).collect()
     };
     let spend = Spend {
         charges: rows.iter().filter(|row| row.amounts.usage.is_charged()).map(charge).collect(),
@@ -71,6 +67,15 @@ pub(super) async fn compare(
     let compared =
         tokio::task::spawn_blocking(move || quorate_bills::compare(&bill, days, &statement, &spend));
     compared.await.map_err(|error| AdminError::Failed(error.to_string()))
+}
+
+/// Returns the vendor's name for a model, which a deployment with a local name has from its `base_model`.
+fn billed_name(catalog: &Catalog, spec: &ModelSpec) -> String {
+    match catalog.providers().get(&spec.provider) {
+        _ if spec.is_wildcard() => "*".to_owned(),
+        Some(provider) => PriceList::for_model(catalog, &spec.name).identity(spec, &provider.spec).to_owned(),
+        None => spec.upstream_model.as_str().to_owned(),
+    }
 }
 
 fn spend_query(bill: &Bill, days: Days) -> SpendQuery {

@@ -1,6 +1,7 @@
 //! `GET /bills` and `POST /bills/check`.
 
 use super::compare_with_spend::{compare, fetch_and_compare};
+use super::uploaded_files::{self, BillFile};
 use crate::auth::caller::Administrator;
 use crate::auth::extractors::Listing;
 use crate::error::AdminError;
@@ -14,7 +15,11 @@ use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{DefaultBodyLimit, State};
 use futures_util::future::try_join_all;
-use quorate_bills::{Bill, BillLine, BillReport, Day, Days, LINES_MAX, Statement};
+use quorate_bills::internal::export_time;
+use quorate_bills::{
+    AmountUnit, Bill, BillLine, BillReport, DateOrder, Day, Days, DecimalMark, FileOptions, LINES_MAX,
+    Statement,
+};
 use quorate_domain::{LogTime, Name};
 use quorate_input::time::{self, End};
 use schemars::JsonSchema;
@@ -39,8 +44,16 @@ pub(crate) struct BillCheckRequest {
     tolerance_usd: Option<String>,
     /// The bill itself, in place of the vendor's cost API.
     lines: Option<Vec<BillLine>>,
-    /// The time at which the vendor exported the lines.
+    /// The bill's CSV files, in place of `lines`. Together they may have 64 MiB of text.
+    files: Vec<BillFile>,
+    /// The time at which the vendor exported the lines, or at which the files were last modified.
     exported_at: Option<String>,
+    /// The unit of the files' amounts, if their column names none.
+    amounts_in: Option<AmountUnit>,
+    /// The files' decimal mark, if a number such as 1,234 is ambiguous.
+    decimal_mark: Option<DecimalMark>,
+    /// The order of the files' dates, if one such as 01/02/2026 is ambiguous.
+    date_order: Option<DateOrder>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -77,9 +90,21 @@ pub(crate) async fn check(
     // Parsing many lines takes too long for a thread that also serves requests.
     let parsed = tokio::task::spawn_blocking(|| JsonBody::parse(body)?.read::<BillCheckRequest>()).await;
     let mut request = parsed.map_err(|error| AdminError::Failed(error.to_string()))??;
-    let items = match request.lines.take() {
-        Some(lines) => vec![check_lines(&admin, &request, lines).await?],
-        None => check_apis(&admin, &request).await?,
+    let exported_at = request.exported_at.as_deref().map(|text| time::absolute(text, End::To)).transpose();
+    let exported_at = exported_at.map_err(|reason| invalid("exported_at", reason))?;
+    let items = match (request.lines.take(), std::mem::take(&mut request.files)) {
+        (None, files) if files.is_empty() => check_apis(&admin, &request).await?,
+        (Some(lines), files) if files.is_empty() => {
+            vec![check_lines(&admin, &request, lines, exported_at).await?]
+        }
+        (Some(_), _) => return Err(invalid("files", "cannot be given together with lines")),
+        (None, files) => {
+            let BillCheckRequest { amounts_in, decimal_mark, date_order, .. } = request;
+            let lines =
+                uploaded_files::read(files, FileOptions { amounts_in, decimal_mark, date_order }).await?;
+            let exported_at = exported_at.and_then(|modified| export_time(modified, &lines));
+            vec![check_lines(&admin, &request, lines, exported_at).await?]
+        }
     };
     Ok(Json(BillCheck { items }))
 }
@@ -109,6 +134,7 @@ async fn check_lines(
     admin: &Admin,
     request: &BillCheckRequest,
     lines: Vec<BillLine>,
+    exported_at: Option<LogTime>,
 ) -> Result<BillReport, AdminError> {
     let bill = match request.named(admin)? {
         Some(named) => named.bill.clone(),
@@ -125,8 +151,7 @@ async fn check_lines(
         return Err(invalid("lines", format!("must have from 1 to {LINES_MAX} entries")));
     };
     let now = admin.clock.wall();
-    let exported_at = request.exported_at.as_deref().map(|text| time::absolute(text, End::To)).transpose();
-    let read_at = exported_at.map_err(|reason| invalid("exported_at", reason))?.map_or(now, |at| at.min(now));
+    let read_at = exported_at.map_or(now, |at| at.min(now));
     let statement = Statement { lines, covers, complete_until: None, read_at };
     compare(admin, request.adjust(bill)?, request.days(Some(covers), now)?, statement).await
 }

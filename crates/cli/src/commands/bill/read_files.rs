@@ -3,23 +3,15 @@
 use crate::error::CliError;
 use crate::read_input_file::{malformed, unreadable};
 use clap::Args;
-use flate2::read::MultiGzDecoder;
+use quorate_bills::internal::{export_time, unpack};
 use quorate_bills::{AmountUnit, BillLine, DateOrder, DecimalMark, FileOptions, FileReader};
+use quorate_domain::LogTime;
 use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 /// The largest file, after decompression.
 const BYTES_MAX: u64 = 512 << 20;
-const GZIP: &[u8] = b"\x1f\x8b";
-/// The first bytes of formats that are not CSV, each with its fix.
-const OTHER_FORMATS: [(&[u8], &str); 5] = [
-    (b"PAR1", "it is Parquet: export the bill as CSV"),
-    (b"PK\x03\x04", "it is a workbook or a ZIP archive: save or extract the bill as CSV"),
-    (b"\xd0\xcf\x11\xe0", "it is an Excel workbook: save it as CSV"),
-    (b"%PDF", "it is a PDF: export the bill as CSV"),
-    (b"\x28\xb5\x2f\xfd", "it is compressed with zstd: decompress it"),
-];
 
 #[derive(Args)]
 #[command(next_help_heading = "Files")]
@@ -64,9 +56,8 @@ impl BillFiles {
     pub(super) fn exported_at(&self, lines: &[BillLine]) -> Option<String> {
         let modified = self.file.iter().filter_map(|path| path.metadata().ok()?.modified().ok()).max()?;
         let at = jiff::Timestamp::try_from(modified).ok()?;
-        let last_day = lines.iter().map(|line| line.day).max()?;
-        // Archives and images can set any time.
-        (u64::try_from(at.as_millisecond()).ok()? >= last_day.start().millis()).then(|| at.to_string())
+        let modified = LogTime::from_millis(u64::try_from(at.as_millisecond()).ok()?);
+        export_time(modified, lines).map(|_| at.to_string())
     }
 
     fn options(&self) -> FileOptions {
@@ -83,34 +74,15 @@ impl BillFiles {
 }
 
 fn read_text(path: &Path) -> io::Result<String> {
-    let file = File::open(path)?;
+    let too_large = || {
+        io::Error::new(ErrorKind::InvalidData, format!("it has more than {} MiB: split it", BYTES_MAX >> 20))
+    };
+    let mut file = File::open(path)?;
     if file.metadata()?.len() > BYTES_MAX {
         return Err(too_large());
     }
-    let mut bytes = read_limited(file)?;
-    if bytes.starts_with(GZIP) {
-        let damaged =
-            |error| io::Error::new(ErrorKind::InvalidData, format!("it cannot be decompressed: {error}"));
-        bytes = read_limited(MultiGzDecoder::new(bytes.as_slice())).map_err(damaged)?;
+    match unpack(&mut file, BYTES_MAX) {
+        Err(error) if error.kind() == ErrorKind::FileTooLarge => Err(too_large()),
+        bytes => quorate_input::text::decode(bytes?),
     }
-    if let Some((_, fix)) = OTHER_FORMATS.iter().find(|(start, _)| bytes.starts_with(start)) {
-        return Err(io::Error::new(ErrorKind::InvalidData, *fix));
-    }
-    if str::from_utf8(&bytes).is_err() && !bytes.contains(&0) {
-        // Excel's plain CSV is in Windows-1252. Of its letters beyond Latin-1, only the euro sign matters here.
-        let text: String =
-            bytes.iter().map(|byte| if *byte == 0x80 { '€' } else { char::from(*byte) }).collect();
-        bytes = text.into_bytes();
-    }
-    quorate_input::text::decode(bytes)
-}
-
-fn read_limited(source: impl Read) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    source.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > BYTES_MAX { Err(too_large()) } else { Ok(bytes) }
-}
-
-fn too_large() -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, format!("it has more than {} MiB: split it", BYTES_MAX >> 20))
 }
