@@ -10,6 +10,7 @@ pub(crate) mod anthropic;
 pub(crate) mod completions;
 mod field_names;
 pub(crate) mod gemini;
+pub(crate) mod mixed_chat;
 pub(crate) mod responses;
 pub(crate) mod unsupported_fields;
 pub(crate) mod url_model_and_stream;

@@ -9,7 +9,7 @@
 mod answer_call_to_text;
 pub(crate) mod build_target_request;
 mod count_tokens_request;
-mod decode_client_request;
+pub(crate) mod decode_client_request;
 mod decode_provider_response;
 pub(crate) mod decode_provider_stream;
 pub(crate) mod edit_parameters;

@@ -126,6 +126,11 @@ const ACCOUNT_HEADERS: [&str; 9] = [
 /// Prefixes of the headers that report the rate limits of the gateway's account.
 const RATE_LIMIT_PREFIXES: [&str; 2] = ["x-ratelimit-", "anthropic-ratelimit-"];
 
+/// Prefixes of the headers that report the limits of a Claude or ChatGPT plan.
+const PLAN_PREFIXES: [&str; 2] = ["anthropic-ratelimit-unified-", "x-codex-"];
+/// Codex sends this back to reach the same server. It says nothing about the account.
+const CODEX_TURN_STATE: &str = "x-codex-turn-state";
+
 /// The header that lists the request fields that the provider's format cannot express.
 const X_IGNORED: HeaderName = HeaderName::from_static("x-quorate-ignored");
 
@@ -193,6 +198,7 @@ pub(crate) fn for_client(response: HeaderMap) -> HeaderMap {
             // If the provider is a Quorate gateway too, its headers would be mistaken for this one's.
             && !name.as_str().starts_with("x-quorate-")
             && !RATE_LIMIT_PREFIXES.iter().any(|prefix| name.as_str().starts_with(prefix))
+            && !is_plan_limit(name)
     };
     let mut passed = HeaderMap::with_capacity(response.keys_len() + ADDED_HEADERS);
     let mut current = None;
@@ -206,6 +212,15 @@ pub(crate) fn for_client(response: HeaderMap) -> HeaderMap {
         }
     }
     passed
+}
+
+/// Returns the response headers with the limits of a plan. Only the caller who owns the account may see them.
+pub(crate) fn plan_limits(response: &HeaderMap) -> HeaderMap {
+    filtered(response, is_plan_limit)
+}
+
+fn is_plan_limit(name: &HeaderName) -> bool {
+    PLAN_PREFIXES.iter().any(|prefix| name.as_str().starts_with(prefix)) && name != CODEX_TURN_STATE
 }
 
 /// Returns the retry delay that the provider requests.
@@ -284,6 +299,7 @@ mod tests {
             ("transfer-encoding", "chunked"),
             ("openai-organization", "org-ours"),
             ("x-ratelimit-remaining-tokens", "9"),
+            ("x-codex-primary-used-percent", "9"),
             ("set-cookie", "a=b"),
             ("set-cookie", "c=d"),
             ("x-twice", "1"),

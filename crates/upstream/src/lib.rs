@@ -39,6 +39,7 @@ mod send_attempt;
 mod share_request_body;
 mod streamed_body;
 mod tls_config;
+mod untyped_stream;
 mod url_cache;
 mod websocket;
 

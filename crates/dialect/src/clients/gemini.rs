@@ -3,6 +3,7 @@
 pub(crate) mod embeddings;
 pub(crate) mod error;
 mod grounding;
+pub(crate) mod interaction;
 pub(crate) mod json_array_stream;
 mod messages;
 mod params;

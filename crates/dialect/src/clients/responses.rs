@@ -1,6 +1,6 @@
 //! Clients of OpenAI's Responses API.
 
-mod call_item;
+pub(super) mod call_item;
 pub(crate) mod detect_stored_state;
 mod error;
 mod logprobs;
@@ -8,5 +8,5 @@ mod messages;
 pub(crate) mod request;
 pub(crate) mod response;
 pub(crate) mod stream;
-mod tools;
+pub(super) mod tools;
 mod usage;

@@ -12,14 +12,14 @@ pub(super) fn is_not_text(name: &str) -> bool {
         | "tool_name" | "type" | "version"
         // States.
         | "finishReason" | "finish_reason" | "native_finish_reason" | "outcome" | "status" | "stop_reason"
-        | "stop_sequence"
+        | "stop_sequence" | "event_type"
         // What only the provider can read.
         | "encrypted_content" | "encrypted_index" | "encrypted_stdout" | "signature" | "thoughtSignature"
-        | "thought_signature"
+        | "thought_signature" | "continuation_token"
         // Media and links.
         | "audio_url" | "data" | "detail" | "document_url" | "fileUri" | "file_data" | "file_uri" | "file_url"
         | "format" | "image_url" | "input_audio" | "language" | "media_type" | "mimeType" | "mime_type" | "uri" | "url"
-        | "video_url"
+        | "video_url" | "resolution"
     )
 }
 
@@ -57,6 +57,8 @@ pub(super) fn is_setting(name: &str) -> bool {
         | "verbosity" | "voice" | "voiceName" | "voice_name"
         // The same in the Realtime API.
         | "eagerness" | "output_modalities"
+        // The same in the Interactions API.
+        | "aspect_ratio" | "image_size" | "thinking_summaries"
         // Stop sequences and media.
         | "image" | "images" | "mask" | "stop" | "stopSequences" | "stop_sequences"
     )
@@ -97,7 +99,7 @@ pub(super) fn is_response_envelope(name: &str) -> bool {
         | "content_filters" | "error" | "incomplete_details" | "param" | "promptFeedback" | "prompt_filter_results"
         // Ids, usage and padding.
         | "billing" | "container" | "createTime" | "meta" | "modelVersion" | "obfuscation" | "object" | "p"
-        | "responseId" | "system_fingerprint" | "usage" | "usageMetadata"
+        | "responseId" | "system_fingerprint" | "usage" | "usageMetadata" | "created" | "updated"
         // Media.
         | "partial_image_b64"
     )

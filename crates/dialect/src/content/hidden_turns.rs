@@ -1,4 +1,4 @@
-//! The references by which the Responses API continues turns that a request does not contain.
+//! The references by which the Responses API and the Interactions API continue turns that a request does not contain.
 
 use super::text_fields::parse;
 use crate::wire::json_scan::borrowed_value::Node;
@@ -18,7 +18,10 @@ impl HiddenTurns {
     #[must_use]
     pub fn in_request(body: &[u8]) -> Vec<Self> {
         let request = Node::of(body);
-        let response = request.text_at("previous_response_id").map(|id| Self::Response(id.into_owned()));
+        let response = request
+            .text_at("previous_response_id")
+            .or_else(|| request.text_at("previous_interaction_id"))
+            .map(|id| Self::Response(id.into_owned()));
         let compaction = request.all("input").flat_map(Node::items).filter_map(Self::of_item).last();
         response.into_iter().chain(compaction).collect()
     }
@@ -36,7 +39,9 @@ impl HiddenTurns {
         while let Some(end) = splitter.find_end(events) {
             let data = Event::read(&events[..end]).data.unwrap_or_default();
             if let Some(event) = parse(&data) {
-                found.extend(event.all("response").flat_map(Self::of_response));
+                found.extend(
+                    event.all("response").chain(event.all("interaction")).flat_map(Self::of_response),
+                );
                 found.extend(event.get("item").and_then(Self::of_item));
             }
             events = &events[end..];

@@ -89,6 +89,10 @@ pub(super) fn text_of(api: ClientApi, path: &[Step<'_>], form: Form) -> Option<T
             });
             (choice_of(path)?, name)
         }
+        ClientApi::Gemini if is_step_event(path) => {
+            let delta = step_delta(path).filter(|_| form == Form::Arguments || last.name == "text")?;
+            (number("index").unwrap_or(0), delta.0.to_owned())
+        }
         ClientApi::Gemini => {
             (path.len() == 4 && path[2].name == "parts" && last.name == "text").then_some(())?;
             (choice_of(path)?, last.object.get("thought").is_some_and(Node::is_set).to_string())
@@ -104,6 +108,25 @@ pub(super) fn text_of(api: ClientApi, path: &[Step<'_>], form: Form) -> Option<T
         }
     };
     Some(TextId { group, is_json: form == Form::Arguments || kind.contains("arguments"), name })
+}
+
+/// Checks whether a field is in an event of an interaction that starts or continues a step.
+fn is_step_event(path: &[Step<'_>]) -> bool {
+    path.first().is_some_and(|first| first.name == "delta" || first.name == "step")
+}
+
+/// Returns the JSON around a text in the delta of a step, if deltas continue this field. The event that starts a step
+/// may have the start of its text.
+fn step_delta(path: &[Step<'_>]) -> Option<(&'static str, &'static str)> {
+    let names: Vec<_> = path.iter().map(|step| &*step.name).collect();
+    match names[..] {
+        ["delta", "text"] | ["step", "content", "text"] => Some((r#"{"type":"text","text":"#, "}")),
+        ["delta", "content", "text"] | ["step", "summary", "text"] => {
+            Some((r#"{"type":"thought_summary","content":{"type":"text","text":"#, "}}"))
+        }
+        ["delta", "arguments"] => Some((r#"{"type":"arguments_delta","arguments":"#, "}")),
+        _ => None,
+    }
 }
 
 /// Returns the groups that are complete with this event.
@@ -128,7 +151,11 @@ pub(super) fn ended_by(api: ClientApi, event: Node<'_>) -> Ended {
         (ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions, _) => {
             finished("choices", "finish_reason")
         }
-        (ClientApi::Gemini, _) => finished("candidates", "finishReason"),
+        (ClientApi::Gemini, _) => match event.text_at("event_type").as_deref() {
+            Some("step.stop") => group("index"),
+            Some("interaction.completed") => Ended::All,
+            Some(_) | None => finished("candidates", "finishReason"),
+        },
         (ClientApi::Anthropic, "message_delta" | "message_stop")
         | (
             ClientApi::Responses,
@@ -145,6 +172,13 @@ pub(super) fn ended_by(api: ClientApi, event: Node<'_>) -> Ended {
 
 /// Returns the JSON before and after the text, for an event that carries nothing but more of this text.
 pub(super) fn template(api: ClientApi, path: &[Step<'_>]) -> (String, String) {
+    if let Some((start, end)) = step_delta(path).filter(|_| api == ClientApi::Gemini && is_step_event(path)) {
+        let index = index_of(path[0].object, None);
+        return (
+            format!(r#"{{"event_type":"step.delta","index":{index},"delta":{start}"#),
+            format!("{end}}}"),
+        );
+    }
     let (mut before, mut after) = (String::new(), String::new());
     for (depth, step) in path.iter().enumerate() {
         let (open, close) = if step.position.is_some() { ("[{", "}]") } else { ("{", "}") };

@@ -14,7 +14,7 @@ const SCHEMA_VALUES: [&str; 6] = ["const", "default", "enum", "example", "exampl
 /// The keywords whose fields are schemas under names that the client chooses.
 const NAMED_SCHEMAS: [&str; 3] = ["$defs", "definitions", "properties"];
 /// The top-level fields that hold the content of a response or a stream event.
-const RESPONSE_FIELDS: [&str; 16] = [
+const RESPONSE_FIELDS: [&str; 18] = [
     "annotation",
     "arguments",
     "candidates",
@@ -31,6 +31,8 @@ const RESPONSE_FIELDS: [&str; 16] = [
     "refusal",
     "results",
     "search_results",
+    "step",
+    "steps",
 ];
 /// The fields that hold a client's or a tool's own JSON, whose field names say nothing.
 const DATA: [&str; 7] = ["args", "attributes", "documents", "env", "json", "response", "variables"];
@@ -119,7 +121,7 @@ impl<'a, V: FnMut(&[Step<'a>], Node<'a>, Form)> Walker<'a, V> {
             let step = Step { object, position: None, name };
             match &*step.name {
                 // Some events repeat the whole response.
-                "message" | "response" if self.path.is_empty() => {
+                "interaction" | "message" | "response" if self.path.is_empty() => {
                     self.path.push(step);
                     self.response(value);
                     self.path.pop();
@@ -142,6 +144,7 @@ impl<'a, V: FnMut(&[Step<'a>], Node<'a>, Form)> Walker<'a, V> {
             // A cited document's URI holds a file name or free text.
             "url" | "uri" if value.raw().starts_with("\"document:") => Some(Form::Text),
             "result" if has_type("image_generation_call") => return,
+            "result" if value.is_object() && has_type("function_result") => Some(Form::Data),
             "delta" if is_string && has_type("response.audio.delta") => return,
             _ if value.is_null() || is_annotation(name) || (is_not_text(name) && !has_objects(value)) => {
                 return;

@@ -111,7 +111,7 @@ impl Calls {
                 "candidates" => {
                     value.items().flat_map(|it| it.all("content")).flat_map(|it| list(it, "parts")).collect()
                 }
-                "content" | "output" => value.items().collect(),
+                "content" | "output" | "steps" => value.items().collect(),
                 "message" => list(value, "content").collect(),
                 // The last event of the Responses API repeats the items before it.
                 "response" => list(value, "output").skip(self.n_items_done).collect(),
@@ -119,23 +119,23 @@ impl Calls {
             };
             self.complete.extend(whole.into_iter().filter_map(ToolCall::of));
         }
-        let kind = string_at(event, &["type"]);
+        let kind = string_at(event, &["type", "event_type"]);
         if !(kind.ends_with("delta") && self.open.is_empty()) {
             self.read_block_event(&kind, event);
         }
     }
 
-    /// Follows the blocks of the Messages API and the items of the Responses API.
+    /// Follows the blocks of the Messages API, the items of the Responses API and the steps of an interaction.
     fn read_block_event(&mut self, kind: &str, event: Node<'_>) {
         let key = (index_of(event), 0);
-        let call = || ToolCall::of(field(event, &["content_block", "item"])?);
+        let call = || ToolCall::of(field(event, &["content_block", "item", "step"])?);
         let delta = event.get("delta").unwrap_or_default();
         match kind {
-            "content_block_start" | "response.output_item.added" => {
+            "content_block_start" | "response.output_item.added" | "step.start" => {
                 self.end(key..=key);
                 self.open.extend(call().map(|call| (key, call)));
             }
-            "content_block_stop" => self.end(key..=key),
+            "content_block_stop" | "step.stop" => self.end(key..=key),
             "response.output_item.done" => {
                 self.n_items_done += 1;
                 let begun = self.open.remove(&key);
@@ -143,8 +143,11 @@ impl Calls {
             }
             kind if kind.ends_with("delta") && kind != "message_delta" => {
                 let Some(call) = self.open.get_mut(&key) else { return };
-                let more =
-                    if is_string(delta) { text_or_json(delta) } else { string_at(delta, &["partial_json"]) };
+                let more = if is_string(delta) {
+                    text_or_json(delta)
+                } else {
+                    string_at(delta, &["partial_json", "arguments"])
+                };
                 // A block of the Messages API begins with an empty object, which its deltas replace.
                 if call.arguments == "{}" && !more.trim().is_empty() {
                     call.arguments.clear();

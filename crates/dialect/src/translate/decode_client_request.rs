@@ -5,6 +5,7 @@ use super::strip_undecodable_conversation;
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::chat::request::native_body_rewrite::NativeBody;
 use crate::chat::request::{ChatRequest, scan_top_level_fields};
+use crate::clients::gemini::interaction::Interaction;
 use crate::clients::responses::detect_stored_state::StoredState;
 use crate::clients::unsupported_fields::DecodedRequest;
 use crate::clients::url_model_and_stream::UrlParams;
@@ -89,7 +90,22 @@ impl ClientApi {
             has_web_search,
             untranslatable,
             has_responses: false,
+            interaction: None,
         };
         Ok((internal, Some(native)))
     }
+}
+
+/// Decodes a request of Google's Interactions API through its view.
+///
+/// # Errors
+/// The body is not a valid interaction, or not one that the gateway serves.
+pub fn decode_interaction(body: &JsonBody) -> Result<(ChatRequest, Option<NativeRequest>), InvalidRequest> {
+    scan_top_level_fields::check_object(body)?;
+    let interaction = Interaction::parse(body)?;
+    let (request, mut native) = ClientApi::Gemini.decode_json(&interaction.view, &interaction.url_params)?;
+    if let Some(native) = &mut native {
+        native.set_interaction(interaction.into());
+    }
+    Ok((request, native))
 }

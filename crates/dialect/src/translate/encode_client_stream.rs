@@ -25,6 +25,7 @@ enum ApiEncoder {
     Anthropic(Box<anthropic::stream::Encoder>),
     Gemini(Box<gemini::stream::Encoder>),
     JsonArray(gemini::json_array_stream::JsonArray),
+    Interaction(Box<gemini::interaction::stream::Encoder>),
 }
 
 impl StreamEncoder {
@@ -39,18 +40,23 @@ impl StreamEncoder {
             ClientApi::Anthropic => ApiEncoder::Anthropic(Box::default()),
             ClientApi::Gemini => ApiEncoder::Gemini(Box::default()),
         };
-        Some(Self {
-            splitter: Splitter::default(),
-            buffer: BytesMut::new(),
-            output: ChunkBuffer::default(),
-            encoder,
-        })
+        Some(Self::with_encoder(encoder))
     }
 
     /// Creates an encoder that frames a stream of server-sent events as one JSON array.
     #[must_use]
     pub fn json_array() -> Self {
-        let encoder = ApiEncoder::JsonArray(gemini::json_array_stream::JsonArray::default());
+        Self::with_encoder(ApiEncoder::JsonArray(gemini::json_array_stream::JsonArray::default()))
+    }
+
+    /// Creates an encoder that turns a stream in Gemini's API into the events of an interaction.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn interaction() -> Self {
+        Self::with_encoder(ApiEncoder::Interaction(Box::default()))
+    }
+
+    fn with_encoder(encoder: ApiEncoder) -> Self {
         Self {
             splitter: Splitter::default(),
             buffer: BytesMut::new(),
@@ -73,6 +79,7 @@ impl StreamEncoder {
                 ApiEncoder::Anthropic(encoder) => encoder.encode(event, &mut output),
                 ApiEncoder::Gemini(encoder) => encoder.encode(event, &mut output),
                 ApiEncoder::JsonArray(array) => array.push(event, &mut output),
+                ApiEncoder::Interaction(encoder) => encoder.encode(event, &mut output),
             }
             rest = &rest[end..];
         }
@@ -88,6 +95,10 @@ impl StreamEncoder {
             array.close(&self.buffer, &mut last);
             return last.into();
         }
-        if self.splitter.is_at_an_end() { self.feed(b"\n") } else { Bytes::new() }
+        let last = if self.splitter.is_at_an_end() { self.feed(b"\n") } else { Bytes::new() };
+        let ApiEncoder::Interaction(encoder) = &mut self.encoder else { return last };
+        let mut last = last.to_vec();
+        encoder.close(&mut last);
+        last.into()
     }
 }

@@ -8,6 +8,7 @@ use crate::api_and_operation_enums::dialect::Dialect;
 use crate::chat::request::ChatRequest;
 use crate::chat::request::native_body_rewrite::NativeBody;
 use crate::chat::request::splice_model_and_limit::Rewrite;
+use crate::clients::gemini::interaction::Interaction;
 use crate::clients::responses::detect_stored_state::StoredState;
 use crate::clients::unsupported_fields::Losses;
 use crate::clients::url_model_and_stream::UrlParams;
@@ -17,6 +18,7 @@ use crate::wire::request_error::Untranslatable;
 use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
 use std::borrow::Cow;
+use std::sync::Arc;
 
 /// The original request of a client whose API differs from the internal format.
 #[derive(Clone, Debug)]
@@ -32,6 +34,8 @@ pub struct NativeRequest {
     pub(super) untranslatable: Option<Untranslatable>,
     /// Whether the selected provider supports the Responses API natively.
     pub(super) has_responses: bool,
+    /// The client's interaction, if this request is the view of one.
+    pub(super) interaction: Option<Arc<Interaction>>,
 }
 
 impl ClientApi {
@@ -71,13 +75,35 @@ impl NativeRequest {
     /// earlier output. Reasoning is encrypted for the account that produced it.
     #[must_use]
     pub fn is_stored_by_provider(&self) -> bool {
-        self.api == ClientApi::Responses && self.has_responses
+        (self.api == ClientApi::Responses && self.has_responses)
+            || (self.interaction.is_some() && self.wants_storage())
+    }
+
+    /// Returns the client's interaction, if this request is the view of one.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn interaction(&self) -> Option<&Arc<Interaction>> {
+        self.interaction.as_ref()
+    }
+
+    /// Makes this request the view of an interaction.
+    #[doc(hidden)]
+    pub fn set_interaction(&mut self, interaction: Arc<Interaction>) {
+        self.stored_state.wants_storage = interaction.wants_storage;
+        self.interaction = Some(interaction);
     }
 
     /// Checks whether the client may refer to the response's items later.
     #[must_use]
     pub const fn wants_storage(&self) -> bool {
         self.stored_state.wants_storage
+    }
+
+    /// Checks whether the client can continue from the response's reasoning only by its id.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn needs_stored_reasoning(&self) -> bool {
+        self.stored_state.wants_storage && !self.stored_state.wants_ciphertext
     }
 
     /// Checks whether the request asks for a background response.

@@ -7,7 +7,7 @@ use super::cost_bound::Size;
 use super::learned_usage_estimates::Estimates;
 use super::share::{Balance, Room, WHOLE_ANSWER, largest};
 use super::token_counter::{CountTimeout, TokenCounter};
-use super::{provider_budget_lookup, provider_token_count};
+use super::{cached_prompt, provider_budget_lookup, provider_token_count};
 use crate::admission::Keys;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
@@ -66,7 +66,7 @@ impl Sizer {
 
     /// Sets the terms of a chat request for this target: the vendor's rules and the key's policy.
     pub(crate) fn set_terms(&self, request: &mut Admitted, target: &Target) {
-        let takes_output_limit = !request.is_compaction();
+        let takes_output_limit = !request.is_compaction() && !request.refused_limits.output;
         let Inference::Chat(chat) = &mut request.inference else { return };
         let (policy, is_limited) = (request.payer.bound_policy(), needs_a_bound(&request.payer.budgets));
         let is_bounded =
@@ -75,6 +75,7 @@ impl Sizer {
         // The default is sent, so that the bound does not depend on it (I16).
         let has_default = LimitRange::vendor_default(chat, target.vendor()).is_some() && is_bounded();
         let mut rules = target.billing_rules;
+        rules.ignores_call_limit |= request.refused_limits.calls;
         rules.lacks_output_max = rules.lacks_output_max
             && !has_default
             && chat.output_limit().is_none()
@@ -230,7 +231,10 @@ impl Sizer {
         }
         let limit =
             CountTimeout { timeout: limit.timeout.saturating_sub(self.node.now().since(began)), ..limit };
-        let by_provider = provider_token_count::count(&self.node, &self.keys, request, target, &limit).await;
+        let by_provider = match cached_prompt::bound(&self.keys, request, target, &limit).await {
+            None => provider_token_count::count(&self.node, &self.keys, request, target, &limit).await,
+            bound => bound,
+        };
         Size { prompt: by_provider.map_or(size.prompt, |counted| counted.min(size.prompt)), ..size }
     }
 

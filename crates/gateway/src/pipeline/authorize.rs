@@ -4,7 +4,8 @@ use super::parse::Parsed;
 use crate::admission::{Admission, Keys};
 use crate::error::RequestError;
 use crate::request::{
-    Admitted, Exchange, FetchedMedia, IdempotencyKey, Inference, Payer, Preferences, attribution,
+    Admitted, Exchange, FetchedMedia, IdempotencyKey, Inference, Payer, Preferences, RefusedLimits,
+    attribution,
 };
 use crate::targets::ReasoningOrigins;
 use http::HeaderMap;
@@ -64,6 +65,7 @@ pub(crate) async fn authorize(
         may_use_cheaper: true,
         was_sent: false,
         drops_signatures: false,
+        refused_limits: RefusedLimits::default(),
         ignored_parameters: None,
         has_left_route: false,
         learned_choice: None,

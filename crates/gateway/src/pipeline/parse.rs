@@ -1,6 +1,7 @@
 //! The stage that decodes a request's options and body, and expands its prompt template and item references.
 
 mod guardrail_and_prompt_fields;
+mod mixed_chat;
 mod render_prompt;
 
 pub(crate) use guardrail_and_prompt_fields::read as read_directives;
@@ -11,12 +12,14 @@ use super::services::Services;
 use super::stored_items::resolve_references;
 use crate::error::RequestError;
 use crate::request::{
-    Admitted, BodyFormat, Directives, Endpoint, Inference, NativeCall, RequestOptions, stored_id_mapping,
+    Admitted, BodyFormat, Directives, Endpoint, Inference, NativeCall, RequestOptions, interaction,
+    stored_id_mapping,
 };
 use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
 use quorate_catalog::ApiKey;
+use quorate_dialect::internal::decode_interaction;
 use quorate_dialect::operations::Compaction;
 use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, EmbedContent, NativeRequest, Operation};
@@ -60,7 +63,7 @@ pub(crate) async fn parse(
         body
     };
     let mut json = index(exchange, &body)?;
-    let directives =
+    let mut directives =
         read_directives(node, endpoint, exchange, (&head.headers, &mut body), limits.body_bytes_max)?;
     if directives.as_ref().is_some_and(|it| it.original_body.is_some()) {
         json = index(exchange, &body)?;
@@ -72,8 +75,19 @@ pub(crate) async fn parse(
     }
     // Image generation has its own stream events, but its requests name files as chat requests do.
     let id_api = if operation == Operation::Images { ClientApi::OpenAi } else { api };
-    let (body, stored_at) = stored_id_mapping::open_in_body(node, id_api, &key, json)?;
-    let (inference, native, native_call) = decode(endpoint, &head.headers, &body)?;
+    let (mut body, stored_at) = if format == BodyFormat::Interaction {
+        interaction::open_ids(node, &key, &json)?
+    } else {
+        stored_id_mapping::open_in_body(node, id_api, &key, json)?
+    };
+    let mut decoded = decode(endpoint, &head.headers, &body);
+    if mixed_chat::may_apply(endpoint, exchange, decoded.as_ref().ok().map(|it| &it.0))
+        && let Some(chat) = mixed_chat::rewrite(&body, &mut directives)?
+    {
+        body = index(exchange, &chat)?;
+        decoded = decode(endpoint, &head.headers, &body);
+    }
+    let (inference, native, native_call) = decoded?;
     if native_call.is_some() {
         // These endpoints take no output limit, so the whole output must be covered.
         options.output_tokens_min = Tokens::new(u64::MAX);
@@ -141,6 +155,10 @@ fn decode(endpoint: &Endpoint, headers: &HeaderMap, body: &JsonBody) -> Result<D
     // A native call is bounded and routed through a view of it as the ordinary operation.
     let ((inference, native), native_call) = match format {
         BodyFormat::Standard | BodyFormat::GeminiCount => (decode(api, body)?, None),
+        BodyFormat::Interaction => {
+            let (request, native) = decode_interaction(body)?;
+            ((Inference::Chat(request), native), None)
+        }
         BodyFormat::Compaction => {
             let (view, call) = Compaction::parse(body.bytes())?;
             (decode(ClientApi::Responses, &JsonBody::new(view))?, Some(NativeCall::Compaction(call)))

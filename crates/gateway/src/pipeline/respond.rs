@@ -27,6 +27,7 @@ use guardrail_and_cache_steps::ContentWork;
 use http::header::CONNECTION;
 use http::{HeaderName, HeaderValue, StatusCode, Version};
 use quorate_dialect::ClientApi;
+use quorate_dialect::internal::FreeTextCalls;
 use retrieval::OriginWriter;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +48,7 @@ pub(crate) struct Responder {
     content: Option<Box<ContentWork>>,
     items: Option<Box<ItemWriter>>,
     origin: Option<Box<OriginWriter>>,
+    free_text: Option<Box<FreeTextCalls>>,
 }
 
 impl Responder {
@@ -62,6 +64,7 @@ impl Responder {
             content: None,
             items: None,
             origin: None,
+            free_text: None,
         }
     }
 
@@ -84,10 +87,15 @@ impl Responder {
 
     /// Stores the response's items, if the client may refer to them. Takes the request before guardrails edit it.
     pub(super) fn store_items(&mut self, services: &Services, exchange: &Exchange, request: &Admitted) {
-        self.items = ItemWriter::of(services, exchange, request);
         if self.api == ClientApi::Responses {
+            self.items = ItemWriter::of(services, exchange, request);
+        }
+        if self.api == ClientApi::Responses || request.interaction().is_some() {
             self.origin = OriginWriter::of(services, request);
         }
+        let tools =
+            request.directives.as_ref().map(|it| &it.free_text_tools).filter(|tools| !tools.is_empty());
+        self.free_text = tools.map(|tools| Box::new(FreeTextCalls::new(tools.clone())));
     }
 
     /// Takes on what guardrails and the cache have left to do with the response.
@@ -130,6 +138,9 @@ impl Responder {
             if let Some(capture) = self.capture {
                 response = response.map(|body| capture.wrap(body));
             }
+        }
+        if let Some(calls) = self.free_text {
+            response = Box::pin(client_format::with_free_text(calls, response)).await;
         }
         if let Some(origin) = self.origin {
             response = Box::pin(origin.store(response)).await;

@@ -101,7 +101,8 @@ async fn apply(
     refuse_what_cannot_be_screened(endpoint, request, &all, on_output())?;
 
     let pseudonymizes = on_input().any(|guardrail| guardrail.spec.action == GuardrailAction::Pseudonymize);
-    let has_hidden_turns = pseudonymizes && endpoint.api == ClientApi::Responses;
+    let has_hidden_turns =
+        pseudonymizes && (endpoint.api == ClientApi::Responses || request.interaction().is_some());
     let mut placeholders =
         if pseudonymizes { placeholders_of(node, &request.payer.key)? } else { Placeholders::default() };
     if has_hidden_turns {
@@ -159,7 +160,7 @@ fn refuse_what_cannot_be_screened<'a>(
         refuse_unscreened(all.iter().filter(|it| it.spec.screens_input()), "token ids: send text")?;
     }
     let mut intervening = on_output.filter(|it| it.spec.action != GuardrailAction::Observe).peekable();
-    if let Some(content) = intervening.peek().and_then(|_| wants_raw_output(&request.body)) {
+    if let Some(content) = intervening.peek().and_then(|_| wants_raw_output(request.standard_body())) {
         refuse_unscreened(intervening, content)?;
     }
     Ok(())

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
 use quorate_catalog::{Ability, EndUser, ModelRequirements, Route};
 use quorate_dialect::chat::ChatRequest;
-use quorate_dialect::internal::{OpenWork, has_side_effects, named_models};
+use quorate_dialect::internal::{Interaction, OpenWork, has_side_effects, named_models};
 use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, NativeRequest, Operation, PreparedRequest, TargetModel, UrlParams};
 use quorate_domain::Name;
@@ -58,6 +58,7 @@ pub(crate) struct Admitted {
     pub(crate) was_sent: bool,
     /// Whether a provider has rejected a signature in the conversation, so that attempts leave them all out.
     pub(crate) drops_signatures: bool,
+    pub(crate) refused_limits: RefusedLimits,
     /// Set once the decoded request has a target's `parameters`, and `body` has not. Lists those that were left out.
     pub(crate) ignored_parameters: Option<Vec<String>>,
     /// Whether the request has moved on to one of its fallback routes.
@@ -66,6 +67,14 @@ pub(crate) struct Admitted {
     pub(crate) learned_choice: Option<Name>,
     /// The largest part of the bound that a budget has just refused, in that budget's unit.
     pub(crate) refused_part: Option<(BoundPart, u64)>,
+}
+
+/// The limits that the current target has refused, after the gateway had added them.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct RefusedLimits {
+    pub(crate) output: bool,
+    /// The limit on the calls of hosted tools.
+    pub(crate) calls: bool,
 }
 
 impl Admitted {
@@ -102,6 +111,16 @@ impl Admitted {
     /// Returns the body as the client sent it.
     pub(crate) fn client_body(&self) -> &Bytes {
         self.native.as_ref().map_or_else(|| self.inference.body(), |native| native.body())
+    }
+
+    /// Returns the client's interaction, if it uses Google's Interactions API.
+    pub(crate) fn interaction(&self) -> Option<&Arc<Interaction>> {
+        self.native.as_ref()?.interaction()
+    }
+
+    /// Returns the body in the usual format of `api`. For an interaction, that is its view.
+    pub(crate) fn standard_body(&self) -> &Bytes {
+        self.interaction().map_or(&self.body, |interaction| interaction.view())
     }
 
     /// Returns the model name that the client asks for.
@@ -218,7 +237,7 @@ impl Admitted {
 
     /// Tests the body, and each object of parameters that the route or one of its models adds to it.
     pub(crate) fn any_part(&self, node: &NodeContext, test: impl Fn(&[u8]) -> bool) -> bool {
-        test(&self.body) || {
+        test(self.standard_body()) || {
             let (catalog, route) = (node.catalog(), &self.route.spec);
             let of_models =
                 route.models().filter_map(|name| catalog.models().get(name)?.spec.parameters.as_ref());

@@ -22,6 +22,8 @@ pub(crate) enum BodyFormat {
     Compaction,
     /// Gemini's `:embedContent` or `:batchEmbedContents`.
     GeminiEmbed(EmbedMethod),
+    /// A request of Google's Interactions API.
+    Interaction,
 }
 
 impl Endpoint {

@@ -5,6 +5,7 @@ use quorate_catalog::Guardrail;
 use quorate_domain::Name;
 use quorate_guardrails::Findings;
 use quorate_guardrails::service::Direction;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The part of an exchange that only requests with content features have.
@@ -36,7 +37,7 @@ pub(crate) enum CacheStatus {
     Bypass,
 }
 
-/// A request's instructions to the gateway. It has none unless the cluster has guardrails or prompts.
+/// A request's instructions to the gateway. Most requests have none unless the cluster has guardrails or prompts.
 #[derive(Clone, Default)]
 pub(crate) struct Directives {
     /// The body before the gateway's fields were taken out and the prompt was put in.
@@ -45,6 +46,8 @@ pub(crate) struct Directives {
     pub(crate) requested: Vec<String>,
     /// All guardrails that apply, by name. The `screen` stage fills it.
     pub(crate) guardrails: Vec<Arc<Guardrail>>,
+    /// The functions that stand for custom tools, whose calls the client expects as plain text.
+    pub(crate) free_text_tools: BTreeSet<String>,
 }
 
 impl ContentNotes {

@@ -9,21 +9,28 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+type ChunkResult = Result<Option<Bytes>, BoxError>;
+
 /// A body that is still being received.
 pub(crate) enum ResponseBody {
     Http1(Http1Body),
     Http2(http2::Body),
     /// The response of a provider that declined a WebSocket.
     Reqwest(reqwest::Body),
+    /// A body, after the result of its first read if that is not taken yet.
+    Peeked(Box<(Option<ChunkResult>, Self)>),
 }
 
 impl ResponseBody {
     /// Returns the next chunk, or `None` after the last. Trailers are dropped.
-    pub(crate) fn poll_chunk(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<Bytes>, BoxError>> {
+    pub(crate) fn poll_chunk(&mut self, context: &mut Context<'_>) -> Poll<ChunkResult> {
         loop {
             let frame = match self {
                 Self::Http1(body) => ready!(body.poll_frame(context)).transpose()?,
                 Self::Http2(body) => return body.poll_data(context).map_err(Into::into),
+                Self::Peeked(peeked) => {
+                    return peeked.0.take().map_or_else(|| peeked.1.poll_chunk(context), Poll::Ready);
+                }
                 Self::Reqwest(body) => ready!(Pin::new(body).poll_frame(context))
                     .transpose()
                     .map_err(reqwest::Error::without_url)?,

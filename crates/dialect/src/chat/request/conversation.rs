@@ -49,13 +49,15 @@ impl<'a> Conversation<'a> {
     #[must_use]
     pub fn of(request: &'a ChatRequest) -> Option<Self> {
         let features = request.features();
+        // An OpenAI conversation grows between two requests that are alike.
+        let can_grow =
+            features.has_opaque_content && request.client_json().root().all("conversation").next().is_some();
         let is_stable = request.operation() == Operation::Chat
             && !features.has_linked_media
             && !features.has_hidden_pass
             && !features.hosted.iter().any(|it| it.tool == HostedTool::ToolSearch)
             && features.without_allowance.is_none()
-            // An OpenAI conversation grows between two requests that are alike.
-            && !(features.has_opaque_content && request.client_json().root().all("conversation").next().is_some());
+            && !can_grow;
         is_stable.then(|| Self { request, api: request.native().0, root: request.client_json().root() })
     }
 

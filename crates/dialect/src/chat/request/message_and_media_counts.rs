@@ -22,6 +22,8 @@ pub(super) struct MediaCounts {
     pub(super) tool_results: u64,
     /// Calls in the legacy form, which have no ids.
     pub(super) function_calls: u32,
+    /// Whether a tool is a custom one, or has its name at the top level.
+    pub(super) has_named_tools: bool,
 }
 
 impl MediaCounts {
@@ -138,6 +140,8 @@ enum EntryField {
     ToolCalls,
     ToolCallId,
     FunctionCall,
+    #[serde(alias = "custom")]
+    Name,
     #[serde(other)]
     Other,
 }
@@ -196,6 +200,7 @@ impl<'a> Visitor<'a> for Entry<'a, '_> {
                     self.media.tool_calls += calls.map_or(0, |calls| calls.len() as u64);
                 }
                 EntryField::FunctionCall => self.media.function_calls += u32::from(value != "null"),
+                EntryField::Name => self.media.has_named_tools |= self.entry_kind == EntryKind::Tool,
                 EntryField::ToolCallId => self.media.tool_results += 1,
                 EntryField::Type | EntryField::Audio | EntryField::Other => {}
             }

@@ -151,7 +151,7 @@ fn read_fields(body: &JsonBody, skips_content: bool) -> Result<(&str, Fields<'_>
 }
 
 /// Checks that a body is a JSON object, without requiring the field types of a chat request. Returns its text.
-pub(super) fn check_object(body: &JsonBody) -> Result<&str, InvalidRequest> {
+pub(crate) fn check_object(body: &JsonBody) -> Result<&str, InvalidRequest> {
     let text = text_of(body)?;
     if !body.is_valid() {
         serde_json::from_str::<IgnoredAny>(text)

@@ -24,6 +24,13 @@ impl ChatRequest {
         self.n_tools
     }
 
+    /// Checks whether a tool may be in the form of another API.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_named_tools(&self) -> bool {
+        self.media.has_named_tools
+    }
+
     /// Checks whether the request has functions or calls in the legacy form.
     pub(crate) const fn uses_functions(&self) -> bool {
         self.has_functions || self.media.function_calls > 0

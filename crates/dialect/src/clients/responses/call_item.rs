@@ -65,7 +65,7 @@ pub(super) const fn id_prefix(form: CallForm) -> &'static str {
 }
 
 /// Extracts a custom tool's text. Arguments of another shape are passed on whole, for the tool to reject.
-pub(super) fn custom_input(arguments: &str) -> String {
+pub(crate) fn custom_input(arguments: &str) -> String {
     let parsed: Value = serde_json::from_str(arguments).unwrap_or_default();
     parsed["input"].as_str().unwrap_or(arguments).to_owned()
 }

@@ -21,7 +21,7 @@ const NAMESPACE_BYTES_MAX: usize = 128;
 pub(super) const TOOL_SEARCH: &str = "tool_search";
 
 /// The parameters of the function that stands for a custom tool.
-const CUSTOM_PARAMETERS: &str = r#"{"type":"object","properties":{"input":{"type":"string","description":"The tool's whole input, as plain text."}},"required":["input"],"additionalProperties":false}"#;
+pub(crate) const CUSTOM_PARAMETERS: &str = r#"{"type":"object","properties":{"input":{"type":"string","description":"The tool's whole input, as plain text."}},"required":["input"],"additionalProperties":false}"#;
 
 /// A tool of any type, or a reference to one in the tool choice.
 #[derive(Default, Deserialize)]
@@ -78,7 +78,7 @@ impl<'a> ToolDefinition<'a> {
 }
 
 /// Appends a custom tool's grammar to its description. Other providers cannot enforce it.
-fn with_grammar<'a>(description: Option<&RawValue>, format: &Value) -> Option<Cow<'a, RawValue>> {
+pub(crate) fn with_grammar<'a>(description: Option<&RawValue>, format: &Value) -> Option<Cow<'a, RawValue>> {
     let (syntax, definition) = (format["syntax"].as_str()?, format["definition"].as_str()?);
     let description = description.and_then(string_value).unwrap_or_default();
     let text = format!("{description}\n\n`input` must match this {syntax} grammar:\n{definition}");

@@ -4,6 +4,7 @@
 use super::citations::Grounding;
 use super::error;
 use super::grounding_usage;
+use super::interaction;
 use super::logprobs::{Logprobs, LogprobsResult};
 use super::thought_signature::ExtraContent;
 use super::usage::Usage;
@@ -337,7 +338,7 @@ pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
             logprobs: None,
             finish_reason: Some(CONTENT_FILTER.into()),
         },
-        (None, None) => return error::decode(body),
+        (None, None) => return error::decode(body).or_else(|| interaction::decode(body, created)),
     };
     let mut message = Message { role: Some("assistant"), ..candidate.message };
     message.annotations.extend(grounding.take().map(|citation| Annotation::new(citation, None)));

@@ -4,6 +4,7 @@
 
 use super::citations::Grounding;
 use super::error;
+use super::interaction;
 use super::logprobs::Logprobs;
 use super::response::{Message, Response};
 use crate::chat::response::chunk_writer::unreadable_event;
@@ -27,6 +28,8 @@ pub(crate) struct Decoder {
     has_ended: bool,
     grounding: Grounding,
     n_annotations: usize,
+    /// Takes the events that have no candidate, because they may be those of an interaction.
+    interaction: Option<Box<interaction::Decoder>>,
 }
 
 #[derive(Serialize)]
@@ -51,6 +54,10 @@ impl Decoder {
             match serde_json::from_slice(data) {
                 Ok(response) => self.decode_event(response, out),
                 Err(_) => out.extend_from_slice(unreadable_event()),
+            }
+            if out.len() == before {
+                let new = || Box::new(interaction::Decoder::new(self.created));
+                self.interaction.get_or_insert_with(new).decode(data, out);
             }
             if out.len() == before
                 && let Some(error) = error::decode(data)

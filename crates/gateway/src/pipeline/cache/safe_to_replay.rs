@@ -39,9 +39,11 @@ pub(in crate::pipeline) fn is_repeatable(
 ) -> bool {
     // A client cannot excuse a field that the operator adds.
     let is_clients = |part: &[u8]| std::ptr::eq(part, &*request.body);
-    !request.any_part(node, |part| {
-        !is_free_of_side_effects(api, part, |name| is_clients(part) && is_ignored(name))
-    })
+    // An interaction has an id of its own, and neither the cache nor a judge reads its steps.
+    request.interaction().is_none()
+        && !request.any_part(node, |part| {
+            !is_free_of_side_effects(api, part, |name| is_clients(part) && is_ignored(name))
+        })
 }
 
 impl ResponseCheck {

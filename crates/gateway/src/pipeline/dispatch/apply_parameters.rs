@@ -70,7 +70,7 @@ fn edit(
         native.native_len(target.provider.dialect()).is_none()
     });
     let (operation, layers) = (request.inference.operation(), || layers(&request.route, target));
-    let mut editor = ParameterEditor::new(&request.body, api, operation, is_translated);
+    let mut editor = ParameterEditor::new(request.standard_body(), api, operation, is_translated);
     layers().for_each(|it| editor.set_defaults(&it.default));
     layers().for_each(|it| editor.force(&it.forced));
     if request.payer.is_shadow
@@ -81,10 +81,10 @@ fn edit(
     }
     layers().flat_map(|it| &it.drop).chain(unsupported).for_each(|name| editor.drop_parameter(name));
 
-    let body = JsonBody::new(editor.edited().unwrap_or_else(|| request.body.clone()));
+    let body = JsonBody::new(editor.edited().unwrap_or_else(|| request.standard_body().clone()));
     let address =
         UrlParams { model: request.inference.model().to_owned(), is_stream: request.inference.is_stream() };
-    let (mut inference, native) =
+    let (mut inference, mut native) =
         Inference::decode(api, operation, (request.payer.headers.expose(), &body, &address))?;
     if let (Inference::Chat(chat), false) = (&mut inference, editor.for_translation.is_empty()) {
         *chat = chat.with_parameters(&editor.for_translation)?;
@@ -96,7 +96,10 @@ fn edit(
     if let Some(content) = intervening.peek().and_then(|_| wants_raw_output(inference.body())) {
         refuse_unscreened(intervening, content)?;
     }
-    (request.inference, request.native) = (inference, native.map(Box::new));
+    if let Some((native, interaction)) = native.as_mut().zip(request.interaction()) {
+        native.set_interaction(Arc::clone(interaction));
+    }
     request.ignored_parameters = Some(editor.ignored);
+    (request.inference, request.native) = (inference, native.map(Box::new));
     Ok(())
 }

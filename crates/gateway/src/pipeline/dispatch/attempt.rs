@@ -4,13 +4,14 @@ use super::apply_parameters;
 use super::embed_in_parts::{embed_in_parts, parts_for};
 use super::fetch_media;
 use super::hedge_leg_coordination::ModelLock;
+use super::refused_limits;
 use super::reserve_and_send::send;
 use super::resolve_target::{begin_attempt, resolve_target};
 use super::settle_failure::{InvalidSignature, RejectedFormat};
 use super::state::DispatchState;
 use crate::error::RequestError;
 use crate::pipeline::provider_response::ProviderResponse;
-use crate::request::{Admitted, FailedAttempt, Inference};
+use crate::request::{Admitted, FailedAttempt, Inference, RefusedLimits};
 use axum::response::Response;
 use std::time::Duration;
 
@@ -23,11 +24,14 @@ pub(super) async fn attempt(
     capacity_wait: Duration,
 ) -> Result<ProviderResponse, FailedAttempt> {
     state.unsupported_parameters.clear();
+    let output_min = state.request.options.output_tokens_min;
     loop {
         let n_dropped = state.unsupported_parameters.len();
         match try_target(state, index, capacity_wait).await {
             Err(FailedAttempt::Target { response, charged, .. })
-                if state.unsupported_parameters.len() > n_dropped || repair(state.request, &response) =>
+                if state.unsupported_parameters.len() > n_dropped
+                    || repair(state.request, &response)
+                    || refused_limits::note(state, &response) =>
             {
                 state.exchange.add_charge(charged);
                 // The credential was not at fault.
@@ -41,7 +45,12 @@ pub(super) async fn attempt(
                 state.exchange.credentials.pop();
                 state.exchange.attempts.last_mut().into_iter().for_each(|last| last.is_continued = true);
             }
-            result => return result,
+            result => {
+                // The next target may take the limits that this one has refused.
+                state.request.refused_limits = RefusedLimits::default();
+                state.request.options.output_tokens_min = output_min;
+                return result;
+            }
         }
     }
 }

@@ -22,8 +22,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-const URLS_MAX: usize = 32;
-const PARALLEL_DOWNLOADS: usize = 4;
+/// Clients send all of a conversation's images with each turn. The size and the time limit them too.
+const URLS_MAX: usize = 1_000;
+const PARALLEL_DOWNLOADS: usize = 16;
 /// The time for all downloads together, unless the provider's or the request's timeout is shorter.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -46,6 +47,7 @@ enum Failure {
 pub(super) fn is_needed(request: &Admitted, target: &Target) -> bool {
     (!target.config.spec.media_hosts.is_empty() || request.media.linked_body.is_some())
         && request.native_call.is_none()
+        && request.interaction().is_none()
         && request.inference.as_chat().is_some_and(|chat| chat.operation() == Operation::Chat)
 }
 

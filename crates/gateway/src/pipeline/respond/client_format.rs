@@ -1,12 +1,14 @@
 //! Converts responses, streams and errors from the gateway's internal format to that of the client's API.
 
-use crate::request::{X_REQUEST_ID, is_event_stream};
+use crate::request::{X_REQUEST_ID, is_event_stream, streamed_body};
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use bytes::Bytes;
-use http::header::CONTENT_TYPE;
+use futures_util::TryStreamExt as _;
+use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use http_body::{Body as HttpBody, Frame};
+use quorate_dialect::internal::{FreeTextCalls, encode_interaction};
 use quorate_dialect::{ClientApi, StreamEncoder};
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -45,6 +47,31 @@ pub(crate) fn as_json_array(mut response: Response) -> Response {
     }
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response.map(|body| Body::new(EncodedStream { body, encoder: StreamEncoder::json_array() }))
+}
+
+/// Converts a response in Gemini's API to an interaction. The Interactions API's own needs no change.
+pub(crate) async fn as_interaction(response: Response) -> Response {
+    if is_event_stream(response.headers()) {
+        return response.map(|body| Body::new(EncodedStream { body, encoder: StreamEncoder::interaction() }));
+    }
+    edit_success(response, encode_interaction).await
+}
+
+/// Gives the calls of custom tools in a chat response their plain text as arguments.
+pub(super) async fn with_free_text(mut calls: Box<FreeTextCalls>, response: Response) -> Response {
+    if is_event_stream(response.headers()) {
+        return response.map(|body| streamed_body(body.into_data_stream().map_ok(move |it| calls.feed(&it))));
+    }
+    edit_success(response, |body| calls.rewrite(body)).await
+}
+
+async fn edit_success(response: Response, edit: impl FnOnce(Bytes) -> Bytes) -> Response {
+    if !response.status().is_success() {
+        return response;
+    }
+    let (mut head, body) = response.into_parts();
+    head.headers.remove(CONTENT_LENGTH);
+    Response::from_parts(head, edit(to_bytes(body, usize::MAX).await.unwrap_or_default()).into())
 }
 
 /// A stream whose events are converted as they pass.

@@ -1,0 +1,62 @@
+//! Google's Interactions API, below `/v1` and `/v1beta`: creates, retrieves, deletes or cancels an interaction.
+
+use super::direct_call::{self, DirectRequest, PathParams, ProviderCall, encode_id};
+use super::stored_objects::screening;
+use crate::error::{RequestError, excerpt};
+use crate::pipeline::respond::client_format;
+use crate::pipeline::{Services, serve_inference};
+use crate::request::interaction::{InteractionSealer, open_id};
+use crate::request::{BodyFormat, Endpoint, is_event_stream};
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use axum::routing::{get, post};
+use http::Method;
+use quorate_dialect::{ClientApi, Operation};
+use std::sync::Arc;
+
+/// Returns its routes.
+pub(super) fn routes() -> Router<Arc<Services>> {
+    ["/v1", "/v1beta"].into_iter().fold(Router::new(), |router, version| {
+        router
+            .route(&format!("{version}/interactions"), post(create))
+            .route(&format!("{version}/interactions/{{id}}"), get(stored).delete(stored))
+            .route(&format!("{version}/interactions/{{id}}/cancel"), post(stored))
+    })
+}
+
+async fn create(State(services): State<Arc<Services>>, request: Request) -> Response {
+    let endpoint =
+        Endpoint { format: BodyFormat::Interaction, ..Endpoint::new(ClientApi::Gemini, Operation::Chat) };
+    client_format::as_interaction(serve_inference(services, endpoint, request).await).await
+}
+
+async fn stored(
+    State(services): State<Arc<Services>>,
+    PathParams(id): PathParams<String>,
+    request: Request,
+) -> Response {
+    let (method, mut retrieval) = (request.method().clone(), None);
+    let forward = async |request: &DirectRequest| {
+        let (node, key) = (&request.services.node, &request.key);
+        let interaction = open_id(node, key, &id).ok_or_else(|| RequestError::UnknownId(excerpt(&id)))?;
+        if method != Method::DELETE {
+            retrieval = screening(request, &interaction).await?.map(|it| it.in_api(ClientApi::Gemini));
+        }
+        let (suffix, query) = (if method == Method::POST { "/cancel" } else { "" }, request.query());
+        let call = ProviderCall {
+            // The ids in a stream are sealed only while it is decoded.
+            is_opaque: !query.split(['?', '&']).any(|pair| pair.eq_ignore_ascii_case("stream=true")),
+            seal: Some(InteractionSealer::shared(node, key, &interaction.provider)),
+            ..ProviderCall::new(method, format!("interactions/{}{suffix}{query}", encode_id(&interaction.id)))
+        };
+        let is_decoded = !call.is_opaque;
+        let relayed = call.send(request, &interaction.provider).await?.into_raw_response().await?;
+        Ok(if is_decoded { client_format::for_client(ClientApi::Gemini, relayed).await } else { relayed })
+    };
+    let mut response = Box::pin(direct_call::serve_in(ClientApi::Gemini, services, request, forward)).await;
+    if let Some(retrieval) = retrieval {
+        response = Box::pin(retrieval.apply(response)).await;
+    }
+    if is_event_stream(response.headers()) { client_format::as_interaction(response).await } else { response }
+}
