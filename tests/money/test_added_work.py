@@ -70,6 +70,9 @@ def test_searches_are_charged_as_often_as_the_provider_counts_them(cluster):
         ({**update(tools={"add": [{"type": "web_search"}]}), "store": False}, None),
         (update(tools={"replace": [{"type": "code_interpreter"}]}), "input.tools[type=code_interpreter]"),
         (update(tools={"add": [{"type": "function", "name": "f"}], "remove": [{"type": "web_search"}]}), None),
+        (update(tools={"add": [{"definition": {"type": "web_search"}}]}), "input.tools[type=web_search]"),
+        (update(tools={"add": [{"reference": {"type": "image_generation"}}]}), "input.tools[type=image_generation]"),
+        (update(tools={"add": [{"definition": {"type": "function", "name": "f"}}]}), None),
         ({"tools": [{"type": "video_read", "execution": "server"}]}, "tools[type=video_read]"),
         ({"tools": [{"type": "video_read", "execution": "client"}]}, None),
     ],
@@ -79,6 +82,37 @@ def test_work_without_a_limit_is_refused_by_the_name_of_its_field(cluster, field
         error = model.post("responses", **{"input": "Hello", **fields}).json().get("error", {})
         assert (error.get("code"), error.get("param")) == (refused and "unbounded_cost", refused)
         assert bool(model.provider.received) != bool(refused)
+
+
+def test_a_tool_that_anthropics_summary_restores_needs_a_bound_too(cluster):
+    added = {"type": "tool_addition", "tool": {"definition": {"type": "code_execution_20260521"}}}
+    summary = {"role": "assistant", "content": [{"type": "compaction", "content": "So far", "tool_changes": [added]}]}
+    with listed_model(cluster, "anthropic/claude-opus-5-5", responding()) as model:
+        refusal = model.post("messages", messages=[summary, *HELLO], max_tokens=16).json()["error"]
+        assert (refusal["code"], model.provider.received) == ("unbounded_cost", [])
+
+
+@pytest.mark.parametrize("tool", ["clock", "programmatic_tool_calling"])
+def test_a_hosted_tool_without_a_fee_is_served_with_a_limit_on_its_calls(cluster, tool):
+    with listed_model(cluster, GPT, responding()) as model:
+        model.post("responses", input="What time is it?", tools=[{"type": tool}]).raise_for_status()
+        assert 1 <= model.provider.received[0].json()["max_tool_calls"] <= 8
+
+
+@pytest.mark.parametrize("tier", ["fast", "priority"])
+@pytest.mark.parametrize("target", ["openai/gpt-6.2-sol", "azure/gpt-6-sol"])
+def test_openais_fast_tier_is_its_priority_tier(cluster, target, tier):
+    with listed_model(cluster, target, responding(service_tier="priority")) as model:
+        model.post("responses", input="Hello", service_tier=tier).raise_for_status()
+        model.assert_used("0.00006")
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_the_author_of_the_image_tools_svg_is_charged_at_the_requests_model(cluster, stream):
+    call = {"type": "image_generation_call", "svg_usage": {"input_tokens": 100, "output_tokens": 1_000}}
+    with listed_model(cluster, GPT, responding(output=[call]), bounds={"allowance": {"usd": "1"}}) as model:
+        model.post("responses", input="a cat", tools=[{"type": "image_generation"}], stream=stream).raise_for_status()
+        model.assert_used("0.26023")
 
 
 def test_every_frame_of_a_gif_is_reserved_and_the_author_of_an_svg_is_charged(cluster):

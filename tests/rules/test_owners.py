@@ -35,12 +35,18 @@ SEARCH = ("anthropic", "messages", {**CLAUDE[2], "tools": [{"type": "web_search_
 GPT = ("openai", "responses", {"input": "Hi"})
 AUDIO = ("openai", "chat/completions", {"messages": [HI], "modalities": ["text", "audio"]})
 
+
+def added(tool):
+    return {"type": "configuration_update", "tools": {"add": [{"definition": tool}]}}
+
+
 # The first request, the provider's id in its response, and the fields that use the object again.
 OBJECTS = {
     "container": (CODE, "container_own", lambda it: {"container": it}),
     "search container": (SEARCH, "container_own", lambda it: {"container": {"id": it}}),
     "output file": (CODE, "file_own", lambda it: {"messages": [{**HI, "content": [{"type": "container_upload", "file_id": it}]}]}),
     "interpreter": (GPT, "cntr_own", lambda it: {"tools": [{"type": "code_interpreter", "container": it}]}),
+    "added interpreter": (GPT, "cntr_own", lambda it: {"input": [added({"type": "code_interpreter", "container": it}), HI]}),
     "container file": (GPT, "cfile_own", lambda it: {"input": [{**HI, "content": [{"type": "input_file", "file_id": it}]}]}),
     "image": (GPT, "ig_own", lambda it: {"input": [{"type": "image_generation_call", "id": it}, HI]}),
     "reasoning": (GPT, REASONING_ID, lambda it: {"input": [{"type": "reasoning", "id": it, "summary": []}, HI]}),
@@ -142,6 +148,15 @@ def test_a_conversation_with_reasoning_outlasts_the_stored_items(cluster, stream
         assert [it.status_code for it in replies] == [200] * 3
         assert [it.json()["input"][0] for it in received[1:]] == [ITEMS[0]] * 3
         assert shown_id(ask(key, stream=stream, store=False), REASONING_ID) == REASONING_ID
+
+
+def test_reasoning_with_its_ciphertext_keeps_the_providers_id_which_no_other_client_can_use_alone(cluster):
+    using = OBJECTS["reasoning"][2](REASONING_ID)
+    with accounts(cluster, *GPT) as (ask, received):
+        owner, other = cluster.admin.key(), cluster.admin.key()
+        assert shown_id(ask(owner, include=["reasoning.encrypted_content"]), REASONING_ID) == REASONING_ID
+        assert [ask(key, **using).status_code for key in (other, owner)] == [404, 200]
+        assert len(received) == 2
 
 
 @pytest.mark.parametrize("item", [{**ITEMS[0], "encrypted_content": "e"}, ITEMS[2]])

@@ -4,6 +4,7 @@ use crate::job_details::JobDetails;
 use bytes::Bytes;
 use quorate_catalog::ModelSpec;
 use quorate_dialect::chat::{Usage, read_response};
+use quorate_dialect::internal::UnknownCounters;
 use quorate_dialect::jobs::JobApi;
 use quorate_dialect::operations::Workload;
 use quorate_dialect::wire::BodyFields;
@@ -22,9 +23,9 @@ pub struct ResultUsage {
 }
 
 impl ResultUsage {
-    /// Reads a successful response.
+    /// Reads a successful response, and notes the counters that it does not know.
     #[must_use]
-    pub fn read(details: &JobDetails, response: Bytes) -> Self {
+    pub fn read(details: &JobDetails, response: Bytes, unknown: &mut UnknownCounters) -> Self {
         let operation = &*details.record.operation;
         let workload = if operation.starts_with("images") {
             image_count(&response).map(|count| Workload::Images { count, uploads: 0, text_bytes: 0 })
@@ -37,7 +38,7 @@ impl ResultUsage {
         let reported = match (workload, details.api) {
             (None, _) if !["chat", Operation::Completions.path()].contains(&operation) => None,
             (Some(_), JobApi::GeminiBatch) => gemini_embedding_usage(&response),
-            (_, api) => api.read_usage(response),
+            (_, api) => api.read_usage_noting(response, unknown),
         };
         Self { reported, workload }
     }

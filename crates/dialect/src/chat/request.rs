@@ -41,6 +41,7 @@ use crate::wire::typed_fields::{
 };
 use crate::wire::{JsonBody, json_scan};
 use billable_features::Features;
+pub(crate) use billable_features::classify_tools::updated_tools;
 use bytes::Bytes;
 use cost_bound_options::BoundOptions;
 use message_and_media_counts::{ListLength, MediaCounts};

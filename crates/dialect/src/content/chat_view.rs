@@ -7,6 +7,7 @@ use super::text_fields::{is_string, parse};
 use super::tool_calls::{
     Calls, StreamedCalls, ToolCall, calls_of_message, field, list, string_at, text_or_json,
 };
+use crate::chat::request::updated_tools;
 use crate::wire::google_field_names::{google_values, is_google_name};
 use crate::wire::json_scan::borrowed_value::Node;
 use serde_json::{Value, json};
@@ -131,8 +132,12 @@ impl ChatView {
         }
         match &*string_at(turn, &["role"]) {
             role if role == "model" || !calls.is_empty() => self.add_message("assistant", content, calls),
-            "" if string_at(turn, &["type"]) == "reasoning" => {}
-            "" => self.add_message("user", content, calls),
+            "" => match &*string_at(turn, &["type"]) {
+                "reasoning" => {}
+                "model_output" => self.add_message("assistant", content, calls),
+                "text" => self.add_message("user", turn, calls),
+                _ => self.add_message("user", content, calls),
+            },
             role => self.add_message(role, content, calls),
         }
     }
@@ -143,6 +148,8 @@ impl ChatView {
         let is_message = matches!(&*role, "tool" | "function") && field(item, &["parts"]).is_none();
         let (id, content) = if let Some(result) = google_values(item, "functionResponse").last() {
             (string_at(result, &["id"]), string_at(result, &["response"]).into())
+        } else if kind == "function_result" {
+            (string_at(item, &["call_id"]), string_at(item, &["result"]).into())
         } else if is_message || kind.ends_with("tool_result") || kind.ends_with("_call_output") {
             let content = field(item, &["content", "output"]).and_then(text_content);
             (
@@ -186,10 +193,14 @@ pub(super) fn offered_tools(request: Node<'_>) -> Vec<Node<'_>> {
 fn collect_added_tools<'a>(turn: Node<'a>, tools: &mut Vec<Node<'a>>) {
     for (name, value) in turn.fields() {
         if name == "content" {
-            tools.extend(
-                value.items().flat_map(|block| block.all("tool")).flat_map(|it| it.all("definition")),
-            );
-        } else if name == "tools" && string_at(turn, &["type"]) != "mcp_list_tools" {
+            let restored = value.items().flat_map(|block| block.all("tool_changes")).flat_map(Node::items);
+            let changes = value.items().chain(restored);
+            tools.extend(changes.flat_map(|block| block.all("tool")).flat_map(|it| it.all("definition")));
+        } else if name == "tools" && value.is_object() && string_at(turn, &["type"]) == "configuration_update"
+        {
+            tools.extend(updated_tools(value));
+        } else if name == "added_tools" || (name == "tools" && string_at(turn, &["type"]) != "mcp_list_tools")
+        {
             tools.extend(value.items());
         }
     }

@@ -24,4 +24,16 @@ mod tests {
             {"name": "order_car", "input_schema": {"model": "estate"}}]}"#;
         assert_eq!(named_models(body), ["cheap", "dear", "spare"]);
     }
+
+    #[test]
+    fn a_tool_that_an_update_or_a_summary_adds_names_its_model() {
+        let body = br#"{"input": [{"type": "configuration_update", "tools": {
+            "add": [{"definition": {"type": "image_generation", "model": "painter"}}]}}]}"#;
+        assert_eq!(named_models(body), ["painter"]);
+        let body = br#"{"input": [{"type": "system_input", "added_tools": [{"model": "helper"}]}]}"#;
+        assert_eq!(named_models(body), ["helper"]);
+        let body = br#"{"messages": [{"content": [{"type": "compaction", "tool_changes": [
+            {"type": "tool_addition", "tool": {"definition": {"type": "advisor_20260301", "model": "dear"}}}]}]}]}"#;
+        assert_eq!(named_models(body), ["dear"]);
+    }
 }

@@ -1,9 +1,10 @@
 //! Reads the results of a job's requests, one at a time.
 
 use super::job_api::JobApi;
-use crate::chat::read_response;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::chat::response::parse_usage::Usage;
+use crate::chat::response::read_usage_and_error::read_response_noting;
+use crate::chat::response::unknown_counters::UnknownCounters;
 use crate::operations::validate_and_rewrite_batch::request_id;
 use crate::wire::json_scan::span_of;
 use crate::wire::upstream_body::BodyFormat;
@@ -78,8 +79,15 @@ impl JobApi {
     /// Returns the usage of a result's response, if it has any.
     #[must_use]
     pub fn read_usage(self, response: Bytes) -> Option<Usage> {
+        self.read_usage_noting(response, &mut UnknownCounters::default())
+    }
+
+    /// Does the same, and notes the counters that it does not know.
+    #[doc(hidden)]
+    pub fn read_usage_noting(self, response: Bytes, unknown: &mut UnknownCounters) -> Option<Usage> {
         let metadata = ResponseMetadata { id: String::new(), model: String::new(), created: 0 };
-        read_response(&self.dialect().decode_response(response, BodyFormat::OpenAis, metadata)).usage.found()
+        let decoded = self.dialect().decode_response(response, BodyFormat::OpenAis, metadata);
+        read_response_noting(&decoded, unknown).usage.found()
     }
 
     /// Returns an entry for the same request that reports an error in place of its response.

@@ -131,7 +131,9 @@ impl Workload {
         let [n, num_images, batch_size] = IMAGE_COUNTS.map(|field| form.text(field));
         let frames = frames(form.text("output_format")?, form.text("frame_count")?)?;
         let count = image_count([n?, num_images?, batch_size?])?.saturating_mul(frames);
-        Ok(Self::Images { count, uploads, text_bytes })
+        // A linked image, as in `images[][image_url]`, is billed like an uploaded one.
+        let links = form.names().filter(|name| memchr::memmem::find(name, b"image_url").is_some()).count();
+        Ok(Self::Images { count, uploads: uploads + links as u64, text_bytes })
     }
 }
 

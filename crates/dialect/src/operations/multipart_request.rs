@@ -61,13 +61,18 @@ impl FormRequest {
     ///
     /// # Errors
     /// The body is not a form, or a field that affects routing or cost is missing, duplicated or invalid.
-    /// A form that names a stored file is invalid too.
+    /// A form that names a stored file or edit is invalid too.
     pub fn parse(operation: Operation, content_type: &str, body: &Bytes) -> Result<Self, InvalidRequest> {
         let form = Form::parse(content_type, body)?;
         // Ids in a form are not unsealed. A nested one has a name such as `mask[file_id]`.
         if form.names().any(|name| memchr::memmem::find(name, b"file_id").is_some()) {
             let expected = "left out of a form: send the file itself";
             return Err(InvalidRequest::WrongType { field: "file_id", expected });
+        }
+        // OpenAI would continue the stored edit of any client.
+        if form.names().any(|name| name.starts_with(b"previous_request_id")) {
+            let expected = "left out: send the image that the last edit made";
+            return Err(InvalidRequest::WrongType { field: "previous_request_id", expected });
         }
         let model = form.text_span("model")?.filter(|model| !model.is_empty());
         let stream = match form.text("stream")?.map(str::to_ascii_lowercase).as_deref() {

@@ -5,6 +5,7 @@
 mod content;
 mod indexed_family;
 mod labels;
+mod unknown_usage;
 
 pub(crate) use labels::{Idempotent, RequestResult};
 
@@ -26,6 +27,7 @@ use quorate_gateway_funds::{Cause as BudgetCause, Refusal};
 use quorate_routing::Cause as AttemptCause;
 use quorate_wallet::Cost;
 use std::time::Duration;
+use unknown_usage::UnknownUsage;
 
 /// Buckets from 10 µs, which a request covered by local grants should stay below, to the 100 ms of a slow
 /// election.
@@ -80,6 +82,7 @@ pub struct Metrics {
     idempotent: IndexedFamily<IdempotentLabel, Counter>,
     records_ended_late: Counter,
     pub(crate) content: ContentMetrics,
+    pub(crate) unknown_usage: UnknownUsage,
 }
 
 impl Metrics {
@@ -149,9 +152,11 @@ impl Metrics {
             ),
             records_ended_late: Counter::default(),
             content: ContentMetrics::default(),
+            unknown_usage: UnknownUsage::default(),
         };
         metrics.register(registry);
         metrics.content.register(registry);
+        metrics.unknown_usage.register(registry);
         metrics
     }
 

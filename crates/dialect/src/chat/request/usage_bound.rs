@@ -19,6 +19,8 @@ use quorate_domain::{self as domain, InferenceRegion, Tokens, ToolCalls};
 
 /// OpenAI limits the results of its web search to this many tokens, whatever the model's context window.
 const OPENAI_SEARCH_CONTEXT: Tokens = Tokens::new(131_072);
+/// A result of the clock is one timestamp in its item.
+const CLOCK_RESULT: Tokens = Tokens::new(256);
 const TWELVE_HOURS: &str = r#""12h""#;
 
 /// The most that all runs of the model for one request can use.
@@ -304,7 +306,11 @@ impl ChatRequest {
             billed = match hosted.tool {
                 HostedTool::WebSearch => billed.plus(domain::HostedTool::WebSearch, calls),
                 HostedTool::FileSearch => billed.plus(domain::HostedTool::FileSearch, calls),
-                HostedTool::WebFetch | HostedTool::ToolSearch | HostedTool::Mcp => billed,
+                HostedTool::WebFetch
+                | HostedTool::ToolSearch
+                | HostedTool::Mcp
+                | HostedTool::Clock
+                | HostedTool::Program => billed,
             };
         }
         (total.saturating_add(searches.into()), billed)
@@ -319,10 +325,16 @@ impl ChatRequest {
         let of_tool = |tool| match (tool, self.hosted_api()) {
             // It loads only definitions that the first prompt's bound already covers.
             (HostedTool::ToolSearch, _) => Tokens::ZERO,
+            (HostedTool::Clock, _) => CLOCK_RESULT.saturating_mul(calls),
             (HostedTool::WebSearch, ClientApi::Responses) => assumed.min(OPENAI_SEARCH_CONTEXT),
-            (HostedTool::WebSearch | HostedTool::WebFetch | HostedTool::FileSearch | HostedTool::Mcp, _) => {
-                assumed
-            }
+            (
+                HostedTool::WebSearch
+                | HostedTool::WebFetch
+                | HostedTool::FileSearch
+                | HostedTool::Mcp
+                | HostedTool::Program,
+                _,
+            ) => assumed,
         };
         let declared = self.hosted_tools().map(|hosted| of_tool(hosted.tool));
         declared

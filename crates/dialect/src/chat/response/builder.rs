@@ -148,7 +148,7 @@ impl<'a> ResponseBuilder<'a> {
             created: metadata.created,
             model: &metadata.model,
             choices: [Choice { index: 0, message: self, end: end.into() }],
-            service_tier: usage.and_then(|usage| usage.tier),
+            service_tier: usage.as_ref().and_then(|usage| usage.tier),
             usage,
         };
         serde_json::to_vec(&completion).expect("strings and numbers always serialise").into()

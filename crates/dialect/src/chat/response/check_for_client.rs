@@ -4,6 +4,7 @@ use super::error_classification::{CONTEXT_LENGTH_EXCEEDED, RejectionReason};
 use super::finish_reason::standardised;
 use super::provider_error::ProviderError;
 use super::read_usage_and_error::{Envelope, ResponseSummary};
+use super::unknown_counters::UnknownCounters;
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::api_and_operation_enums::operation::Operation;
 use crate::wire::editable_json::Json;
@@ -18,9 +19,19 @@ use serde_json::value::RawValue;
 /// Also returns whether the body is a response to `operation` at all, rather than a login page or an empty object.
 #[must_use]
 pub fn check_response(body: &mut Bytes, api: ClientApi, operation: Operation) -> (ResponseSummary, bool) {
+    check_response_noting(body, api, operation, &mut UnknownCounters::default())
+}
+
+/// Does the same as [`check_response`], and notes the usage counters that it does not know.
+pub fn check_response_noting(
+    body: &mut Bytes,
+    api: ClientApi,
+    operation: Operation,
+    unknown: &mut UnknownCounters,
+) -> (ResponseSummary, bool) {
     let envelope = Envelope::read(body).unwrap_or_default();
     let is_list = |field: Option<&RawValue>| field.is_some_and(|it| it.get().starts_with('['));
-    let (summary, has_choices) = (envelope.summary(), is_list(envelope.choices));
+    let (summary, has_choices) = (envelope.summary(unknown), is_list(envelope.choices));
     let is_readable = match operation {
         Operation::Chat | Operation::Completions => {
             has_choices || (api == ClientApi::Responses && is_list(envelope.output)) || is_native(body, api)

@@ -235,7 +235,7 @@ impl ChunkWriter {
 
     fn build<'a>(&'a self, choices: &'a [Choice<'a>], usage: Option<UsageBuilder>) -> Chunk<'a> {
         let ResponseMetadata { id, model, created } = &self.metadata;
-        let service_tier = usage.and_then(|usage| usage.tier);
+        let service_tier = usage.as_ref().and_then(|usage| usage.tier);
         Chunk { id, object: "chat.completion.chunk", created: *created, model, choices, usage, service_tier }
     }
 }

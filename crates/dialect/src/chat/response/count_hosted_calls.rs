@@ -1,9 +1,11 @@
 //! Counts the billed calls of hosted tools in the `output` of a Responses API response.
 
+use super::unknown_counters::UnknownCounters;
 use crate::wire::json_scan::borrowed_value::Node;
 use memchr::memmem::Finder;
 use quorate_domain::{HostedTool, ToolCalls};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;
@@ -22,12 +24,30 @@ struct Item {
     container_id: Option<String>,
 }
 
+#[derive(Deserialize)]
+struct WebSearchUsage {
+    num_requests: u32,
+}
+
 /// Counts the calls in `output`. `tool_usage` may report more searches, since one call can make several.
-pub(crate) fn count(output: Option<&RawValue>, tool_usage: Option<&RawValue>) -> ToolCalls {
-    let searches = tool_usage.and_then(|usage| {
-        Node::of_text(usage.get()).get("web_search")?.get("num_requests")?.count()?.try_into().ok()
-    });
-    count_items(output).max(ToolCalls::NONE.plus(HostedTool::WebSearch, searches.unwrap_or(0)))
+pub(crate) fn count(
+    output: Option<&RawValue>,
+    tool_usage: Option<&RawValue>,
+    unknown: &mut UnknownCounters,
+) -> ToolCalls {
+    let mut searches = 0;
+    for (tool, used) in tool_usage.into_iter().flat_map(|usage| Node::of_text(usage.get()).fields()) {
+        match &*tool {
+            "web_search" => {
+                let used = unknown.read::<WebSearchUsage>("tool_usage.web_search", used.raw());
+                searches = used.map_or(searches, |used| used.num_requests.max(searches));
+            }
+            // It is read only if the tool has run.
+            "image_gen" => {}
+            _ => drop(unknown.read::<IgnoredAny>(&format!("tool_usage.{tool}"), used.raw())),
+        }
+    }
+    count_items(output).max(ToolCalls::NONE.plus(HostedTool::WebSearch, searches))
 }
 
 /// Counts searches, generated images and code containers. A container is billed once, however often it runs.

@@ -1,9 +1,10 @@
 //! Reads the usage and the error of a buffered response or a chunk, and skips its content.
 
 use super::count_hosted_calls;
-use super::image_usage::{with_image_tool, with_svg_author};
+use super::image_usage::{with_image_tool, with_svg_author, with_svg_calls};
 use super::parse_usage::{ReportedUsage, Usage, of_seconds, read_tier, started_seconds};
 use super::provider_error::ProviderError;
+use super::unknown_counters::UnknownCounters;
 use super::usage_extensions::ServerToolUse;
 use crate::wire::json_scan::{from_slice, string_value, token_count};
 use memchr::memmem::Finder;
@@ -74,34 +75,40 @@ pub(super) struct Envelope<'a> {
 /// Summarises a buffered response. A body that is not JSON gives an empty summary.
 #[must_use]
 pub fn read_response(body: &[u8]) -> ResponseSummary {
-    Envelope::read(body).unwrap_or_default().summary()
+    read_response_noting(body, &mut UnknownCounters::default())
+}
+
+/// Does the same as [`read_response`], and notes the usage counters that it does not know.
+pub fn read_response_noting(body: &[u8], unknown: &mut UnknownCounters) -> ResponseSummary {
+    Envelope::read(body).unwrap_or_default().summary(unknown)
 }
 
 impl<'a> Envelope<'a> {
-    pub(super) fn summary(&self) -> ResponseSummary {
+    pub(super) fn summary(&self, unknown: &mut UnknownCounters) -> ResponseSummary {
         let is_broken_off = self.endings().any(|ending| ending.is_broken_off());
         let id = self.id.and_then(string_value).map(Cow::into_owned);
-        ResponseSummary { usage: self.usage(), error: self.error(), is_broken_off, id }
+        ResponseSummary { usage: self.usage(unknown), error: self.error(), is_broken_off, id }
     }
 
     pub(super) fn read(json: &'a [u8]) -> Option<Self> {
         from_slice(json).ok()
     }
 
-    pub(super) fn usage(&self) -> ReportedUsage {
+    pub(super) fn usage(&self, unknown: &mut UnknownCounters) -> ReportedUsage {
         let mut usage = match self.usage {
-            Some(value) => ReportedUsage::read(value.get()),
-            None => self.usage_elsewhere().unwrap_or_default(),
+            Some(value) => ReportedUsage::read_noting("", value.get(), unknown),
+            None => self.usage_elsewhere(unknown).unwrap_or_default(),
         };
         if let ReportedUsage::Found(usage) = &mut usage {
             let counted = self.server_tool_use.and_then(|value| serde_json::from_str(value.get()).ok());
-            let calls =
-                count_hosted_calls::count(self.output, self.tool_usage).max(ServerToolUse::calls(counted));
+            let calls = count_hosted_calls::count(self.output, self.tool_usage, unknown)
+                .max(ServerToolUse::calls(counted));
             usage.tool_calls = usage.tool_calls.max(calls);
-            if let Some(tool_usage) = self.tool_usage.filter(|_| calls.of(HostedTool::ImageGeneration) > 0) {
-                *usage = with_image_tool(usage, tool_usage, self.tools).unwrap_or(*usage);
+            if calls.of(HostedTool::ImageGeneration) > 0 {
+                *usage = with_image_tool(usage, self.tool_usage, self.tools, unknown).unwrap_or(*usage);
+                *usage = with_svg_calls(usage, self.output, unknown);
             } else if let Some(svg_usage) = self.svg_usage {
-                *usage = with_svg_author(usage, svg_usage).unwrap_or(*usage);
+                *usage = with_svg_author(usage, svg_usage, unknown).unwrap_or(*usage);
             }
             if let Some(seconds) = self.audio_length().and_then(started_seconds)
                 && usage.units.seconds == 0
@@ -113,12 +120,13 @@ impl<'a> Envelope<'a> {
     }
 
     /// Finds the usage of a response that has no `usage` field.
-    fn usage_elsewhere(&self) -> Option<ReportedUsage> {
+    fn usage_elsewhere(&self, unknown: &mut UnknownCounters) -> Option<ReportedUsage> {
         if let Some(usage) = self.x_groq.and_then(|groq| member(groq, "usage")) {
-            return Some(ReportedUsage::read(usage.get()));
+            return Some(ReportedUsage::read_noting("", usage.get(), unknown));
         }
         if let Some(billed) = self.meta.and_then(|meta| member(meta, "billed_units")) {
-            let searches = token_count(member(billed, "search_units")?)?.try_into().ok()?;
+            let RerankUnits { search_units } = unknown.read("billed_units", billed.get()).ok()?;
+            let searches = token_count(search_units)?.try_into().ok()?;
             let units = BilledUnits { searches, ..BilledUnits::NONE };
             return Some(ReportedUsage::Found(Usage { units, ..Usage::default() }));
         }
@@ -163,6 +171,13 @@ impl<'a> Envelope<'a> {
 /// Returns a member of a JSON object.
 fn member<'a>(object: &'a RawValue, name: &str) -> Option<&'a RawValue> {
     serde_json::from_str::<BTreeMap<&str, &RawValue>>(object.get()).ok()?.remove(name)
+}
+
+/// The `billed_units` of a rerank response.
+#[derive(Deserialize)]
+struct RerankUnits<'a> {
+    #[serde(borrow)]
+    search_units: &'a RawValue,
 }
 
 /// The fields in which a choice reports a failure during generation.

@@ -13,6 +13,7 @@ use super::output_size::OutputSize;
 use super::parse_usage::ReportedUsage;
 use super::provider_error::ProviderError;
 use super::read_usage_and_error::{ERROR_KEY, Envelope};
+use super::unknown_counters::UnknownCounters;
 use crate::wire::attach_native_response::is_progress;
 use crate::wire::sse::{Event, Splitter, is_comment, write_json_event};
 use bytes::{Bytes, BytesMut};
@@ -50,6 +51,7 @@ pub struct StreamReader {
     progress: StreamProgress,
     /// `None` unless the output is measured.
     output: Option<OutputSize>,
+    unknown: UnknownCounters,
 }
 
 /// The state of a stream so far.
@@ -161,6 +163,7 @@ impl StreamReader {
             has_own_reason: false,
             progress: StreamProgress::default(),
             output: None,
+            unknown: UnknownCounters::NONE,
         }
     }
 
@@ -168,6 +171,13 @@ impl StreamReader {
     #[doc(hidden)]
     pub fn measure_output(&mut self) -> OutputSize {
         *self.output.get_or_insert_default()
+    }
+
+    /// Returns the unknown usage counters so far.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn unknown_counters(&self) -> &UnknownCounters {
+        &self.unknown
     }
 
     /// Returns the state of the stream so far.
@@ -322,7 +332,7 @@ impl StreamReader {
             return EventAction::Pass;
         }
         let envelope = Envelope::read(data).unwrap_or_default();
-        let usage = envelope.usage();
+        let usage = envelope.usage(&mut self.unknown);
         if usage != ReportedUsage::Absent {
             // If the usage chunk has no service tier, the first chunk may have one.
             let tier = envelope.tier().or_else(|| self.first_tier());

@@ -1,11 +1,12 @@
 //! Builds the `usage` object of a translated response.
 
+use super::unknown_counters::UnknownCounters;
 use super::usage_extensions::{CacheCreation, OtherModelUsage, ServerToolUse};
 use quorate_domain::{InferenceRegion, ServiceTier, ToolCalls};
 use serde::Serialize;
 
 /// The `usage` object of a translated response.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct UsageBuilder {
     prompt_tokens: u64,
     completion_tokens: u64,
@@ -19,6 +20,8 @@ pub(crate) struct UsageBuilder {
     inference_geo: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     other_model: Option<OtherModelUsage>,
+    #[serde(skip_serializing_if = "UnknownCounters::is_empty")]
+    unknown_counters: UnknownCounters,
     /// The service tier that served the response, unless it is the ordinary one.
     #[serde(skip)]
     pub(crate) tier: Option<&'static str>,
@@ -42,6 +45,7 @@ impl UsageBuilder {
             server_tool_use: None,
             inference_geo: None,
             other_model: None,
+            unknown_counters: UnknownCounters::NONE,
             tier: None,
         }
     }
@@ -64,7 +68,11 @@ impl UsageBuilder {
         Self { server_tool_use: ServerToolUse::of(calls), ..self }
     }
 
-    pub(crate) const fn with_other_model(self, other_model: Option<OtherModelUsage>) -> Self {
+    pub(crate) fn with_unknown(self, unknown_counters: UnknownCounters) -> Self {
+        Self { unknown_counters, ..self }
+    }
+
+    pub(crate) fn with_other_model(self, other_model: Option<OtherModelUsage>) -> Self {
         Self { other_model, ..self }
     }
 }

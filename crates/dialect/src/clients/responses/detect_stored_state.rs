@@ -17,6 +17,8 @@ pub(crate) struct StoredState {
     pub(crate) is_background: bool,
     /// Whether the client may refer to the response later, as it may unless `store` is false.
     pub(crate) wants_storage: bool,
+    /// Whether the client asks for the ciphertext of the reasoning, and so needs no stored copy of it.
+    pub(crate) wants_ciphertext: bool,
 }
 
 #[derive(Deserialize)]
@@ -29,6 +31,8 @@ struct RequestFields<'a> {
     store: Option<&'a RawValue>,
     #[serde(borrow, default)]
     input: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    include: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize)]
@@ -62,6 +66,9 @@ impl StoredState {
             uses_stored_context: continues.is_some() || items.is_some_and(uses_stored_items),
             is_background,
             wants_storage: request.store.is_none_or(|store| store.get() != "false"),
+            wants_ciphertext: request
+                .include
+                .is_some_and(|it| it.get().contains(r#""reasoning.encrypted_content""#)),
         }
     }
 }

@@ -84,7 +84,7 @@ impl Conversation {
 
     /// Handles `response.done`, adding the response's output to the next prompt.
     fn on_response_done(&mut self, event: &str) -> TurnEvent {
-        let (usage, has_failed) = usage::read(event);
+        let (usage, has_failed) = usage::read(event, &mut self.unknown_counters);
         match usage.found() {
             Some(found) => {
                 self.add_item(0);

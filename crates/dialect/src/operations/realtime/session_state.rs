@@ -2,6 +2,7 @@
 
 use super::audio_input_settings::{disable_auto_response, is_supported_session, turn_detection};
 use super::parameters::LIMIT_MAX;
+use crate::chat::response::unknown_counters::UnknownCounters;
 use quorate_domain::Tokens;
 use serde_json::{Value, json};
 
@@ -58,6 +59,7 @@ pub struct Conversation {
     /// The last requested response, until it starts.
     pub(super) pending: Option<PendingResponse>,
     n_requested: u64,
+    pub(super) unknown_counters: UnknownCounters,
 }
 
 /// A response that has been requested and has not started.
@@ -99,6 +101,7 @@ impl Conversation {
             has_content: false,
             pending: None,
             n_requested: 0,
+            unknown_counters: UnknownCounters::NONE,
         })
     }
 
@@ -123,6 +126,12 @@ impl Conversation {
                 found.get("create_response") == Some(&false.into())
                     && found.get("idle_timeout_ms").is_none_or(Value::is_null)
             })
+    }
+
+    /// Returns the unknown usage counters of the responses since the last call.
+    #[doc(hidden)]
+    pub fn take_unknown_counters(&mut self) -> UnknownCounters {
+        std::mem::take(&mut self.unknown_counters)
     }
 
     /// Returns the most tokens that the next prompt can have.

@@ -1,20 +1,23 @@
 //! Reads the usage in a `response.done` event, whose field names differ from chat's.
 
 use crate::chat::response::parse_usage::{ReportedUsage, Usage};
+use crate::chat::response::unknown_counters::UnknownCounters;
 use quorate_domain::Tokens;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 #[derive(Deserialize)]
-struct Done {
-    response: Response,
+struct Done<'a> {
+    #[serde(borrow)]
+    response: Response<'a>,
 }
 
 #[derive(Deserialize)]
-struct Response {
+struct Response<'a> {
     #[serde(default)]
     status: Option<String>,
-    #[serde(default)]
-    usage: Option<RealtimeUsage>,
+    #[serde(borrow, default)]
+    usage: Option<&'a RawValue>,
 }
 
 #[derive(Default, Deserialize)]
@@ -44,12 +47,15 @@ struct Cached {
 }
 
 /// Returns the usage in a `response.done` event, and whether the response failed.
-pub(super) fn read(event: &str) -> (ReportedUsage, bool) {
-    let Ok(Done { response }) = serde_json::from_str::<Done>(event) else {
+pub(super) fn read(event: &str, unknown: &mut UnknownCounters) -> (ReportedUsage, bool) {
+    let Ok(Done { response }) = serde_json::from_str::<Done<'_>>(event) else {
         return (ReportedUsage::Unreadable, false);
     };
     let has_failed = response.status.as_deref() == Some("failed");
-    (response.usage.map_or(ReportedUsage::Absent, RealtimeUsage::usage), has_failed)
+    let read = |usage: &RawValue| {
+        unknown.read("", usage.get()).map_or(ReportedUsage::Unreadable, RealtimeUsage::usage)
+    };
+    (response.usage.map_or(ReportedUsage::Absent, read), has_failed)
 }
 
 impl RealtimeUsage {

@@ -1,5 +1,6 @@
 //! Decodes Anthropic's usage. Its cache reads and writes are not part of `input_tokens`.
 
+use crate::chat::response::unknown_counters::UnknownCounters;
 use crate::chat::response::usage_builder::UsageBuilder;
 use crate::chat::response::usage_extensions::{CacheCreation, ModelName, OtherModelUsage, ServerToolUse};
 use quorate_domain::{InferenceRegion, ServiceTier, Tokens};
@@ -8,7 +9,7 @@ use serde_json::Value;
 
 /// The usage so far. A stream reports the prompt at its start and the output with each `message_delta`.
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, remote = "Self")]
 pub(super) struct Usage {
     input_tokens: Option<u64>,
     cache_creation_input_tokens: Option<u64>,
@@ -21,6 +22,18 @@ pub(super) struct Usage {
     /// Every model run of the response. Compaction and advisers are billed, and are listed only here.
     #[serde(deserialize_with = "runs")]
     iterations: Vec<Value>,
+    #[serde(skip)]
+    unknown: UnknownCounters,
+}
+
+impl<'de> Deserialize<'de> for Usage {
+    fn deserialize<D: Deserializer<'de>>(usage: D) -> Result<Self, D::Error> {
+        let mut unknown = UnknownCounters::NONE;
+        let usage = Self::deserialize(unknown.watch("", usage))?;
+        // A run has the same counters as the whole.
+        usage.iterations.iter().for_each(|run| drop(Self::deserialize(unknown.watch("iterations", run))));
+        Ok(Self { unknown, ..usage })
+    }
 }
 
 impl Usage {
@@ -34,6 +47,7 @@ impl Usage {
         inference_geo: None,
         speed: None,
         iterations: Vec::new(),
+        unknown: UnknownCounters::NONE,
     };
 
     /// Overwrites the fields that a later event reports.
@@ -47,6 +61,7 @@ impl Usage {
         self.server_tool_use = later.server_tool_use.or(self.server_tool_use);
         self.inference_geo = later.inference_geo.or(self.inference_geo.take());
         self.speed = later.speed.or(self.speed.take());
+        later.unknown.names().for_each(|name| self.unknown.add(name));
         if !later.iterations.is_empty() {
             self.iterations = later.iterations;
         }
@@ -72,6 +87,7 @@ impl Usage {
         .with_cache_write_1h(cache_write_1h)
         .with_tool_calls(ServerToolUse::calls(self.server_tool_use))
         .with_other_model(self.other_model())
+        .with_unknown(self.unknown.clone())
         .with_tier(self.speed.as_deref().map(ServiceTier::named).unwrap_or_default())
         .with_region(self.inference_geo.as_deref().map(InferenceRegion::named).unwrap_or_default());
         Some(usage)

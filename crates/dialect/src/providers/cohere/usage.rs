@@ -1,13 +1,14 @@
 //! Decodes Cohere's usage. Cohere bills neither its own prompt template nor the model's special tokens.
 
+use crate::chat::response::unknown_counters::UnknownCounters;
 use crate::chat::response::usage_builder::UsageBuilder;
 use crate::wire::json_scan::token_count;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 /// The `usage` object of a chat response, or the `meta` object of an embeddings response.
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, remote = "Self")]
 pub(super) struct Usage<'a> {
     #[serde(borrow)]
     billed_units: Option<Units<'a>>,
@@ -15,6 +16,16 @@ pub(super) struct Usage<'a> {
     tokens: Option<Units<'a>>,
     #[serde(borrow)]
     cached_tokens: Option<&'a RawValue>,
+    #[serde(skip)]
+    unknown: UnknownCounters,
+}
+
+impl<'de: 'a, 'a> Deserialize<'de> for Usage<'a> {
+    fn deserialize<D: Deserializer<'de>>(usage: D) -> Result<Self, D::Error> {
+        let mut unknown = UnknownCounters::NONE;
+        let usage = Self::deserialize(unknown.watch("", usage))?;
+        Ok(Self { unknown, ..usage })
+    }
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -42,6 +53,7 @@ impl Usage<'_> {
         // The cached tokens may include unbilled ones, so assume that every uncached token is among the
         // billed ones.
         let uncached = total_input.unwrap_or(u64::MAX).saturating_sub(cached.unwrap_or(0));
-        Some(UsageBuilder::new(billed, output, (billed.saturating_sub(uncached), 0)))
+        let usage = UsageBuilder::new(billed, output, (billed.saturating_sub(uncached), 0));
+        Some(usage.with_unknown(self.unknown.clone()))
     }
 }

@@ -1,6 +1,7 @@
 //! Decodes Gemini's usage. It reports thinking tokens apart from the output, and the input of Google's tools
 //! apart from the prompt.
 
+use crate::chat::response::unknown_counters::UnknownCounters;
 use crate::chat::response::usage_extensions::ServerToolUse;
 use quorate_domain::{ServiceTier, ToolCalls};
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,8 @@ struct UsageMetadata {
     candidates_token_count: u64,
     thoughts_token_count: u64,
     total_token_count: u64,
+    /// The alias is the name in a response with embeddings.
+    #[serde(alias = "promptTokenDetails")]
     prompt_tokens_details: Vec<ModalityTokenCount>,
     tool_use_prompt_tokens_details: Vec<ModalityTokenCount>,
     candidates_tokens_details: Vec<ModalityTokenCount>,
@@ -47,6 +50,8 @@ pub(super) struct Usage {
     completion_tokens_details: CompletionTokensDetails,
     #[serde(skip_serializing_if = "Option::is_none")]
     server_tool_use: Option<ServerToolUse>,
+    #[serde(skip_serializing_if = "UnknownCounters::is_empty")]
+    unknown_counters: UnknownCounters,
     #[serde(skip)]
     tier: ServiceTier,
 }
@@ -78,7 +83,8 @@ struct CompletionTokensDetails {
 impl Usage {
     /// Parses `usageMetadata`. Returns `None` if it is malformed or has no prompt tokens.
     pub(super) fn read(metadata: &RawValue) -> Option<Self> {
-        let reported: UsageMetadata = serde_json::from_str(metadata.get()).ok()?;
+        let mut unknown_counters = UnknownCounters::NONE;
+        let reported: UsageMetadata = unknown_counters.read("", metadata.get()).ok()?;
         let (thoughts, candidates) = (reported.thoughts_token_count, reported.candidates_token_count);
         // Some models include thinking tokens in the candidates' count. Only the total reveals this.
         let is_included =
@@ -111,6 +117,7 @@ impl Usage {
                 image_tokens: tokens_of(IMAGE, &reported.candidates_tokens_details),
             },
             server_tool_use: None,
+            unknown_counters,
             tier: tiers.into_iter().find(|tier| *tier != ServiceTier::Ordinary).unwrap_or_default(),
         })
     }

@@ -3,7 +3,9 @@
 //! No client sees these chunks. They travel alongside the native events and report progress and usage.
 
 use crate::chat::response::count_hosted_calls;
+use crate::chat::response::image_usage::{SvgCall, svg_calls};
 use crate::chat::response::model_and_finish_reasons::responses_finish_reason;
+use crate::chat::response::unknown_counters::UnknownCounters;
 use crate::chat::response::usage_extensions::ServerToolUse;
 use crate::wire::attach_native_response::PROGRESS_CHUNK;
 use crate::wire::sse::{DONE, Event, leading_type, write_event};
@@ -44,6 +46,8 @@ struct FinalChunk<'a> {
     error: Option<&'a RawValue>,
     #[serde(borrow, default, skip_serializing)]
     output: Option<&'a RawValue>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty", rename(serialize = "output"))]
+    svg_calls: Vec<SvgCall<'a>>,
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     server_tool_use: Option<ServerToolUse>,
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
@@ -97,10 +101,14 @@ impl Decoder {
         let end = || {
             let json = header.response.map_or(&data[..], |response| response.get().as_bytes());
             let end = serde_json::from_slice::<FinalChunk<'_>>(json).unwrap_or_default();
-            let calls = count_hosted_calls::count(end.output, end.tool_usage);
+            // The chunk keeps `tool_usage`, so its reader notes the unknown counters.
+            let calls =
+                count_hosted_calls::count(end.output, end.tool_usage, &mut UnknownCounters::default());
+            let has_images = calls.of(HostedTool::ImageGeneration) > 0;
             // The definitions can be long, and only the image tool's model is read from them.
-            let tools = end.tools.filter(|_| calls.of(HostedTool::ImageGeneration) > 0);
-            FinalChunk { server_tool_use: ServerToolUse::of(calls), tools, ..end }
+            let tools = end.tools.filter(|_| has_images);
+            let svg_calls = svg_calls(end.output.filter(|_| has_images));
+            FinalChunk { server_tool_use: ServerToolUse::of(calls), tools, svg_calls, ..end }
         };
         let finished = || {
             let end = end();

@@ -4,6 +4,7 @@ use crate::chat::response::builder::{FinishReason, ResponseBuilder};
 use crate::chat::response::citation::Citation;
 use crate::chat::response::count_hosted_calls;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
+use crate::chat::response::unknown_counters::UnknownCounters;
 use crate::chat::response::usage_extensions::ServerToolUse;
 use crate::wire::editable_json::Json;
 use crate::wire::json_scan::borrowed_value::Node;
@@ -86,14 +87,19 @@ impl Response<'_> {
 
     /// Writes what the response is billed for, and its error, into a completion or chunk.
     pub(super) fn add_usage_and_error<'j>(&'j self, completion: &mut Json<'j>) {
+        let mut unknown = UnknownCounters::NONE;
+        let calls = count_hosted_calls::count(self.output, self.tool_usage, &mut unknown);
         if let Some(usage) = self.usage {
             let mut usage = Json::literal(usage.get());
             for (theirs, ours) in USAGE_NAMES {
                 usage.remove(theirs).into_iter().for_each(|value| usage.set(ours, value));
             }
+            if !unknown.is_empty() {
+                usage.set("unknown_counters", Json::literal(json!(unknown).to_string()));
+            }
             completion.set("usage", usage);
         }
-        if let Some(calls) = ServerToolUse::of(count_hosted_calls::count(self.output, self.tool_usage)) {
+        if let Some(calls) = ServerToolUse::of(calls) {
             completion.set("server_tool_use", Json::literal(json!(calls).to_string()));
         }
         for (name, value) in [("service_tier", self.service_tier), ("error", self.error)] {

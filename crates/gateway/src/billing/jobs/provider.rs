@@ -6,6 +6,7 @@ use crate::node_context::NodeContext;
 use crate::targets::Providers;
 use bytes::Bytes;
 use http::{Method, StatusCode};
+use quorate_dialect::internal::UnknownCounters;
 use quorate_dialect::jobs::{JobApi, JobEnd, JobResults, JobStatus};
 use quorate_domain::{MonoTime, Name, Span};
 use quorate_jobs::internal::{
@@ -109,8 +110,10 @@ impl Account {
         (details, id): (&JobDetails, &str),
         start: impl Fn() -> JobUsage<'a>,
     ) -> Result<Polled<'a>, PollError> {
-        let (api, mut usage) = (details.api, None);
-        let add_inline = |position, result| add(details, usage.get_or_insert_with(&start), position, result);
+        let (api, mut usage, mut unknown) = (details.api, None, UnknownCounters::NONE);
+        let add_inline = |position, result| {
+            add(details, (usage.get_or_insert_with(&start), &mut unknown), position, result)
+        };
         let object = read_results(self.get(api.path(id)).await?, Layout::Object(api), add_inline).await?;
         let JobStatus::Ended(end) = api.read_status(&object).ok_or(UnreadableResults)? else {
             return Ok(if is_cancelling(&object) { Polled::Cancelling } else { Polled::Running });
@@ -121,15 +124,16 @@ impl Account {
             JobResults::Unknown | JobResults::Nothing => {}
             JobResults::Lines(path) => {
                 let body = self.send(Probe::get(path.clone(), MonoTime::NEVER)).await?;
-                read_results(body, Layout::Lines, |position, line| add(details, &mut usage, position, line))
-                    .await?;
+                let add_line = |position, line| add(details, (&mut usage, &mut unknown), position, line);
+                read_results(body, Layout::Lines, add_line).await?;
             }
             // A background response is its own result.
-            JobResults::Inline(_) => add(details, &mut usage, 0, Some(object))?,
+            JobResults::Inline(_) => add(details, (&mut usage, &mut unknown), 0, Some(object))?,
         }
         if end.n_succeeded.is_some_and(|count| usage.n_requests() < count) {
             return Err(PollError::Incomplete);
         }
+        self.node.metrics.unknown_usage.record(&self.config.spec, &unknown, &*self.node.clock);
         Ok(Polled::Ended(Box::new(usage), end))
     }
 
@@ -156,7 +160,7 @@ impl Account {
 
 fn add(
     details: &JobDetails,
-    total: &mut JobUsage<'_>,
+    (total, unknown): (&mut JobUsage<'_>, &mut UnknownCounters),
     position: usize,
     outline: Option<Bytes>,
 ) -> Result<(), UnreadableResults> {
@@ -168,7 +172,7 @@ fn add(
     let result = details.api.read_result(&entry).ok_or(UnreadableResults)?;
     if let Some(response) = result.response {
         let id = if details.api == JobApi::GeminiBatch { Some(position.to_string()) } else { result.id };
-        let usage = ResultUsage::read(details, entry.slice(response));
+        let usage = ResultUsage::read(details, entry.slice(response), unknown);
         total.add_request(id.as_deref(), |group, model| price(details, (group, model), usage));
     }
     Ok(())

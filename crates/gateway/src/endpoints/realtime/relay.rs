@@ -96,6 +96,9 @@ async fn forward_event(
         TurnEvent::Begun => check_requested(session)?,
         TurnEvent::Ended(_) | TurnEvent::Failed(_) | TurnEvent::NotBegun => {
             _delivering = Some(session.ending.token());
+            let (node, unknown) =
+                (&session.services.node, session.conversation.lock().take_unknown_counters());
+            node.metrics.unknown_usage.record(&session.terms().target.config.spec, &unknown, &*node.clock);
             session.settle(news).await;
         }
     }

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 use quorate_catalog::WhenClientLeaves;
-use quorate_dialect::chat::check_response;
+use quorate_dialect::internal::{UnknownCounters, check_response_noting};
 use quorate_domain::Span;
 use quorate_upstream::AttemptError;
 use quorate_wallet::Cost;
@@ -68,7 +68,9 @@ pub(super) async fn settle_later(
         };
         exchange.end_attempt(None, Some(attempt_error(&timeout).classify().2.as_str()));
         let charged = if let Some((status, mut body)) = body {
-            let (summary, _) = check_response(&mut body, exchange.api, operation);
+            let mut unknown = UnknownCounters::NONE;
+            let (summary, _) = check_response_noting(&mut body, exchange.api, operation, &mut unknown);
+            services.node.metrics.unknown_usage.record(&target.config.spec, &unknown, &*services.node.clock);
             let did_work = match status.as_u16() {
                 400.. => is_proxy_timeout(status),
                 _ => summary.error.is_none() || summary.is_broken_off,

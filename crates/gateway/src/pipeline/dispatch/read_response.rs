@@ -14,7 +14,8 @@ use crate::telemetry::Phase;
 use futures_util::future::{BoxFuture, OptionFuture};
 use http::HeaderValue;
 use http::header::CONTENT_TYPE;
-use quorate_dialect::chat::{Generation, check_response, error_event_to_body};
+use quorate_dialect::chat::{Generation, error_event_to_body};
+use quorate_dialect::internal::{UnknownCounters, check_response_noting};
 use quorate_routing::Cause;
 use quorate_upstream::{AttemptError, ResponseKind, UpstreamResponse};
 use tokio::sync::oneshot;
@@ -143,8 +144,10 @@ async fn read_buffered(
         }
     };
     state.exchange.skip_wait();
+    let (operation, mut unknown) = (state.request.inference.operation(), UnknownCounters::NONE);
     let (summary, is_readable) =
-        check_response(&mut body, state.exchange.api, state.request.inference.operation());
+        check_response_noting(&mut body, state.exchange.api, operation, &mut unknown);
+    services.node.metrics.unknown_usage.record(&target.config.spec, &unknown, &*services.node.clock);
     let did_work = summary.error.is_none() || summary.is_broken_off;
     let without_usage = if did_work { WithoutUsage::Assumed } else { WithoutUsage::Nothing };
     reserved.note_response_id(|| summary.id.clone());

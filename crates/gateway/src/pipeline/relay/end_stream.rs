@@ -266,6 +266,8 @@ async fn settle(
         exchange.note_generation(|| stream.reader.generation());
     }
     stream.attempt.reserved.note_response_id(|| stream.reader.chunk_head().map(|head| head.id));
+    let (node, provider) = (services.node, &stream.attempt.target.config.spec);
+    node.metrics.unknown_usage.record(provider, stream.reader.unknown_counters(), &*node.clock);
     let EventStream { body, attempt, .. } = *stream;
     if is_truncated {
         // Close the provider's connection before its permit is released (I11).

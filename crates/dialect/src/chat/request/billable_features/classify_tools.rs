@@ -56,6 +56,9 @@ impl Scan<'_> {
                 }
                 Kind::Hosted(hosted) => {
                     self.found.has_preview_search |= without_version(&name) == "web_search_preview";
+                    // The bound of the clock's results leaves no room for its description.
+                    let is_clock = hosted == HostedTool::Clock;
+                    self.found.builtin_tools = self.found.builtin_tools.saturating_add(is_clock.into());
                     self.hosted(hosted, tool, named());
                 }
                 Kind::Unbounded if types.len() == 1 => {
@@ -123,6 +126,16 @@ impl Scan<'_> {
     }
 }
 
+/// Returns the tools that the `tools` of a `configuration_update` add or put in place of the others.
+pub(crate) fn updated_tools(changes: Node<'_>) -> impl Iterator<Item = Node<'_>> {
+    let entries = changes.fields().filter(|(change, _)| change != "remove").flat_map(|(_, it)| it.items());
+    entries.flat_map(|entry| {
+        let mut wrapped = entry.all("definition").chain(entry.all("reference")).peekable();
+        let is_bare = wrapped.peek().is_none() || entry.all("type").next().is_some();
+        wrapped.chain(is_bare.then_some(entry))
+    })
+}
+
 /// Reads a call limit. One that is duplicated or not a whole number counts as missing, and is replaced.
 pub(crate) fn stated_calls(object: Node<'_>, field: &str) -> Option<u32> {
     u32::try_from(object.get(field)?.count()?).ok()
@@ -161,6 +174,8 @@ fn responses_kind(kind: &str, tool: Node<'_>) -> Kind {
         "web_search" | "web_search_preview" => Kind::Hosted(HostedTool::WebSearch),
         "file_search" => Kind::Hosted(HostedTool::FileSearch),
         "mcp" => Kind::Hosted(HostedTool::Mcp),
+        "clock" => Kind::Hosted(HostedTool::Clock),
+        "programmatic_tool_calling" => Kind::Hosted(HostedTool::Program),
         // Containers are billed by time, and generated images at another model's prices.
         _ => Kind::Unbounded,
     }

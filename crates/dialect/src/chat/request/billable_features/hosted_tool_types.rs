@@ -13,6 +13,10 @@ pub(crate) enum HostedTool {
     ToolSearch,
     /// Calls a remote MCP server.
     Mcp,
+    /// Tells the time.
+    Clock,
+    /// Runs a program that calls the request's other tools.
+    Program,
 }
 
 /// The limit on the calls of a hosted tool.

@@ -1,5 +1,6 @@
 //! Classifies the content of a conversation: text, images, audio, files, or content of unknown size.
 
+use super::classify_tools::updated_tools;
 use super::scan_state::Scan;
 use crate::api_and_operation_enums::client_api::ClientApi;
 use crate::chat::request::image_url_media_type::is_image_url;
@@ -14,7 +15,8 @@ use crate::wire::json_scan::borrowed_value::Node;
 const TEXT_TYPES: &[&str] = &[
     "apply_patch_call",
     "apply_patch_call_output",
-    "compaction",
+    "clock_call",
+    "clock_call_output",
     "compaction_summary",
     "computer_call",
     "custom_tool_call",
@@ -106,7 +108,8 @@ impl Scan<'_> {
             "additional_tools" | "tool_search_output" => self.contents_of(part),
             "image" | "image_url" | "input_image" | "computer_screenshot" => {
                 // Some providers fetch any URL and bill the content by its actual type.
-                let is_image = part.all("image_url").all(|url| is_image_url(url.raw()));
+                let in_source = part.all("source").flat_map(|source| source.all("url"));
+                let is_image = part.all("image_url").chain(in_source).all(|url| is_image_url(url.raw()));
                 self.media(if is_image { Media::Image } else { Media::File }, part);
             }
             "input_audio" => self.media(Media::Audio, part),
@@ -121,6 +124,8 @@ impl Scan<'_> {
                 let definitions = part.all("tool").flat_map(|tool| tool.all("definition"));
                 definitions.for_each(|definition| self.tools(definition, "messages.content.tool"));
             }
+            // Anthropic's summary restores the tools that the dropped turns had added.
+            "compaction" => part.all("tool_changes").for_each(|changes| self.parts(changes)),
             "configuration_update" => self.configuration_update(part),
             "compaction_trigger" => self.found.has_hidden_pass = true,
             _ => self.found.has_opaque_content = true,
@@ -131,10 +136,7 @@ impl Scan<'_> {
     fn configuration_update(&mut self, update: Node<'_>) {
         self.found.has_opaque_content = true;
         update.all("reasoning").for_each(|settings| self.reasoning(settings, "input.reasoning"));
-        for (_, tools) in update.all("tools").flat_map(Node::fields).filter(|(change, _)| change != "remove")
-        {
-            self.tools(tools, "input.tools");
-        }
+        update.all("tools").flat_map(updated_tools).for_each(|tool| self.tools(tool, "input.tools"));
     }
 
     fn document(&mut self, document: Node<'_>) {

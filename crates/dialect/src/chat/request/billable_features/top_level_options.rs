@@ -34,18 +34,19 @@ const CHAT_FIELDS: &str = "audio best_of echo frequency_penalty function_call fu
     reasoning_effort response_format safety_identifier seed service_tier stop store stream stream_options \
     suffix temperature tool_choice tools top_logprobs top_p user verbosity web_search_options";
 
-const RESPONSES_FIELDS: &str = "background client_metadata context_management conversation include input \
-    instructions max_output_tokens max_tool_calls metadata model moderation parallel_tool_calls \
-    previous_response_id prompt prompt_cache_key prompt_cache_options prompt_cache_retention reasoning \
-    safety_identifier service_tier store stream stream_options temperature text tool_choice tools \
-    top_logprobs top_p truncation user";
+const RESPONSES_FIELDS: &str = "access_programs background background_options client_metadata \
+    context_management conversation image include input instructions max_output_tokens max_tool_calls metadata \
+    model moderation multi_agent parallel_tool_calls previous_response_id prompt prompt_cache_key \
+    prompt_cache_options prompt_cache_retention reasoning safety_identifier service_tier storage_routing store \
+    stream stream_options temperature text tool_choice tools top_logprobs top_p truncation user";
 
-const MESSAGES_FIELDS: &str = "cache_control compaction container context_management diagnostics fallbacks \
-    inference_geo max_tokens mcp_servers messages metadata model output_config service_tier speed \
-    stop_sequences stream system temperature thinking thread tool_choice tools top_k top_p";
+const MESSAGES_FIELDS: &str = "billing_policy cache_control compaction container context_management diagnostics \
+    fallback_credit_token fallbacks inference_geo max_tokens mcp_servers messages metadata model output_config \
+    resumption server_timeout_minutes service_tier speed stop_sequences stream system temperature thinking \
+    thread tool_choice tools top_k top_p";
 
-const GEMINI_FIELDS: &str = "cachedContent contents generationConfig labels model modelArmorConfig \
-    safetySettings serviceTier store systemInstruction toolConfig tools";
+const GEMINI_FIELDS: &str = "cacheControl cachedContent contents continuationToken generationConfig labels model \
+    modelArmorConfig outputConfig safetySettings serviceTier store systemInstruction toolConfig tools";
 
 /// Checks whether a top-level field is part of a client API as this release knows it.
 pub(super) fn is_documented(api: ClientApi, name: &str) -> bool {
@@ -100,7 +101,7 @@ impl Scan<'_> {
     fn responses_field(&mut self, name: &str, value: Node<'_>) {
         match name {
             "instructions" if value.is_list() => self.messages(value),
-            "conversation" => self.found.has_opaque_content = true,
+            "conversation" => self.stored_content(),
             // A stored prompt can bring hosted tools along.
             "prompt" => self.no_bound(Unbounded::StoredPrompt, name),
             "reasoning" => self.reasoning(value, name),
