@@ -185,6 +185,10 @@ tests/js/node_modules/ready: tests/js/package-lock.json | .node/ready
 .conda-litellm/ready: tests/setup/conda.txt
 	@$(make_conda)
 
+# The published price files, for tests/vendors.
+.venv-prices/ready: crates/prices/sources.txt | setup
+	@$(call make_venv,--no-deps --no-compile)
+
 # The Python frameworks of tests/frameworks.
 .venv-frameworks/ready: tests/frameworks/requirements.txt | setup
 	@$(call make_venv,--no-deps)
@@ -284,7 +288,7 @@ campaign-simulation campaign-end-to-end campaign-jepsen:
 .PHONY: campaign-tools
 campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready .venv-exporters/ready .conda-exporters/ready \
   .model-embedder/ready .venv-presidio/ready .conda-presidio/ready .venv-litellm/ready .conda-litellm/ready .venv-phoenix/ready \
-  .venv-frameworks/ready .released-level-3/ready
+  .venv-frameworks/ready .venv-prices/ready .released-level-3/ready
 	@$(INSTALL) haproxy prometheus strace systemd
 
 .PHONY: campaign-parallel

@@ -78,6 +78,7 @@ export interface components {
         };
         AllowedModelsInput: components["schemas"]["AllKeyword"] | components["schemas"]["RouteName"][];
         AmountInput: number | string;
+        AmountUnit: "dollars" | "cents";
         Applied: {
             changes: components["schemas"]["AppliedChange"][];
             drift: components["schemas"]["Drift"][];
@@ -102,6 +103,10 @@ export interface components {
             mcp_servers?: components["schemas"]["McpServerSpec"][];
             models: components["schemas"]["ModelSpec"][];
             organisations: components["schemas"]["OrganisationSpec"][];
+            price_source?: {
+                interval_ms?: number | null;
+                urls: string[];
+            } | null;
             prompts?: components["schemas"]["PromptDraft"][];
             providers: components["schemas"]["ProviderInput"][];
             receivers?: components["schemas"]["ReceiverSpec"][];
@@ -225,8 +230,12 @@ export interface components {
             items: components["schemas"]["BillReport"][];
         };
         BillCheckRequest: {
+            amounts_in?: components["schemas"]["AmountUnit"] | null;
             bill: string | null;
+            date_order?: components["schemas"]["DateOrder"] | null;
+            decimal_mark?: components["schemas"]["DecimalMark"] | null;
             exported_at: string | null;
+            files?: components["schemas"]["BillFile"][];
             from: string | null;
             lines: components["schemas"]["BillLine"][] | null;
             projects: string[];
@@ -234,6 +243,10 @@ export interface components {
             to: string | null;
             tolerance_percent: string | null;
             tolerance_usd: string | null;
+        };
+        BillFile: {
+            content: string;
+            name: string;
         };
         BillItem: {
             item: string;
@@ -432,6 +445,14 @@ export interface components {
             failures_max: number;
             pause_ms: components["schemas"]["Span"];
         };
+        CostComparison: {
+            cost_usd: string;
+            days: number;
+            input_tokens: number;
+            new_cost_usd: string | null;
+            output_tokens: number;
+            requests: number;
+        };
         CurvePoint: {
             best_share: number;
             cost: number;
@@ -439,6 +460,8 @@ export interface components {
             quality_high: number;
             quality_low: number;
         };
+        DateOrder: "dmy" | "mdy";
+        DecimalMark: "point" | "comma";
         Deliveries: {
             deliveries: components["schemas"]["TestDelivery"][];
         };
@@ -581,7 +604,7 @@ export interface components {
             accept_refusals: boolean;
             from: number;
             services: {
-                [key: string]: components["schemas"]["ServiceOptions"];
+                [key: string]: components["schemas"]["ObjectOptions"];
             };
         };
         Forecast: {
@@ -1112,6 +1135,7 @@ export interface components {
             reason: string;
         };
         Model: {
+            base_model?: string | null;
             catalogue?: {
                 [key: string]: unknown;
             };
@@ -1157,6 +1181,7 @@ export interface components {
             next_cursor?: string | null;
         };
         ModelSpec: {
+            base_model?: string | null;
             context_tokens?: components["schemas"]["Tokens"] | null;
             cooldown?: components["schemas"]["CooldownPolicy"] | null;
             media_tokens_max: components["schemas"]["MediaTokensMax"];
@@ -1263,6 +1288,13 @@ export interface components {
             next_cursor?: string | null;
         };
         OAuthGrantType: "client_credentials" | "token_exchange" | "authorization_code";
+        ObjectOptions: {
+            base_model?: components["schemas"]["Text"] | null;
+            proxy?: string | null;
+            region?: components["schemas"]["Name"] | null;
+            smtp_oauth?: components["schemas"]["SmtpOauth"] | null;
+            zero_retention?: boolean | null;
+        };
         Offboarding: {
             cancelled_jobs: string[];
             deactivated_users: string[];
@@ -1287,6 +1319,7 @@ export interface components {
         OpenAiApi: "chat" | "responses" | "responses_for_tools" | "responses_for_tools_with_effort";
         Options: {
             bounds?: components["schemas"]["BoundOptions"];
+            price_source?: components["schemas"]["PriceSource"] | null;
             without_quorum?: components["schemas"]["WithoutQuorum"] | null;
         };
         Organisation: {
@@ -1351,6 +1384,11 @@ export interface components {
             unit_price?: components["schemas"]["UnitPrice"] | null;
             units?: string | null;
         };
+        PendingPrice: {
+            changes: components["schemas"]["PriceChange"][];
+            entry: string;
+            models: string[];
+        };
         Plan: {
             changes_anything: boolean;
             checks: components["schemas"]["PlanCheck"][];
@@ -1398,12 +1436,33 @@ export interface components {
             requests: number;
             total_tokens: number;
         };
+        PriceApprovalRequest: {
+            all: boolean;
+            dry_run: boolean;
+            entries: string[];
+            version: number | null;
+        };
+        PriceChange: {
+            field: string;
+            new: unknown;
+            old: unknown;
+        };
         PriceDifference: {
             field: string;
             model: string;
             new: unknown;
             old: unknown;
             upstream_model: string;
+        };
+        PriceLoad: {
+            at: string;
+            entries: number;
+            revision: number;
+            source: string;
+        };
+        PriceRollbackRequest: {
+            dry_run: boolean;
+            version: number | null;
         };
         Prices: {
             audio_input: string | null;
@@ -1428,16 +1487,44 @@ export interface components {
             regions: components["schemas"]["RegionPrices"];
             service_tiers: components["schemas"]["ServiceTierPrices"];
         };
+        PriceSource: {
+            interval_ms?: components["schemas"]["Span"] | null;
+            urls: string[];
+        };
+        PriceStatus: {
+            age_days: number;
+            builtin_date: string;
+            entries: number;
+            is_in_use: boolean;
+            is_overdue: boolean;
+            loads: components["schemas"]["PriceLoad"][];
+            outdated_models: string[];
+            pending: components["schemas"]["PendingPrice"][];
+            pending_count: number;
+            refreshed_at: string | null;
+            source_interval_ms: number | null;
+            source_urls: string[];
+            version: number;
+        };
         PriceUpdate: {
             differences: components["schemas"]["PriceDifference"][];
+            entries_added: number;
+            entries_changed: number;
+            entries_waiting: number;
             incomplete: string[];
+            is_stored: boolean | null;
             models: number;
+            names_omitted: number;
             revision: number | null;
             unpriced: string[];
+            version: number;
+            waiting: components["schemas"]["PriceDifference"][];
         };
         PriceUpdateRequest: {
             dry_run: boolean;
             file: string | null;
+            from_source: boolean;
+            version: number | null;
         };
         Prompt: {
             created_at: string;
@@ -1495,7 +1582,7 @@ export interface components {
         Provider: {
             auth: components["schemas"]["Auth"] | null;
             background_share: components["schemas"]["Fraction"] | null;
-            base_url: components["schemas"]["BaseUrl"] | null;
+            base_url?: components["schemas"]["BaseUrl"] | null;
             created_at: string;
             credential: string | string[] | null;
             dialect: components["schemas"]["Dialect"] | null;
@@ -1509,6 +1596,7 @@ export interface components {
             name: components["schemas"]["Name"];
             passthrough: components["schemas"]["PassthroughPath"][];
             price_factor: components["schemas"]["Multiplier"] | null;
+            proxy?: string | null;
             retry: components["schemas"]["RetryRules"];
             revision: number;
             timeouts: components["schemas"]["Timeouts"];
@@ -1520,7 +1608,7 @@ export interface components {
         ProviderInput: {
             auth: components["schemas"]["Auth"] | null;
             background_share: components["schemas"]["Fraction"] | null;
-            base_url: components["schemas"]["BaseUrl"] | null;
+            base_url?: components["schemas"]["BaseUrl"] | null;
             credential: string | string[] | null;
             dialect: components["schemas"]["Dialect"] | null;
             forward_credential: boolean;
@@ -1533,6 +1621,7 @@ export interface components {
             name: components["schemas"]["Name"];
             passthrough: components["schemas"]["PassthroughPath"][];
             price_factor: components["schemas"]["Multiplier"] | null;
+            proxy?: string | null;
             retry: components["schemas"]["RetryRules"];
             timeouts: components["schemas"]["Timeouts"];
             tls: components["schemas"]["ProviderTls"] | null;
@@ -1574,10 +1663,17 @@ export interface components {
             created_at: string;
             kind: components["schemas"]["ReceiverKind"];
             name: components["schemas"]["Name"];
-            only?: ("budget_threshold" | "budget_forecast" | "spend_anomaly" | "bill_difference" | "bill_check_failed" | "provider_outage" | "credentials_rejected" | "mcp_tool_changed" | "route_retreated" | "samples_failing" | "node_unreachable" | "disk_filling" | "replicas_differ" | "invariant_broken" | "no_quorum" | "test" | "answers_cut")[];
+            only?: ("budget_threshold" | "budget_forecast" | "spend_anomaly" | "bill_difference" | "bill_check_failed" | "provider_outage" | "credentials_rejected" | "mcp_tool_changed" | "route_retreated" | "samples_failing" | "node_unreachable" | "disk_filling" | "replicas_differ" | "invariant_broken" | "no_quorum" | "test" | "answers_cut" | "model_retiring" | "model_unknown" | "price_fall" | "price_source_failed" | "unknown_usage")[];
             revision: number;
             secret?: string | null;
             smtp?: components["schemas"]["Smtp"] | null;
+            smtp_oauth?: ("google" | {
+                entra: {
+                    client_id: string | null;
+                    scope: string | null;
+                    tenant: string | null;
+                };
+            }) | null;
             team?: components["schemas"]["Name"] | null;
             to?: components["schemas"]["Text"][];
             updated_at: string;
@@ -1592,9 +1688,16 @@ export interface components {
         ReceiverSpec: {
             kind: components["schemas"]["ReceiverKind"];
             name: components["schemas"]["Name"];
-            only?: ("budget_threshold" | "budget_forecast" | "spend_anomaly" | "bill_difference" | "bill_check_failed" | "provider_outage" | "credentials_rejected" | "mcp_tool_changed" | "route_retreated" | "samples_failing" | "node_unreachable" | "disk_filling" | "replicas_differ" | "invariant_broken" | "no_quorum" | "test" | "answers_cut")[];
+            only?: ("budget_threshold" | "budget_forecast" | "spend_anomaly" | "bill_difference" | "bill_check_failed" | "provider_outage" | "credentials_rejected" | "mcp_tool_changed" | "route_retreated" | "samples_failing" | "node_unreachable" | "disk_filling" | "replicas_differ" | "invariant_broken" | "no_quorum" | "test" | "answers_cut" | "model_retiring" | "model_unknown" | "price_fall" | "price_source_failed" | "unknown_usage")[];
             secret?: string | null;
             smtp?: components["schemas"]["Smtp"] | null;
+            smtp_oauth?: ("google" | {
+                entra: {
+                    client_id: string | null;
+                    scope: string | null;
+                    tenant: string | null;
+                };
+            }) | null;
             team?: components["schemas"]["Name"] | null;
             to?: components["schemas"]["Text"][];
             url?: string | null;
@@ -1800,6 +1903,20 @@ export interface components {
             node: number;
             session: number;
         };
+        Replacement: {
+            audit_entry?: number | null;
+            changes: components["schemas"]["AppliedChange"][];
+            new: string;
+            old: string;
+            routes: string[];
+            traffic?: components["schemas"]["CostComparison"] | null;
+            warnings: string[];
+        };
+        ReplaceRequest: {
+            dry_run: boolean;
+            new: string;
+            old: string;
+        };
         RequestRules: {
             api?: components["schemas"]["OpenAiApi"] | null;
             betas?: string[] | null;
@@ -1912,6 +2029,7 @@ export interface components {
                 "/openapi.json": unknown;
                 "/organisations": components["schemas"]["OrganisationList"];
                 "/organisations/{name}": components["schemas"]["Organisation"];
+                "/prices": components["schemas"]["PriceStatus"];
                 "/prompts": components["schemas"]["PromptList"];
                 "/prompts/{name}": components["schemas"]["Prompt"];
                 "/prompts/{name}/diff/{from}/{to}": components["schemas"]["PromptDiff"];
@@ -1922,6 +2040,7 @@ export interface components {
                 "/receivers/{name}": components["schemas"]["Receiver"];
                 "/requests": components["schemas"]["RecordList"];
                 "/requests/{request_id}": components["schemas"]["RecordDetails"];
+                "/retirements": components["schemas"]["RetirementList"];
                 "/routes": components["schemas"]["RouteList"];
                 "/routes/{name}": components["schemas"]["Route"];
                 "/secrets": components["schemas"]["Encryption"];
@@ -1977,6 +2096,8 @@ export interface components {
                 "/offboard": components["schemas"]["Offboarding"];
                 "/organisations": components["schemas"]["Organisation"];
                 "/playground": components["schemas"]["PlaygroundResult"];
+                "/prices/approve": components["schemas"]["PriceUpdate"];
+                "/prices/rollback": components["schemas"]["PriceUpdate"];
                 "/prices/update": components["schemas"]["PriceUpdate"];
                 "/prompts": components["schemas"]["Prompt"];
                 "/prompts/{name}/labels/{label}/rollback": components["schemas"]["Prompt"];
@@ -1984,6 +2105,7 @@ export interface components {
                 "/providers": components["schemas"]["Provider"];
                 "/receivers": components["schemas"]["Receiver"];
                 "/receivers/{name}/test": components["schemas"]["Deliveries"];
+                "/replace-model": components["schemas"]["Replacement"];
                 "/routes": components["schemas"]["Route"];
                 "/secrets/encrypt": components["schemas"]["Encryption"];
                 "/sessions/{id}/expire": unknown;
@@ -2013,6 +2135,19 @@ export interface components {
                 "/teams/{name}": components["schemas"]["Team"];
                 "/users/{name}": components["schemas"]["User"];
             };
+        };
+        Retirement: {
+            command: string;
+            is_unknown: boolean;
+            message: string;
+            model: string;
+            retires: string | null;
+            routes: string[];
+            successor: string | null;
+        };
+        RetirementList: {
+            items: components["schemas"]["Retirement"][];
+            next_cursor?: string | null;
         };
         RetryRules: {
             again: number[];
@@ -2094,10 +2229,6 @@ export interface components {
             similarity_min: components["schemas"]["Fraction"];
             threshold?: components["schemas"]["Fraction"] | null;
         };
-        ServiceOptions: {
-            region?: components["schemas"]["Name"] | null;
-            zero_retention?: boolean | null;
-        };
         ServiceTierPrice: string | {
             cached_times?: string;
             times?: string;
@@ -2120,6 +2251,9 @@ export interface components {
             port?: number | null;
             security: components["schemas"]["SmtpSecurity"];
             username?: components["schemas"]["Text"] | null;
+        };
+        SmtpOauth: "google" | {
+            entra: components["schemas"]["EntraAuth"];
         };
         SmtpSecurity: "starttls" | "tls" | "none";
         SoftBudget: {

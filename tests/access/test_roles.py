@@ -162,6 +162,7 @@ def cluster_steps(admin, mcp_server):
     yield ADMIN, "POST", f"/learned-routes/{cheap}/train", {"examples": examples}
     yield ADMIN, "POST", f"/learned-routes/{cheap}/rollback", {"version": 1}
     yield CLUSTER, "GET", f"/learned-routes/{cheap}", None
+    yield ADMIN, "POST", "/replace-model", {"old": cheap, "new": "chat-0", "dry_run": True}
     server = f"/mcp-servers/{name}"
     admin.get(f"{server}/tools")
     mcp_server.add_tool("echo", description=name)
@@ -180,7 +181,12 @@ def cluster_steps(admin, mcp_server):
     yield ADMIN, "POST", "/provider-test", admin.get("/providers/chat-0")
     yield CLUSTER, "GET", "/vendors/anthropic/models", None
     yield READERS, "GET", "/invitations", None
-    yield ADMIN, "POST", "/prices/update", {"dry_run": True}
+    yield CLUSTER, "GET", "/prices", None
+    entry = {"vendor": "openai", "name": name, "price": {"input": "1", "output": "2"}, "context_tokens": 9}
+    yield ADMIN, "POST", "/prices/update", {"file": json.dumps({"models": [entry]})}
+    yield ADMIN, "POST", "/prices/rollback", {"dry_run": True}
+    yield ADMIN, "POST", "/prices/approve", {"all": True, "dry_run": True}
+    yield CLUSTER, "GET", "/retirements", None
     yield CLUSTER, "GET", "/bills", None
     line = {"day": "2026-01-05", "item": "m", "usd": "1.5", "tokens": {"total": 7}}
     yield CLUSTER, "POST", "/bills/check", {"providers": ["chat-0"], "lines": [line]}

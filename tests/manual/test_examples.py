@@ -187,7 +187,7 @@ def test_responses_are_cached_screened_and_prompted(reader):
 
 
 @with_nodes
-@runs("docs/alerts.md", 3)
+@runs("docs/alerts.md", 4)
 def test_all_receivers_get_a_test_alert_and_a_team_gets_a_soft_budget(reader):
     reader.start_node("").call("POST", "/teams", {"name": "search"})
     receiver = ScriptedProvider(lambda _: (200, {}))
@@ -203,6 +203,8 @@ def test_all_receivers_get_a_test_alert_and_a_team_gets_a_soft_budget(reader):
         receiver.stop()
 
     assert re.search(r"team:search +usd +month +Europe/Berlin +\$400\.00 ", reader.run("quorate soft-budget set"))
+    reader.sh("export AZURE_CLIENT_SECRET=a")
+    reader.validate(reader.take("smtp_oauth"))
 
 
 @with_nodes
@@ -356,6 +358,22 @@ def test_clients_connect_and_agents_get_the_settings_that_their_tests_use(reader
 
 
 @with_nodes
+@runs("docs/subscriptions.md", 4)
+def test_a_subscription_has_a_route_that_needs_the_callers_login(reader):
+    """tests/agents runs the same examples with the real agents."""
+    reader.start_provider()
+    admin = reader.start_node()
+    reader.run("provider create claude-plan")
+    # The reader gives every vendor the address of the fake provider.
+    reader.sh(re.sub(r" --base-url https:\S+", "", reader.take("provider create chatgpt-plan")))
+    key = admin.key()["secret"]
+    assert [chat(key, route["name"]).status_code for route in admin.items("/routes")] == [401, 401]
+    reader.sh(f"QUORATE_URL={CLIENT_URL} QUORATE_KEY={key}\n{reader.take('ANTHROPIC_BASE_URL')}")
+    assert reader.variable("ANTHROPIC_CUSTOM_HEADERS") == f"x-quorate-key: {key}"
+    assert tomllib.loads(reader.take("model_provider"))["model_providers"]["quorate"]["base_url"] == f"{CLIENT_URL}/v1"
+
+
+@with_nodes
 @runs("docs/learned-routing.md", 2)
 def test_a_new_learned_route_uses_its_dearest_target(reader):
     reader.start_provider()
@@ -368,7 +386,7 @@ def test_a_new_learned_route_uses_its_dearest_target(reader):
 
 
 @with_nodes
-@runs("docs/routing.md", 11)
+@runs("docs/routing.md", 12)
 def test_the_routes_of_the_routing_page_choose_their_targets(reader):
     reader.start_provider()
     admin = reader.start_node()
@@ -384,6 +402,7 @@ def test_the_routes_of_the_routing_page_choose_their_targets(reader):
     reader.run("route create canary")
     assert [target["weight"] for target in admin.get("/routes/canary")["targets"]] == [95, 5]
     reader.run("priority:1")
+    assert "would have cost" in reader.run("quorate model replace")
     reader.run("--force-parameter")
     assert target("reserve", logprobs=True) != "openai/gpt-6-luna"
     reader.run("--health-check")
@@ -416,16 +435,19 @@ def test_the_routes_of_the_routing_page_choose_their_targets(reader):
 
 
 @with_nodes
-@runs("docs/models.md", 6)
+@runs("docs/models.md", 7)
 def test_models_are_named_in_three_ways_and_prices_are_updated(reader):
     reader.start_provider()
-    admin = reader.start_node("\n".join(map(reader.take, ("providers = [", "[[models]]"))))
+    admin = reader.start_node("\n".join(map(reader.take, ("providers = [", 'name = "opus"'))))
     # TOML cannot continue an inline list with `[[routes]]`, so the wildcard route is a file of its own.
     reader.sh(f"quorate apply {reader.save('prefix = true', 'wildcard.toml')}")
     key = admin.key()["secret"]
     for route in ("smart", "code", "fast", "claude/claude-opus-5-5"):
         assert chat(key, route).status_code == 200, route
     assert admin.get("/models/opus")["output_tokens_max"] == 32_000
+    admin.call("POST", "/providers", {"name": "east", "vendor": "azure", "base_url": "http://127.0.0.1:9/openai/v1"})
+    reader.sh(f"quorate apply {reader.save('base_model', 'deployment.toml')}")
+    assert admin.get("/models/east/prod")["catalogue"]["name"] == "gpt-6.1-sol"
     reader.run("quorate model show")
     update = reader.take("quorate prices update")
     (entry,) = tomllib.loads(reader.save("price_changes", "prices.toml").read_text())["models"]
@@ -435,6 +457,22 @@ def test_models_are_named_in_three_ways_and_prices_are_updated(reader):
     prices = [entry["price"], *(change["price"] for change in entry["price_changes"])]
     assert Decimal(model["price"]["output"]) in [Decimal(price["output"]) for price in prices]
     assert not model["price"].get("context_tiers")
+
+
+@with_nodes
+@runs("docs/prices.md", 3)
+def test_a_published_price_file_is_loaded_approved_and_rolled_back(reader):
+    reader.validate(reader.take("[price_source]"))
+    admin = reader.start_node("")
+    admin.call("POST", "/providers", {"name": "openai", "vendor": "openai", "base_url": "http://127.0.0.1:9/v1"})
+    admin.call("POST", "/routes", {"name": "code", "targets": ["openai/gpt-6.1-sol"]})
+    entry = {"litellm_provider": "openai", "mode": "chat", "input_cost_per_token": 1e-7, "output_cost_per_token": 5e-5}
+    (reader.home / "model_prices_and_context_window.json").write_text(json.dumps({"gpt-6.1-sol": entry}))
+    listed = admin.get("/models/openai/gpt-6.1-sol")["price"]["input"]
+    reader.run("quorate prices update")
+    assert "openai/gpt-6.1-sol" in reader.run("quorate prices approve")
+    price = admin.get("/models/openai/gpt-6.1-sol")["price"]
+    assert (price["input"], price["output"]) == (listed, "50")
 
 
 # The remaining examples name real vendors and cloud identities, so they are validated without a node.

@@ -297,7 +297,10 @@ def test_a_clients_mistake_neither_falls_back_nor_alerts(site):
     # Some vendors say the same of a chat model at their endpoint for embeddings.
     site.vendor.errors["sound"] = GONE
     sdk.embeddings.create(model="sound", input="hello")
-    assert not {"sound", "tools"} & set(site.unknown())
+    site.admin.route("embedder", site.model("embedder", GONE, price={"input": "1", "output": "0"}))
+    with pytest.raises(openai.NotFoundError, match="do not have access"):
+        sdk.moderations.create(model="embedder", input="hello")
+    assert not {"sound", "tools", "embedder"} & set(site.unknown())
 
 
 def test_a_name_under_a_wildcard_pauses_nothing_and_gets_another_model_only_if_it_is_real(site):

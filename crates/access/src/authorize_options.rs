@@ -16,8 +16,8 @@ impl Rights {
     /// # Errors
     /// The caller is no admin, and loosens an option or changes more than those of keys and tenants.
     pub fn check_extra_changes(&self, catalog: &Catalog, extra: &ExtraChanges) -> Result<(), Denied> {
-        let ExtraChanges { options, services, declarations, secret_ids } = extra;
-        if !(services.is_empty() && declarations.is_empty() && secret_ids.is_empty()) {
+        let ExtraChanges { options, services, declarations, secret_ids, prices } = extra;
+        if !(services.is_empty() && declarations.is_empty() && secret_ids.is_empty() && prices.is_none()) {
             self.require(Permission::Configure)?;
         }
         options.iter().try_for_each(|(subject, new)| self.check_options(catalog, subject, new))
@@ -29,7 +29,8 @@ impl Rights {
         }
         self.check_inside(*subject != Subject::Cluster)?;
         // Without `..`, so that a new option does not compile until it has a rule here.
-        let Options { bounds: BoundOptions { mode }, without_quorum } = new;
+        let Options { bounds: BoundOptions { mode }, without_quorum, price_source } = new;
+        self.check_inside(price_source.is_none())?;
         let old = catalog.options_of(subject);
         if *without_quorum != old.without_quorum {
             // An unset mode may inherit any other, now or later.

@@ -8,6 +8,7 @@ mod cascade_to_keys_and_budgets;
 mod learning_edits;
 mod mcp_edits;
 mod option_changes;
+mod price_edits;
 mod track_tenants_moved_between_orgs;
 
 pub use track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers};
@@ -15,7 +16,7 @@ pub use track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers};
 use crate::catalog::kinds::{Stored, UndoRecord};
 use crate::command::extra_changes::ExtraChanges;
 use crate::learning::LearningTable;
-use crate::options::{OptionTable, ServiceTable};
+use crate::options::{ObjectOptionTable, OptionTable};
 use crate::organisation_team_and_user_specs::check_markup;
 use crate::{
     AccessChange, ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec,
@@ -116,7 +117,7 @@ impl Catalog {
             mcp_edits: Vec::new(),
             learning: LearningTable::new(),
             options: OptionTable::new(),
-            services: ServiceTable::new(),
+            services: ObjectOptionTable::new(),
             placements,
         };
         match transaction.run(changes, extra) {
@@ -148,8 +149,8 @@ struct Transaction<'a> {
     learning: LearningTable,
     /// The new options, which also take effect in [`Self::commit`].
     options: OptionTable,
-    /// The same for guardrails and MCP servers.
-    services: ServiceTable,
+    /// The same for other objects.
+    services: ObjectOptionTable,
     placements: Placements,
 }
 
@@ -160,9 +161,10 @@ impl Transaction<'_> {
         self.revoke_dependent_keys()?;
         self.detach_revoked_keys();
         self.empty_unbounded_mcp_lists();
-        let ExtraChanges { options, services, declarations, secret_ids } = extra;
+        let ExtraChanges { options, services, declarations, secret_ids, prices } = extra;
         options.into_iter().try_for_each(|(subject, options)| self.put_options(subject, options))?;
-        services.into_iter().try_for_each(|(service, options)| self.put_service_options(service, options))?;
+        services.into_iter().try_for_each(|(service, options)| self.put_object_options(service, options))?;
+        prices.iter().try_for_each(|edit| self.prepare_prices(edit))?;
         self.check_encryption()?;
         self.undo_log.iter().try_for_each(|before| self.catalog.check_changed(before))?;
         secret_ids.iter().try_for_each(|(key, id)| self.check_secret_id(*id, *key))?;
@@ -172,6 +174,7 @@ impl Transaction<'_> {
         if !secret_ids.is_empty() {
             Arc::make_mut(&mut files.secret_ids).extend(secret_ids.into_iter().map(|(key, id)| (id, key)));
         }
+        prices.iter().for_each(|edit| self.write_prices(edit));
         Ok(())
     }
 
@@ -196,7 +199,7 @@ impl Transaction<'_> {
         self.commit_mcp_edits();
         self.commit_learning();
         self.commit_options();
-        self.commit_service_options();
+        self.commit_object_options();
         self.access.into_iter().for_each(|change| self.catalog.write_access(change, self.at));
         let content = &mut self.catalog.content;
         for target in self.purged {

@@ -16,14 +16,16 @@ pub(crate) mod kind_rules;
 pub(crate) mod kinds;
 mod learned_routes;
 pub(crate) mod litellm_key_lookup;
+mod loaded_prices;
 pub(crate) mod owner_tenants_and_limits;
 pub(crate) mod seal_provider_object_ids;
 mod service_options;
 
 use crate::learning::LearningTable;
-use crate::options::{OptionTable, ServiceTable};
+use crate::options::{ObjectOptionTable, OptionTable};
 use crate::tables::file_state::FileState;
 use crate::tables::keys_by_id_and_user::KeyTable;
+use crate::tables::price_table::PriceTable;
 use crate::versioned_object::Table;
 use crate::{
     AccessTables, ApiKey, ContentTables, Digest, Guardrail, McpServer, McpTables, Model, ModelSpec,
@@ -62,9 +64,11 @@ pub struct Catalog {
     #[serde(skip)]
     pub(crate) options: Arc<OptionTable>,
     #[serde(skip)]
-    pub(crate) services: ServiceTable,
+    pub(crate) services: ObjectOptionTable,
     #[serde(skip)]
     pub(crate) files: FileState,
+    #[serde(skip)]
+    pub(crate) prices: Arc<PriceTable>,
 }
 
 /// The identity and the secret that a cluster was created with.
@@ -82,7 +86,15 @@ impl Catalog {
     /// function, which needs no lock.
     pub fn deferred_copy(&self) -> impl FnOnce() -> Self + Send + Sync + use<> {
         let keys = self.keys.shared.clone();
-        let rest = Self {
+        let rest = self.without_keys();
+        move || Self { keys: keys.into(), ..rest }
+    }
+
+    /// Returns a copy that has no keys, and so is cheap to make. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_keys(&self) -> Self {
+        Self {
             keys: KeyTable::default(),
             revision: self.revision,
             foundation: self.foundation.clone(),
@@ -101,8 +113,8 @@ impl Catalog {
             options: Arc::clone(&self.options),
             services: self.services.clone(),
             files: self.files.clone(),
-        };
-        move || Self { keys: keys.into(), ..rest }
+            prices: Arc::clone(&self.prices),
+        }
     }
 
     /// Returns the cluster's identity, or `None` before the cluster is founded.

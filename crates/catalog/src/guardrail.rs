@@ -1,6 +1,6 @@
 //! Guardrails: the detectors that screen requests and responses, and their actions.
 
-use crate::options::ServiceOptions;
+use crate::options::ObjectOptions;
 use crate::options_as_fields::add_service_options_to_schema;
 use crate::{Fraction, Object, ObjectId, Text};
 use quorate_domain::{Name, Span};
@@ -219,7 +219,7 @@ impl GuardrailSpec {
     /// # Errors
     /// The kind is built in, and an option is set.
     #[doc(hidden)]
-    pub fn check_options(&self, options: &ServiceOptions) -> Result<(), String> {
+    pub fn check_options(&self, options: &ObjectOptions) -> Result<(), String> {
         if self.kind.is_external() || options.is_empty() {
             return Ok(());
         }

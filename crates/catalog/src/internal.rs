@@ -5,7 +5,15 @@ pub use crate::catalog::kinds::{Put, Spec};
 pub use crate::catalog::seal_provider_object_ids::item_id_in;
 pub use crate::cluster_level_constants::LEVEL_OPTIONS;
 pub use crate::command::extra_changes::ExtraChanges;
-pub use crate::options::{BoundOptions, OptionTable, Options, QuorumMode, ServiceOptions, ServiceTable};
-pub use crate::options_as_fields::{ListedOptions, OptionKind, add_options_to_schema, option_names};
+pub use crate::options::SmtpOauth;
+pub use crate::options::provider_proxy::{ProviderProxy, ProviderProxyError};
+pub use crate::options::{
+    BoundOptions, ObjectOptionTable, ObjectOptions, OptionTable, Options, PriceSource, QuorumMode,
+};
+pub use crate::options_as_fields::{
+    ListedOptions, OptionKind, add_cluster_options_to_schema, add_options_to_schema,
+    add_provider_options_to_schema, option_names,
+};
 pub use crate::receiver::alert_kinds;
 pub use crate::tables::file_state::{Declaration, FieldDigests, FileState};
+pub use crate::tables::price_table::{PriceEdit, PriceEntries, PriceLoad, PriceTable, RequiredValues};

@@ -100,7 +100,6 @@ pub use provider::{
     Dialect, Provider, ProviderSpec, ProviderTls, RetryRule, RetryRules, Timeouts, WhenClientLeaves,
 };
 pub use receiver::{Receiver, ReceiverKind, ReceiverSpec, Smtp, SmtpSecurity};
-pub use route::body_field_path::{FieldPath, FieldPathError};
 pub use route::cache_policy::{CachePolicy, CacheScope, SemanticPolicy};
 pub use route::learning_policy::LearningPolicy;
 pub use route::target_conditions::{Conditions, ConditionsError, RequestAttributes};
@@ -109,6 +108,7 @@ pub use tables::accounts_and_logins::{AccessTables, Account, Group, Login, Princ
 pub use tables::guardrails_prompts_purges::ContentTables;
 pub use tables::invitations::{Invitation, InvitationEnd};
 pub use tables::reused_name_tracking::{Link, OlderData, Person, TenancyTables};
+pub use validated_values::field_path::{FieldPath, FieldPathError};
 pub use validated_values::fraction::Fraction;
 pub use validated_values::header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
 pub use validated_values::short_text::{Text, TextError};

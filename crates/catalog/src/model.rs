@@ -3,6 +3,7 @@
 pub(crate) mod ability;
 pub(crate) mod price_list_entry;
 
+use crate::options_as_fields::add_model_options_to_schema;
 use crate::{Ability, Completion, Object, ObjectId, Parameters, Prices, Rejection, Text};
 use quorate_domain::{Name, PicoUsdPerToken, RequestRules, Span, Tokens};
 use schemars::JsonSchema;
@@ -20,7 +21,7 @@ const ANY: &str = "*";
 /// apply only where the catalogue and the vendor's rules give no value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
-#[schemars(rename = "ModelSpec")]
+#[schemars(rename = "ModelSpec", transform = add_model_options_to_schema)]
 pub struct ModelSpec {
     /// The name by which routes refer to the model, such as `openai/gpt-4o`. Clients use the names of routes
     /// instead.

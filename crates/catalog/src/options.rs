@@ -2,8 +2,10 @@
 //!
 //! People see them as fields of their object. The catalogue keeps them in a table beside the specs.
 
-use crate::provider::proxy::ProviderProxy;
+pub(crate) mod provider_proxy;
+
 use crate::{BaseUrl, EntraAuth, ObjectId, Text};
+use provider_proxy::ProviderProxy;
 use quorate_domain::{Name, Span, Subject};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

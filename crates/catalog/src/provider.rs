@@ -7,7 +7,6 @@ pub(crate) mod credential_pool;
 pub(crate) mod health_check_settings;
 pub(crate) mod media_host;
 pub(crate) mod passthrough_paths;
-pub(crate) mod proxy;
 
 use crate::{
     Auth, BaseUrl, Credential, CredentialPool, Fraction, HeaderName, HealthCheck, MediaHost, Multiplier,

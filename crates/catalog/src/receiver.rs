@@ -1,5 +1,7 @@
 //! An alert receiver: a webhook, a Slack channel or a list of email addresses.
 
+use crate::options::ObjectOptions;
+use crate::options_as_fields::add_receiver_options_to_schema;
 use crate::{Credential, Object, ObjectId, Text};
 use quorate_domain::{ALERT_KINDS, Name};
 use schemars::JsonSchema;
@@ -13,6 +15,7 @@ pub type Receiver = Object<ReceiverSpec>;
 /// A receiver is a destination of alerts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(transform = add_receiver_options_to_schema)]
 pub struct ReceiverSpec {
     /// A name without a slash, which is unique in the cluster.
     pub name: Name,
@@ -92,7 +95,8 @@ pub enum SmtpSecurity {
 }
 
 /// The kinds of alerts that the released [`ALERT_KINDS`] lacks.
-const LATER_ALERT_KINDS: &[&str] = &["answers_cut"];
+const LATER_ALERT_KINDS: &[&str] =
+    &["answers_cut", "model_retiring", "model_unknown", "price_fall", "price_source_failed", "unknown_usage"];
 
 /// Returns every kind of alert.
 #[must_use]
@@ -138,6 +142,22 @@ impl ReceiverSpec {
             return Err(format!("{field}: a team's receiver cannot use a reference; give the value"));
         }
         self.smtp.as_ref().map_or(Ok(()), Smtp::check).map_err(str::to_owned)
+    }
+
+    /// Checks that the receiver takes these options. The message begins with the field.
+    pub(crate) fn check_options(&self, options: &ObjectOptions) -> Result<(), &'static str> {
+        let has_login = self.smtp.as_ref().is_some_and(|smtp| smtp.username.is_some());
+        match options.smtp_oauth {
+            // The token request would use the node's own settings and files.
+            Some(_) if self.team.is_some() => Err(
+                "smtp_oauth: is only for the cluster's receivers; a team's receiver without smtp uses their \
+                 mail server",
+            ),
+            Some(_) if !has_login => {
+                Err("smtp_oauth: needs the mailbox in smtp.username, and the secret in smtp.password")
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Returns its secrets, each with the path of its field.

@@ -1,6 +1,5 @@
 //! Routes: the model names that clients use, and the models behind them.
 
-pub(crate) mod body_field_path;
 pub(crate) mod cache_policy;
 pub(crate) mod learning_policy;
 pub(crate) mod target_conditions;

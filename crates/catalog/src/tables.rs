@@ -6,4 +6,5 @@ pub(crate) mod file_state;
 pub(crate) mod guardrails_prompts_purges;
 pub(crate) mod invitations;
 pub(crate) mod keys_by_id_and_user;
+pub(crate) mod price_table;
 pub(crate) mod reused_name_tracking;

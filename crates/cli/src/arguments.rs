@@ -30,8 +30,8 @@ use crate::commands::list_and_verify_audit_log::AuditVerb;
 use crate::commands::login::LoginCommand;
 use crate::commands::manage_cluster_members::NodeVerb;
 use crate::commands::mcp_server::McpVerb;
-use crate::commands::model::ModelFields;
 use crate::commands::model_prices::PricesVerb;
+use crate::commands::model_replacement::ModelVerb;
 use crate::commands::offboard_tenant::Offboard;
 use crate::commands::org_team_user::{OrganisationFields, TeamFields, UserFields};
 use crate::commands::prompt_template::PromptVerb;
@@ -186,7 +186,7 @@ pub(crate) enum RemoteCommand {
     /// `model show` also lists the source of each price. Most options correspond to keys of the configuration
     /// file. See `docs/models.md`.
     #[command(subcommand)]
-    Model(Verb<ModelFields>),
+    Model(ModelVerb),
     /// Update prices and limits from the model catalogue.
     #[command(subcommand)]
     Prices(PricesVerb),

@@ -29,6 +29,7 @@ pub(crate) mod manage_cluster_members;
 pub(crate) mod mcp_server;
 pub(crate) mod model;
 pub(crate) mod model_prices;
+pub(crate) mod model_replacement;
 pub(crate) mod offboard_tenant;
 pub(crate) mod org_team_user;
 pub(crate) mod prompt_template;

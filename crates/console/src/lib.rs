@@ -24,12 +24,13 @@ const ASSETS: &[(&str, &str)] = assets! {
     "index.html" "style.css" "icon.svg"
     "api.js" "app.js" "change.js" "charts.js" "chat.js" "dom.js" "format.js" "location.js" "objects.js"
     "period.js" "picker.js" "snippets.js" "widgets.js"
-    "forms/controls.js" "forms/editor.js" "forms/errors.js" "forms/inputs.js" "forms/layouts.js"
+    "forms/base_model.js" "forms/controls.js" "forms/editor.js" "forms/errors.js" "forms/inputs.js" "forms/layouts.js"
     "forms/limit.js" "forms/managed.js" "forms/schema.js" "forms/slot.js" "forms/summary.js" "forms/tools.js"
     "pages/alerts.js" "pages/audit.js" "pages/bills.js" "pages/budget.js" "pages/budgets.js" "pages/cache.js"
     "pages/cluster.js" "pages/connect.js" "pages/guardrails.js" "pages/invitations.js" "pages/jobs.js"
     "pages/keys.js" "pages/learning.js" "pages/login.js" "pages/mcp.js" "pages/overview.js" "pages/playground.js"
-    "pages/prompts.js" "pages/requests.js" "pages/routing.js" "pages/spend.js" "pages/start.js"
+    "pages/prices.js" "pages/prompts.js"
+    "pages/replacement.js" "pages/requests.js" "pages/routing.js" "pages/spend.js" "pages/start.js"
     "pages/tenant.js" "pages/tenants.js"
 };
 

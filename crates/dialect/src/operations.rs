@@ -3,6 +3,7 @@
 
 mod billable_units;
 mod compaction;
+pub(crate) mod conversation_items;
 pub(crate) mod count_tokens;
 mod encrypted_reasoning_fingerprint;
 pub(crate) mod item_references;
@@ -10,6 +11,7 @@ mod multipart_request;
 pub(crate) mod non_chat_request;
 pub(crate) mod openai_embeddings_codec;
 pub mod realtime;
+pub(crate) mod responses_socket;
 mod split_embeddings;
 pub(crate) mod stored_id_rewrite;
 mod transcript_format;

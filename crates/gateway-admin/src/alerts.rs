@@ -9,6 +9,7 @@ mod report_findings;
 mod soft_budget_window;
 pub(crate) mod soft_budgets;
 pub(crate) mod spend_totals;
+mod unknown_usage;
 
 use crate::error::AdminError;
 use crate::state::Admin;

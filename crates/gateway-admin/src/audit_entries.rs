@@ -1,7 +1,7 @@
 //! Describes catalogue changes for the audit log, by the fields that they change. Pure.
 
 use quorate_audit::Change as Described;
-use quorate_catalog::internal::{ExtraChanges, Spec};
+use quorate_catalog::internal::{ExtraChanges, PriceEdit, Spec};
 use quorate_catalog::learning::LearningEdit;
 use quorate_catalog::{
     AccessChange, Catalog, Change, Expected, GuardrailSpec, KeySpec, McpEdit, McpServerSpec, ModelSpec,
@@ -15,6 +15,8 @@ use serde_json::{Map, Value, json};
 /// A larger value is replaced by a remark, so that one change cannot push the others out of the log.
 const VALUE_BYTES_MAX: usize = 8 << 10;
 const BULK_MIN: usize = 50;
+/// The start of the reason of the entries that replace a model.
+pub(crate) const REPLACEMENT_REASON_START: &str = "replacement of model ";
 
 /// The fields of an object, or `None` if it does not exist.
 pub(crate) type Fields = Option<Map<String, Value>>;
@@ -113,7 +115,23 @@ pub(crate) fn unpinned_change(change: &Change, extra: &ExtraChanges) -> Describe
 /// Describes all changes of a command that have an effect.
 pub(crate) fn catalog_changes(catalog: &Catalog, changes: &[Change], extra: &ExtraChanges) -> Vec<Described> {
     let of_objects = changes.iter().filter_map(|change| catalog_change(catalog, change, extra));
-    of_objects.chain(cluster_change(catalog, extra)).collect()
+    of_objects
+        .chain(cluster_change(catalog, extra))
+        .chain(extra.prices.as_ref().and_then(|edit| price_edit(&edit.after(&catalog.prices().staged))))
+        .collect()
+}
+
+/// Describes an edit of the model catalogue, unless it only stages entries or notes the time of a load.
+fn price_edit(edit: &PriceEdit) -> Option<Described> {
+    let details = json!({
+        "source": edit.source,
+        "entries_changed": edit.entries.len(),
+        "entries_waiting": edit.pending.values().flatten().count(),
+        "first_entries": Vec::from_iter(edit.entries.keys().take(BULK_MIN)),
+        "models": Vec::from_iter(edit.models.keys().take(BULK_MIN)),
+    });
+    (!edit.is_part && edit.entries.len() + edit.pending.len() > 0)
+        .then(|| action(&edit.action, "prices", &details))
 }
 
 /// Describes the change of the cluster's options, if there is one.

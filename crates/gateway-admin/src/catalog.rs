@@ -1,5 +1,6 @@
 //! The endpoints for the catalogue: providers, models, routes, tenants, keys, guardrails and prompts.
 
+pub(crate) mod cloud_address;
 pub(crate) mod cluster_options;
 pub(crate) mod crud;
 pub(crate) mod encryption;
@@ -12,6 +13,7 @@ mod list_filters;
 pub(crate) mod mcp_tools;
 pub(crate) mod older_clients;
 pub(crate) mod price_updates;
+pub(crate) mod prices;
 mod prompt_diff;
 pub(crate) mod prompts;
 pub(crate) mod purge_cache;

@@ -3,7 +3,8 @@
 //! Start with `routes`, which lists every route with its permission, and with [`Admin`] and its [`router`](Admin::router).
 //!
 //! Imports run from `routes` and `scim` to the handlers (`catalog`, `budgets`, `cluster`, `configuration`,
-//! `records`, `jobs`, `alerts`, `bills`, `logins`, `offboard`, `undo`), then to `raft_commit`, `auth`, `request` and `state`.
+//! `records`, `jobs`, `alerts`, `bills`, `logins`, `offboard`, `retirements`, `undo`),
+//! then to `raft_commit`, `auth`, `request` and `state`.
 
 mod alerts;
 mod allowed_models;
@@ -41,6 +42,7 @@ mod random;
 mod records;
 mod request;
 mod responses;
+mod retirements;
 mod router;
 mod routes;
 mod scim;

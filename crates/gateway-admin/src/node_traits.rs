@@ -6,5 +6,6 @@ pub(crate) mod call_results;
 pub(crate) mod cluster_setup;
 pub(crate) mod encryption;
 pub(crate) mod log_level;
+pub(crate) mod price_download;
 pub(crate) mod provider_test;
 pub(crate) mod proxy_state;

@@ -9,7 +9,7 @@ use crate::open_jobs::OpenJobs;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use quorate_access::Denied;
 use quorate_audit::Note;
-use quorate_catalog::internal::{ExtraChanges, QuorumMode};
+use quorate_catalog::internal::{ExtraChanges, PriceSource, QuorumMode};
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_catalog::{
     AccessChange, Apply, Catalog, Change, Command, OrganisationSpec, Outcome, Rejection, Role, TeamSpec,
@@ -222,6 +222,8 @@ impl Admin {
                 "without_quorum of {tenant}: only a key can be always_closed; write closed"
             )));
         }
+        let mut sources = extra.options.values().filter_map(|it| it.price_source.as_ref());
+        sources.try_for_each(PriceSource::check).map_err(AdminError::Body)?;
         let needs = self.replica()?.catalog().read().effective_changes(extra).level();
         self.require_level(needs)
     }

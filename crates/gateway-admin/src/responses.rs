@@ -25,7 +25,9 @@ mod catalog;
 mod cluster;
 mod common;
 mod nodes;
+mod prices;
 mod records;
+mod retirements;
 
 pub use access::*;
 pub use alerts::*;
@@ -34,7 +36,9 @@ pub use catalog::*;
 pub use cluster::*;
 pub use common::*;
 pub use nodes::*;
+pub use prices::*;
 pub use records::*;
+pub use retirements::*;
 
 use serde_json::Value;
 

@@ -12,10 +12,10 @@ use crate::budgets::{crud as budgets, expire_session, explain_balance, increase,
 use crate::catalog::key_json::Key;
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::mcp_tools;
+use crate::catalog::prices::{self, edits};
 use crate::catalog::resolve_provider_definition::ProviderInput;
 use crate::catalog::{
-    cluster_options, crud, encryption, key_crud as keys, price_updates, prompts, purge_cache, test_provider,
-    vendors,
+    cluster_options, crud, encryption, key_crud as keys, prompts, purge_cache, test_provider, vendors,
 };
 use crate::cluster::{
     autopilot_settings as autopilot, certificate_authority as authority, download_snapshot,
@@ -34,7 +34,7 @@ use crate::openapi::parameters::Parameters;
 use crate::records::{reconcile, requests, spend};
 use crate::responses::*;
 use crate::state::Admin;
-use crate::{audit_log, jobs, offboard, playground, provider_health, undo};
+use crate::{audit_log, jobs, offboard, playground, provider_health, retirements, undo};
 use axum::extract::DefaultBodyLimit;
 use axum::handler::Handler;
 use axum::response::IntoResponse;
@@ -269,7 +269,7 @@ pub(crate) static ROUTES: &[Row] = routes! {
     /// These are the bills in the configuration file of the node that you call.
     ReadCluster   get    "/bills", "List bills":
         bills::list, [Paged] () => 200 List<Bill>;
-    /// Compares the named `bill`, or all that have a cost API, or the given `lines`. It changes nothing. A bill
+    /// Compares the named `bill`, or all that have a cost API, or the given `lines` or `files`. It changes nothing. A bill
     /// that cannot be fetched has the `status` `failed`. The body may have 32 MiB. See `docs/bills.md`.
     ReadCluster   post   "/bills/check", "Compare bills with the spend":
         bills::check.layer(bills::BODY_LIMIT), [] bills::BillCheckRequest => 200 bills::BillCheck;
@@ -401,15 +401,30 @@ pub(crate) static ROUTES: &[Row] = routes! {
         node_file::differences, [Read] () => 200 FileDifferences;
     ReadCluster   get    "/vendors", "List vendors":
         vendors::list, [Paged] () => 200 List<Vendor>;
-    /// These models of the built-in catalogue need only their name. Prices are dollars per million tokens.
+    /// These models of the catalogue need only their name. Prices are dollars per million tokens.
     /// `chat` is a guess from the name and the prices.
     ReadCluster   get    "/vendors/{name}/models", "List a vendor's models":
         vendors::models, [Paged] () => 200 List<VendorModel>;
-    /// Updates all models in one change, from a `file` of up to 32 MiB if one is given. Returns the
-    /// `differences`, the number of changed `models`, the `incomplete` entries, which have no context window,
-    /// and the new `revision`, which is `null` if nothing was written.
+    /// Lists the models in routes that retire within 30 days or have retired, and those that their providers do
+    /// not know. It works without a quorum.
+    ReadCluster   get    "/retirements", "List the models that need a replacement":
+        retirements::list::list, [Paged] () => 200 List<Retirement>;
+    /// Changes targets, fallbacks and shadows in one revision, and keeps the old model. With `dry_run`, it only
+    /// returns the changes, the costs and the warnings.
+    Configure     post   "/replace-model", "Replace a model in all routes":
+        retirements::replace::replace, [] retirements::replace::ReplaceRequest => 200 Replacement;
+    ReadCluster   get    "/prices", "Show the model catalogue's age, loads and waiting prices":
+        prices::status::show, [Read] () => 200 PriceStatus;
+    /// Merges a `file` of up to 32 MiB into the model catalogue, in one change. Returns the `differences`, the
+    /// number of changed `models`, the `incomplete` entries, which have no context window, and the new
+    /// `revision`, which is `null` if nothing was written. A published file's lower prices wait for approval.
     Configure     post   "/prices/update", "Update prices":
-        price_updates::update.layer(price_updates::BODY_LIMIT), [] price_updates::PriceUpdateRequest => 200 PriceUpdate;
+        edits::update.layer(edits::BODY_LIMIT), [] edits::PriceUpdateRequest => 200 PriceUpdate;
+    Configure     post   "/prices/approve", "Approve waiting prices":
+        edits::approve, [] edits::PriceApprovalRequest => 200 PriceUpdate;
+    /// The entries of the reversed load then wait for approval.
+    Configure     post   "/prices/rollback", "Reverse the latest load of prices":
+        edits::roll_back, [] edits::PriceRollbackRequest => 200 PriceUpdate;
     /// Counts the routed calls of all nodes in the last `window_ms`. A client's own mistake is not an error, and
     /// a stream's latency ends at its first content. `state` is `down` or `cooling_down` if all nodes avoid the
     /// target, `failing` if its last calls all failed, `degraded` if the last call or a tenth of them failed or

@@ -8,6 +8,7 @@ use crate::node_traits::bill_source::ConfiguredBill;
 use crate::node_traits::cluster_setup::Setup;
 use crate::node_traits::encryption::PeerKeys;
 use crate::node_traits::log_level::LogLevel;
+use crate::node_traits::price_download::PriceDownload;
 use crate::node_traits::proxy_state::RequestPath;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -48,6 +49,9 @@ pub struct Admin {
     pub(crate) client_url: OnceLock<ClientUrl>,
     pub(crate) file_comparison: Mutex<Option<FileComparison>>,
     pub(crate) objects_file_failure: Mutex<Option<String>>,
+    pub(crate) price_download: OnceLock<Arc<dyn PriceDownload>>,
+    /// The cause for which this node's last scheduled load of prices failed.
+    pub(crate) price_source_failure: Mutex<Option<String>>,
 }
 
 /// A node's identity provider and encryption keys.
@@ -65,6 +69,17 @@ impl Admin {
     pub fn is_serving(&self) -> bool {
         let is_ready = self.replica().is_ok_and(|it| it.readiness(self.clock.mono()) == Readiness::Ready);
         is_ready && self.request_path.get().is_some_and(|path| path.is_open() && !path.is_draining())
+    }
+
+    /// Returns a catalogue that has only the cluster's loaded prices, with the time and the format level. It is
+    /// unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn model_catalogue(&self) -> Option<(quorate_catalog::Catalog, quorate_domain::LogTime, u32)> {
+        let replica = self.replica().ok()?;
+        let prices = Arc::clone(replica.catalog().read().prices());
+        let level = replica.membership().read().level();
+        Some((quorate_catalog::Catalog::default().with_prices(prices), self.clock.wall(), level))
     }
 
     /// Returns the id of the key with this secret, or with this hash of LiteLLM's. It grants no access to that key.
@@ -107,6 +122,8 @@ impl Admin {
             client_url: OnceLock::new(),
             file_comparison: Mutex::default(),
             objects_file_failure: Mutex::default(),
+            price_download: OnceLock::new(),
+            price_source_failure: Mutex::default(),
         }
     }
 

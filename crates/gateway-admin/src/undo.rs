@@ -5,7 +5,7 @@
 //! object has versions.
 
 mod budget_name;
-pub(crate) mod history;
+mod history;
 mod plan_budget;
 mod plan_object;
 pub(crate) mod recorded;
@@ -17,10 +17,10 @@ mod write_routes;
 
 use crate::auth::caller::Administrator;
 use crate::blocking::blocking;
-use crate::configuration::responses::AppliedChange;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::request::path_params::PathId;
+use crate::responses::AppliedChange;
 use crate::responses::Withdrawn;
 use crate::state::Admin;
 use axum::Json;

@@ -12,6 +12,7 @@ use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
+use quorate_catalog::internal::ProviderProxy;
 use quorate_catalog::{ProviderSpec, ToolDefinitions};
 use quorate_domain::Clock;
 use quorate_domain::{KeyId, Name};
@@ -78,6 +79,10 @@ impl RequestPath for Proxy {
         self.often_cut_keys()
     }
 
+    fn unknown_usage(&self) -> Vec<(Name, String)> {
+        self.recent_unknown_usage()
+    }
+
     fn provider_problem(&self, provider: &Name) -> Option<String> {
         self.check_provider(provider)
     }
@@ -113,7 +118,15 @@ impl RequestPath for Proxy {
     }
 
     fn test_provider<'a>(&'a self, spec: &'a ProviderSpec) -> Option<BoxFuture<'a, ProviderTest>> {
-        Some(Box::pin(self.test_connection(spec)))
+        self.test_provider_with_proxy(spec, None)
+    }
+
+    fn test_provider_with_proxy<'a>(
+        &'a self,
+        spec: &'a ProviderSpec,
+        proxy: Option<&'a ProviderProxy>,
+    ) -> Option<BoxFuture<'a, ProviderTest>> {
+        Some(Box::pin(self.test_connection(spec, proxy)))
     }
 }
 

@@ -10,6 +10,7 @@ mod apply_settlement;
 mod batch_bound;
 mod batch_budgets;
 mod budget_queue;
+mod cached_prompt;
 mod conversations;
 mod cost_bound;
 mod expected_usage;

@@ -5,12 +5,14 @@ mod count_tokens;
 mod direct_call;
 mod feedback;
 mod gemini;
+mod interactions;
 mod list_models;
 mod mcp;
 mod model_lists_and_unknown_urls;
 mod own_key;
 mod passthrough;
 mod realtime;
+mod responses_socket;
 mod stored_objects;
 
 use crate::error::RequestError;
@@ -31,7 +33,11 @@ pub(crate) fn router() -> Router<Arc<Services>> {
         )
     });
     openai
-        .route("/v1/responses", inference(ClientApi::Responses, Operation::Chat, BodyFormat::Standard))
+        .route(
+            "/v1/responses",
+            inference(ClientApi::Responses, Operation::Chat, BodyFormat::Standard)
+                .get(responses_socket::open),
+        )
         .route(
             "/v1/responses/compact",
             inference(ClientApi::Responses, Operation::Chat, BodyFormat::Compaction),
@@ -48,6 +54,7 @@ pub(crate) fn router() -> Router<Arc<Services>> {
         .route("/v1/realtime", get(realtime::open))
         .route("/passthrough/{provider}/{*path}", any(passthrough::forward))
         .merge(stored_objects::routes())
+        .merge(interactions::routes())
         .merge(mcp::routes())
         .fallback(async |State(services): State<Arc<Services>>, request| {
             model_lists_and_unknown_urls::reject(

@@ -36,8 +36,8 @@ pub(crate) mod respond;
 pub(crate) mod response_headers;
 mod run_input_guardrails;
 mod services;
-mod stored_items;
-mod stored_values;
+pub(crate) mod stored_items;
+pub(crate) mod stored_values;
 
 pub(crate) use accept::{Accepted, accept};
 pub(crate) use authenticate::{Authenticated, authenticate, discard};

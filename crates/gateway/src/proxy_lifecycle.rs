@@ -14,6 +14,7 @@ use crate::{endpoints, receive_provider_hints};
 use axum::Router;
 use futures_util::future::BoxFuture;
 use quorate_catalog::ProviderSpec;
+use quorate_catalog::internal::ProviderProxy;
 use quorate_domain::Clock;
 use quorate_domain::Name;
 use quorate_gateway_admin::{CallResults, ModelHealth, ProviderTest};
@@ -156,8 +157,12 @@ impl Proxy {
         self.services.targets.providers.check(&config).err()
     }
 
-    pub(crate) async fn test_connection(&self, spec: &ProviderSpec) -> ProviderTest {
-        connection_test::run(&self.services.node, &self.services.targets.providers, spec).await
+    pub(crate) async fn test_connection(
+        &self,
+        spec: &ProviderSpec,
+        proxy: Option<&ProviderProxy>,
+    ) -> ProviderTest {
+        connection_test::run(&self.services.node, &self.services.targets.providers, spec, proxy).await
     }
 
     /// Runs the health checks of providers until the future is dropped.
@@ -266,6 +271,11 @@ impl Proxy {
     pub(crate) fn often_cut_keys(&self) -> Vec<(quorate_domain::KeyId, String)> {
         let node = &self.services.node;
         node.cut_answers.frequent(node.now())
+    }
+
+    pub(crate) fn recent_unknown_usage(&self) -> Vec<(Name, String)> {
+        let node = &self.services.node;
+        node.metrics.unknown_usage.recent(node.now())
     }
 
     pub(crate) fn health_of_models(&self) -> Vec<ModelHealth> {

@@ -25,6 +25,7 @@ pub mod internal;
 mod lifecycle;
 mod logging;
 mod offline_recovery;
+mod price_download;
 mod recover_admin_key;
 mod response_cache_wiring;
 mod seen_objects;

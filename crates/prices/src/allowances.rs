@@ -2,6 +2,7 @@
 //!
 //! The figures are above the median of recorded responses, and six times their total is above the largest.
 
+use crate::family::identity;
 use quorate_catalog::ModelSpec;
 use quorate_domain::{HostedTool, Tokens};
 
@@ -21,7 +22,7 @@ impl ToolAllowance {
     /// Returns the allowance of a tool at a model.
     #[must_use]
     pub fn of(model: &ModelSpec, tool: HostedTool) -> Self {
-        let is = |family| model.upstream_model.as_str().contains(family);
+        let is = |family| identity(model).contains(family);
         let (calls, result) = match tool {
             HostedTool::WebSearch if is("claude") => (3, 17_000),
             // Google bills a fee for a search, and little for its results.

@@ -6,9 +6,6 @@ use quorate_catalog::{Date, Listing};
 /// A price file with a header line, one entry per line in the order of [`key_of`], and a closing line.
 const TABLE: &str = include_str!("../data/models.json");
 
-/// The most names that an error suggests.
-const SUGGESTIONS_MAX: usize = 3;
-
 /// Returns the day on which the table was generated.
 #[must_use]
 pub fn embedded_date() -> Option<Date> {
@@ -41,19 +38,6 @@ pub(crate) fn exact(vendor: &str, name: &str) -> Option<Listing> {
 /// Lists the names of a vendor's models.
 pub(crate) fn names_at(vendor: &str) -> impl Iterator<Item = &'static str> {
     lines_from(vendor, "").map(key_of).take_while(move |key| key.0 == vendor).map(|key| key.1)
-}
-
-/// Returns the vendor's names that are most similar to an unknown one.
-pub(crate) fn nearest(vendor: &str, name: &str) -> Vec<&'static str> {
-    let name = name.to_ascii_lowercase();
-    let distance = |known: &str| {
-        let known = known.to_ascii_lowercase();
-        // A name may lack the vendor's prefix, as in `accounts/fireworks/models/…` or `us.anthropic.…`.
-        if known.ends_with(&name) { 1 } else { strsim::osa_distance(&known, &name) }
-    };
-    let mut names: Vec<_> = names_at(vendor).map(|known| (distance(known), known)).collect();
-    names.sort_unstable();
-    names.into_iter().take(SUGGESTIONS_MAX).map(|(_, known)| known).collect()
 }
 
 fn entries() -> &'static str {

@@ -1,11 +1,13 @@
 //! Prepares changes before they are proposed, so that the state machine never needs the embedded table.
 
-use crate::fill_model_defaults::{Incomplete, NON_TEXT_CONTEXT, complete};
+use crate::fill_model_defaults::{Incomplete, NON_TEXT_CONTEXT};
+use crate::price_list::PriceList;
+use crate::read_model;
 use crate::vendor_lookup_and_multipliers::Seller;
-use crate::{builtin_price_table, read_model};
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::stored::{LEVEL_JSON, LEVEL_TENANCY};
 use quorate_catalog::{
-    Catalog, Change, Completion, Expected, Listing, ModelSpec, OutputLimitParameter, ProviderSpec,
+    Catalog, Change, Completion, Expected, Listing, ModelSpec, ObjectId, OutputLimitParameter, ProviderSpec,
     RequiredField,
 };
 use quorate_domain::{LogTime, Name, PicoUsdPerToken};
@@ -30,6 +32,19 @@ pub struct Unprepared {
 /// # Errors
 /// A model lacks a required field that the catalogue does not have.
 pub fn prepare(catalog: &Catalog, changes: &[Change], level: u32) -> Result<Vec<Change>, Unprepared> {
+    prepare_with(catalog, changes, &ExtraChanges::default(), level)
+}
+
+/// Prepares changes like [`prepare`], for a command that also writes the models' options.
+///
+/// # Errors
+/// A model lacks a required field that the catalogue does not have.
+pub fn prepare_with(
+    catalog: &Catalog,
+    changes: &[Change],
+    extra: &ExtraChanges,
+    level: u32,
+) -> Result<Vec<Change>, Unprepared> {
     let mut providers: BTreeMap<_, _> =
         catalog.providers().iter().map(|(name, one)| (name, &one.spec)).collect();
     let mut models: BTreeSet<_> = catalog.models().keys().collect();
@@ -48,7 +63,11 @@ pub fn prepare(catalog: &Catalog, changes: &[Change], level: u32) -> Result<Vec<
         };
         let model = spec.name.clone();
         let siblings = listings.get_or_init(|| listings_by_provider(catalog)).get(&spec.provider);
-        let spec = attach(catalog, spec, (provider, siblings.map_or(&[], Vec::as_slice)), level)
+        let mut list = PriceList::for_model(catalog, &model);
+        if let Some(options) = extra.services.get(&ObjectId::Model(model.clone())) {
+            list.base_model.clone_from(&options.base_model);
+        }
+        let spec = attach(catalog, &list, spec, (provider, siblings.map_or(&[], Vec::as_slice)), level)
             .map_err(|cause| Unprepared { model, cause })?;
         Ok(Change::PutModel { expected, spec })
     };
@@ -96,6 +115,7 @@ fn listings_by_provider(catalog: &Catalog) -> BTreeMap<&Name, Vec<&Listing>> {
 
 fn attach(
     catalog: &Catalog,
+    list: &PriceList,
     mut spec: ModelSpec,
     (provider, siblings): (&ProviderSpec, &[&Listing]),
     level: u32,
@@ -103,15 +123,16 @@ fn attach(
     let seller = Seller::of(provider);
     let mut completion = *spec.completion.take().unwrap_or_default();
     let name = spec.upstream_model.as_str();
-    let has_no_table = !seller.is_known
-        || (spec.is_wildcard() && builtin_price_table::names_at(seller.vendor).next().is_none());
+    let has_no_table = (!seller.is_known && list.base_model.is_none())
+        || (spec.is_wildcard() && list.names_at(seller.vendor).is_empty());
     // Writing a model again does not undo `prices update`, and does not take the place of it.
     let own = catalog.models().get(&spec.name);
     completion.listings = if spec.is_wildcard() {
         own.filter(|own| own.spec.is_wildcard()).map_or_else(Vec::new, |own| listings_of(&own.spec).to_vec())
     } else {
         let own = own.map_or(&[][..], |model| listings_of(&model.spec));
-        seller.find(name, own.iter().chain(siblings.iter().copied())).into_iter().collect()
+        let copies = own.iter().chain(siblings.iter().copied());
+        copy_for(list, seller, name, &copies).into_iter().collect()
     };
     let is_unlisted = has_no_table || (!spec.is_wildcard() && completion.listings.is_empty());
     // A reranker has no output. For any other model, one token rate does not make the other free.
@@ -130,15 +151,31 @@ fn attach(
         missing.retain(|field| *field == RequiredField::ContextTokens);
     }
     if (has_no_table || (is_free && is_unlisted)) && !missing.is_empty() && spec.unlisted.is_none() {
-        return Err(Incomplete::new(missing, seller, spec.upstream_model.as_str(), false));
+        return Err(Incomplete::new(list, missing, seller, list.identity(&spec, provider), false));
     }
     completion.keeps_max_tokens &= seller.wants_max_completion_tokens();
     if seller.wants_max_completion_tokens() && !completion.keeps_max_tokens && level >= LEVEL_JSON {
         spec.output_limit_parameter = OutputLimitParameter::MaxCompletionTokens;
     }
-    let mut spec = with_completion(spec, completion, provider)?;
+    let mut spec = with_completion(list, spec, completion, provider)?;
     fit_to_level(&mut spec, level);
     Ok(spec)
+}
+
+/// Returns the entry that a model keeps. It is a loaded one only if the model could not be served without it, so
+/// that a rollback reaches the model and never takes it down.
+fn copy_for<'a>(
+    list: &PriceList,
+    seller: Seller<'_>,
+    name: &str,
+    copies: &(impl Iterator<Item = &'a Listing> + Clone),
+) -> Option<Listing> {
+    let find = |list: &PriceList| match &list.base_model {
+        Some(_) => list.entry_of(seller, name, &Vec::from_iter(copies.clone().cloned())),
+        None => seller.find(list, name, copies.clone()),
+    };
+    let unloaded = find(&list.builtin());
+    unloaded.clone().filter(|it| it.context_tokens.is_some()).or_else(|| find(list)).or(unloaded)
 }
 
 /// Removes what [`prepare`] has set for its vendor from a rendered model, unless the operator has written it too.
@@ -164,14 +201,19 @@ pub(crate) fn listings_of(spec: &ModelSpec) -> &[Listing] {
 
 /// Stores a completion in a model, with the entry's values in the required fields that were left out.
 pub(crate) fn with_completion(
+    list: &PriceList,
     mut spec: ModelSpec,
     completion: Completion,
     provider: &ProviderSpec,
 ) -> Result<ModelSpec, Incomplete> {
     let left_out = completion.left_out.clone();
     spec.completion = (completion != Completion::default()).then(|| Box::new(completion));
-    // The earliest time selects the entry's first prices, so the stored model does not depend on a clock.
-    let complete = complete(&spec, provider, None, LogTime::from_millis(0))?.spec;
+    // The entry's own date selects its prices, so the stored model does not depend on a clock.
+    let first = list.complete(&spec, provider, None, LogTime::from_millis(0))?;
+    let complete = match first.listing.filter(|it| !it.price_changes.is_empty()).and_then(|it| it.date) {
+        Some(date) => list.complete(&spec, provider, None, date.start())?.spec,
+        None => first.spec,
+    };
     for field in left_out {
         match field {
             RequiredField::InputPrice => spec.price.input = complete.price.input,

@@ -31,6 +31,19 @@ pub(crate) const fn rate_mut(price: &mut Prices, class: TokenClass) -> Option<&m
     })
 }
 
+/// Returns the optional rates of a context tier.
+pub(crate) const fn tier_rates_mut(
+    tier: &mut ContextTier,
+) -> [(TokenClass, &mut Option<PicoUsdPerToken>); 5] {
+    [
+        (TokenClass::CachedInput, &mut tier.cached_input),
+        (TokenClass::CacheWrite, &mut tier.cache_write),
+        (TokenClass::CacheWrite1h, &mut tier.cache_write_1h),
+        (TokenClass::Reasoning, &mut tier.reasoning),
+        (TokenClass::AudioInput, &mut tier.audio_input),
+    ]
+}
+
 /// Returns `own` with what it leaves out taken from `list`. Nothing that `own` states changes.
 pub(crate) fn fill(own: &Prices, list: &Prices, take: Take) -> Prices {
     let mut price = *own;

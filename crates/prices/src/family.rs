@@ -69,7 +69,19 @@ pub(crate) fn tokenizer(vendor: &str, name: &str) -> Option<Tokenizer> {
 
 /// Checks whether this is one of OpenAI's reasoning models, which take only `max_completion_tokens`.
 pub(crate) fn rejects_max_tokens(name: &str) -> bool {
-    ["o1", "o3", "o4", "gpt-5", "gpt-6"].iter().any(|prefix| name.starts_with(prefix))
+    let generation = |prefix| name.strip_prefix(prefix)?.split(['.', '-']).next()?.parse::<u8>().ok();
+    // Azure writes GPT-3.5 as `gpt-35`.
+    generation("o").is_some() || generation("gpt-").is_some_and(|number| (5..35).contains(&number))
+}
+
+/// Returns the vendor's name of a completed model: that of its `base_model`, or else its `upstream_model`.
+///
+/// A completed model keeps an entry only to carry that name. A stored model must be completed first.
+#[inline]
+#[must_use]
+pub fn identity(completed: &ModelSpec) -> &str {
+    let base = completed.completion.as_ref().and_then(|completion| completion.listings.first());
+    base.map_or(completed.upstream_model.as_str(), |listing| &listing.name)
 }
 
 /// Returns the most tokens of one image, at every reseller of the model.
@@ -80,7 +92,7 @@ pub(crate) fn image_tokens_max(name: &str) -> Option<Tokens> {
 /// Returns a model's rule for images by size, unless its operator has written another limit for them.
 #[must_use]
 pub fn image_rule(model: &ModelSpec) -> Option<ImageRule> {
-    let (most, rule) = image_row(&model.upstream_model.as_str().to_ascii_lowercase())?;
+    let (most, rule) = image_row(&identity(model).to_ascii_lowercase())?;
     (model.media_tokens_max.image == most).then_some(rule)
 }
 

@@ -3,51 +3,68 @@
 use crate::import::Imported;
 use crate::json::{from_json, to_json};
 use crate::match_model_names::key;
-use crate::vendor_lookup_and_multipliers::table_name;
+use crate::price_list::table_name;
 use crate::{PriceFileError, import};
 use quorate_catalog::{Date, Listing};
 use quorate_domain::Tokens;
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// An entry's vendor, and its name in lower case.
+type Key = (String, String);
 
 /// The entries of a price file, each checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PriceFile {
-    /// By vendor and name in lower case.
-    listings: BTreeMap<(String, String), Listing>,
+    listings: BTreeMap<Key, Box<Listing>>,
     /// The entries of a foreign format that were left out because a price is missing or null.
-    unpriced: BTreeSet<(String, String)>,
+    unpriced: BTreeSet<Key>,
+    /// The names that are only resellers' spellings.
+    aliases: BTreeSet<Key>,
+    /// Whether it has the format of genai-prices or LiteLLM.
+    is_published: bool,
+}
+
+/// The top level of a JSON file. Its entries are decoded one at a time, because a whole tree of LiteLLM's file
+/// would take more memory than an idle node has.
+enum Outline<'a> {
+    Providers(Vec<&'a RawValue>),
+    Litellm(BTreeMap<String, &'a RawValue>),
+    Own(Value),
 }
 
 impl PriceFile {
     /// Reads a file in any of the known formats. `today` is the date of a file that has none.
     ///
     /// # Errors
-    /// The file has another format, or a malformed entry.
+    /// The file has another format, a malformed entry, or no price above zero.
     pub fn parse(text: &str, today: Date) -> Result<Self, PriceFileError> {
-        let text = text.trim_start_matches('\u{feff}');
-        let start: String = text.chars().filter(|letter| !letter.is_whitespace()).take(2).collect();
-        let value = if start.starts_with('{') || start == "[{" || start == "[]" {
-            serde_json::from_str(text)
-                .map_err(|error| PriceFileError::File(format!("invalid JSON: {error}")))?
-        } else {
-            let table: toml::Table = toml::from_str(text)
-                .map_err(|error| PriceFileError::File(format!("neither JSON nor valid TOML: {error}")))?;
-            from_toml(table.into())
+        let (mut aliases, mut is_published) = (BTreeSet::new(), true);
+        let Imported { listed, unpriced } = match Outline::of(text.trim_start_matches('\u{feff}'))? {
+            Outline::Providers(providers) => {
+                let Imported { listed, unpriced } =
+                    import::genai::listings(providers.into_iter().map(tree), today)?;
+                let of_resellers = listed.iter().filter(|it| it.is_alias).map(|it| key(&it.listing));
+                aliases.extend(of_resellers.filter(|key| import::FULLY_NAMED.contains(&key.0.as_str())));
+                Imported {
+                    listed: listed.into_iter().map(|named| Box::new(named.listing)).collect(),
+                    unpriced,
+                }
+            }
+            Outline::Litellm(entries) => {
+                import::litellm::listings(entries.iter().map(|(key, it)| (key, tree(it))), today)?
+            }
+            Outline::Own(value) => {
+                is_published = false;
+                Imported {
+                    listed: own_format(value, today)?.into_iter().map(Box::new).collect(),
+                    unpriced: BTreeSet::new(),
+                }
+            }
         };
-        let is_litellm = |entries: &serde_json::Map<_, _>| {
-            entries.values().any(|entry: &Value| entry.get("litellm_provider").is_some())
-        };
-        let Imported { listed, unpriced } = if value[0].get("models").is_some() {
-            let Imported { listed, unpriced } = import::genai::listings(&value, today)?;
-            Imported { listed: listed.into_iter().map(|named| named.listing).collect(), unpriced }
-        } else if value.as_object().is_some_and(is_litellm) {
-            import::litellm::listings(&value, today)?
-        } else {
-            Imported { listed: own_format(value, today)?, unpriced: BTreeSet::new() }
-        };
-        if listed.is_empty() {
-            return Err(match unpriced.first() {
+        if !listed.iter().any(|listing| import::has_base_price(&listing.price)) {
+            return Err(match unpriced.first().cloned().or_else(|| listed.first().map(|it| key(it))) {
                 Some((vendor, name)) => PriceFileError::Entry {
                     entry: format!("{vendor}/{name}"),
                     problem: "its input or output price is missing, null or zero".to_owned(),
@@ -55,22 +72,71 @@ impl PriceFile {
                 None => PriceFileError::File("it has no entries under `models`".to_owned()),
             });
         }
-        Ok(Self { listings: listed.into_iter().map(|listing| (key(&listing), listing)).collect(), unpriced })
+        let listings = listed.into_iter().map(|listing| (key(&listing), listing)).collect();
+        Ok(Self { listings, unpriced, aliases, is_published })
     }
 
     /// Lists the entries, by vendor and name.
     pub fn listings(&self) -> impl Iterator<Item = &Listing> {
-        self.listings.values()
+        self.listings.values().map(AsRef::as_ref)
     }
 
-    /// Lists the names of a vendor's entries that were left out because they lack a price.
-    pub(crate) fn unpriced_at(&self, vendor: &str) -> impl Iterator<Item = &String> {
-        self.unpriced.iter().filter(move |key| key.0 == vendor).map(|key| &key.1)
+    /// Lists the entries that were left out because they lack a price, as `VENDOR/NAME`.
+    pub(crate) fn unpriced(&self) -> impl Iterator<Item = String> {
+        self.unpriced.iter().map(|(vendor, name)| format!("{vendor}/{name}"))
     }
 
-    pub(crate) fn get(&self, vendor: &str, name: &str) -> Option<&Listing> {
-        self.listings.get(&(vendor.to_owned(), name.to_ascii_lowercase()))
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.listings.keys()
     }
+
+    pub(crate) fn get(&self, key: &Key) -> Option<&Listing> {
+        self.listings.get(key).map(AsRef::as_ref)
+    }
+
+    pub(crate) fn is_alias(&self, key: &Key) -> bool {
+        self.aliases.contains(key)
+    }
+
+    pub(crate) const fn is_published(&self) -> bool {
+        self.is_published
+    }
+}
+
+impl<'a> Outline<'a> {
+    fn of(text: &'a str) -> Result<Self, PriceFileError> {
+        let invalid = |error| PriceFileError::File(format!("invalid JSON: {error}"));
+        let start: String = text.chars().filter(|letter| !letter.is_whitespace()).take(2).collect();
+        if start.starts_with('{') {
+            let entries: BTreeMap<String, &RawValue> = serde_json::from_str(text).map_err(invalid)?;
+            if let Some(providers) =
+                entries.get("providers").and_then(|it| serde_json::from_str(it.get()).ok())
+            {
+                return Ok(Self::Providers(providers));
+            }
+            let mut objects = entries.values().filter(|it| it.get().starts_with('{'));
+            if objects.any(|entry| tree(entry).get("litellm_provider").is_some()) {
+                return Ok(Self::Litellm(entries));
+            }
+        } else if start == "[{" || start == "[]" {
+            let items: Vec<&RawValue> = serde_json::from_str(text).map_err(invalid)?;
+            if items.first().is_some_and(|first| tree(first).get("models").is_some()) {
+                return Ok(Self::Providers(items));
+            }
+        } else if start.starts_with('<') {
+            return Err(PriceFileError::File("it is a web page; use the address of the raw file".to_owned()));
+        } else {
+            let table: toml::Table = toml::from_str(text)
+                .map_err(|error| PriceFileError::File(format!("neither JSON nor valid TOML: {error}")))?;
+            return Ok(Self::Own(from_toml(table.into())));
+        }
+        serde_json::from_str(text).map(Self::Own).map_err(invalid)
+    }
+}
+
+/// Decodes one entry. An entry with a number that no float holds is null, and so is not listed.
+fn tree(entry: &RawValue) -> Value {
+    serde_json::from_str(entry.get()).unwrap_or_default()
 }
 
 fn own_format(value: Value, today: Date) -> Result<Vec<Listing>, PriceFileError> {

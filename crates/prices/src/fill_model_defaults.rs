@@ -1,11 +1,13 @@
 //! Completes a stored model with everything that its operator left out.
 
 use crate::derive_missing_rates::{Take, fill};
+use crate::family;
 use crate::json::{flatten, to_json};
+use crate::price_list::{PriceList, bare_listing};
 use crate::vendor_lookup_and_multipliers::{Seller, TOKEN_RATES};
-use crate::{builtin_price_table, family};
 use quorate_catalog::{
-    Listing, ModelSpec, OutputLimitParameter, Prices, ProviderSpec, RequiredField, UnlistedModels,
+    Completion, Listing, ModelSpec, OutputLimitParameter, Prices, ProviderSpec, RequiredField, Text,
+    UnlistedModels,
 };
 use quorate_domain::{LogTime, PicoUsdPerToken, Tokens};
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,6 +54,8 @@ pub struct Incomplete {
     vendor: Option<String>,
     name: String,
     is_listed: bool,
+    /// The catalogue, for the suggestions of the message. Finding those is too slow for a request.
+    list: PriceList,
 }
 
 /// Completes a model. `requested` is the name that a wildcard model stands for, and is ignored for other models.
@@ -67,74 +71,128 @@ pub fn complete(
     requested: Option<&str>,
     now: LogTime,
 ) -> Result<Completed, Incomplete> {
-    let seller = Seller::of(provider);
-    let mut spec = requested.and_then(|name| stored.named(name)).unwrap_or_else(|| stored.clone());
-    let completion = spec.completion.take().unwrap_or_default();
-    let name = spec.upstream_model.as_str().to_owned();
-    // A model whose provider has changed its vendor keeps its replicated entry until the table has a better one.
-    let former = || completion.listings.first().filter(|_| !stored.is_wildcard()).cloned();
-    // A proxy may serve any maker's models, which must not get the price of unknown ones.
-    let at_maker = || stored.unlisted.as_ref().filter(|_| seller.is_known).and_then(|_| closed_model(&name));
-    let listing = seller.find(&name, &completion.listings).or_else(former).or_else(at_maker);
-
-    let mut done = Completed { spec, sources: BTreeMap::new(), listing: None, valid_until: None };
-    let mut missing = completion.left_out.clone();
-    if let Some(listing) = &listing {
-        let is_trusted = seller.is_known || (!stored.is_wildcard() && !missing.is_empty());
-        let mut list = *listing.price_at(now);
-        list.regions.endpoint = list.regions.endpoint.filter(|_| seller.is_regional());
-        if is_trusted {
-            done.take_required(listing, &list, &mut missing);
-            done.take_limits(listing);
-        }
-        done.take_rates(&list, is_trusted);
-        done.valid_until = listing.next_change(now);
-    } else if stored.unlisted.is_none() && seller.serves_for_free(&name, &missing) {
-        // Decided here and not when the model is stored, so that it is not free after a move to a paid vendor.
-        done.make_free(&mut missing);
-    }
-    let is_placeholder = stored.is_wildcard() && requested.is_none();
-    if let Some(unlisted) = done.spec.unlisted.take_if(|_| !is_placeholder) {
-        done.take_unlisted(&unlisted, std::mem::take(&mut missing));
-    }
-    if !missing.is_empty() && !is_placeholder {
-        return Err(Incomplete::new(missing, seller, &name, listing.is_some()));
-    }
-    if !missing.contains(&RequiredField::InputPrice) {
-        done.record(Source::Vendor, |spec| seller.fill_published(&mut spec.price, &name, listing.is_some()));
-    }
-    // Models stored before cluster level 3 do not record whether `max_tokens` was chosen or is the default.
-    if seller.wants_max_completion_tokens()
-        && !completion.keeps_max_tokens
-        && family::rejects_max_tokens(&name)
-    {
-        done.record(Source::Vendor, |spec| {
-            spec.output_limit_parameter = OutputLimitParameter::MaxCompletionTokens;
-        });
-    }
-    Ok(Completed { listing, ..done })
-}
-
-/// Returns the maker's entry of a model that only its maker can run, under a reseller's name for it.
-fn closed_model(name: &str) -> Option<Listing> {
-    let makers = [("claude", "anthropic"), ("gemini", "gemini"), ("grok", "xai"), ("gpt-", "openai")];
-    let (start, maker) = makers.into_iter().find_map(|(family, maker)| Some((name.rfind(family)?, maker)))?;
-    let name = Some(name[start..].trim_end_matches("-v1:0")).filter(|it| !it.starts_with("gpt-oss"))?;
-    [name, &name.replace('.', "-")]
-        .into_iter()
-        .find_map(|name| builtin_price_table::embedded_listing(maker, name))
+    PriceList::default().complete(stored, provider, requested, now)
 }
 
 /// Returns a model's context window and output limit, unless they depend on the name that a client requests.
 #[must_use]
 pub fn limits(stored: &ModelSpec, provider: &ProviderSpec) -> Option<(Tokens, Tokens)> {
-    let mut left_out = stored.completion.iter().flat_map(|completion| &completion.left_out);
-    if stored.is_wildcard() && left_out.any(|field| *field == RequiredField::ContextTokens) {
-        return None;
+    PriceList::default().limits(stored, provider)
+}
+
+impl PriceList {
+    /// Completes a model like [`complete`], with the loaded entries and the base model.
+    ///
+    /// # Errors
+    /// A required field was left out, and the catalogue does not have it.
+    pub fn complete(
+        &self,
+        stored: &ModelSpec,
+        provider: &ProviderSpec,
+        requested: Option<&str>,
+        now: LogTime,
+    ) -> Result<Completed, Incomplete> {
+        let seller = Seller::of(provider);
+        let mut spec = requested.and_then(|name| stored.named(name)).unwrap_or_else(|| stored.clone());
+        let name = self.identity(&spec, provider).to_owned();
+        let completion = spec.completion.take().unwrap_or_default();
+        // A model whose provider has changed its vendor keeps its replicated entry until the table has a better one.
+        let former = || completion.listings.first().filter(|_| !stored.is_wildcard()).cloned();
+        // A proxy may serve any maker's models, which must not get the price of unknown ones.
+        let at_maker =
+            || stored.unlisted.as_ref().filter(|_| seller.is_known).and_then(|_| closed_model(self, &name));
+        let found = self.entry_of(seller, spec.upstream_model.as_str(), &completion.listings);
+        let listing = found.or_else(former).or_else(at_maker);
+
+        let mut done = Completed { spec, sources: BTreeMap::new(), listing: None, valid_until: None };
+        let mut missing = completion.left_out.clone();
+        done.record(Source::Vendor, |spec| seller.link_tiers(&mut spec.price));
+        if let Some(listing) = &listing {
+            let is_trusted = seller.is_known
+                || self.base_model.is_some()
+                || (!stored.is_wildcard() && !missing.is_empty());
+            let mut list = *listing.price_at(now);
+            list.regions.endpoint = list.regions.endpoint.filter(|_| seller.is_regional());
+            if is_trusted {
+                done.take_required(listing, &list, &mut missing);
+                done.take_limits(listing);
+            }
+            done.take_rates(&list, is_trusted);
+            done.valid_until = listing.next_change(now);
+        } else if stored.unlisted.is_none()
+            && seller.serves_for_free(done.spec.upstream_model.as_str(), &missing)
+        {
+            // Decided here and not when the model is stored, so that it is not free after a move to a paid vendor.
+            done.make_free(&mut missing);
+        }
+        let is_placeholder = stored.is_wildcard() && requested.is_none();
+        if let Some(unlisted) = done.spec.unlisted.take_if(|_| !is_placeholder) {
+            done.take_unlisted(&unlisted, std::mem::take(&mut missing));
+        }
+        if !missing.is_empty() && !is_placeholder {
+            return Err(Incomplete::new(self, missing, seller, &name, listing.is_some()));
+        }
+        if !missing.contains(&RequiredField::InputPrice) {
+            done.record(Source::Vendor, |spec| {
+                seller.fill_published(&mut spec.price, &name, listing.is_some());
+            });
+        }
+        // Models stored before cluster level 3 do not record whether `max_tokens` was chosen or is the default.
+        if seller.wants_max_completion_tokens()
+            && !completion.keeps_max_tokens
+            && family::rejects_max_tokens(&name)
+        {
+            done.record(Source::Vendor, |spec| {
+                spec.output_limit_parameter = OutputLimitParameter::MaxCompletionTokens;
+            });
+        }
+        if self.base_model.is_some() {
+            let listings = vec![bare_listing(provider.name.clone(), name, Prices::default())];
+            done.spec.completion = Some(Box::new(Completion { listings, ..Completion::default() }));
+        }
+        Ok(Completed { listing, ..done })
     }
-    // Limits do not change with time.
-    let spec = complete(stored, provider, None, LogTime::from_millis(0)).ok()?.spec;
-    Some((spec.context_tokens, spec.output_tokens_max))
+
+    /// Returns a model's limits like [`limits`], with the loaded entries and the base model.
+    #[must_use]
+    pub fn limits(&self, stored: &ModelSpec, provider: &ProviderSpec) -> Option<(Tokens, Tokens)> {
+        let mut left_out = stored.completion.iter().flat_map(|completion| &completion.left_out);
+        if stored.is_wildcard() && left_out.any(|field| *field == RequiredField::ContextTokens) {
+            return None;
+        }
+        // Limits do not change with time.
+        let spec = self.complete(stored, provider, None, LogTime::from_millis(0)).ok()?.spec;
+        Some((spec.context_tokens, spec.output_tokens_max))
+    }
+
+    /// Returns the vendor's name of a stored model: its `base_model` without a vendor, or else its
+    /// `upstream_model`.
+    #[must_use]
+    pub fn identity<'a>(&'a self, stored: &'a ModelSpec, provider: &'a ProviderSpec) -> &'a str {
+        let copies = stored.completion.as_ref().map_or(&[][..], |completion| &completion.listings);
+        let resolve = |base: &'a Text| Seller::of(provider).resolve(self, base.as_str(), copies).1;
+        self.base_model.as_ref().map_or(stored.upstream_model.as_str(), resolve)
+    }
+
+    /// Looks up the entry of the base model, or else that of the provider's name for the model.
+    pub(crate) fn entry_of(
+        &self,
+        seller: Seller<'_>,
+        upstream_model: &str,
+        copies: &[Listing],
+    ) -> Option<Listing> {
+        let Some(base) = &self.base_model else { return seller.find(self, upstream_model, copies) };
+        let (seller, name) = seller.resolve(self, base.as_str(), copies);
+        seller.find(self, name, copies).or_else(|| closed_model(self, name).filter(|_| !seller.is_known))
+    }
+}
+
+/// Returns the maker's entry of a model that only its maker can run, under a reseller's name for it.
+fn closed_model(list: &PriceList, name: &str) -> Option<Listing> {
+    let makers = [("claude", "anthropic"), ("gemini", "gemini"), ("grok", "xai"), ("gpt-", "openai")];
+    let (start, maker) = makers.into_iter().find_map(|(family, maker)| Some((name.rfind(family)?, maker)))?;
+    let name = Some(name[start..].trim_end_matches("-v1:0")).filter(|it| !it.starts_with("gpt-oss"))?;
+    [name, &name.replace('.', "-")].into_iter().find_map(|name| list.listing(maker, name))
 }
 
 impl Completed {
@@ -258,13 +316,14 @@ pub(crate) fn is_text_model(price: &Prices) -> bool {
 
 impl Incomplete {
     pub(crate) fn new(
+        list: &PriceList,
         missing: BTreeSet<RequiredField>,
         seller: Seller<'_>,
         name: &str,
         is_listed: bool,
     ) -> Self {
-        let vendor = seller.is_known.then(|| seller.vendor.to_owned());
-        Self { missing, vendor, name: name.to_owned(), is_listed }
+        let vendor = (seller.is_known || list.base_model.is_some()).then(|| seller.vendor.to_owned());
+        Self { missing, vendor, name: name.to_owned(), is_listed, list: list.clone() }
     }
 
     /// Returns the first missing field, if the catalogue has an entry for the model.
@@ -287,11 +346,12 @@ impl fmt::Display for Incomplete {
             Some(vendor) if self.is_listed => {
                 write!(f, "the model catalogue does not have it for {name} at {vendor}")
             }
-            Some(vendor) => match builtin_price_table::nearest(vendor, name).as_slice() {
+            Some(vendor) => match self.list.nearest(vendor, name).as_slice() {
                 [] => write!(f, "the model catalogue has no models of {vendor}"),
                 nearest => write!(
                     f,
-                    "the model catalogue has no {name:?} at {vendor}; the nearest names are {}",
+                    "the model catalogue has no {name:?} at {vendor}; the nearest names are {}; \
+                     for a deployment with a local name, write `base_model`",
                     nearest.join(", ")
                 ),
             },

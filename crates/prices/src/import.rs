@@ -6,9 +6,12 @@ pub(crate) mod litellm;
 mod merge;
 mod rates;
 
+pub(crate) use merge::FULLY_NAMED;
 pub use merge::{Merged, merge};
-pub(crate) use rates::decimal_text;
+pub(crate) use rates::{decimal_text, has_base_price};
 
+use crate::price_history::{add_past, without_past};
+use crate::price_list::bare_listing;
 use quorate_catalog::{Date, Listing, PriceChange, Prices};
 use quorate_domain::Name;
 use std::collections::BTreeSet;
@@ -20,7 +23,7 @@ pub(crate) struct Imported<T> {
     pub(crate) unpriced: BTreeSet<(String, String)>,
 }
 
-/// An entry's prices, now and after each announced change.
+/// An entry's first known prices, and each past or announced change.
 #[derive(Clone)]
 struct PriceHistory {
     price: Prices,
@@ -43,26 +46,19 @@ fn listing(vendor: &str, name: &str, history: PriceHistory, source: &str, date: 
         "gemini" => name.starts_with("gemma-"),
         _ => false,
     };
-    let is_priced = changes.iter().map(|change| &change.price).chain([&price]).all(rates::has_base_price);
-    if !is_model_name(name) || !(is_priced || is_known_as_free) {
-        return None;
-    }
-    Some(Listing {
-        vendor: Name::parse(vendor).ok()?,
-        name: name.to_owned(),
-        price,
+    let dated = Listing {
         price_changes: changes,
-        context_tokens: None,
-        output_tokens_max: None,
-        capabilities: [].into(),
-        deprecated: false,
-        retires: None,
-        successor: None,
         source: Some(source.to_owned()),
-        other_sources: [].into(),
-        cheaper_source: None,
         date: Some(date),
-    })
+        ..bare_listing(Name::parse(vendor).ok()?, name.to_owned(), price)
+    };
+    let mut listing = without_past(&dated, date);
+    let is_priced =
+        listing.price_changes.iter().map(|it| &it.price).chain([&listing.price]).all(has_base_price);
+    if has_base_price(&dated.price) {
+        add_past(&mut listing, &dated, date);
+    }
+    (is_model_name(name) && (is_priced || is_known_as_free)).then_some(listing)
 }
 
 /// Returns whether Google bills a model's searches once per request, as it did before Gemini 3.

@@ -1,8 +1,7 @@
 //! Lists the models of a vendor that an operator can add by name alone.
 
-use crate::builtin_price_table::{exact, names_at};
 use crate::fill_model_defaults::{has_output, is_text_model};
-use crate::vendor_lookup_and_multipliers::table_name;
+use crate::price_list::{PriceList, table_name};
 use quorate_catalog::Listing;
 use quorate_domain::LogTime;
 
@@ -23,12 +22,21 @@ const NOT_FOR_CHAT: [&str; 11] = [
 
 /// Returns a vendor's entries that have every required field, and are not retired at `now`.
 pub fn usable_listings(vendor: &str, now: LogTime) -> impl Iterator<Item = Listing> {
-    let table = table_name(vendor);
-    names_at(table)
-        .filter(move |name| is_served_by(vendor, name))
-        .filter_map(move |name| exact(table, &name.to_ascii_lowercase()))
-        .filter(|listing| listing.context_tokens.is_some() || !is_text_model(&listing.price))
-        .filter(move |listing| listing.retires.is_none_or(|day| now < day.start()))
+    PriceList::default().usable(vendor, now).into_iter()
+}
+
+impl PriceList {
+    /// Returns the same as [`usable_listings`], with the loaded entries.
+    #[must_use]
+    pub fn usable(&self, vendor: &str, now: LogTime) -> Vec<Listing> {
+        let table = table_name(vendor);
+        let served = self.names_at(table).into_iter().filter(|name| is_served_by(vendor, name));
+        served
+            .filter_map(|name| self.exact(table, &name))
+            .filter(|listing| listing.context_tokens.is_some() || !is_text_model(&listing.price))
+            .filter(|listing| listing.retires.is_none_or(|day| now < day.start()))
+            .collect()
+    }
 }
 
 /// Guesses from its prices and its name whether a model serves chat requests.

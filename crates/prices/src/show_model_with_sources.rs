@@ -1,7 +1,8 @@
 //! Shows a model to operators: its complete values, and where each came from.
 
-use crate::fill_model_defaults::{Source, complete};
+use crate::fill_model_defaults::Source;
 use crate::json::{self, to_json};
+use crate::price_list::PriceList;
 use quorate_catalog::{Listing, ModelSpec, ProviderSpec};
 use quorate_domain::LogTime;
 use serde_json::{Map, Value, json};
@@ -16,30 +17,38 @@ const UNSCALED: [&str; 5] =
 /// entry. Required fields of a wildcard model that depend on the requested name are null.
 #[must_use]
 pub fn show(stored: &ModelSpec, provider: Option<&ProviderSpec>, now: LogTime) -> Value {
-    let done = provider.and_then(|provider| complete(stored, provider, None, now).ok());
-    let mut shown = to_json(done.as_ref().map_or(stored, |done| &done.spec));
-    json::remove(&mut shown, "completion");
-    let mut completed = Map::new();
-    for field in stored.completion.iter().flat_map(|completion| &completion.left_out) {
-        if done.as_ref().is_none_or(|done| !done.sources.contains_key(field.path())) {
-            json::set(&mut shown, field.path(), Value::Null);
-            completed
-                .insert(field.path().to_owned(), json!({ "source": "catalogue, by the requested name" }));
+    PriceList::default().show(stored, provider, now)
+}
+
+impl PriceList {
+    /// Returns the same as [`show`], with the loaded entries and the base model.
+    #[must_use]
+    pub fn show(&self, stored: &ModelSpec, provider: Option<&ProviderSpec>, now: LogTime) -> Value {
+        let done = provider.and_then(|provider| self.complete(stored, provider, None, now).ok());
+        let mut shown = to_json(done.as_ref().map_or(stored, |done| &done.spec));
+        json::remove(&mut shown, "completion");
+        let mut completed = Map::new();
+        for field in stored.completion.iter().flat_map(|completion| &completion.left_out) {
+            if done.as_ref().is_none_or(|done| !done.sources.contains_key(field.path())) {
+                json::set(&mut shown, field.path(), Value::Null);
+                completed
+                    .insert(field.path().to_owned(), json!({ "source": "catalogue, by the requested name" }));
+            }
         }
-    }
-    if let Some(done) = &done {
-        for (path, source) in &done.sources {
-            let source = describe(*source, path, done.listing.as_ref());
-            completed.insert(path.clone(), json!({ "value": json::get(&shown, path), "source": source }));
+        if let Some(done) = &done {
+            for (path, source) in &done.sources {
+                let source = describe(*source, path, done.listing.as_ref());
+                completed.insert(path.clone(), json!({ "value": json::get(&shown, path), "source": source }));
+            }
+            if let Some(listing) = &done.listing {
+                shown["catalogue"] = summary(listing, now);
+            }
         }
-        if let Some(listing) = &done.listing {
-            shown["catalogue"] = summary(listing, now);
+        if !completed.is_empty() {
+            shown["completed"] = completed.into();
         }
+        shown
     }
-    if !completed.is_empty() {
-        shown["completed"] = completed.into();
-    }
-    shown
 }
 
 fn describe(source: Source, path: &str, listing: Option<&Listing>) -> String {

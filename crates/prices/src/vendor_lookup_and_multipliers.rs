@@ -1,5 +1,6 @@
 //! Finds the vendor whose listings apply to a provider, and the multipliers that vendors publish for all models.
 
+use crate::price_list::{PriceList, table_name};
 use crate::{builtin_price_table, match_model_names};
 use quorate_catalog::{Dialect, Listing, Multiplier, Prices, ProviderSpec, RequiredField};
 use quorate_domain::{Name, PicoUsdPerToken, UnitPrice};
@@ -7,10 +8,13 @@ use std::collections::BTreeSet;
 
 pub(crate) const TOKEN_RATES: [RequiredField; 2] = [RequiredField::InputPrice, RequiredField::OutputPrice];
 
-const CENT: UnitPrice = UnitPrice::new(10_000_000_000);
+pub(crate) const CENT: UnitPrice = UnitPrice::new(10_000_000_000);
 
 /// Resellers that bill a maker's own list price for its models.
 const AT_LIST_PRICE: [&str; 2] = ["openrouter", "vercel"];
+
+/// The start of the source of an entry that a reseller's model has from its maker.
+const OF_MAKER: &str = "the list price of ";
 
 /// Their prefixes of models that only the maker serves, and the maker's name in the table.
 const MAKERS: [(&str, &str); 5] = [
@@ -50,32 +54,76 @@ impl<'a> Seller<'a> {
         Self { vendor: vendor.unwrap_or(author), is_known, dialect: provider.dialect, host }
     }
 
-    /// Looks a model up. For each candidate name, `replicated` entries take precedence over the embedded table.
+    /// Returns a vendor of the table, at its usual address.
+    pub(crate) const fn named(vendor: &'a str) -> Self {
+        Self { vendor, is_known: true, dialect: Dialect::OpenAi, host: "" }
+    }
+
+    /// Looks a model up. For each candidate name, a loaded entry comes first, then a model's own `copies`, and
+    /// then the embedded table.
     pub(crate) fn find<'l>(
         &self,
+        list: &PriceList,
         name: &str,
-        replicated: impl IntoIterator<Item = &'l Listing, IntoIter: Clone>,
+        copies: impl IntoIterator<Item = &'l Listing, IntoIter: Clone>,
     ) -> Option<Listing> {
-        let replicated = replicated.into_iter();
+        let at_maker = self.find_at_maker(list, name);
+        let is_loaded_at_maker = at_maker.is_some() && at_maker != self.find_at_maker(&list.builtin(), name);
+        let is_of_maker = |copy: &Listing| copy.source.as_ref().is_some_and(|it| it.starts_with(OF_MAKER));
+        let copies = copies.into_iter().filter(|copy| !(is_loaded_at_maker && is_of_maker(copy)));
         let own = self.candidates(name).iter().find_map(|name| {
-            let is_it = |listing: &&Listing| {
-                listing.vendor.as_str() == self.vendor && listing.name.eq_ignore_ascii_case(name)
-            };
-            replicated.clone().find(is_it).cloned().or_else(|| builtin_price_table::exact(self.vendor, name))
+            let is_it =
+                |copy: &&Listing| copy.vendor.as_str() == self.vendor && copy.name.eq_ignore_ascii_case(name);
+            let copy = || copies.clone().find(is_it).cloned();
+            list.loaded(self.vendor, name)
+                .or_else(copy)
+                .or_else(|| builtin_price_table::exact(self.vendor, name))
         });
-        own.or_else(|| self.find_at_maker(name))
+        own.or(at_maker)
+    }
+
+    /// Returns the vendor and the name that a `base_model` stands for. The provider's own vendor comes first,
+    /// because a reseller's names begin with those of other vendors.
+    pub(crate) fn resolve<'b>(
+        self,
+        list: &PriceList,
+        base_model: &'b str,
+        copies: &[Listing],
+    ) -> (Seller<'b>, &'b str)
+    where
+        'a: 'b,
+    {
+        let base_model = base_model.trim();
+        let has = |seller: Seller<'_>, name| seller.find(list, name, copies).is_some();
+        let Some((vendor, name)) = base_model.split_once('/').filter(|_| !has(self, base_model)) else {
+            return (self, base_model);
+        };
+        let other = Seller { vendor: table_name(vendor), ..self };
+        if other.vendor == self.vendor || has(other, name) { (other, name) } else { (self, base_model) }
     }
 
     /// Returns the maker's entry of a model that a reseller's own entries lack.
-    fn find_at_maker(&self, name: &str) -> Option<Listing> {
+    fn find_at_maker(&self, list: &PriceList, name: &str) -> Option<Listing> {
         let name = AT_LIST_PRICE.contains(&self.vendor).then(|| name.to_ascii_lowercase())?;
         let (_, maker) = MAKERS.iter().find(|(prefix, _)| name.starts_with(prefix))?;
         let (_, model) = name.split_once('/')?;
         // Resellers write Anthropic's version 4-5 as 4.5.
-        let listing = builtin_price_table::embedded_listing(maker, model)
-            .or_else(|| builtin_price_table::embedded_listing(maker, &model.replace('.', "-")))?;
-        let source = Some(format!("the list price of {maker}/{}", listing.name));
+        let listing = list.listing(maker, model).or_else(|| list.listing(maker, &model.replace('.', "-")))?;
+        let source = Some(format!("{OF_MAKER}{maker}/{}", listing.name));
         Some(Listing { vendor: Name::parse(self.vendor).ok()?, name, source, ..listing })
+    }
+
+    /// Returns this vendor's name for the entry with a key, which at a reseller may be the maker's entry.
+    pub(crate) fn name_of(&self, key: &str) -> Option<String> {
+        let (vendor, name) = key.split_once('/')?;
+        if vendor == self.vendor {
+            return Some(name.to_owned());
+        }
+        let mut of_maker =
+            MAKERS.iter().filter(|(_, maker)| *maker == vendor && AT_LIST_PRICE.contains(&self.vendor));
+        of_maker.find_map(|(prefix, _)| {
+            Some(format!("{}/{name}", prefix.split_once('/')?.0)).filter(|resold| resold.starts_with(prefix))
+        })
     }
 
     /// Lists the names under which a model may be listed, from the most specific one.
@@ -115,6 +163,14 @@ impl<'a> Seller<'a> {
         self.is_known && matches!(self.vendor, "openai" | "azure")
     }
 
+    /// Gives both names of OpenAI's faster tier the same price. A request for `fast` is billed as `priority`.
+    pub(crate) fn link_tiers(&self, price: &mut Prices) {
+        let tiers = &mut price.service_tiers;
+        if self.is_known && matches!(self.vendor, "openai" | "azure") {
+            (tiers.fast, tiers.priority) = (tiers.fast.or(tiers.priority), tiers.priority.or(tiers.fast));
+        }
+    }
+
     /// Fills the rates that are still missing with the vendor's general multipliers and fees.
     pub(crate) fn fill_published(&self, price: &mut Prices, name: &str, is_listed: bool) {
         let input = price.input;
@@ -138,6 +194,7 @@ impl<'a> Seller<'a> {
         if known_vendor == "openai" && !is_listed {
             price.cache_write = price.cache_write.or(of_input(5, 4));
         }
+        self.link_tiers(price);
         let tiers = &mut price.service_tiers;
         if matches!(known_vendor, "openai" | "azure" | "anthropic" | "gemini" | "vertex" | "mistral" | "groq")
         {
@@ -156,13 +213,4 @@ impl<'a> Seller<'a> {
 #[must_use]
 pub fn is_self_hosted(vendor: &str) -> bool {
     matches!(vendor, "llama-cpp" | "lm-studio" | "localai" | "ollama" | "sglang" | "tgi" | "vllm")
-}
-
-/// Maps vendors that are another API of the same seller to that seller's name in the table.
-pub(crate) fn table_name(vendor: &str) -> &str {
-    match vendor {
-        "azure-deployments" => "azure",
-        "vertex-claude" | "vertex-openai" => "vertex",
-        other => other,
-    }
 }

@@ -259,6 +259,7 @@ fn check_unguarded(catalog: &Catalog, call: &Call<'_>) -> Result<(), Refusal> {
     let of_any_route =
         |provider| routes_to(catalog, key, provider).find_map(|(it, _)| it.spec.guardrails.first());
     match call.to {
+        Destination::Direct(DirectTarget::Storage(..)) if matches!(call.content, Content::Screened) => Ok(()),
         Destination::Direct(DirectTarget::Storage(provider, model)) => {
             let named = model.as_ref().and_then(|name| route(catalog, key, name).ok());
             refuse(own.or_else(|| named.as_ref()?.spec.guardrails.first()), "an uploaded file")?;
@@ -276,7 +277,7 @@ fn check_unguarded(catalog: &Catalog, call: &Call<'_>) -> Result<(), Refusal> {
                     .unwrap_or_else(|| of_any_route(provider))
             };
             let of_routes = match call.content {
-                Content::Opaque => of_any_route(provider),
+                Content::Opaque | Content::Screened => of_any_route(provider),
                 Content::Decoded { models, .. } => models.iter().find_map(of_model),
             };
             refuse(own.or(of_routes), "passthrough")

@@ -32,7 +32,7 @@ assign! {
     }
     Options {
         Key: without_quorum, Budget: bounds;
-        _:
+        _: price_source
     }
     RouteSpec {
         Routing: strategy targets fallbacks prefix retries fall_back_on_any_error quality_min,

@@ -35,7 +35,8 @@ listed! {
         Turn,
         /// A free count of a prompt's tokens.
         Count,
-        /// The upload of a file that is not a batch.
+        /// The upload of a file that is not a batch, or a write to a conversation.
+        /// Guardrails screen only the latter.
         Upload,
         /// A call that reads, lists, cancels or deletes what a provider stores.
         Lookup,

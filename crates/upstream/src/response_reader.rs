@@ -5,9 +5,10 @@ use crate::connection_pool::ResponseBody;
 use crate::error::TransportError;
 use crate::{AttemptError, Provider, header_forwarding};
 use bytes::{Bytes, BytesMut};
-use http::header::CONTENT_TYPE;
+use http::header::{CONTENT_TYPE, LOCATION};
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use quorate_dialect::chat::Usage;
+use quorate_dialect::internal::is_missing_object;
 use quorate_dialect::{
     Dialect, EmbedContent, Heading, Operation, Seal, Translation, Translator, Words, sealed,
 };
@@ -230,12 +231,24 @@ impl UpstreamResponse {
         }
     }
 
+    /// Returns the URL to which the response to `path` redirects, unless that has another scheme, host or port than
+    /// the provider. Only then may it get the provider's credential.
+    #[must_use]
+    pub fn redirect_within(&self, provider: &Provider, path: &str) -> Option<String> {
+        let location = self.headers.get(LOCATION).filter(|_| self.status.is_redirection())?;
+        let from = provider.urls.url(path);
+        let to = from.join(location.to_str().ok()?).ok()?;
+        (to.scheme() == from.scheme() && to.authority() == from.authority()).then(|| to.into())
+    }
+
     /// Reads up to `bytes_max` bytes of an error response, and decodes them.
     pub async fn read_error(self, bytes_max: usize) -> ErrorResponse {
         let reply = self.kind();
         let Self { status, headers, retry_after, mut body } = self;
         let bytes = body.read_all_chunks(bytes_max).await.unwrap_or_default();
         let hints = body.dialect.error_hints(&bytes);
+        let is_missing = status == StatusCode::FORBIDDEN && is_missing_object(&bytes);
+        let reply = if is_missing { ResponseKind::Refused } else { reply };
         let body = match body.decoder {
             Decoder::Error(dialect, status, format) => dialect.decode_error(status, bytes, format),
             Decoder::TranslatedError(translation, status) => translation.decode_error(status, bytes),

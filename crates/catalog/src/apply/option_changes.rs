@@ -2,10 +2,10 @@
 
 use super::Transaction;
 use crate::catalog::kinds::{Stored, UndoRecord};
-use crate::options::{Options, QuorumMode, ServiceOptions};
+use crate::options::{ObjectOptions, Options, QuorumMode};
 use crate::{
-    ApiKey, Expected, GuardrailSpec, McpServerSpec, Object, ObjectId, OrganisationSpec, Rejection, Role,
-    TeamSpec,
+    ApiKey, Expected, GuardrailSpec, McpServerSpec, ModelSpec, Object, ObjectId, OrganisationSpec,
+    ProviderSpec, ReceiverSpec, Rejection, Role, TeamSpec,
 };
 use quorate_domain::{KeyId, Name, Subject};
 use std::sync::Arc;
@@ -18,6 +18,7 @@ impl Transaction<'_> {
         if !matches!(subject, Subject::Key(_)) && options.without_quorum == Some(QuorumMode::AlwaysClosed) {
             options.without_quorum = Some(QuorumMode::Closed);
         }
+        options.price_source.take_if(|_| subject != Subject::Cluster);
         match &subject {
             Subject::Organisation(name) => self.renew::<OrganisationSpec>(name)?,
             Subject::Team(name) => self.renew::<TeamSpec>(name)?,
@@ -29,29 +30,50 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Replaces the options of a guardrail or an MCP server, like [`Self::put_options`].
-    #[expect(clippy::wildcard_enum_match_arm, reason = "no other object is a service")]
-    pub(super) fn put_service_options(
+    /// Replaces the options of another object, like [`Self::put_options`].
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no other object has such options")]
+    pub(super) fn put_object_options(
         &mut self,
-        service: ObjectId,
-        options: ServiceOptions,
+        object: ObjectId,
+        options: ObjectOptions,
     ) -> Result<(), Rejection> {
-        match &service {
-            ObjectId::Guardrail(name) => self.renew::<GuardrailSpec>(name)?,
-            ObjectId::McpServer(name) => self.renew::<McpServerSpec>(name)?,
+        match &object {
+            ObjectId::Provider(name) => self.renew_with::<ProviderSpec>(name, &options)?,
+            ObjectId::Model(name) => self.renew_with::<ModelSpec>(name, &options)?,
+            ObjectId::Guardrail(name) => self.renew_with::<GuardrailSpec>(name, &options)?,
+            ObjectId::McpServer(name) => self.renew_with::<McpServerSpec>(name, &options)?,
+            ObjectId::Receiver(name) => self.renew_with::<ReceiverSpec>(name, &options)?,
             _ => return Ok(()),
         }
-        self.services.insert(service, options);
+        self.services.insert(object, options);
         Ok(())
     }
 
-    /// Removes the options of deleted services, even if the command reuses their names, and stores the new ones.
-    pub(super) fn commit_service_options(&mut self) {
-        for record in &self.undo_log {
-            let is_new = matches!(record, UndoRecord::Guardrail(_, None) | UndoRecord::McpServer(_, None));
-            let is_service = matches!(record, UndoRecord::Guardrail(..) | UndoRecord::McpServer(..));
-            if is_new || (is_service && !self.catalog.exists(&record.id())) {
-                self.services.entry(record.id()).or_default();
+    /// Checks that an object takes these options, and gives it a new revision.
+    fn renew_with<S: Stored>(&mut self, name: &Name, options: &ObjectOptions) -> Result<(), Rejection> {
+        let foreign = S::OPTIONS.foreign_option(options).map(|field| format!("unknown field `{field}`"));
+        let stored = S::table(self.catalog).get(name);
+        match foreign.or_else(|| stored?.spec.check_options(options).err()) {
+            Some(problem) => Err(Rejection::Invalid { object: S::id(name.clone()), problem }),
+            None => self.renew::<S>(name),
+        }
+    }
+
+    /// Removes the options of deleted objects, even if the command reuses their names, and stores the new ones.
+    pub(super) fn commit_object_options(&mut self) {
+        use UndoRecord::{Guardrail, McpServer, Model, Provider, Receiver};
+        for record in self.undo_log.iter().filter(|_| !self.catalog.services.is_empty()) {
+            let is_new = matches!(
+                record,
+                Provider(_, None)
+                    | Model(_, None)
+                    | Guardrail(_, None)
+                    | McpServer(_, None)
+                    | Receiver(_, None)
+            );
+            let id = record.id();
+            if self.catalog.services.contains_key(&id) && (is_new || !self.catalog.exists(&id)) {
+                self.services.entry(id).or_default();
             }
         }
         for (service, options) in std::mem::take(&mut self.services) {
@@ -131,7 +153,7 @@ impl Transaction<'_> {
         (has_ended || !self.catalog.has_subject(&subject)).then_some(subject)
     }
 
-    fn renew<S: Stored>(&mut self, name: &Name) -> Result<(), Rejection> {
+    pub(super) fn renew<S: Stored>(&mut self, name: &Name) -> Result<(), Rejection> {
         let missing = || Rejection::Missing { object: S::id(name.clone()) };
         let stored = S::table_mut(self.catalog).get_mut(name).ok_or_else(missing)?;
         let updated_at = self.at.max(stored.created_at);

@@ -57,7 +57,7 @@ impl Catalog {
     pub fn effective_changes(&self, extra: &ExtraChanges) -> ExtraChanges {
         let mut extra = extra.clone();
         extra.options.retain(|subject, options| self.options_of(subject) != *options);
-        extra.services.retain(|service, options| self.options_of_service(service) != *options);
+        extra.services.retain(|service, options| self.options_of_object(service) != *options);
         extra
     }
 

@@ -1,7 +1,7 @@
 //! What differs between the kinds of named objects: references, secrets, levels, options and checks.
 
 use crate::cluster_level_constants::{LEVEL_JSON, LEVEL_OPTIONS, LEVEL_TENANCY};
-use crate::options::ServiceOptions;
+use crate::options::ObjectOptions;
 use crate::options_as_fields::OptionKind;
 use crate::{
     Credential, GuardrailSpec, McpServerSpec, ModelSpec, ObjectId, OrganisationSpec, Owner, PromptSpec,
@@ -57,8 +57,8 @@ pub trait Rules: Clone + PartialEq + Serialize + 'static {
         Ok(())
     }
 
-    /// Checks that a service takes these options.
-    fn check_options(&self, _options: &ServiceOptions) -> Result<(), String> {
+    /// Checks that the object takes these options.
+    fn check_options(&self, _options: &ObjectOptions) -> Result<(), String> {
         Ok(())
     }
 
@@ -111,6 +111,8 @@ macro_rules! own {
 }
 
 impl Rules for ProviderSpec {
+    const OPTIONS: OptionKind = OptionKind::PROVIDER;
+
     own!(level, check, masks);
 
     fn credentials(&self) -> impl Iterator<Item = &Credential> {
@@ -128,7 +130,16 @@ impl Rules for ProviderSpec {
 }
 
 impl Rules for ModelSpec {
+    const OPTIONS: OptionKind = OptionKind::MODEL;
+
     own!(level, references, check);
+
+    fn check_options(&self, options: &ObjectOptions) -> Result<(), String> {
+        if self.is_wildcard() && options.base_model.is_some() {
+            return Err("base_model: a wildcard model stands for many models, and so has none".to_owned());
+        }
+        Ok(())
+    }
 }
 
 impl Rules for RouteSpec {
@@ -164,7 +175,7 @@ tenant!(UserSpec, User, Absent, UserSpec::parents);
 
 impl Rules for GuardrailSpec {
     const LEVEL: u32 = LEVEL_JSON;
-    const OPTIONS: OptionKind = OptionKind::Service;
+    const OPTIONS: OptionKind = OptionKind::SERVICE;
 
     own!(references);
 
@@ -180,7 +191,7 @@ impl Rules for GuardrailSpec {
         self.check().map_err(invalid(ObjectId::Guardrail(self.name.clone())))
     }
 
-    fn check_options(&self, options: &ServiceOptions) -> Result<(), String> {
+    fn check_options(&self, options: &ObjectOptions) -> Result<(), String> {
         self.check_options(options)
     }
 }
@@ -191,6 +202,7 @@ impl Rules for PromptSpec {
 
 impl Rules for ReceiverSpec {
     const LEVEL: u32 = LEVEL_TENANCY;
+    const OPTIONS: OptionKind = OptionKind::RECEIVER;
 
     own!(references, masks);
 
@@ -211,6 +223,10 @@ impl Rules for ReceiverSpec {
         self.check().and_then(|()| self.unmasked(before)).map_err(invalid(object))
     }
 
+    fn check_options(&self, options: &ObjectOptions) -> Result<(), String> {
+        self.check_options(options).map_err(str::to_owned)
+    }
+
     fn continues(&self, before: &Self) -> bool {
         // A receiver hears of no alert from before its creation, which may be an earlier team's.
         self.team == before.team
@@ -219,7 +235,7 @@ impl Rules for ReceiverSpec {
 
 impl Rules for McpServerSpec {
     const LEVEL: u32 = LEVEL_TENANCY;
-    const OPTIONS: OptionKind = OptionKind::Service;
+    const OPTIONS: OptionKind = OptionKind::SERVICE;
 
     own!(references, masks);
 

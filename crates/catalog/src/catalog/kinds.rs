@@ -4,7 +4,6 @@
 
 use super::kind_rules::Rules;
 use crate::command::extra_changes::ExtraChanges;
-use crate::options_as_fields::OptionKind;
 use crate::versioned_object::Table;
 use crate::{
     AccessChange, ApiKey, Catalog, Change, Credential, Expected, GuardrailSpec, McpEdit, McpServerSpec,
@@ -33,9 +32,9 @@ pub trait Spec: Rules {
 
     /// Adds an object's options to its rendering. Those in `extra` replace the stored ones.
     fn add_options(name: &Name, catalog: &Catalog, extra: &ExtraChanges, object: Value) -> Value {
-        if Self::OPTIONS == OptionKind::Service {
+        if Self::OPTIONS.is_of_object() {
             let id = Self::id(name.clone());
-            return extra.services.get(&id).unwrap_or(&catalog.options_of_service(&id)).added_to(object);
+            return extra.services.get(&id).unwrap_or(&catalog.options_of_object(&id)).added_to(object);
         }
         let Some(subject) = Self::SUBJECT.map(|of| of(name.clone())) else { return object };
         extra.options.get(&subject).unwrap_or(&catalog.options_of(&subject)).added_to(object)

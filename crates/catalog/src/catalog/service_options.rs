@@ -2,7 +2,7 @@
 //!
 //! All of these methods are unstable.
 
-use crate::options::{ServiceOptions, ServiceTable};
+use crate::options::{ObjectOptionTable, ObjectOptions};
 use crate::{
     Catalog, GuardrailKind, GuardrailSpec, ModelRequirements, ModelSpec, ObjectId, UnmetRequirement,
 };
@@ -21,7 +21,7 @@ impl Catalog {
         needs: &ModelRequirements<'a>,
     ) -> Option<UnmetRequirement<'a>> {
         needs.unmet_at(None, false).next().filter(|_| guardrail.kind.is_external())?;
-        let declared = self.options_of_service(&ObjectId::Guardrail(guardrail.name.clone()));
+        let declared = self.options_of_object(&ObjectId::Guardrail(guardrail.name.clone()));
         let unmet = unmet_by(&declared, needs)?;
         let mut models = self.models_behind(guardrail).peekable();
         if models.peek().is_none() {
@@ -46,24 +46,24 @@ impl Catalog {
         declared.map_or(Some(first_needed), |declared| unmet_by(declared, needs))
     }
 
-    /// Returns the options that a guardrail or an MCP server sets itself.
+    /// Returns the options that a provider, model, guardrail, MCP server or receiver sets itself.
     #[doc(hidden)]
     #[must_use]
-    pub fn options_of_service(&self, service: &ObjectId) -> ServiceOptions {
-        self.services.get(service).cloned().unwrap_or_default()
+    pub fn options_of_object(&self, object: &ObjectId) -> ObjectOptions {
+        self.services.get(object).cloned().unwrap_or_default()
     }
 
-    /// Returns the options of each guardrail and MCP server that sets any.
+    /// Returns the options of each such object that sets any.
     #[doc(hidden)]
     #[must_use]
-    pub const fn service_options(&self) -> &ServiceTable {
+    pub const fn object_options(&self) -> &ObjectOptionTable {
         &self.services
     }
 
     /// Completes a catalogue that was read from a snapshot.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_service_options(self, services: ServiceTable) -> Self {
+    pub fn with_object_options(self, services: ObjectOptionTable) -> Self {
         Self { services, ..self }
     }
 
@@ -78,6 +78,6 @@ impl Catalog {
     }
 }
 
-fn unmet_by<'a>(declared: &ServiceOptions, needs: &ModelRequirements<'a>) -> Option<UnmetRequirement<'a>> {
+fn unmet_by<'a>(declared: &ObjectOptions, needs: &ModelRequirements<'a>) -> Option<UnmetRequirement<'a>> {
     needs.unmet_at(declared.region.as_ref(), declared.zero_retention == Some(true)).next()
 }

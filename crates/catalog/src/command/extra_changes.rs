@@ -1,12 +1,14 @@
 //! The changes that the released [`Change`] cannot express (docs/CONTRIBUTING.md#add-a-command).
 
+use crate::Change;
 use crate::cluster_level_constants::LEVEL_OPTIONS;
-use crate::options::{OptionTable, Options, ServiceTable};
+use crate::options::{ObjectOptionTable, OptionTable, Options};
 use crate::tables::file_state::Declaration;
-use crate::{Change, ObjectId};
+use crate::tables::price_table::PriceEdit;
 use quorate_domain::{KeyId, Subject};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The changes that follow those of an [`Apply`](crate::Apply), in the same transaction. The log stores them
 /// as JSON, so the type can gain fields.
@@ -17,10 +19,10 @@ pub struct ExtraChanges {
     #[serde(serialize_with = "write_pairs", deserialize_with = "read_pairs")]
     #[serde(skip_serializing_if = "OptionTable::is_empty")]
     pub options: OptionTable,
-    /// The options that replace those of each guardrail or MCP server.
+    /// The options that replace those of each other object.
     #[serde(serialize_with = "write_pairs", deserialize_with = "read_pairs")]
-    #[serde(skip_serializing_if = "ServiceTable::is_empty")]
-    pub services: ServiceTable,
+    #[serde(skip_serializing_if = "ObjectOptionTable::is_empty")]
+    pub services: ObjectOptionTable,
     /// The declaration that replaces that of the same file, by object. It changes no revision, and its object
     /// need not exist.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -29,6 +31,9 @@ pub struct ExtraChanges {
     /// cannot come back as a new key.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_ids: BTreeMap<KeyId, KeyId>,
+    /// The change of the model catalogue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prices: Option<Arc<PriceEdit>>,
 }
 
 impl ExtraChanges {
@@ -44,11 +49,12 @@ impl ExtraChanges {
         if self.is_empty() { 1 } else { LEVEL_OPTIONS }
     }
 
-    /// Returns the action and the object of each change of options, for logs.
+    /// Returns the action and the object of each change of options or prices, for logs.
     pub fn descriptions(&self) -> impl Iterator<Item = String> {
         let objects =
             self.options.keys().map(ToString::to_string).chain(self.services.keys().map(ToString::to_string));
-        objects.map(|object| format!("put the options of {object}"))
+        let of_prices = self.prices.iter().map(|edit| format!("{} prices", edit.action));
+        objects.map(|object| format!("put the options of {object}")).chain(of_prices)
     }
 
     /// Returns the part that belongs to the objects which `changes` write or rotate. It has no declarations.
@@ -56,9 +62,10 @@ impl ExtraChanges {
     pub fn of_written(&self, changes: &[Change]) -> Self {
         Self {
             options: select(&self.options, changes.iter().filter_map(options_subject)),
-            services: select(&self.services, changes.iter().filter_map(written_service)),
+            services: select(&self.services, changes.iter().filter_map(Change::object)),
             declarations: BTreeMap::new(),
             secret_ids: select(&self.secret_ids, changes.iter().filter_map(rotated_key)),
+            prices: None,
         }
     }
 }
@@ -77,15 +84,6 @@ fn options_subject(change: &Change) -> Option<Subject> {
         Change::PutTeam { spec, .. } => Some(Subject::Team(spec.name.clone())),
         Change::CreateKey(new) => Some(Subject::Key(new.id)),
         Change::UpdateKey { id, .. } => Some(Subject::Key(*id)),
-        _ => None,
-    }
-}
-
-#[expect(clippy::wildcard_enum_match_arm, reason = "the enum is released, and gains no variant")]
-fn written_service(change: &Change) -> Option<ObjectId> {
-    match change {
-        Change::PutGuardrail { spec, .. } => Some(ObjectId::Guardrail(spec.name.clone())),
-        Change::PutMcpServer { spec, .. } => Some(ObjectId::McpServer(spec.name.clone())),
         _ => None,
     }
 }

@@ -140,13 +140,26 @@ pub struct DateError(String);
 const MILLIS_PER_DAY: u64 = 24 * 60 * 60 * 1_000;
 
 impl Date {
+    /// Returns the day in UTC that contains a time, or else the last day of the year 9999.
+    #[must_use]
+    pub fn containing(time: LogTime) -> Self {
+        let mut days = time.millis() / MILLIS_PER_DAY;
+        for (year, month) in (1970..=9999).flat_map(|year| (1..=12).map(move |month| (year, month))) {
+            match u16::try_from(days) {
+                Ok(before) if before < days_in(year, month) => return Self { year, month, day: before + 1 },
+                Ok(_) | Err(_) => days -= u64::from(days_in(year, month)),
+            }
+        }
+        Self { year: 9999, month: 12, day: 31 }
+    }
+
     /// Returns the first instant of the day.
     #[must_use]
     pub fn start(self) -> LogTime {
-        let years = (1970..self.year).flat_map(|year| (1..=12).map(move |month| days_in(year, month)));
+        let days_before = |year: u64| (year - 1) * 365 + (year - 1) / 4 - (year - 1) / 100 + (year - 1) / 400;
         let months = (1..self.month).map(|month| days_in(self.year, month));
-        let days: u64 = years.chain(months).chain([self.day - 1]).map(u64::from).sum();
-        LogTime::from_millis(days * MILLIS_PER_DAY)
+        let in_year: u64 = months.chain([self.day - 1]).map(u64::from).sum();
+        LogTime::from_millis((days_before(self.year.into()) - days_before(1970) + in_year) * MILLIS_PER_DAY)
     }
 }
 
@@ -192,6 +205,7 @@ mod tests {
         {
             let date: Date = text.parse().unwrap();
             assert_eq!((date.start().millis(), date.to_string()), (seconds * 1_000, text.to_owned()));
+            assert_eq!(Date::containing(LogTime::from_millis(seconds * 1_000 + MILLIS_PER_DAY - 1)), date);
         }
     }
 

@@ -4,6 +4,8 @@ mod cluster_checks;
 mod file_checks;
 mod findings;
 mod machine_checks;
+mod model_checks;
+mod price_checks;
 
 use crate::admin_client::{Client, Connection};
 use crate::error::CliError;

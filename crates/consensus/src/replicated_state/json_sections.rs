@@ -1,6 +1,6 @@
 //! The sections of a snapshot that hold JSON.
 
-use quorate_catalog::internal::{FileState, Options, ServiceOptions};
+use quorate_catalog::internal::{FileState, ObjectOptions, Options, PriceTable};
 use quorate_catalog::learning::{LearningTable, RouteLearning};
 use quorate_catalog::{McpTables, ObjectId, Receiver, TenancyTables};
 use quorate_domain::{Name, Subject};
@@ -28,15 +28,19 @@ pub(super) struct StoredOptions(
     #[serde(with = "quorate_catalog::stored::json")] pub(super) Vec<(Subject, Options)>,
 );
 
-/// The options of guardrails and MCP servers, also as JSON.
+/// The options of other objects, also as JSON.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct StoredServices(
-    #[serde(with = "quorate_catalog::stored::json")] pub(super) Vec<(ObjectId, ServiceOptions)>,
+    #[serde(with = "quorate_catalog::stored::json")] pub(super) Vec<(ObjectId, ObjectOptions)>,
 );
 
 /// What the cluster remembers of configuration files, also as JSON.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct StoredFiles(#[serde(with = "quorate_catalog::stored::json")] pub(super) FileState);
+
+/// The loaded entries of the model catalogue, also as JSON.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct StoredPrices(#[serde(with = "quorate_catalog::stored::json")] pub(super) Arc<PriceTable>);
 
 /// What routes have learned, also as JSON.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]

@@ -1,7 +1,8 @@
 //! The state in the form that snapshots and backups store.
 
 use super::json_sections::{
-    StoredFiles, StoredLearning, StoredMcp, StoredOptions, StoredReceivers, StoredServices, StoredTenancy,
+    StoredFiles, StoredLearning, StoredMcp, StoredOptions, StoredPrices, StoredReceivers, StoredServices,
+    StoredTenancy,
 };
 use super::leader_history::LeaderHistory;
 use super::log_digest::Fingerprint;
@@ -19,6 +20,7 @@ use quorate_ledger::Ledger;
 use quorate_membership::Membership;
 use serde::{Deserialize, Serialize};
 use std::io;
+use std::sync::Arc;
 
 /// A copy of the whole state at one index, as a snapshot stores it. The derived layout is that of levels 1
 /// and 2, and must never change.
@@ -134,8 +136,9 @@ impl SnapshotState {
                 .with_options(
                     sections.take::<StoredOptions>("options")?.unwrap_or_default().0.into_iter().collect(),
                 )
-                .with_service_options(services.into_iter().collect())
+                .with_object_options(services.into_iter().collect())
                 .with_file_state(sections.take("files")?.map(|StoredFiles(it)| it).unwrap_or_default())
+                .with_prices(sections.take("prices")?.map(|StoredPrices(it)| it).unwrap_or_default())
                 .with_content_tables(sections.take("content")?.unwrap_or_default())
                 .with_access_tables(sections.take("access")?.unwrap_or_default())
                 .with_tenancy_tables(sections.take("tenancy")?.map(|StoredTenancy(tables)| tables)),
@@ -177,9 +180,9 @@ fn put_catalog_tables<'a>(sections: &mut SectionWriter<'a>, catalog: &'a Catalog
     if !catalog.options().is_empty() {
         sections.put("options", StoredOptions(catalog.options().clone().into_iter().collect()));
     }
-    if !catalog.service_options().is_empty() {
+    if !catalog.object_options().is_empty() {
         sections
-            .put("service_options", StoredServices(catalog.service_options().clone().into_iter().collect()));
+            .put("service_options", StoredServices(catalog.object_options().clone().into_iter().collect()));
     }
     if !catalog.content_tables().is_empty() {
         sections.put("content", catalog.content_tables());
@@ -192,6 +195,9 @@ fn put_catalog_tables<'a>(sections: &mut SectionWriter<'a>, catalog: &'a Catalog
     }
     if *catalog.file_state() != FileState::default() {
         sections.put("files", StoredFiles(catalog.file_state().clone()));
+    }
+    if !catalog.prices().is_unused() {
+        sections.put("prices", StoredPrices(Arc::clone(catalog.prices())));
     }
 }
 

@@ -26,6 +26,7 @@ const PAGES = {
   keys: { title: "Keys", icon: "M12 16a4 4 0 1 1-8 0 4 4 0 0 1 8 0M11 13l9-9M16 8l3 3" },
   teams: { title: "Teams and users", module: "tenants", detail: "tenant", icon: "M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21c1-7 15-7 16 0" },
   routing: { title: "Routes and models", icon: "M2 12h7l5-7h7M9 12l5 7h7M18 2l3 3-3 3M18 16l3 3-3 3" },
+  prices: { title: "Prices", needs: "read_cluster", icon: "M3 3h9l9 9-9 9-9-9zM8 8v.1" },
   mcp: { title: "MCP servers", needs: "read_cluster", icon: "M9 2v5M15 2v5M6 7h12v4a6 6 0 0 1-12 0zM12 17v5" },
   guardrails: { title: "Guardrails", needs: "read_cluster", icon: "M12 3 4 6c0 8 2 12 8 15 6-3 8-7 8-15z" },
   prompts: { title: "Prompts", needs: "read_cluster", icon: "M3 4h18v13H9l-6 4zM8 9h8M8 13h5" },

@@ -1,4 +1,4 @@
-//! OpenAI's Responses API over a WebSocket: turns a client's event into an ordinary request, and its stream into events.
+//! OpenAI's Responses API over a WebSocket: turns an event into a request, and its stream into events.
 
 mod client_event;
 mod history;

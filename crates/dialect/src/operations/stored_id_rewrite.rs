@@ -25,6 +25,7 @@ use fields::{IdField, IdFields};
 use memchr::memmem::{self, Finder};
 use seal::plain_span;
 use serde::de::IgnoredAny;
+use std::cell::LazyCell;
 use std::sync::LazyLock;
 
 /// The reason why a request's ids cannot be unsealed.
@@ -277,8 +278,12 @@ fn for_each_string(
         let mut items = at.value.items();
         return items.try_for_each(|value| for_each_string(&FieldValue { value, ..*at }, free_form, visit));
     }
+    // Cursor's chat requests have Anthropic's calls, whose `input` holds the arguments.
+    let is_call = LazyCell::new(|| at.value.text_at("type").as_deref() == Some("tool_use"));
+    let is_arguments = |name: &str| name == "input" && at.field == "content" && *is_call;
     // A stored prompt's variable can be a file, and have any name.
-    let is_searched = |name: &str| !free_form.contains(&name) || at.field == "variables";
+    let is_searched =
+        |name: &str| !(free_form.contains(&name) || is_arguments(name)) || at.field == "variables";
     at.value.fields().filter(|(name, _)| is_searched(name)).try_for_each(|(name, value)| {
         let inner = FieldValue { field: &name, parent: at.field, object: &at.value, value };
         for_each_string(&inner, free_form, visit)

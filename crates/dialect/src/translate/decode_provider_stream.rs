@@ -39,6 +39,7 @@ pub struct StreamDecoder {
 
 /// The decoding state of each dialect.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a stream has one, and a box would cost an allocation")]
 enum DialectDecoder {
     /// Chat chunks, which need no decoding.
     Chat,

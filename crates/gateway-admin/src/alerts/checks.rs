@@ -5,10 +5,13 @@ use super::render::subject_label;
 use super::soft_budget_window::WindowedBudget;
 use super::soft_budgets;
 use super::spend_totals::{daily_spend, soft_budget_spend};
+use super::unknown_usage;
 use crate::budgets::{enum_names, window_settings};
 use crate::catalog::mcp_tools;
 use crate::error::AdminError;
 use crate::learning::upkeep;
+use crate::provider_health::collect_reports::collect;
+use crate::retirements;
 use crate::state::Admin;
 use quorate_alerts::{BudgetUsage, Finding, Incident, Observer, Rules};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Subject, Unit, Window};
@@ -19,6 +22,7 @@ use std::time::Duration;
 
 /// A budget with shorter windows is a rate limit in all but name.
 const WINDOW_MIN_MS: u64 = 30 * 60_000;
+const PEER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Admin {
     /// Checks providers, members and budgets once, and fires what is new. Every node checks its providers
@@ -44,6 +48,7 @@ impl Admin {
             of_node.clear();
         }
         self.report_findings(own, findings_of(incidents), of_node, now).await?;
+        self.fire(unknown_usage::findings(self, now), now).await?;
         if status.leader != Some(status.node) {
             return Ok(());
         }
@@ -51,10 +56,15 @@ impl Admin {
         // Incidents come first, so that they never wait behind many budgets.
         let mut findings =
             findings_of(cluster_incidents(rules, &status, &replica.membership().read(), uptime, wall));
-        let (rejected, mut undecided) = rejected_credentials::incidents(self).await?;
+        let health = collect(self, PEER_TIMEOUT).await?;
+        let (rejected, mut undecided) = rejected_credentials::incidents(&health);
+        let (of_models, undecided_models) = retirements::list::findings(self, &health, rules).await?;
+        findings.extend(of_models);
+        undecided.extend(undecided_models);
         findings.extend(findings_of(rejected));
         findings.extend(findings_of(mcp_tools::incidents(&replica.catalog().read())));
         findings.extend(findings_of(upkeep::incidents(&replica.catalog().read(), now)));
+        findings.extend(findings_of(Vec::from_iter(self.price_source_incident())));
         for budget in budgets_to_check(rules, &**replica) {
             let subject = budget.1.subject.clone();
             findings.extend(budget_findings(rules, &**replica, &subject, hard_usage(budget), now));
@@ -126,7 +136,7 @@ impl Admin {
     }
 
     fn provider_outages(&self, rules: &Rules, status: &ClusterStatus) -> Vec<Incident> {
-        let outages = self.request_path.get().map(|path| path.provider_outages(rules.outage.into()));
+        let outages = self.request_path.get().map(|path| path.provider_outages(Duration::from(rules.outage)));
         let incident = |(provider, failures)| Incident {
             kind: "provider_outage",
             subject: format!("provider:{provider}"),
@@ -246,7 +256,7 @@ fn cluster_incidents(
             silent_ms.map_or(uptime, Duration::from_millis).min(serving_for.unwrap_or(Duration::MAX));
         // A drained node is expected to stop.
         let is_expected = table.get(*node).is_some_and(|record| record.standing == NodeState::Serving);
-        if *node != status.node && is_expected && silence >= rules.outage.into() {
+        if *node != status.node && is_expected && silence >= Duration::from(rules.outage) {
             add(
                 "node_unreachable",
                 format!("node {node} has been unreachable for {} s: {strength}", silence.as_secs()),

@@ -41,7 +41,7 @@ const ATTEMPTS_MAX: usize = 32;
 pub(crate) fn later_fields(kind: &str) -> Vec<String> {
     let options = match kind {
         "key" => OptionKind::Key,
-        "cluster" => OptionKind::Tenant,
+        "cluster" => OptionKind::Cluster,
         _ => KINDS.iter().find(|it| it.name == kind).map_or(OptionKind::Absent, |it| it.options),
     };
     options.pointers()

@@ -5,12 +5,13 @@ use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::{JsonBody, deserialize};
 use quorate_access::Scope;
-use quorate_catalog::internal::{ExtraChanges, OptionKind, Options, Put, ServiceOptions};
+use quorate_catalog::internal::{ExtraChanges, ObjectOptions, OptionKind, Options, Put, Spec};
 use quorate_catalog::{
     Catalog, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, ProviderSpec, ReceiverSpec,
     RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{LogTime, Subject};
+use quorate_prices::internal::PriceList;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -62,13 +63,12 @@ pub(super) fn read_body<R: Resource>(body: JsonBody) -> Result<(R, ExtraChanges)
 /// Reads a normalised entry. If its kind has options, they are returned even if all are unset.
 pub(super) fn read_entry<R: Resource>(mut entry: Value) -> Result<(R, ExtraChanges), AdminError> {
     let of_tenant: Option<Options> =
-        (R::OPTIONS == OptionKind::Tenant).then(|| deserialize(Options::take(&mut entry))).transpose()?;
-    let of_service: Option<ServiceOptions> = (R::OPTIONS == OptionKind::Service)
-        .then(|| deserialize(ServiceOptions::take(&mut entry)))
-        .transpose()?;
+        (R::OPTIONS == OptionKind::Tenant).then(|| deserialize(R::OPTIONS.take(&mut entry))).transpose()?;
+    let of_object: Option<ObjectOptions> =
+        R::OPTIONS.is_of_object().then(|| deserialize(R::OPTIONS.take(&mut entry))).transpose()?;
     let spec = R::read_spec(entry)?;
     let mut extra = ExtraChanges::from(R::SUBJECT.map(|of| of(spec.name().clone())).zip(of_tenant));
-    extra.services.extend(of_service.map(|options| (R::id(spec.name().clone()), options)));
+    extra.services.extend(of_object.map(|options| (R::id(spec.name().clone()), options)));
     Ok((spec, extra))
 }
 
@@ -87,13 +87,14 @@ impl Resource for ModelSpec {
         quorate_prices::read_model(entry).map_err(AdminError::Body)
     }
 
-    fn to_entry(&self, _catalog: &Catalog) -> Value {
-        quorate_prices::write_model(self)
+    fn to_entry(&self, catalog: &Catalog) -> Value {
+        Self::add_options(&self.name, catalog, &ExtraChanges::default(), quorate_prices::write_model(self))
     }
 
     fn to_json(&self, catalog: &Catalog, now: LogTime) -> Value {
         let provider = catalog.providers().get(&self.provider);
-        quorate_prices::show(self, provider.map(|provider| &provider.spec), now)
+        let shown = PriceList::for_model(catalog, &self.name).show(self, provider.map(|it| &it.spec), now);
+        Self::add_options(&self.name, catalog, &ExtraChanges::default(), shown)
     }
 }
 

@@ -11,6 +11,7 @@ use axum::Json;
 use axum::extract::State;
 use quorate_dialect::Vendor;
 use quorate_domain::Tokens;
+use quorate_prices::internal::PriceList;
 use std::sync::Arc;
 
 pub(crate) async fn list(Listing { page, .. }: Listing) -> Result<Json<List<responses::Vendor>>, AdminError> {
@@ -23,8 +24,8 @@ pub(crate) async fn models(
     PathName(name): PathName,
 ) -> Result<Json<List<VendorModel>>, AdminError> {
     let vendor = Vendor::named(name.as_str()).ok_or_else(|| AdminError::Missing(format!("vendor {name}")))?;
-    let now = admin.clock.wall();
-    let models = quorate_prices::usable_listings(vendor.name, now).map(|listing| {
+    let (list, now) = (PriceList::of(&admin.replica()?.catalog().read()), admin.clock.wall());
+    let models = list.usable(vendor.name, now).into_iter().map(|listing| {
         let price = listing.price_at(now);
         VendorModel {
             id: listing.name.clone(),

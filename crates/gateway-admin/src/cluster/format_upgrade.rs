@@ -11,7 +11,7 @@ use crate::responses::{Levels, NodeLevels, Upgrade};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use quorate_catalog::internal::{ExtraChanges, LEVEL_OPTIONS, ServiceOptions};
+use quorate_catalog::internal::{ExtraChanges, LEVEL_OPTIONS, ObjectOptions};
 use quorate_catalog::{Catalog, Change, Expected, ObjectId};
 use quorate_gateway_replica::Unavailable;
 use quorate_membership::{Command, Membership, Rejection};
@@ -31,7 +31,7 @@ pub(crate) struct FinalizeRequest {
     accept_refusals: bool,
     /// The region and retention to declare with level 5, by `guardrail:NAME` or `mcp:NAME`. This needs an admin.
     #[serde(default)]
-    services: BTreeMap<String, ServiceOptions>,
+    services: BTreeMap<String, ObjectOptions>,
 }
 
 /// Shows the level, the levels that each node supports, and whether the level can be raised.
@@ -91,7 +91,7 @@ pub(crate) async fn finalize(
 fn declarations(
     catalog: &Catalog,
     caller: &Administrator,
-    services: BTreeMap<String, ServiceOptions>,
+    services: BTreeMap<String, ObjectOptions>,
 ) -> Result<(Vec<Change>, ExtraChanges), AdminError> {
     let (mut writes, mut declared) = (Vec::new(), ExtraChanges::default());
     for (service, options) in services {
@@ -131,7 +131,7 @@ async fn check_no_key_is_refused(admin: &Admin, declared: &ExtraChanges) -> Resu
     }
     let (catalog, services) = (replica.catalog().read().deferred_copy(), declared.services.clone());
     let affected =
-        blocking(move || Ok(affected_keys::find(&catalog().with_service_options(services), now, false)))
+        blocking(move || Ok(affected_keys::find(&catalog().with_object_options(services), now, false)))
             .await?;
     let Some(problem) = affected.iter().find(|it| it.state == "pending").map(|it| &it.problem) else {
         return Ok(());

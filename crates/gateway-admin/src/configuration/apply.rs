@@ -3,7 +3,7 @@
 use super::document::Entries;
 use super::file_planner::Writer;
 use super::merge::Strategy;
-use super::responses::{Applied, AppliedChange, Drift};
+use super::responses::{Applied, Drift};
 use super::write::{self, Planner};
 use crate::auth::caller::Administrator;
 use crate::blocking::blocking;
@@ -13,6 +13,7 @@ use crate::catalog::validate_receiver::validate_receiver;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::request::query;
+use crate::responses::AppliedChange;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;

@@ -4,7 +4,9 @@ use super::key_entry::KeyEntry;
 use crate::budgets::parse_definition::{AmountInput, BudgetInput};
 use crate::error::AdminError;
 use crate::request::body::{JsonBody, deserialize};
-use quorate_catalog::internal::{ListedOptions, Options, QuorumMode, add_options_to_schema};
+use quorate_catalog::internal::{
+    ListedOptions, Options, PriceSource, QuorumMode, add_cluster_options_to_schema,
+};
 use quorate_catalog::{
     Change, Expected, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec,
     ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
@@ -79,7 +81,7 @@ impl Document {
 /// Objects with keys and budgets.
 #[derive(Default, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[schemars(transform = add_options_to_schema)]
+#[schemars(transform = add_cluster_options_to_schema)]
 pub(crate) struct ApplyRequest {
     #[serde(flatten)]
     objects: Document,
@@ -169,5 +171,5 @@ fn check_inherited(path: &str, options: &Options) -> Result<(), AdminError> {
             "{path}without_quorum: only a key can be always_closed; write closed"
         )));
     }
-    Ok(())
+    options.price_source.iter().try_for_each(PriceSource::check).map_err(AdminError::Body)
 }

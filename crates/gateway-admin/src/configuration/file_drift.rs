@@ -3,9 +3,10 @@
 use super::digests::{declaration, is_secret, stored_digest};
 use super::entries::{self, find_budget};
 use super::file_planner::FilePlanner;
-use super::responses::{AppliedChange, Drift, DriftKind};
+use super::responses::{Drift, DriftKind};
 use crate::budgets::report_json::audit_name;
 use crate::catalog::kinds::KINDS;
+use crate::responses::AppliedChange;
 use quorate_catalog::internal::{Declaration, FieldDigests, LEVEL_OPTIONS};
 use quorate_domain::{KeyId, Subject};
 use serde_json::{Value, json};

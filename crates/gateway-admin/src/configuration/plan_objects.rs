@@ -9,6 +9,7 @@ use crate::raft_commit::disables_tenant;
 use quorate_catalog::internal::{ExtraChanges, Options};
 use quorate_catalog::{ApiKey, Catalog, Change, ObjectId};
 use quorate_domain::Subject;
+use quorate_prices::internal::prepare_with;
 use std::collections::BTreeMap;
 
 const TRANSFERS: &str = "a tenant was last in another organisation: if it moves, its budgets start from zero, and if it is \
@@ -82,7 +83,7 @@ impl Plan {
         // These stay in the plan as they are, so that what refers to them is not reported too.
         let mut incomplete = Vec::new();
         while self.problems.len() < PROBLEMS_MAX {
-            let error = match quorate_prices::prepare(&self.base, &changes, self.level) {
+            let error = match prepare_with(&self.base, &changes, &self.extra, self.level) {
                 Ok(complete) => return [complete, incomplete].concat(),
                 Err(error) => error,
             };

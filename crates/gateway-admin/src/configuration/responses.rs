@@ -1,9 +1,8 @@
 //! The responses about configuration files.
 
-use crate::responses::Withdrawn;
+use crate::responses::{AppliedChange, Withdrawn};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 /// The result of an apply.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -20,19 +19,6 @@ pub struct Applied {
     /// How the nodes confirmed stopped keys and new limits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub withdrawn: Option<Withdrawn>,
-}
-
-/// The change of one object, without secrets.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct AppliedChange {
-    /// What is done, such as `update`.
-    pub action: String,
-    /// The object, such as `team search`.
-    pub object: String,
-    /// The changed fields before.
-    pub before: Value,
-    /// The changed fields afterwards.
-    pub after: Value,
 }
 
 /// A difference between a file and an object that is no edit of the object's fields in that file.

@@ -4,6 +4,7 @@ use super::call_results::CallResults;
 use super::provider_test::ProviderTest;
 use axum::extract::Request;
 use axum::response::Response;
+use quorate_catalog::internal::ProviderProxy;
 use quorate_catalog::{ProviderSpec, ToolDefinitions};
 use quorate_domain::{KeyId, Name};
 use quorate_gateway_replica::BoxFuture;
@@ -32,6 +33,11 @@ pub trait RequestPath: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns the unknown usage counters that providers have recently reported to this node.
+    fn unknown_usage(&self) -> Vec<(Name, String)> {
+        Vec::new()
+    }
+
     /// Returns why this node cannot use a provider, such as a variable that is not set.
     fn provider_problem(&self, _provider: &Name) -> Option<String> {
         None
@@ -55,6 +61,16 @@ pub trait RequestPath: Send + Sync + 'static {
     /// Asks a provider, which need not be stored, for its models. Returns `None` if this node cannot.
     fn test_provider<'a>(&'a self, _spec: &'a ProviderSpec) -> Option<BoxFuture<'a, ProviderTest>> {
         None
+    }
+
+    /// Works like [`Self::test_provider`], through the provider's own proxy if it has one. It is unstable.
+    #[doc(hidden)]
+    fn test_provider_with_proxy<'a>(
+        &'a self,
+        spec: &'a ProviderSpec,
+        proxy: Option<&'a ProviderProxy>,
+    ) -> Option<BoxFuture<'a, ProviderTest>> {
+        self.test_provider(spec).filter(|_| proxy.is_none())
     }
 
     /// Returns why this node cannot use an MCP server, such as a missing variable. It sends nothing.

@@ -96,23 +96,6 @@ responses!(
         pub deprecated: bool,
     }
 
-    pub struct PriceUpdate {
-        pub differences: Vec<PriceDifference>,
-        pub incomplete: Vec<String>,
-        /// The models in use whose entries in the file lack a price, and were ignored.
-        pub unpriced: Vec<String>,
-        pub models: usize,
-        pub revision: Option<u64>,
-    }
-
-    pub struct PriceDifference {
-        pub model: String,
-        pub upstream_model: String,
-        pub field: String,
-        pub old: Value,
-        pub new: Value,
-    }
-
     pub struct Prompt {
         pub name: String,
         pub description: Option<String>,

@@ -2,6 +2,20 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The change of one object, without secrets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AppliedChange {
+    /// What is done, such as `update`.
+    pub action: String,
+    /// The object, such as `team search`.
+    pub object: String,
+    /// The changed fields before.
+    pub before: Value,
+    /// The changed fields afterwards.
+    pub after: Value,
+}
 
 /// A page of a list.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

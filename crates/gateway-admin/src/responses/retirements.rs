@@ -1,6 +1,6 @@
 //! The responses about models that retire, and about their replacement.
 
-use crate::configuration::responses::AppliedChange;
+use super::common::AppliedChange;
 
 /// The code of a call whose provider does not know the model, and the kind of its alert.
 pub const MODEL_UNKNOWN: &str = "model_unknown";

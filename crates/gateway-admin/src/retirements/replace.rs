@@ -4,17 +4,17 @@
 
 use super::list::near_retirement;
 use super::{comparison, rewrite, traffic};
+use crate::audit_entries::REPLACEMENT_REASON_START;
 use crate::audit_entries::{catalog_changes, pin_to_current};
 use crate::auth::caller::Administrator;
 use crate::blocking::blocking;
 use crate::catalog::price_updates::{complete, complete_and_commit};
 use crate::configuration::plan::try_changes;
-use crate::configuration::responses::AppliedChange;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
+use crate::responses::AppliedChange;
 use crate::responses::Replacement;
 use crate::state::Admin;
-use crate::undo::history::REPLACEMENT_REASON_START;
 use axum::Json;
 use axum::extract::State;
 use quorate_catalog::internal::ExtraChanges;

@@ -6,14 +6,13 @@
 use super::recorded::{Recorded, irreversible};
 use super::refusal::Refusal;
 use crate::audit_entries::Fields;
+use crate::audit_entries::REPLACEMENT_REASON_START;
 use quorate_audit::Entry;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const REASON_START: &str = "undo of entry ";
-/// The start of the reason of the entries that replace a model.
-pub(crate) const REPLACEMENT_REASON_START: &str = "replacement of model ";
 
 /// The entry to undo, and the rest of the log.
 pub(super) struct History<'a> {

@@ -10,8 +10,10 @@ use crate::configuration::plan::try_changes;
 use crate::error::AdminError;
 use crate::request::body::deserialize;
 use quorate_access::Rights;
-use quorate_catalog::internal::{ExtraChanges, Options};
-use quorate_catalog::{AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, PromptEdit, Role};
+use quorate_catalog::internal::{ExtraChanges, OptionKind, Options, Spec};
+use quorate_catalog::{
+    AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, ModelSpec, PromptEdit, Role,
+};
 use quorate_domain::{LogTime, Name, Subject};
 use serde_json::{Value, json};
 
@@ -107,13 +109,21 @@ fn named(
     // The log has a model as it is stored, with the prices that a file leaves out.
     let is_model = kind.name == "model";
     let current = if is_model {
-        catalog.models().get(name).and_then(|it| fields(&it.spec))
+        let with_options =
+            |spec| ModelSpec::add_options(name, catalog, &ExtraChanges::default(), json!(spec));
+        catalog.models().get(name).and_then(|it| fields(&with_options(&it.spec)))
     } else {
         (kind.entry)(catalog, name.as_str()).and_then(|it| fields(&it))
     };
     let change = match history.restore(current)? {
         None => (kind.delete)(name.clone()),
-        Some(old) if is_model => Change::PutModel { expected: Expected::Any, spec: deserialize(old.into())? },
+        Some(old) if is_model => {
+            let mut old = Value::from(old);
+            let services =
+                [(ModelSpec::id(name.clone()), deserialize(OptionKind::MODEL.take(&mut old))?)].into();
+            let change = Change::PutModel { expected: Expected::Any, spec: deserialize(old)? };
+            return Ok((change, ExtraChanges { services, ..ExtraChanges::default() }));
+        }
         Some(old) => return Ok((kind.read)(old.into())?),
     };
     Ok((change, ExtraChanges::default()))

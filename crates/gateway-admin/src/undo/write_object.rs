@@ -33,7 +33,8 @@ pub(super) async fn write(
     let (changes, extra) = plan_object::plan(&catalog, &caller.rights, history)?;
     // Completing a model again would bring back the prices that the undo replaces.
     let is_complete = history.change.after.contains_key("completion");
-    let completed = if is_complete { changes.clone() } else { complete(admin, changes.clone()).await? };
+    let completed =
+        if is_complete { changes.clone() } else { complete(admin, changes.clone(), &extra).await? };
     let (effective, now) = (catalog.effective_changes(&extra), admin.clock.wall());
     let mut effects = Effects {
         changes: catalog_changes(&catalog, &completed, &effective),

@@ -240,7 +240,7 @@ impl Admission {
         let mut call = payer.call(model);
         call.caller.key = key;
         self.node.decide(&call)?;
-        if payer.purpose == Purpose::Request {
+        if payer.purpose == Purpose::Request && payer.direct.is_none() {
             // It pays all of them.
             return self.payer_budgets(key, &payer.attribution).await;
         }

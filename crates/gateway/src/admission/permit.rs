@@ -65,6 +65,19 @@ impl Permit {
         &self.0
     }
 
+    /// Returns the `GET` that follows a redirect within the provider's own host. It keeps the first one's guard.
+    pub(crate) fn redirected(
+        attempt: &Attempt,
+        response: &UpstreamResponse,
+        provider: &Provider,
+    ) -> Option<Attempt> {
+        let path = attempt.wording.own_path.as_deref().filter(|_| attempt.method == Method::GET)?;
+        let url = response.redirect_within(provider, path)?;
+        let mut next = attempt.clone();
+        next.wording.own_path = Some(url.into());
+        Some(next)
+    }
+
     /// Opens a WebSocket with one of a provider's credentials. The inner error is the provider's refusal.
     pub(crate) async fn connect(
         &self,

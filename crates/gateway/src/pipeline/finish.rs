@@ -53,7 +53,7 @@ impl ExchangeGuard {
     }
 
     /// Starts the exchange of one of this batch's lines, which is never reported.
-    pub(super) fn for_line(&self, api: ClientApi, key: KeyId) -> Self {
+    pub(crate) fn for_line(&self, api: ClientApi, key: KeyId) -> Self {
         let mut line = Self::new(&self.node, self.child(&self.node));
         (line.is_reported, line.api, line.content) = (true, api, None);
         line.restart(None);

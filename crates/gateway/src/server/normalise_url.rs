@@ -1,5 +1,6 @@
 //! Normalises a client's request target before routing: adds a missing `/v1`, and moves `?key=` to a header.
 
+use http::header::HOST;
 use http::uri::PathAndQuery;
 use http::{HeaderName, HeaderValue, Request, Uri};
 use percent_encoding::percent_decode_str;
@@ -7,7 +8,7 @@ use std::borrow::Cow;
 
 const X_GOOG_API_KEY: HeaderName = HeaderName::from_static("x-goog-api-key");
 /// Every route of the client port begins with one of these.
-const ROOTS: [&str; 5] = ["/v1/", "/v1beta/", "/passthrough/", "/mcp", "/.well-known/"];
+const ROOTS: [&str; 6] = ["/v1/", "/v1beta/", "/upload/", "/passthrough/", "/mcp", "/.well-known/"];
 /// Of our own keys, and of imported ones.
 const API_KEY_PREFIXES: [&[u8]; 2] = [b"qk_", b"sk-"];
 
@@ -20,7 +21,7 @@ pub(super) fn normalise<B>(request: &mut Request<B>) {
     }
     let mut target = if has_root { path.to_owned() } else { format!("/v1{path}") };
     // On other paths `key` may be a parameter meant for the provider.
-    let is_gemini = target.starts_with("/v1beta/") || target.starts_with("/v1/models");
+    let is_gemini = ["/v1beta/", "/v1/models", "/upload/"].iter().any(|root| target.starts_with(root));
     let (mut key, mut separator) = (None, '?');
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let value = pair.strip_prefix("key=").map(|value| Cow::<[u8]>::from(percent_decode_str(value)));
@@ -38,6 +39,10 @@ pub(super) fn normalise<B>(request: &mut Request<B>) {
     if let Some(mut key) = key {
         key.set_sensitive(true);
         request.headers_mut().entry(X_GOOG_API_KEY).or_insert(key);
+    }
+    // HTTP/2 names the host only in the URI.
+    if let Some(host) = request.uri().authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok()) {
+        request.headers_mut().entry(HOST).or_insert(host);
     }
     // A target that has become too long matches no route.
     *request.uri_mut() = PathAndQuery::try_from(target).map(Uri::from).unwrap_or_default();

@@ -7,6 +7,7 @@ use parking_lot::RwLock;
 use quorate_catalog::{Model, Provider};
 use quorate_dialect::BillingRules;
 use quorate_domain::{Clock, LogTime, Name, Tokens};
+use quorate_prices::internal::{PriceList, identity, published_output_max};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -64,15 +65,24 @@ impl Models {
         let spec = serde_json::json!({ "name": format!("{own}/passthrough"), "provider": own, "upstream_model": name });
         let Provider { revision, created_at, updated_at, .. } = **provider;
         let listed = Model { spec: serde_json::from_value(spec).ok()?, revision, created_at, updated_at };
-        Some(Completed::new(&listed, provider, name, &*self.node.clock)?.model)
+        let list = PriceList::of(&self.node.catalog());
+        Some(Completed::new(&list, (&listed, provider), name, &*self.node.clock)?.model)
     }
 
     /// Returns the field that keeps a listed model from being completed.
     pub(crate) fn missing_field(&self, stored: &Model, requested: &str) -> Option<&'static str> {
         let provider = self.node.catalog().provider(stored.spec.provider.as_str())?;
-        let completed =
-            quorate_prices::complete(&stored.spec, &provider.spec, Some(requested), self.node.clock.wall());
+        let completed = self.price_list(stored).complete(
+            &stored.spec,
+            &provider.spec,
+            Some(requested),
+            self.node.clock.wall(),
+        );
         completed.err()?.missing_from_entry()
+    }
+
+    fn price_list(&self, stored: &Model) -> PriceList {
+        PriceList::for_model(&self.node.catalog(), &stored.spec.name)
     }
 
     /// Does the same as [`Self::complete`], for a given version of the provider.
@@ -84,7 +94,7 @@ impl Models {
     ) -> Option<Completed> {
         let clock = &*self.node.clock;
         self.completed.cached((stored, provider), requested, clock).or_else(|| {
-            let completed = Completed::new(stored, provider, requested, clock)?;
+            let completed = Completed::new(&self.price_list(stored), (stored, provider), requested, clock)?;
             let exists = |name: &Name| self.stored(name).is_some();
             self.completed.insert((stored, provider), requested, completed.clone(), exists);
             Some(completed)
@@ -117,15 +127,23 @@ pub(super) struct Completed {
 }
 
 impl Completed {
-    fn new(stored: &Model, provider: &Provider, requested: &str, clock: &dyn Clock) -> Option<Self> {
-        let mut done =
-            quorate_prices::complete(&stored.spec, &provider.spec, Some(requested), clock.wall()).ok()?;
+    fn new(
+        list: &PriceList,
+        (stored, provider): (&Model, &Provider),
+        requested: &str,
+        clock: &dyn Clock,
+    ) -> Option<Self> {
+        let mut done = list.complete(&stored.spec, &provider.spec, Some(requested), clock.wall()).ok()?;
         done.spec.price.factor = provider.spec.price_factor;
         let Model { revision, created_at, updated_at, .. } = *stored;
         let model = Arc::new(Model { spec: done.spec, revision, created_at, updated_at });
         let vendor = provider.spec.vendor.as_ref().map(Name::as_str);
-        let mut billing_rules = BillingRules::of(vendor, model.spec.upstream_model.as_str());
-        let listed = done.listing.and_then(|listing| listing.output_tokens_max.or(listing.context_tokens));
+        let mut billing_rules = BillingRules::of(vendor, identity(&model.spec));
+        // A suffix of the name that is sent can turn on searches.
+        billing_rules.searches_without_limit |=
+            BillingRules::of(None, model.spec.upstream_model.as_str()).searches_without_limit;
+        let listed =
+            done.listing.and_then(|listing| published_output_max(&listing).or(listing.context_tokens));
         let vendors_max = listed.map_or(model.spec.context_tokens, |max| max.min(model.spec.context_tokens));
         billing_rules.lacks_output_max |=
             (Tokens::new(1)..vendors_max).contains(&model.spec.output_tokens_max);
@@ -239,7 +257,7 @@ mod tests {
             cache.insert(
                 (&model, &provider),
                 name,
-                Completed::new(&model, &provider, name, &START).unwrap(),
+                Completed::new(&PriceList::default(), (&model, &provider), name, &START).unwrap(),
                 |_| true,
             );
             assert_eq!(
@@ -259,7 +277,7 @@ mod tests {
         let change = LogTime::from_millis(5);
         let completed = Completed {
             valid_until: Some(change),
-            ..Completed::new(&model, &provider, "a", &START).unwrap()
+            ..Completed::new(&PriceList::default(), (&model, &provider), "a", &START).unwrap()
         };
         cache.insert((&model, &provider), "a", completed, |_| true);
         assert!(cache.cached((&model, &provider), "a", &START).is_some());

@@ -11,7 +11,7 @@ use crate::config::egress_proxy_section::EgressTable;
 use crate::config::node_options::add_node_options;
 use crate::config::records_and_exporters_sections::{ExporterTable, RecordsTable};
 use crate::config::tls_secrets_sso_sections::{SecretsTable, SsoTable, TlsTable};
-use quorate_catalog::internal::add_options_to_schema;
+use quorate_catalog::internal::add_cluster_options_to_schema;
 use quorate_catalog::{
     BaseUrl, GuardrailSpec, McpServerSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec,
     ReceiverSpec, RouteSpec, TeamSpec, UserSpec,
@@ -28,7 +28,7 @@ use std::path::PathBuf;
 /// A node's configuration file.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[schemars(transform = add_options_to_schema)]
+#[schemars(transform = add_cluster_options_to_schema)]
 pub struct Config {
     /// The node's identity, directories and ports.
     pub node: Node,
@@ -350,9 +350,9 @@ pub struct Limits {
     /// this long. It must be from 500 to 20000, because busy nodes could lose a shorter lease. It must also
     /// be at least five times `cluster.election_ms`.
     pub revocation_bound_ms: u64,
-    /// The idle timeout of a realtime session (`docs/realtime.md`).
+    /// The idle timeout of a realtime session (`docs/realtime.md`), and of a WebSocket of the Responses API.
     pub realtime_idle_ms: u64,
-    /// The longest duration of a realtime session.
+    /// The longest duration of a realtime session, and of a WebSocket of the Responses API.
     pub realtime_total_ms: u64,
     /// How often the gateway asks a provider about a running batch or background response. The interval grows
     /// with the job's age, up to ten times this. The minimum is 50.

@@ -40,7 +40,7 @@ pub struct SecretsTable {
 pub struct SsoTable {
     /// The URL of the OpenID Connect issuer. It must use HTTPS, unless it is on loopback.
     issuer: BaseUrl,
-    /// A file with the authorities of the issuer's certificate, which replace those of the system.
+    /// A file with the issuer's self-signed certificate or its authorities, which replace those of the system.
     ca_file: Option<PathBuf>,
     /// The id of the OAuth client for logins.
     client_id: Option<String>,

@@ -17,6 +17,7 @@ use crate::config::initial_options::InitialOptions;
 use crate::data_dir_guards::copy_detection::DirLocation;
 use crate::data_dir_guards::write_watchdog::{Watchdog, WatchedDatabase};
 use crate::gateway_consensus_adapter::JournalAdapter;
+use crate::price_download::PriceClient;
 use crate::tasks::{OnEnd, Tasks};
 use crate::wallet_tally_file::TallyFile;
 use crate::{Settings, environment, recover_admin_key};
@@ -249,7 +250,9 @@ impl Node {
     }
 
     pub(super) fn alert_sender(&self, replica: &Arc<dyn GatewayReplica>) -> Arc<Sender> {
+        let variables = Credentials::new(|name| environment(name).ok());
         Arc::new(Sender {
+            upstream: Upstream::new(PoolSettings::default(), variables, Arc::clone(&self.clock)),
             settings: self.settings.alerts.clone(),
             replica: Arc::clone(replica),
             clock: Arc::clone(&self.clock),
@@ -257,7 +260,7 @@ impl Node {
         })
     }
 
-    /// Creates this node's funds. Also starts the tasks that refresh time zones, fit routers, check alerts and
+    /// Creates this node's funds. Also starts the tasks that refresh time zones, fit routers, load prices, check alerts and
     /// advance log time.
     pub(super) fn start_funds(
         &self,
@@ -281,6 +284,8 @@ impl Node {
             time_zones::refresh(Arc::clone(replica), Arc::clone(&self.clock)),
         );
         background.spawn_until_stop("learned routes", Arc::clone(&self.admin).maintain_learned_routes());
+        let prices = Arc::new(PriceClient::new(self.settings.private_providers, &self.clock));
+        background.spawn_until_stop("price source", Arc::clone(&self.admin).load_prices_on_schedule(prices));
         if let Some(settings) = &self.settings.alerts {
             check_and_deliver_alerts::start(settings, self.alert_sender(replica), &self.admin, background);
             check_bills_daily::start(settings, &self.admin, replica, &self.clock, background);

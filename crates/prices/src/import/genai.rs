@@ -1,11 +1,12 @@
-//! Reads `prices.json` of genai-prices.
+//! Reads the providers of a file of genai-prices.
 
 use super::rates::{Rates, SERVICE_TIERS, picos};
 use super::{Imported, PriceHistory, bills_grounded_requests, listing};
 use crate::PriceFileError;
 use quorate_catalog::{Date, Listing, PriceChange, Prices};
-use quorate_domain::Tokens;
+use quorate_domain::{LogTime, Tokens};
 use serde_json::Value;
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const SOURCE: &str = "genai-prices";
@@ -18,6 +19,7 @@ const FIELDS: &[(&str, &str, u64)] = &[
     ("output_mtok", "output", MILLION),
     ("cache_read_mtok", "cached_input", MILLION),
     ("cache_write_mtok", "cache_write", MILLION),
+    ("cache_write_5m_mtok", "cache_write", MILLION),
     ("cache_write_1h_mtok", "cache_write_1h", MILLION),
     ("output_reasoning_mtok", "reasoning", MILLION),
     ("input_audio_mtok", "audio_input", MILLION),
@@ -94,9 +96,13 @@ fn vendors(provider: &str, model: &str) -> Vec<&'static str> {
 }
 
 /// Converts every model of a vendor that Quorate knows, with the prices in force from `today` on.
-pub(crate) fn listings(providers: &Value, today: Date) -> Result<Imported<Named>, PriceFileError> {
+pub(crate) fn listings(
+    providers: impl IntoIterator<Item: Borrow<Value>>,
+    today: Date,
+) -> Result<Imported<Named>, PriceFileError> {
     let (mut all, mut unpriced) = (Vec::new(), BTreeSet::new());
-    for provider in items(providers) {
+    for provider in providers {
+        let provider: &Value = provider.borrow();
         let provider_id = provider["id"].as_str().unwrap_or("?");
         for model in items(&provider["models"]) {
             let id = model["id"].as_str().unwrap_or("?");
@@ -111,7 +117,7 @@ pub(crate) fn listings(providers: &Value, today: Date) -> Result<Imported<Named>
             }
         }
     }
-    all.extend(at_any_host(&all));
+    all.extend(at_any_host(&all, today));
     // A name belongs to the model whose id it is, or else to the first that matches it.
     all.sort_by_key(|named| named.is_alias);
     let mut seen = BTreeSet::new();
@@ -126,7 +132,7 @@ pub(super) fn context_windows(providers: &Value) -> impl Iterator<Item = (&str, 
 }
 
 /// Lists Hugging Face's models without a provider. Its router then chooses one, so the highest rates apply.
-fn at_any_host(all: &[Named]) -> Vec<Named> {
+fn at_any_host(all: &[Named], today: Date) -> Vec<Named> {
     let mut highest = BTreeMap::new();
     for hosted in all.iter().map(|named| &named.listing).filter(|it| it.vendor.as_str() == "huggingface") {
         let Some((name, _)) = hosted.name.rsplit_once(':') else { continue };
@@ -137,14 +143,15 @@ fn at_any_host(all: &[Named]) -> Vec<Named> {
             source: Some(format!("{SOURCE}, the highest of its providers")),
             ..hosted.clone()
         });
-        any.price.input = any.price.input.max(hosted.price.highest_input_rate());
-        any.price.output = any.price.output.max(hosted.price.highest_output_rate());
+        let price = hosted.price_at(today.start());
+        any.price.input = any.price.input.max(price.highest_input_rate());
+        any.price.output = any.price.output.max(price.highest_output_rate());
         any.context_tokens = any.context_tokens.max(hosted.context_tokens);
     }
     highest.into_values().map(|listing| Named { listing, is_alias: false }).collect()
 }
 
-fn items(list: &Value) -> impl DoubleEndedIterator<Item = &Value> {
+pub(super) fn items(list: &Value) -> impl DoubleEndedIterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
@@ -158,10 +165,17 @@ fn of_model(
     let Some(price) = price_on(today, id, model)? else { return Ok(Vec::new()) };
     let mut days = BTreeSet::new();
     for dated in items(&model["prices"]).chain(items(&model["price_variants"])) {
-        days.extend(start_of(dated)?.filter(|day| *day > today));
+        days.extend(start_of(dated)?);
     }
     let mut history = PriceHistory { price, changes: Vec::new() };
-    for from in days {
+    let starts: BTreeSet<_> = items(&model["prices"]).filter_map(|dated| start_of(dated).ok()?).collect();
+    if let Some(&from) = starts.range(..=today).next_back() {
+        let eve = Date::containing(LogTime::from_millis(from.start().millis().saturating_sub(1)));
+        if let Some(before) = price_on(eve, id, model)? {
+            history = PriceHistory { price: before, changes: vec![PriceChange { from, price }] };
+        }
+    }
+    for from in days.into_iter().filter(|day| *day > today) {
         let Some(price) = price_on(from, id, model)? else { return Ok(Vec::new()) };
         history.changes.push(PriceChange { from, price });
     }
@@ -227,7 +241,7 @@ fn price_on(day: Date, id: &str, model: &Value) -> Result<Option<Prices>, String
     for service in SERVICE_TIERS {
         for variant in items(&model["price_variants"]) {
             let when = &variant["when"];
-            if (when["service_tier"] == service || when["processing"] == service)
+            if ["service_tier", "processing", "speed"].iter().any(|key| when[key] == service)
                 && start_of(variant)? <= Some(day)
             {
                 add(&mut rates, service, id, &variant["prices"])?;

@@ -6,6 +6,7 @@ use crate::PriceFileError;
 use quorate_catalog::{Ability, Date, Listing, Multiplier, PriceChange, Prices};
 use quorate_domain::Tokens;
 use serde_json::Value;
+use std::borrow::Borrow;
 use std::collections::BTreeSet;
 
 pub(super) const SOURCE: &str = "litellm";
@@ -111,9 +112,13 @@ fn is_variant(vendor: &str, name: &str) -> bool {
 }
 
 /// Converts every model of a vendor that Quorate knows, with the prices in force from `today` on.
-pub(crate) fn listings(entries: &Value, today: Date) -> Result<Imported<Listing>, PriceFileError> {
+pub(crate) fn listings<'a>(
+    entries: impl IntoIterator<Item = (&'a String, impl Borrow<Value>)>,
+    today: Date,
+) -> Result<Imported<Box<Listing>>, PriceFileError> {
     let (mut all, mut unpriced) = (Vec::new(), BTreeSet::new());
-    for (key, entry) in entries.as_object().into_iter().flatten() {
+    for (key, entry) in entries {
+        let entry: &Value = entry.borrow();
         let Some((vendor, prefix)) = entry["litellm_provider"].as_str().and_then(vendor) else { continue };
         let prefixed = key.strip_prefix(prefix).and_then(|rest| rest.strip_prefix('/'));
         let name = prefixed.unwrap_or(key);
@@ -121,7 +126,7 @@ pub(crate) fn listings(entries: &Value, today: Date) -> Result<Imported<Listing>
         if !is_variant(vendor, name) && (TEXT_MODES.contains(&mode) || OTHER_MODES.contains(&mode)) {
             let wrong = |problem| PriceFileError::Entry { entry: key.clone(), problem };
             match of_entry(vendor, name, entry, today).map_err(wrong)? {
-                Some(listing) => all.push((prefixed.is_none(), listing)),
+                Some(listing) => all.push((prefixed.is_none(), Box::new(listing))),
                 None => drop(unpriced.insert((vendor.to_owned(), name.to_ascii_lowercase()))),
             }
         }
@@ -143,21 +148,19 @@ pub(super) fn context_windows(entries: &Value) -> impl Iterator<Item = (&str, u6
 
 /// Returns an entry's prices, unless a rate is missing now or after a change.
 fn history(vendor: &str, name: &str, entry: &Value, today: Date) -> Result<Option<PriceHistory>, String> {
-    let mut price = price_of(vendor, name, entry)?;
+    let mut first = price_of(vendor, name, entry)?;
     let mut changes = Vec::new();
     for scheduled in entry["scheduled_pricing"].as_array().into_iter().flatten() {
         let day = scheduled["effective_at"].as_str().and_then(|time| time.get(..10)).unwrap_or_default();
         let from: Date = day.parse().map_err(|error| format!("effective_at: {error}"))?;
         let mut later = entry.clone();
         scheduled.as_object().into_iter().flatten().for_each(|(key, value)| later[key] = value.clone());
-        if from > today {
-            let Some(price) = price_of(vendor, name, &later)? else { return Ok(None) };
-            changes.push(PriceChange { from, price });
-        } else {
-            price = price_of(vendor, name, &later)?;
-        }
+        let Some(price) = price_of(vendor, name, &later)? else { return Ok(None) };
+        first = first.or((from <= today).then_some(price));
+        changes.push(PriceChange { from, price });
     }
-    Ok(price.map(|price| PriceHistory { price, changes }))
+    changes.sort_by_key(|change| change.from);
+    Ok(first.map(|price| PriceHistory { price, changes }))
 }
 
 fn has_output(entry: &Value) -> bool {
@@ -230,7 +233,10 @@ fn price_of(vendor: &str, name: &str, entry: &Value) -> Result<Option<Prices>, S
         _ if bills_grounded_requests(name) => "per_call.grounded_request",
         _ => "per_call.web_search",
     };
-    for (_, fee) in stated(&entry["search_context_cost_per_query"]) {
+    // At OpenAI it lists the fee of the preview tool, which the gateway charges only for that tool.
+    let is_of_preview =
+        matches!(vendor, "openai" | "azure") && name.starts_with("gpt-4") && !name.contains("search");
+    for (_, fee) in stated(&entry["search_context_cost_per_query"]).filter(|_| !is_of_preview) {
         rates.add(
             ("", 0, search),
             picos(fee, 1).map_err(|problem| format!("search_context_cost_per_query: {problem}"))?,

@@ -4,6 +4,9 @@ use super::{fill_gaps, genai, litellm};
 use crate::derive_missing_rates::{Take, fill, rate_mut};
 use crate::json::{flatten, to_json};
 use crate::match_model_names::key;
+use crate::price_history::{add_past, without_past};
+use crate::price_list::encode;
+use crate::relatives::fill_output_limits;
 use crate::{PriceFileError, match_model_names};
 use quorate_catalog::{Date, Listing, Prices, TokenClass};
 use quorate_domain::Tokens;
@@ -11,7 +14,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Vendors whose names LiteLLM lists in full. Other spellings in genai-prices are those of resellers.
-const FULLY_NAMED: [&str; 6] = ["anthropic", "azure", "bedrock", "gemini", "openai", "vertex"];
+pub(crate) const FULLY_NAMED: [&str; 6] = ["anthropic", "azure", "bedrock", "gemini", "openai", "vertex"];
 
 /// The context window that vendors offer beyond the ordinary one, on request or to some accounts.
 const EXTENDED_CONTEXT: Tokens = Tokens::new(1_000_000);
@@ -35,24 +38,28 @@ pub fn merge(
     date: Date,
     versions: &[String],
 ) -> Result<Merged, PriceFileError> {
-    let first: BTreeMap<_, _> =
-        genai::listings(genai, date)?.listed.into_iter().map(|named| (key(&named.listing), named)).collect();
+    let first: BTreeMap<_, _> = genai::listings(genai::items(genai.get("providers").unwrap_or(genai)), date)?
+        .listed
+        .into_iter()
+        .map(|named| (key(&named.listing), named))
+        .collect();
     let mut table = BTreeMap::new();
     let mut conflicts = Vec::new();
-    for second in litellm::listings(litellm, date)?.listed {
+    for second in litellm::listings(litellm.as_object().into_iter().flatten(), date)?.listed {
         let (vendor, name) = key(&second);
         let found = match_model_names::candidates(&name)
             .into_iter()
             .find_map(|name| first.get(&(vendor.clone(), name)));
-        let listing = found.map_or_else(|| second.clone(), |named| of_both(&named.listing, &second));
+        let listing =
+            found.map_or_else(|| Listing::clone(&second), |named| by_date(&named.listing, &second, date));
         if let (Some(named), Some(_)) = (found, &listing.cheaper_source) {
             let base = |price: &Prices| {
                 format!("{}/{}", price.input.usd_per_million(), price.output.usd_per_million())
             };
             conflicts.push(format!(
                 "{vendor}/{name}: genai-prices {}, litellm {}",
-                base(&named.listing.price),
-                base(&second.price)
+                base(named.listing.price_at(date.start())),
+                base(second.price_at(date.start()))
             ));
         }
         table.insert((vendor, name), listing);
@@ -62,9 +69,14 @@ pub fn merge(
             table.entry(key).or_insert(named.listing);
         }
     }
-    fill_gaps::fill(&mut table, genai::context_windows(genai).chain(litellm::context_windows(litellm)));
+    fill_gaps::fill(
+        &mut table,
+        genai::context_windows(genai.get("providers").unwrap_or(genai))
+            .chain(litellm::context_windows(litellm)),
+    );
     table.values_mut().for_each(cover_context_tiers);
-    let lines: Vec<_> = table.into_values().map(line).collect();
+    FULLY_NAMED.into_iter().for_each(|vendor| fill_output_limits(&mut table, vendor));
+    let lines: Vec<_> = table.into_values().map(|it| encode(&Listing { date: None, ..it })).collect();
     let table = format!(
         "{{\"date\":\"{date}\",\"sources\":{},\"models\":[\n{}\n]}}\n",
         json!(versions),
@@ -73,13 +85,11 @@ pub fn merge(
     Ok(Merged { table, conflicts })
 }
 
-/// Writes an entry without its date and without null rates. Its fields stay in the order of their declaration.
-fn line(listing: Listing) -> String {
-    let mut text = serde_json::to_string(&Listing { date: None, ..listing }).unwrap_or_default();
-    for class in TokenClass::ALL {
-        text = text.replace(&format!(",{}:null", to_json(&class)), "");
-    }
-    text
+/// Merges the prices from `date` on, and keeps the change that has led to them.
+fn by_date(first: &Listing, second: &Listing, date: Date) -> Listing {
+    let mut merged = of_both(&without_past(first, date), &without_past(second, date));
+    [first, second].into_iter().for_each(|dated| add_past(&mut merged, dated, date));
+    merged
 }
 
 fn of_both(first: &Listing, second: &Listing) -> Listing {
@@ -90,7 +100,14 @@ fn of_both(first: &Listing, second: &Listing) -> Listing {
     let mut price = fill(&main.price, &other.price, Take::Everything);
     price.input = price.input.max(other.price.input);
     price.output = price.output.max(other.price.output);
-    for class in TokenClass::ALL.into_iter().filter(|_| is_same_base) {
+    let has_higher_base = |class: &TokenClass| {
+        if class.is_output() {
+            other.price.output > main.price.output
+        } else {
+            other.price.input > main.price.input
+        }
+    };
+    for class in TokenClass::ALL.into_iter().filter(|class| is_same_base || has_higher_base(class)) {
         rate_mut(&mut price, class).into_iter().for_each(|rate| *rate = other.price.stated(class).max(*rate));
     }
     // Media rates are not tied to the text rates, so they are taken as they are.
@@ -130,7 +147,14 @@ fn of_both(first: &Listing, second: &Listing) -> Listing {
 
 /// Widens a context window that ends where a context tier begins. Longer prompts have a price, so they can occur.
 fn cover_context_tiers(listing: &mut Listing) {
-    let last = listing.price.context_tiers.as_deref().and_then(<[_]>::last).map(|tier| tier.above);
+    let last = listing
+        .price_changes
+        .last()
+        .map_or(&listing.price, |it| &it.price)
+        .context_tiers
+        .as_deref()
+        .and_then(<[_]>::last)
+        .map(|tier| tier.above);
     if listing.context_tokens.is_some_and(|context| Some(context) <= last && context < EXTENDED_CONTEXT) {
         listing.context_tokens = Some(EXTENDED_CONTEXT);
         listing.other_sources.retain(|_, paths| {

@@ -40,7 +40,7 @@ pub(super) fn picos(dollars: &Value, count: u64) -> Result<u64, String> {
 }
 
 /// Returns whether an ordinary request costs anything.
-pub(super) fn has_base_price(price: &Prices) -> bool {
+pub(crate) fn has_base_price(price: &Prices) -> bool {
     let units = [price.per_image, price.per_second, price.per_character, price.per_search, price.per_request];
     price.input.max(price.output) > PicoUsdPerToken::FREE || units.iter().flatten().any(|unit| unit.get() > 0)
 }

@@ -3,6 +3,7 @@
 
 use super::file_checks;
 use super::findings::{Findings, Severity, severity_of};
+use super::{model_checks, price_checks};
 use crate::admin_client::{Client, decode};
 use crate::error::CliError;
 use crate::support::affected_keys;
@@ -50,7 +51,9 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
     responses.insert(own, first.clone());
     check_responses(&first, &responses, &silent, findings);
     keys(client, findings).await;
+    model_checks::examine(client, findings).await;
     file_checks::examine(client, findings).await;
+    price_checks::examine(client, findings).await;
 }
 
 /// Names the keys whose own rules refuse some of their calls.

@@ -54,6 +54,50 @@ pub(super) fn check(samples: &mut Samples) {
     assert_eq!(*frozen.catalog.options(), options());
     check_services(samples);
     check_files(samples);
+    check_prices(samples);
+}
+
+fn check_prices(samples: &mut Samples) {
+    let expected = Expected::Absent;
+    let provider = json!({ "name": "p", "dialect": "openai", "base_url": "https://p.example" });
+    let model = json!({ "name": "m", "provider": "p", "upstream_model": "local", "context_tokens": 9,
+        "price": { "input": "1", "output": "2" } });
+    let smtp = json!({ "host": "mail.example", "username": "u", "password": "${env:SECRET}", "from": "a@b.example" });
+    let receiver = json!({ "name": "r", "kind": "email", "to": ["c@b.example"], "smtp": smtp });
+    let changes = vec![
+        Change::PutProvider { expected, spec: read(provider) },
+        Change::PutModel { expected, spec: read(model) },
+        Change::PutReceiver { expected, spec: read(receiver) },
+    ];
+    let entry = r#"{"vendor":"openai","name":"x","price":{"input":"3","output":"4"}}"#;
+    let extra: ExtraChanges = read(json!({
+        "options": [["cluster", { "price_source": { "urls": ["https://prices.example/a"], "interval_ms": 60_000 } }]],
+        "services": [
+            [{ "provider": "p" }, { "proxy": "${env:PROXY}" }],
+            [{ "model": "m" }, { "base_model": "x" }],
+            [{ "receiver": "r" }, { "smtp_oauth": { "entra": { "tenant": "t", "client_id": "c" } } }],
+        ],
+        "prices": {
+            "version": 0, "action": "update", "source": "a file", "is_refresh": true,
+            "entries": { "openai/x": entry, "openai/y": null },
+            "pending": { "openai/x": entry },
+            "models": { "m": { "revision": 1, "input": 3, "output": 4, "context_tokens": 9 } },
+        },
+    }));
+    let command = Command::ExtendedCatalog(apply(changes), extra.clone(), Note::default());
+    assert_eq!(command.level(), 5);
+    samples.check("v5_price_edit", Kind::Entry, &command);
+
+    let script = tenancy_samples::founding_at(5).chain([command]);
+    let sections: BTreeMap<String, Bytes> = samples
+        .read("v5_price_state", Kind::StateV4, || snapshot_state_samples::after(script).freeze().1.encode());
+    let stored = encode(Kind::StateV4, &sections);
+    let frozen = SnapshotState::decode(&stored).unwrap();
+    assert_eq!(frozen.encode(), stored);
+    assert_eq!(*frozen.catalog.object_options(), extra.services);
+    let prices = frozen.catalog.prices();
+    assert_eq!([&*prices.entries["openai/x"], &*prices.pending["openai/x"]], [entry; 2]);
+    assert_eq!((prices.version, prices.loads.len()), (1, 1));
 }
 
 fn check_services(samples: &mut Samples) {
@@ -80,7 +124,7 @@ fn check_services(samples: &mut Samples) {
     let stored = encode(Kind::StateV4, &sections);
     let frozen = SnapshotState::decode(&stored).unwrap();
     assert_eq!(frozen.encode(), stored);
-    assert_eq!(*frozen.catalog.service_options(), extra.services);
+    assert_eq!(*frozen.catalog.object_options(), extra.services);
 }
 
 fn check_files(samples: &mut Samples) {

@@ -13,6 +13,8 @@ const HEADER_PREFIX: &str = "ws_request_header_";
 /// The starts of the headers that an event may set. No other can replace a header of the handshake.
 const EVENT_HEADERS: [&str; 4] = ["traceparent", "tracestate", "x-codex-", "x-openai-"];
 const EVENT_HEADERS_MAX: usize = 16;
+/// The longest id, model name or header. They outlast the body, and so the memory that a turn has claimed.
+const VALUE_BYTES_MAX: usize = 8 << 10;
 
 /// A client's event.
 #[derive(Debug)]
@@ -81,7 +83,8 @@ impl SocketEvent {
 impl SocketRequest {
     fn read(event: Node<'_>) -> Result<Self, ErrorBody> {
         let wrong = |field, expected| InvalidRequest::WrongType { field, expected }.body();
-        let mut request = Self { model: event.text_at("model").map(String::from), ..Self::default() };
+        let model = event.text_at("model").filter(|name| name.len() <= VALUE_BYTES_MAX);
+        let mut request = Self { model: model.map(String::from), ..Self::default() };
         for (name, value) in event.fields() {
             match (&*name, value.raw()) {
                 ("type" | "stream_id" | "stream", _)
@@ -99,7 +102,8 @@ impl SocketRequest {
                         Some(items_of(value).ok_or_else(|| wrong("input", "a string or a list"))?);
                 }
                 ("previous_response_id", _) => {
-                    let id = value.text().ok_or_else(|| wrong("previous_response_id", "a string"))?;
+                    let id = value.text().filter(|id| id.len() <= VALUE_BYTES_MAX);
+                    let id = id.ok_or_else(|| wrong("previous_response_id", "a string of at most 8 KiB"))?;
                     request.previous = Some(id.into_owned());
                 }
                 ("client_metadata", _) if value.is_object() => request.read_metadata(value),
@@ -120,7 +124,9 @@ impl SocketRequest {
         for (name, value) in metadata.fields() {
             let header = name.strip_prefix(HEADER_PREFIX).map(|name| name.replace('_', "-"));
             let header = header.filter(|name| EVENT_HEADERS.iter().any(|start| name.starts_with(start)));
-            match header.zip(value.text()).filter(|_| self.headers.len() < EVENT_HEADERS_MAX) {
+            let fits =
+                self.headers.len() < EVENT_HEADERS_MAX && name.len() + value.raw().len() <= VALUE_BYTES_MAX;
+            match header.zip(value.text()).filter(|_| fits) {
                 Some((name, value)) => self.headers.push((name, value.into_owned())),
                 None => push_field(&mut others, &name, value.raw()),
             }

@@ -63,6 +63,17 @@ fn an_event_sets_only_the_headers_of_codex() {
 }
 
 #[test]
+fn nothing_large_outlasts_the_body() {
+    let long = "a".repeat(100_000);
+    let mut request =
+        request(json!({"model": long, "client_metadata": {"ws_request_header_tracestate": long}}));
+    drop(request.take_body(None));
+    assert_eq!(request.bytes(), 0);
+    let event = read(&json!({"type": "response.create", "previous_response_id": long}));
+    assert!(matches!(event, SocketEvent::Invalid(..)));
+}
+
+#[test]
 fn an_invalid_event_names_its_field() {
     for (field, value) in [("stream_id", json!("a b")), ("background", json!(true)), ("input", json!(1))] {
         let SocketEvent::Invalid(error, None) = read(&json!({"type": "response.create", field: value}))

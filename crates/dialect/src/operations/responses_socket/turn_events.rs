@@ -91,7 +91,7 @@ impl<'a> TurnEvents<'a> {
                 root.all("item").for_each(|item| self.keep(item));
             }
             "response.completed" | "response.incomplete" => {
-                self.finish(root.get("response").unwrap_or_default())
+                self.finish(root.get("response").unwrap_or_default());
             }
             "response.failed" | "response.cancelled" => self.has_ended = true,
             _ => {}

@@ -36,6 +36,13 @@ fn other_values_are_unchanged() {
 }
 
 #[test]
+fn only_the_input_of_a_tool_use_block_is_not_searched() {
+    let body = r#"{"messages":[{"content":[{"type":"tool_use","input":{"file_id":"x"}}]}]}"#;
+    assert_eq!(unseal(body), Ok(body.to_owned()));
+    assert!(unseal(r#"{"type":"tool_use","input":[{"file_id":"x"}]}"#).is_err());
+}
+
+#[test]
 fn unknown_or_escaped_ids_are_rejected() {
     for body in [
         r#"{"previous_response_id":"resp_1"}"#,

@@ -56,6 +56,14 @@ pub(crate) fn decode(body: &[u8]) -> Option<Bytes> {
     Status::read(body).map(Status::into_openai)
 }
 
+/// Checks whether an error is about a file or a cache that has expired or was deleted. Google gives that the same
+/// status as a rejected credential.
+#[must_use]
+pub fn is_missing_object(body: &[u8]) -> bool {
+    const STARTS: [&str; 2] = ["You do not have permission to access the File", "CachedContent not found"];
+    Status::read(body).is_some_and(|error| STARTS.iter().any(|start| error.message.starts_with(start)))
+}
+
 /// Extracts the hints that only the error body carries. Google returns 400 for an unknown API key and for an
 /// account that needs billing enabled.
 pub(crate) fn hints(body: &[u8]) -> ErrorHints {

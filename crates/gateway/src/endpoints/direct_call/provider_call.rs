@@ -93,21 +93,20 @@ impl PreparedCall {
     pub(crate) async fn send(self) -> (Option<CallStatus>, Result<DirectResponse, RequestError>) {
         let Self { services, provider, mut attempt, streamed, guard, has_caller_credential } = self;
         let forwarded = has_caller_credential.then(|| attempt.headers.clone());
-        let mut redirects_left = if attempt.method == Method::GET { REDIRECTS_MAX } else { 0 };
+        let mut redirects_left = REDIRECTS_MAX;
         let response = loop {
             let sent = match &streamed {
                 Some(body) => provider.send_streamed(attempt.clone(), body).await,
                 None => provider.send(attempt.clone()).await,
             };
             let error = match sent {
-                Ok(response) => {
-                    let path = attempt.wording.own_path.as_deref().filter(|_| redirects_left > 0);
-                    let Some(url) = path.and_then(|path| response.redirect_within(&provider, path)) else {
-                        break response;
-                    };
-                    (attempt.wording.own_path, redirects_left) = (Some(url.into()), redirects_left - 1);
-                    continue;
-                }
+                Ok(response) => match Permit::redirected(&attempt, &response, &provider) {
+                    Some(next) if redirects_left > 0 => {
+                        (attempt, redirects_left) = (next, redirects_left - 1);
+                        continue;
+                    }
+                    Some(_) | None => break response,
+                },
                 Err(error) => attempt_error(&error),
             };
             if !guard.may_resend().await {

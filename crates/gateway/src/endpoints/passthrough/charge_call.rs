@@ -1,17 +1,13 @@
 //! Reserves and charges a passthrough call: by its listed price, or by the usage in its response.
 
-use crate::admission::Coverage;
-use crate::billing::{NO_TURN_COOLDOWN, background_demand};
-use crate::billing::{Pricing, Settlement, provider_budget_lookup, with_unasked_search};
+use crate::billing::{Pricing, Settlement, with_unasked_search};
 use crate::endpoints::direct_call::{
     DirectRequest, DirectReservation, DirectResponse, Payload, ProviderCall, is_definite_rejection,
 };
 use crate::error::{RequestError, discourage_retry};
 use crate::pipeline::dispatch::classify_failure::is_proxy_timeout;
 use crate::pipeline::response_headers::serving_details;
-use crate::request::Permits;
-use crate::request::{Charged, token_counts};
-use crate::request::{Payer, RequestOptions};
+use crate::request::{Charged, Payer, token_counts};
 use axum::body::Body;
 use axum::body::{HttpBody as _, to_bytes};
 use axum::response::{IntoResponse, Response};
@@ -19,14 +15,14 @@ use bytes::Bytes;
 use http::Method;
 use http_body_util::BodyExt as _;
 use quorate_catalog::{Model, PassthroughPath, Provider};
-use quorate_dialect::chat::{Usage, read_response};
+use quorate_dialect::chat::Usage;
+use quorate_dialect::internal::{UnknownCounters, read_response_noting};
 use quorate_dialect::operations::Workload;
 use quorate_dialect::wire::BodyFields;
 use quorate_dialect::{BodyFormat, ResponseMetadata};
-use quorate_domain::{Name, NanoUsd, Subject, Tokens, UnitPrice};
+use quorate_domain::{Name, NanoUsd, Tokens, UnitPrice};
 use quorate_gateway_funds::HeldTurn;
 use quorate_wallet::Cost;
-use std::num::NonZeroU8;
 use std::sync::Arc;
 
 /// The ends of the paths whose usage is priced as a chat request's. Other responses may count tokens with other
@@ -120,61 +116,19 @@ impl<'a> PassedCall<'a> {
         payer: &mut Payer,
         bound: Cost,
     ) -> Result<(DirectReservation<'_>, Option<HeldTurn>), RequestError> {
-        let provider = &self.provider.spec.name;
-        let mut subjects =
-            vec![Subject::Provider(provider.clone()), Subject::Credential(provider.clone(), NonZeroU8::MIN)];
-        subjects.extend(self.model.iter().map(|model| Subject::Model(model.spec.name.clone())));
         if let Some(call) = &mut payer.direct {
             let uses_tokens =
                 self.price.is_none_or(|entry| entry.price.is_none() || entry.tokens_max.is_some());
-            (call.subjects, call.bound, call.uses_tokens) = (subjects.clone(), bound, uses_tokens);
+            (call.bound, call.uses_tokens) = (bound, uses_tokens);
         }
-        let (mut reservation, mut turn) = loop {
-            let (is_background, keys) =
-                (payer.background_wait().is_some(), &self.request.services.admission.keys);
-            let turn = if is_background { self.wait_for_turn(&subjects, bound).await? } else { None };
-            payer.key = keys.admit(&payer.key, payer.headers.expose(), Coverage::Unlimited).await?;
-            let reservation = DirectReservation::admit(self.request, payer).await?;
-            if is_background || payer.background_wait().is_none() {
-                break (reservation, turn);
-            }
-            // The key's class has changed while the call queued.
-            payer.permits = Permits::default();
-        };
-        turn.iter_mut().for_each(HeldTurn::mark_reserved);
+        let model = self.model.as_ref().map(|model| &model.spec);
+        let (mut reservation, turn) =
+            DirectReservation::admit_at(self.request, payer, &self.provider.spec, model).await?;
         if self.price.is_some() {
             reservation
                 .on_full_charge(move || self.record(Charged { assumed: Some(bound), ..Charged::NOTHING }));
         }
         Ok((reservation, turn))
-    }
-
-    /// Waits for a background key's share of the provider's limits, if it has any.
-    async fn wait_for_turn(
-        &self,
-        subjects: &[Subject],
-        bound: Cost,
-    ) -> Result<Option<HeldTurn>, RequestError> {
-        let (services, number) = (&self.request.services, self.request.exchange.lock().number);
-        let (turns, budgets) = (
-            &services.reserver.capacity.turns,
-            provider_budget_lookup::of_subjects(&services.node, subjects),
-        );
-        if budgets.is_empty() {
-            return Ok(None);
-        }
-        let demand = background_demand(&self.provider.spec, &budgets, &bound.into());
-        let waiting = async {
-            if let Some(turn) = turns.try_take(&demand) {
-                return Some(turn);
-            }
-            let (longest, places) = services.background_waits.get()?;
-            let (_place, _counted) = (places.try_acquire().ok()?, services.node.metrics.background_waiting());
-            let longest = RequestOptions::shorten_wait(self.request.headers.expose(), *longest);
-            tokio::time::timeout(longest, turns.wait(number, vec![demand])).await.ok()?
-        };
-        let turn = services.node.drain.stop_waiting().run_until_cancelled(waiting).await;
-        turn.ok_or(RequestError::NotReady)?.map(Some).ok_or(RequestError::CoolingDown(NO_TURN_COOLDOWN))
     }
 
     /// Returns the charge for a successful response, and its usage if that has a known shape.
@@ -208,7 +162,10 @@ impl<'a> PassedCall<'a> {
         let dialect =
             self.request.services.targets.providers.last_prepared(&self.provider.spec.name)?.dialect();
         let metadata = ResponseMetadata { id: String::new(), model: String::new(), created: 0 };
-        let summary = read_response(&dialect.decode_response(json.clone(), BodyFormat::OpenAis, metadata));
+        let (node, mut unknown) = (&self.request.services.node, UnknownCounters::NONE);
+        let decoded = dialect.decode_response(json.clone(), BodyFormat::OpenAis, metadata);
+        let summary = read_response_noting(&decoded, &mut unknown);
+        node.metrics.unknown_usage.record(&self.provider.spec, &unknown, &*node.clock);
         self.request.exchange.lock().response_id = summary.id;
         // A background response has no usage yet, and may report it as zero.
         let usage = summary.usage.found().filter(|usage| usage.total() > Tokens::ZERO)?;
@@ -218,9 +175,7 @@ impl<'a> PassedCall<'a> {
     }
 
     fn record(&self, charged: Charged) {
-        let mut exchange = self.request.exchange.lock();
-        exchange.attempts.last_mut().into_iter().for_each(|attempt| attempt.model.clone_from(&self.model));
-        exchange.add_charge(charged);
+        self.request.record(self.model.as_ref(), charged);
     }
 }
 

@@ -8,17 +8,17 @@ use crate::billing::AttemptReservation;
 use crate::error::RequestError;
 use crate::pipeline::Services;
 use crate::pipeline::dispatch::{
-    DispatchState, Served, begin_attempt, reserve_with_any_credential, resolve_target, settle_failure,
-    wait_in_background,
+    DispatchState, Served, begin_attempt, record_target_failure, reserve_with_any_credential, resolve_target,
+    settle_failure,
 };
-use crate::request::{Charged, FailedAttempt};
+use crate::request::{Charged, FailedAttempt, ProviderFault};
 use crate::targets::Target;
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use http::HeaderMap;
 use quorate_dialect::Untranslatable;
 use quorate_dialect::chat::{ProviderError, read_response};
-use quorate_dialect::internal::SessionSettings;
+use quorate_dialect::internal::{SessionSettings, is_unknown_model};
 use quorate_dialect::operations::realtime;
 use quorate_dialect::operations::realtime::{Conversation, UnboundedPolicy};
 use quorate_gateway_funds::HeldTurn;
@@ -86,11 +86,7 @@ impl Served for ProviderSession {
         state.exchange.end_routed_attempt(None, result.as_ref().err());
         match &mut result {
             Ok(_) => services.targets.health.record_session(&sent_to),
-            Err(FailedAttempt::Target { failure, charged, .. }) => {
-                services.targets.health.record_failure(&sent_to, failure, state.exchange);
-                wait_in_background::note_failure(state, *failure, *charged);
-            }
-            Err(_) => {}
+            Err(failed) => record_target_failure(state, &sent_to, failed),
         }
         result
     }
@@ -111,12 +107,14 @@ async fn open_session(
     let (mut sender, mut receiver) = match connecting.await {
         Ok(Ok(socket)) => socket,
         Ok(Err(response)) => {
-            let is_unsupported = matches!(response.status.as_u16(), 404 | 405 | 426 | 501);
+            let status = response.status.as_u16();
+            let is_unsupported = matches!(status, 405 | 426 | 501);
             if is_unsupported || matches!(response.kind(), ResponseKind::Answer | ResponseKind::Unexpected) {
                 services.node.funds.cancel(reserved.reservation);
                 return Err(unsupported(target));
             }
-            return Err(settle_failure::error_response(services, target, reserved, *response).await);
+            let failed = settle_failure::error_response(services, target, reserved, *response).await;
+            return Err(if status == 404 && !lacks_model(&failed) { unsupported(target) } else { failed });
         }
         Err(error) => return Err(settle_failure::no_response(services, target, reserved, &error).await),
     };
@@ -172,9 +170,11 @@ async fn negotiate(
     let Some(conversation) = Conversation::open(&created, terms.request.inference.model(), extras) else {
         let event = Bytes::copy_from_slice(created.as_bytes());
         // The client has sent nothing yet, so the next target may accept what this one finds invalid.
-        let error = read_response(&event)
-            .error
-            .filter(|error| !matches!(error.status(), Some(400 | 404 | 422)) || error.is_account_error());
+        let error = read_response(&event).error.filter(|error| {
+            !matches!(error.status(), Some(400 | 404 | 422))
+                || error.is_account_error()
+                || is_unknown_model(None, error)
+        });
         return Ok(error.map_or(Negotiation::Unsupported, |error| Negotiation::Rejected(error, event)));
     };
     for update in conversation.initial_update(&created).into_iter().chain(parameters) {
@@ -185,6 +185,12 @@ async fn negotiate(
         }
     }
     Ok(Negotiation::Agreed(conversation, created.as_str().to_owned()))
+}
+
+/// Returns whether a provider has said that it lacks the model, and not the endpoint.
+fn lacks_model(failed: &FailedAttempt) -> bool {
+    let FailedAttempt::Target { response, .. } = failed else { return false };
+    response.extensions().get::<Arc<ProviderFault>>().is_some_and(|fault| fault.is_unknown_model)
 }
 
 /// Returns the failure for a provider without realtime sessions, or without sessions whose cost can be

@@ -39,7 +39,7 @@ impl<'a> CacheCharge<'a> {
         let (mut reservation, turn) =
             DirectReservation::admit_at(request, payer, &provider.spec, Some(&model.spec)).await?;
         reservation.on_full_charge(move || {
-            request.record(Some(model), Charged { assumed: Some(bound), ..Charged::NOTHING })
+            request.record(Some(model), Charged { assumed: Some(bound), ..Charged::NOTHING });
         });
         Ok(Self { reservation, request, model, bound, _turn: turn })
     }

@@ -144,7 +144,7 @@ impl LineStages<'_> {
             }],
             named_models: match request.content(&self.services.node, Purpose::BatchLine) {
                 Content::Decoded { models, .. } => models,
-                Content::Opaque => Vec::new(),
+                Content::Opaque | Content::Screened => Vec::new(),
             },
             has_preview_search: inference.as_chat().is_some_and(|chat| chat.has_preview_search()),
         };

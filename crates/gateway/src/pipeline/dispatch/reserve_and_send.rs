@@ -7,12 +7,14 @@ use super::read_response::await_response;
 use super::reserve_with_any_credential::reserve_with_any_credential;
 use super::settle_failure;
 use super::state::DispatchState;
+use super::unknown_model;
 use super::wait_in_background;
 use crate::admission::Permit;
 use crate::billing::AttemptReservation;
 use crate::error::{RequestError, attempt_error};
 use crate::pipeline::provider_response::{ProviderResponse, SentAttempt};
 use crate::pipeline::response_headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, serving_details};
+use crate::request::interaction::{self, InteractionSealer};
 use crate::request::stored_id_mapping::{OwnerIdSealer, all_nodes_seal};
 use crate::request::{Charged, DisconnectPolicy, FailedAttempt};
 use crate::targets::{SentTo, Target};
@@ -139,8 +141,12 @@ fn upstream_call(
     permit: &Permit,
 ) -> Result<(Attempt, Option<Arc<Translation>>), AttemptError> {
     let request = &*state.request;
-    let mut prepared = target.prepare(&state.services.node, request, lowered_limit).map_err(|source| {
-        AttemptError::Untranslatable { provider: target.provider.name().clone(), source }
+    let prepared = target.prepare(&state.services.node, request, lowered_limit);
+    let prepared = prepared
+        .and_then(|it| interaction::for_provider(request, (&target.provider, &target.model.spec), it));
+    let mut prepared = prepared.map_err(|source| AttemptError::Untranslatable {
+        provider: target.provider.name().clone(),
+        source,
     })?;
     if let Some(ignored) = &request.ignored_parameters {
         prepared.body.ignored.extend_from_slice(ignored);
@@ -159,6 +165,10 @@ fn upstream_call(
 /// Returns the sealer for the ids in the response, if it may name an object that the provider stores.
 fn id_sealer(state: &DispatchState<'_>, target: &Target, job: Option<JobId>) -> Option<Arc<dyn IdSealer>> {
     let (node, request, provider) = (&state.services.node, &*state.request, target.provider.name());
+    if request.interaction().is_some() {
+        let sealer = || InteractionSealer::shared(node, &request.payer.key, provider);
+        return interaction::is_native_at(&target.provider).then(sealer);
+    }
     let is_compared =
         request.inference.as_chat().is_some_and(ChatRequest::wants_diagnostics) && all_nodes_seal(node);
     let is_stored =
@@ -168,7 +178,7 @@ fn id_sealer(state: &DispatchState<'_>, target: &Target, job: Option<JobId>) -> 
     }
     let mut sealer = OwnerIdSealer::new(node, &request.payer.key, provider);
     sealer.is_response_stored = request.native.is_some() && !request.is_compaction();
-    sealer.is_reasoning_stored = request.native.as_ref().is_some_and(|it| it.wants_storage());
+    sealer.is_reasoning_stored = request.native.as_ref().is_some_and(|it| it.needs_stored_reasoning());
     sealer.is_message_stored = is_compared || request.has_thread();
     sealer.job = job.into();
     sealer.stored_response.clone_from(&state.stored_response);
@@ -209,12 +219,21 @@ fn record_result(
         Ok(response) => {
             targets.health.record_response(sent_to, matches!(response, ProviderResponse::Events(_)));
         }
-        Err(FailedAttempt::Target { failure, charged, .. }) => {
-            targets.health.record_failure(sent_to, failure, state.exchange);
-            wait_in_background::note_failure(state, *failure, *charged);
-        }
-        Err(_) => {}
+        Err(failed) => record_target_failure(state, sent_to, failed),
     }
     let result = result.as_ref().map(drop).map_err(FailedAttempt::cause);
     targets.reasoning_origins.record_attempt(state.request, &sent_to.provider, result);
+}
+
+/// Records a failed attempt in its target's health, if the target is the reason.
+pub(crate) fn record_target_failure(
+    state: &mut DispatchState<'_>,
+    sent_to: &SentTo,
+    failed: &mut FailedAttempt,
+) {
+    let FailedAttempt::Target { failure, response, charged } = failed else { return };
+    if !unknown_model::record(state, sent_to, failure, response) {
+        state.services.targets.health.record_failure(sent_to, failure, state.exchange);
+    }
+    wait_in_background::note_failure(state, *failure, *charged);
 }

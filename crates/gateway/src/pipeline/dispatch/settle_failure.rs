@@ -68,8 +68,15 @@ pub(crate) async fn error_response(
         ResponseKind::CredentialsRefused if !target.has_caller_credential() => {
             let read =
                 tokio::time::timeout(REJECTION_BODY_TIMEOUT, response.read_error(ERROR_BYTES_MAX)).await;
-            let fault = target.fault(status, &read.map(|error| error.body).unwrap_or_default());
-            credentials_rejected(services, target, reserved, status).with_fault(fault)
+            match read {
+                Ok(error) if error.reply == ResponseKind::Refused => {
+                    provider_error(services, target, reserved, error).await
+                }
+                read => {
+                    let fault = target.fault(status, &read.map(|error| error.body).unwrap_or_default());
+                    credentials_rejected(services, target, reserved, status).with_fault(fault)
+                }
+            }
         }
         ResponseKind::Refused | ResponseKind::CredentialsRefused => {
             provider_error(services, target, reserved, response.read_error(ERROR_BYTES_MAX).await).await

@@ -96,8 +96,10 @@ fn is_priced_for(price: &Prices, operation: Operation) -> bool {
     is_free
         || match operation {
             Operation::Chat | Operation::Completions => has_output,
-            Operation::Embeddings | Operation::Moderations => has_input && !has_output,
-            Operation::Rerank => price.per_search.is_some() || (has_input && !has_output),
+            Operation::Embeddings => has_input && !has_output,
+            // For these two, a price of input alone could be that of an embedding model.
+            Operation::Moderations => false,
+            Operation::Rerank => price.per_search.is_some(),
             Operation::Images | Operation::ImageEdits | Operation::ImageVariations => {
                 price.per_image.is_some() || price.image_output.is_some()
             }
