@@ -1502,6 +1502,7 @@ export interface components {
             pending: components["schemas"]["PendingPrice"][];
             pending_count: number;
             refreshed_at: string | null;
+            source_failure: string | null;
             source_interval_ms: number | null;
             source_urls: string[];
             version: number;

@@ -391,7 +391,7 @@ def test_every_list_can_be_paged_and_searched(world, request):
         name = re.search(r"schemas/(\w+)", str(operation["responses"]))
         if method == "GET" and name and "items" in schemas[name[1]]["properties"]:
             lists.append(path.format(name="anthropic"))
-    assert len(lists) == 30
+    assert len(lists) == 31
 
     def ids(page):
         return [

@@ -202,9 +202,9 @@ def test_all_receivers_get_a_test_alert_and_a_team_gets_a_soft_budget(reader):
     finally:
         receiver.stop()
 
-    assert re.search(r"team:search +usd +month +Europe/Berlin +\$400\.00 ", reader.run("quorate soft-budget set"))
     reader.sh("export AZURE_CLIENT_SECRET=a")
     reader.validate(reader.take("smtp_oauth"))
+    assert re.search(r"team:search +usd +month +Europe/Berlin +\$400\.00 ", reader.run("quorate soft-budget set"))
 
 
 @with_nodes
@@ -470,7 +470,7 @@ def test_a_published_price_file_is_loaded_approved_and_rolled_back(reader):
     (reader.home / "model_prices_and_context_window.json").write_text(json.dumps({"gpt-6.1-sol": entry}))
     listed = admin.get("/models/openai/gpt-6.1-sol")["price"]["input"]
     reader.run("quorate prices update")
-    assert "openai/gpt-6.1-sol" in reader.run("quorate prices approve")
+    assert "openai/gpt-6.1-sol" in reader.run("quorate prices approve", typing="y\ny\n")
     price = admin.get("/models/openai/gpt-6.1-sol")["price"]
     assert (price["input"], price["output"]) == (listed, "50")
 
@@ -500,10 +500,19 @@ def test_the_exporters_are_valid(reader):
     reader.validate(reader.take("[[exporters]]"))
 
 
-@runs("docs/providers.md", 2)
+@runs("docs/providers.md", 3)
 def test_the_providers_are_valid(reader):
+    issue(reader.home / "gpu")
     for containing in ("groq", "auth = "):
         reader.validate(reader.take(containing))
+    reader.validate(reader.take("proxy = ", {"/etc/quorate/gpu.pem": "gpu.pem"}))
+
+
+@runs("docs/files.md", 2)
+def test_the_examples_of_files_are_python(reader):
+    """tests/vendors/test_files.py runs them with the real SDK."""
+    for containing in ("files.upload", "caches.create"):
+        assert compile(reader.take(containing), "files.md", "exec").co_names
 
 
 @runs("docs/charging.md", 1)

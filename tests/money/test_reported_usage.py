@@ -63,7 +63,7 @@ def test_audio_at_voxtral_is_charged_by_its_seconds(cluster):
     usage = {"prompt_audio_seconds": 30, "total_tokens": 405, "prompt_tokens_details": {"audio_tokens": 375}}
     with listed_model(cluster, "mistral/voxtral-small-latest", completion(**usage)) as model:
         model.sdk.chat.completions.create(model=model.name, messages=AUDIO)
-        model.assert_used("0.002006001")
+        model.assert_used("0.002005001")
 
 
 @pytest.mark.parametrize(("tool", "dollars"), [("web_search_preview", "0.0258"), ("web_search", "0.0108")])

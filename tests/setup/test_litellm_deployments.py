@@ -31,7 +31,7 @@ def imported(tmp_path):
     "model, address, vendor, price",
     [
         ("openai/anthropic/claude-sonnet-4.5", "https://openrouter.ai/api/v1", "openrouter", None),
-        ("openai/gemini-2.5-pro", "https://generativelanguage.googleapis.com/v1beta/openai", None, "1.25"),
+        ("openai/gemini-2.5-pro", "https://generativelanguage.googleapis.com/v1beta/openai", None, "1.5"),
         ("openai/claude-sonnet-4.5", "http://proxy:4000", None, "3"),
         ("openai/unheard-of", "https://api.example.com/v1", None, "15"),
         ("openai/unheard-of", "https://api.groq.com/openai/v1", "groq", "15"),

@@ -137,7 +137,7 @@ def test_no_paid_model_becomes_free_and_no_limit_spreads(tmp_path):
     (tmp_path / "config.yaml").write_text(json.dumps({"model_list": models}))
     config = json.loads(run("import", "litellm", tmp_path / "config.yaml", "-o", "json").stdout)["config"]
     assert [it["name"] for it in config["routes"]] == ["gpt-4o", "slow", "fast"] and len(config["models"]) == 3
-    assert config["models"][0]["price"]["input"] == "2.5"
+    assert config["models"][0]["base_model"].endswith("gpt-4o") and "price" not in config["models"][0]
 
 
 def test_a_table_from_a_spreadsheet_keeps_its_limits_and_an_empty_file_is_refused(gateway, tmp_path):

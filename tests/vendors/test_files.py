@@ -2,7 +2,9 @@
 
 import io
 import itertools
+import re
 from decimal import Decimal
+from pathlib import Path
 
 import anthropic
 import httpx
@@ -266,6 +268,16 @@ def test_a_cache_obeys_the_rules_of_a_request_and_has_a_record(gemini):
         gemini.store.bill,
     )
     assert record["total_tokens"] == CACHE_TOKENS
+
+
+def test_the_examples_of_the_manual_run(gemini, tmp_path, monkeypatch):
+    page = (Path(__file__).resolve().parents[2] / "docs/files.md").read_text()
+    code = "".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL))
+    (tmp_path / "report.pdf").write_bytes(PDF)
+    monkeypatch.chdir(tmp_path)
+    code = code.replace("http://127.0.0.1:8080", gemini.urls[0]).replace('"gemini"', repr(gemini.route))
+    exec(code, {"genai": genai, "QUORATE_KEY": gemini.key()["secret"]})
+    assert f'"{next(iter(gemini.store.caches))}"' in gemini.store.last_body()
 
 
 def test_a_download_follows_a_redirect_only_within_its_providers_host(gemini):

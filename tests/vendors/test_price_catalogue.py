@@ -1,6 +1,7 @@
 """The replicated model catalogue: a scheduled source under traffic, approvals, rollbacks, bad files and the published files."""
 
 import json
+import re
 import subprocess
 import sys
 from collections import Counter
@@ -84,6 +85,11 @@ def costs(cluster, key, model):
     return [cost(node) for node in cluster.nodes]
 
 
+def allocated_mib(pid):
+    """The memory of a process without the pages of its program, which the kernel loads and drops by itself."""
+    return int(re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[1]) / 1024
+
+
 def alerts(admin, kind):
     return [alert for alert in admin.items("/alerts") if alert["kind"] == kind]
 
@@ -114,11 +120,11 @@ def test_a_source_adds_raises_and_retires_under_traffic(cluster, vendor, key):
     (alert,) = eventually(lambda: alerts(admin, "price_fall"), what="the alert")
     assert SOL in alert["message"] and f"openai/{SOL}" in done(cluster, "prices", "show")
     assert costs(cluster, key, "sol") == [44] * 3, "the rise applies, and the fall waits"
-    done(cluster, "prices", "approve", f"openai/{SOL}")
+    done(cluster, "prices", "approve", f"openai/{SOL}", "--yes")
     assert costs(cluster, key, "sol") == [39] * 3
 
     for cost in (44, 42):
-        done(cluster, "prices", "rollback")
+        done(cluster, "prices", "rollback", "--yes")
         vendor.wait_for_a_load()
         assert costs(cluster, key, "sol") == [cost] * 3
     actions = [entry["action"] for entry in admin.items("/audit") if entry["object"] == "prices"]
@@ -182,6 +188,7 @@ def test_the_source_obeys_the_address_rules_and_its_failure_alerts(tmp_path):
             file.wait_for(process, "/readyz")
             admin = Admin(f"http://{file.admin}", file.data.joinpath("admin-token").read_text().strip())
             (alert,) = eventually(lambda: alerts(admin, "price_source_failed"), what="the alert")
+            assert admin.get("/prices")["source_failure"] == alert["message"]
         finally:
             process.kill()
         assert "private" in alert["message"] and not vendor.downloads
@@ -232,13 +239,13 @@ def test_a_refresh_of_five_thousand_models_adds_at_most_20_mib(own_cluster):
         vendor.publish({f"house-model-{number}": litellm(1, 2, **limits) for number in range(5_000)})
         own_cluster.admin.provider("oa", vendor.url, vendor="openai", credential="secret")
         own_cluster.admin.route("any/", "oa/*", prefix=True)
-        before = [resident_mib(node.pid) for node in own_cluster.nodes]
+        before = [allocated_mib(node.pid) for node in own_cluster.nodes]
         done(own_cluster, "prices", "schedule", f"{vendor.url}/prices.json")
         eventually(lambda: own_cluster.admin.get("/prices")["entries"] == 5_000, 90, "the load")
         assert costs(own_cluster, own_cluster.admin.key(), "any/house-model-4999") == [12] * 3
 
         def added():
-            return [round(resident_mib(node.pid) - mib, 1) for node, mib in zip(own_cluster.nodes, before, strict=True)]
+            return [round(allocated_mib(node.pid) - mib, 1) for node, mib in zip(own_cluster.nodes, before, strict=True)]
 
         print("MiB added at once:", added())
         print("MiB added:", eventually(lambda: max(added()) <= 20 and added(), what="the return of freed memory"))

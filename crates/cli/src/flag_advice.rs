@@ -64,7 +64,9 @@ fn flags_of(mut root: Command, mut matches: &ArgMatches) -> Vec<Flag> {
         }
     };
     // The other global options set no field, although fields are also called `output` and `token`.
-    let is_sent = |arg: &&Arg| arg.get_id() == "reason" || !(arg.is_global_set() || arg.get_id() == "help");
+    let is_sent = |arg: &&Arg| {
+        arg.get_id() == "reason" || !(arg.is_global_set() || ["help", "yes"].contains(&arg.get_id().as_str()))
+    };
     command.get_arguments().filter(is_sent).map(flag).collect()
 }
 

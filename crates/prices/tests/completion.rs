@@ -138,7 +138,7 @@ fn a_known_model_gets_every_rate_and_limit() {
 #[test]
 fn own_base_prices_get_surcharges_in_proportion_but_no_discounts() {
     let mut cluster = Cluster::with(&json!({ "dialect": "gemini" }));
-    cluster.put("gemini-2.5-pro", &own_price()).unwrap();
+    cluster.put("gemini-3.1-pro-preview", &own_price()).unwrap();
     let price = cluster.price("");
     assert_eq!(price["context_tiers"], json!([{ "above": 200_000, "input": "2", "output": "3" }]));
     assert!(price["cached_input"].is_null() && price["service_tiers"].is_null());

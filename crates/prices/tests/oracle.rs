@@ -1,4 +1,4 @@
-//! Seeded property tests over every model of the catalogue: its charges agree with the `genai-prices` crate, and no
+//! Seeded property tests of the catalogue: imported prices charge what the `genai-prices` crate does, and no
 //! charge exceeds its reservation.
 #![cfg(test)]
 
@@ -7,7 +7,10 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use quorate_catalog::{BillableUsage, Listing, Prices, TokenClass, UsageLimits};
 use quorate_domain::{BilledUnits, HostedTool, InferenceRegion, LogTime, ServiceTier, Tokens, ToolCalls};
-use quorate_prices::{embedded_date, embedded_listings};
+use quorate_prices::{PriceFile, embedded_date, embedded_listings, merge};
+use serde_json::Value;
+use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
 const CASES_PER_MODEL: u32 = 8;
@@ -202,27 +205,26 @@ fn check_against_oracle(listing: &Listing, draw: &Draw) -> Result<(), TestCaseEr
     Ok(())
 }
 
+/// Returns the table that the crate's own data make. The embedded table comes from newer data than the crate has.
+fn table_of_the_crate() -> PriceFile {
+    let arguments = ["metadata", "--format-version", "1", "--offline", "--filter-platform", "host-tuple"];
+    let metadata = Command::new(env!("CARGO")).args(arguments).output().unwrap();
+    let metadata: Value = serde_json::from_slice(&metadata.stdout).unwrap();
+    let package = metadata["packages"].as_array().unwrap().iter().find(|it| it["name"] == "genai-prices");
+    let data =
+        Path::new(package.unwrap()["manifest_path"].as_str().unwrap()).with_file_name("data/prices.json");
+    let (data, date) =
+        (serde_json::from_slice(&std::fs::read(data).unwrap()).unwrap(), embedded_date().unwrap());
+    PriceFile::parse(&merge(&data, &Value::Null, date, &[]).unwrap().table, date).unwrap()
+}
+
 #[test]
 fn random_usage_costs_what_genai_prices_says() {
-    let is_genai = |source: &Option<String>| source.as_deref() == Some("genai-prices");
-    let (mut checked, mut failures) = (0, Vec::new());
-    for (seed, listing) in embedded_listings().enumerate() {
-        let result = if is_genai(&listing.source) {
-            runner(seed).run(&draws(), |draw| check_against_oracle(&listing, &draw))
-        } else if is_genai(&listing.cheaper_source) {
-            runner(seed).run(&draws(), |draw| {
-                let is_base = |class, _: &str| matches!(class, TokenClass::Input | TokenClass::Output);
-                let (usage, at) = (tokens_of(&listing.price, &draw, is_base), time_of(&listing, &draw));
-                let ours = listing.price_at(at).cost(&usage).money.get() as f64;
-                prop_assert!(
-                    ours >= oracle(&listing, &usage, "default", at)? - 0.001,
-                    "the lower price was taken"
-                );
-                Ok(())
-            })
-        } else {
-            continue;
-        };
+    let (table, mut checked, mut failures) = (table_of_the_crate(), 0, Vec::new());
+    for (seed, listing) in
+        table.listings().filter(|it| it.source.as_deref() == Some("genai-prices")).enumerate()
+    {
+        let result = runner(seed).run(&draws(), |draw| check_against_oracle(listing, &draw));
         checked += 1;
         failures.extend(result.err().map(|error| format!("{}/{}: {error}", listing.vendor, listing.name)));
     }

@@ -191,7 +191,7 @@ impl Provider {
         let mut response = result.map_err(|error| self.attempt_error(error))?;
         if !response.headers().contains_key(CONTENT_TYPE)
             && response.status().is_success()
-            && !attempt.wording.is_unread
+            && untyped_stream::may_be_expected(&path, &attempt.wording)
         {
             let (wait, _) = deadlines.left(Awaited::Chunk, self.clock.mono());
             response = Box::pin(untyped_stream::with_type(response, wait)).await;

@@ -3,11 +3,21 @@
 use crate::connection_pool::ResponseBody;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Response};
+use quorate_dialect::Wording;
 use std::future::poll_fn;
 use std::time::Duration;
 
 /// The starts of an event. No JSON begins with any part of them.
 const EVENT_STARTS: [&[u8]; 5] = [b":", b"data:", b"event:", b"id:", b"retry:"];
+
+/// Returns whether a request mentions a stream. For any other, the head of the response is not held back.
+#[cold]
+pub(crate) fn may_be_expected(path: &str, request: &Wording) -> bool {
+    const FIELD: &[u8] = b"\"stream\"";
+    let mut parts = std::iter::once(&request.body).chain(&request.rest);
+    !request.is_unread
+        && (path.contains(":stream") || parts.any(|part| part.windows(FIELD.len()).any(|it| it == FIELD)))
+}
 
 /// Gives a response the type of a stream if its body begins like one within `wait`. The body stays whole.
 pub(crate) async fn with_type(response: Response<ResponseBody>, wait: Duration) -> Response<ResponseBody> {

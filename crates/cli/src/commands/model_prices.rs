@@ -7,7 +7,7 @@ use crate::support::confirm_plan::PlanOptions;
 use clap::Subcommand;
 use quorate_gateway_admin::internal::{PriceStatus, PriceUpdate};
 use serde_json::{Value, json};
-use std::io::{ErrorKind, IsTerminal};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 /// The largest price file. As a JSON string it still fits into a request to the admin API.
@@ -41,7 +41,7 @@ pub(crate) enum PricesVerb {
     },
     /// Load newer prices, limits and models.
     ///
-    /// The command makes one change and shows the differences. At a terminal it asks first. A lower price from
+    /// The command makes one change and shows the differences. A lower price from
     /// genai-prices or LiteLLM waits for `prices approve`. Values that you wrote in a model stay as they are.
     Update {
         /// A price file in the format of Quorate (JSON or TOML), genai-prices or LiteLLM.
@@ -55,11 +55,10 @@ pub(crate) enum PricesVerb {
         /// Show the differences and change nothing.
         #[arg(long)]
         dry_run: bool,
-        /// Do not ask for confirmation.
-        #[arg(long, short)]
-        yes: bool,
     },
     /// Approve prices that wait.
+    ///
+    /// The command shows the differences and asks first.
     Approve {
         /// The entries, as `VENDOR/NAME`.
         #[arg(value_name = "ENTRY", required_unless_present = "all", conflicts_with = "all")]
@@ -107,34 +106,32 @@ impl PricesVerb {
                 let source = (!off).then(|| json!({ "urls": urls, "interval_ms": every }));
                 return schedule(client, output, source).await;
             }
-            Self::Update { from_source: true, dry_run, yes, .. } => {
-                ("/prices/update", json!({ "from_source": true }), dry_run, yes)
+            // An update never asks, because scripts for earlier releases run it at terminals too.
+            Self::Update { from_source: true, dry_run, .. } => {
+                ("/prices/update", json!({ "from_source": true }), dry_run, true)
             }
-            Self::Update { file, dry_run, yes, .. } => {
-                ("/prices/update", json!({ "file": file.as_deref().map(read).transpose()? }), dry_run, yes)
+            Self::Update { file, dry_run, .. } => {
+                ("/prices/update", json!({ "file": file.as_deref().map(read).transpose()? }), dry_run, true)
             }
             Self::Approve { entries, all, dry_run, yes } => {
                 ("/prices/approve", json!({ "entries": entries, "all": all }), dry_run, yes)
             }
             Self::Rollback { dry_run, yes } => ("/prices/rollback", json!({}), dry_run, yes),
         };
-        let asks = !dry_run && !yes && output.is_table() && std::io::stdin().is_terminal();
+        let asks = !dry_run && !yes;
         body["dry_run"] = (dry_run || asks).into();
         let mut done = client.post_and_wait(path, &body).await?;
-        output.json_only(&done);
         let planned = report(output, &done)?;
-        if asks
-            && planned.models + planned.entries_added + planned.entries_changed + planned.entries_waiting > 0
-        {
+        if asks && planned.entries_changed > 0 {
             tell(&summary(&planned, "would change"));
             PlanOptions::default().confirm()?;
         }
         if asks {
             body["dry_run"] = false.into();
-            // An older node does not know the field.
-            planned.is_stored.iter().for_each(|_| body["version"] = planned.version.into());
+            body["version"] = planned.version.into();
             done = client.post_and_wait(path, &body).await?;
         }
+        output.json_only(&done);
         let update: PriceUpdate = decode(&done)?;
         tell(&match update.revision {
             Some(revision) => summary(&update, &format!("changed in revision {revision}")),
@@ -181,7 +178,7 @@ fn summary(update: &PriceUpdate, verb: &str) -> String {
     let PriceUpdate { entries_added, entries_changed, entries_waiting, .. } = update;
     format!(
         "{models} {verb} (entries of the catalogue: {entries_added} new, {entries_changed} changed, \
-         {entries_waiting} waiting for approval)"
+         {entries_waiting} held back for approval)"
     )
 }
 
@@ -193,6 +190,7 @@ async fn show(client: &Client, output: &Output, lists_unused: bool) -> Result<()
         Some(ms) => format!("It is loaded every {} from {}.", every(ms), status.source_urls.join(" and ")),
         None => "It is not loaded on a schedule.".to_owned(),
     });
+    lines.extend(status.source_failure.iter().map(|failure| format!("Warning: {failure}")));
     if let Some(loads) = response["loads"].as_array().filter(|loads| !loads.is_empty()) {
         lines.push(format!("\n{}", table(LOADS, loads)));
     }

@@ -47,6 +47,8 @@ responses!(
         pub is_in_use: bool,
         pub source_urls: Vec<String>,
         pub source_interval_ms: Option<u64>,
+        /// The message of the alert `price_source_failed`, while it fires.
+        pub source_failure: Option<String>,
         /// Whether the price source should have been loaded by now.
         pub is_overdue: bool,
         /// The models for which this node's binary has newer and other prices.

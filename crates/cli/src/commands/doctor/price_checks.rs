@@ -25,9 +25,10 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
         }
     };
     let message = format!("the model catalogue {}", age(&status));
-    if status.is_overdue {
+    if status.is_overdue || status.source_failure.is_some() {
+        let problem = status.source_failure.as_deref().unwrap_or("the price source is overdue");
         let next = "see why with `quorate prices update --from-source --dry-run`";
-        findings.add(CHECK, (Severity::Warn, format!("{message}; the price source is overdue")), next);
+        findings.add(CHECK, (Severity::Warn, format!("{message}; {problem}")), next);
     } else if status.is_in_use && status.age_days >= AGE_WARN_DAYS {
         findings.add(
             CHECK,

@@ -3,7 +3,7 @@
 import { call, get } from "../api.js";
 import { action, changeButton, openDialog } from "../change.js";
 import { h } from "../dom.js";
-import { cli, count, exactDuration, plural, time } from "../format.js";
+import { cli, count, exactDuration, plural, sentence, time } from "../format.js";
 import { openEditor } from "../forms/editor.js";
 import { go } from "../location.js";
 import { layoutOf } from "../objects.js";
@@ -45,6 +45,7 @@ export async function prices() {
       interval != null && load("Load from the source", { from_source: true }),
       changeButton("Load a file", "configure", async () => chooseFile(), "primary"),
     ),
+    status.source_failure && h("p.notice.warn", sentence(status.source_failure)),
     status.is_overdue && h("p.notice.warn", "The price source has not been loaded yet, or not as often as it should."),
     card(
       "Catalogue",

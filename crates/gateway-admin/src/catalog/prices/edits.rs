@@ -104,8 +104,9 @@ pub(crate) async fn approve(
     }
     let today = Date::containing(admin.clock.wall());
     let plan = move |catalog: &Catalog| {
-        PricePlan::approval(catalog, (!all).then_some(&entries), today)
-            .map_err(|key| AdminError::Missing(format!("a waiting price of {key}")))
+        PricePlan::approval(catalog, (!all).then_some(&entries), today).map_err(|key| {
+            AdminError::Missing(format!("the waiting entry {key}, as VENDOR/NAME in `quorate prices show`,"))
+        })
     };
     write(&admin, &caller, Terms { dry_run, version }, Arc::new(plan)).await.map(Json)
 }

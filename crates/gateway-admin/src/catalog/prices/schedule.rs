@@ -48,7 +48,7 @@ impl Admin {
                 {
                     continue;
                 }
-                let failure = self.load_and_alert(&source).await.err().map(|error| error.to_string());
+                let failure = self.load_and_alert(&source).await.err().map(|error| cause(&error));
                 if let Some(error) = &failure {
                     tracing::warn!(error, "cannot load the price source: retrying");
                 }
@@ -75,7 +75,7 @@ impl Admin {
         let caller = Administrator::of_node(&**replica, "the schedule of the price source")?;
         let PriceUpdate { waiting, version, .. } =
             load_source(self, &caller, source, Terms::default()).await?;
-        let names: BTreeSet<_> = waiting.iter().map(|row| row.upstream_model.as_str()).collect();
+        let names: BTreeSet<_> = waiting.iter().map(|row| row.model.as_str()).collect();
         if names.is_empty() {
             return Ok(());
         }
@@ -88,9 +88,20 @@ impl Admin {
             quiet_until: now.plus(Span::from_millis(60_000)),
             kind: "price_fall".to_owned(),
             subject: "cluster".to_owned(),
-            message: format!("new prices of {names}{more} wait for approval: see `quorate prices show`"),
+            message: format!(
+                "new prices for the models {names}{more} wait for approval: see `quorate prices show`"
+            ),
             details: [].into(),
         };
         self.fire(std::iter::once(finding), now).await
+    }
+}
+
+/// Describes a failure without the words that blame a request.
+fn cause(error: &AdminError) -> String {
+    if let AdminError::Body(text) | AdminError::Request(text) = error {
+        text.clone()
+    } else {
+        error.to_string()
     }
 }

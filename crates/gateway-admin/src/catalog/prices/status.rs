@@ -8,6 +8,7 @@ use crate::responses::{PendingPrice, PriceChange, PriceLoad, PriceStatus};
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
+use quorate_alerts::{Alert, AlertState, Alerts};
 use quorate_catalog::internal::PriceSource;
 use quorate_catalog::{Catalog, Date};
 use quorate_domain::{LogTime, Subject};
@@ -23,7 +24,17 @@ pub(crate) async fn show(
     _: ConsistentReader,
 ) -> Result<Json<PriceStatus>, AdminError> {
     let (catalog, now) = (admin.replica()?.catalog().read().without_keys(), admin.clock.wall());
-    blocking(move || Ok(Json(status(&catalog, now)))).await
+    let failing = |alerts: &Alerts| {
+        let firing = |it: &&Arc<Alert>| alerts.conditions().state(it.number) == AlertState::Firing;
+        alerts
+            .fired()
+            .rev()
+            .filter(firing)
+            .find(|it| it.finding.kind == "price_source_failed")
+            .map(|it| it.finding.message.clone())
+    };
+    let source_failure = admin.read_alerts(failing).ok().flatten();
+    blocking(move || Ok(Json(PriceStatus { source_failure, ..status(&catalog, now) }))).await
 }
 
 fn status(catalog: &Catalog, now: LogTime) -> PriceStatus {
@@ -46,6 +57,7 @@ fn status(catalog: &Catalog, now: LogTime) -> PriceStatus {
         refreshed_at: table.refreshed_at.map(json_response::time),
         age_days: since(table.refreshed_at.max(builtin.map(Date::start))) / (24 * HOUR_MS),
         entries: table.entries.len(),
+        source_failure: None,
         is_in_use: catalog
             .models()
             .values()
