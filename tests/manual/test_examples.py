@@ -364,11 +364,12 @@ def test_a_subscription_has_a_route_that_needs_the_callers_login(reader):
     reader.start_provider()
     admin = reader.start_node()
     reader.run("provider create claude-plan")
+    exports = reader.take("ANTHROPIC_BASE_URL")
     # The reader gives every vendor the address of the fake provider.
     reader.sh(re.sub(r" --base-url https:\S+", "", reader.take("provider create chatgpt-plan")))
     key = admin.key()["secret"]
     assert [chat(key, route["name"]).status_code for route in admin.items("/routes")] == [401, 401]
-    reader.sh(f"QUORATE_URL={CLIENT_URL} QUORATE_KEY={key}\n{reader.take('ANTHROPIC_BASE_URL')}")
+    reader.sh(f"QUORATE_URL={CLIENT_URL} QUORATE_KEY={key}\n{exports}")
     assert reader.variable("ANTHROPIC_CUSTOM_HEADERS") == f"x-quorate-key: {key}"
     assert tomllib.loads(reader.take("model_provider"))["model_providers"]["quorate"]["base_url"] == f"{CLIENT_URL}/v1"
 

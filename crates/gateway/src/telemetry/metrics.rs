@@ -155,8 +155,6 @@ impl Metrics {
             unknown_usage: UnknownUsage::default(),
         };
         metrics.register(registry);
-        metrics.content.register(registry);
-        metrics.unknown_usage.register(registry);
         metrics
     }
 
@@ -200,6 +198,8 @@ impl Metrics {
         registry.register("charged_assumed_nano_usd", "Billionths of a US dollar assumed because the provider's usage is unknown; not included in charged_nano_usd", self.assumed_nano_usd.clone());
         registry.register("idempotent_requests", "Requests with an Idempotency-Key, by result", self.idempotent.family());
         registry.register("idempotent_records_ended_late", "Idempotency records that could not be completed before the response was sent", self.records_ended_late.clone());
+        self.content.register(registry);
+        self.unknown_usage.register(registry);
     }
 
     pub(crate) fn request_ended(&self, result: RequestResult, elapsed: Duration) {

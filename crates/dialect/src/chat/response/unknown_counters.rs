@@ -6,7 +6,7 @@
 mod watch;
 
 use crate::wire::json_scan::borrowed_value::Node;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::Serialize;
 use serde_json::value::RawValue;
 
 /// The most counters that are kept of one response.
@@ -32,26 +32,6 @@ impl UnknownCounters {
     /// Returns the paths.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(String::as_str)
-    }
-
-    /// Wraps the deserializer of a usage, and notes the numbers that its type skips. Their paths start with `field`.
-    pub(crate) fn watch<'w, 'de, D: Deserializer<'de>>(
-        &'w mut self,
-        field: &'w str,
-        usage: D,
-    ) -> impl Deserializer<'de, Error = D::Error> + use<'w, 'de, D> {
-        watch::Watch::new(usage, field, self)
-    }
-
-    /// Decodes the text of a usage through [`Self::watch`].
-    pub(crate) fn read<'a, T: Deserialize<'a>>(
-        &mut self,
-        field: &str,
-        usage: &'a str,
-    ) -> serde_json::Result<T> {
-        let mut json = serde_json::Deserializer::from_str(usage);
-        let value = T::deserialize(self.watch(field, &mut json))?;
-        json.end().map(|()| value)
     }
 
     /// Notes the counters that a translation has passed on.
@@ -98,6 +78,7 @@ fn is_harmless(field: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde::Deserialize;
 
     #[derive(Debug, Default, PartialEq, Deserialize)]
     #[serde(default)]

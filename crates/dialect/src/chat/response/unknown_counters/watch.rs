@@ -7,8 +7,30 @@ use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqA
 use std::borrow::Cow;
 use std::fmt;
 
+impl UnknownCounters {
+    /// Wraps the deserializer of a usage, and notes the numbers that its type skips. Their paths start with `field`.
+    pub(crate) fn watch<'w, 'de, D: Deserializer<'de>>(
+        &'w mut self,
+        field: &'w str,
+        usage: D,
+    ) -> impl Deserializer<'de, Error = D::Error> + use<'w, 'de, D> {
+        Watch::new(usage, field, self)
+    }
+
+    /// Decodes the text of a usage through [`Self::watch`].
+    pub(crate) fn read<'a, T: Deserialize<'a>>(
+        &mut self,
+        field: &str,
+        usage: &'a str,
+    ) -> serde_json::Result<T> {
+        let mut json = serde_json::Deserializer::from_str(usage);
+        let value = T::deserialize(self.watch(field, &mut json))?;
+        json.end().map(|()| value)
+    }
+}
+
 /// A deserializer, visitor, seed or list that passes the watch on to whatever it contains.
-pub(super) struct Watch<'w, T> {
+struct Watch<'w, T> {
     inner: T,
     place: Place<'w>,
     unknown: &'w mut UnknownCounters,
@@ -36,7 +58,7 @@ impl Place<'_> {
 }
 
 impl<'w, T> Watch<'w, T> {
-    pub(super) const fn new(inner: T, name: &'w str, unknown: &'w mut UnknownCounters) -> Self {
+    const fn new(inner: T, name: &'w str, unknown: &'w mut UnknownCounters) -> Self {
         Self { inner, place: Place { parent: None, name }, unknown }
     }
 
