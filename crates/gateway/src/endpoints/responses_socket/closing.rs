@@ -1,4 +1,4 @@
-//! The reasons why a connection ends, and what its client is told.
+//! The reasons for closing a connection, and the error that the client receives for each.
 
 use crate::error::RequestError;
 use quorate_dialect::internal::socket_error;
