@@ -3,6 +3,7 @@
 use super::json_string::decode;
 use super::text_fields::is_string;
 use crate::chat::ChatRequest;
+use crate::chat::request::conversation::BILLING_LINE;
 use crate::wire::json_scan::borrowed_value::Node;
 use std::borrow::Cow;
 
@@ -12,6 +13,8 @@ const OPENING_TURNS_MAX: usize = 8;
 const OPENING_BYTES: usize = 512;
 /// The encoded bytes that are kept of each end of a long question.
 const END_BYTES: usize = 1_200;
+/// The same for a text that may have a template around its question.
+const TEMPLATE_END_BYTES: usize = 4_096;
 
 /// Begins the texts that Claude Code adds to a user's message.
 const REMINDER: &str = "\"<system-reminder>";
@@ -20,6 +23,7 @@ const REMINDER: &str = "\"<system-reminder>";
 #[derive(Clone, Copy, Default)]
 pub struct Conversation<'a> {
     system: Node<'a>,
+    tools: Node<'a>,
     turns: Node<'a>,
     previous_response: Node<'a>,
 }
@@ -55,6 +59,7 @@ impl<'a> Conversation<'a> {
                 }
                 "messages" | "input" | "contents" => found.turns = value,
                 "prompt" if found.turns.is_null() => found.turns = value,
+                "tools" => found.tools = value,
                 "previous_response_id" => found.previous_response = value,
                 _ => {}
             }
@@ -94,40 +99,82 @@ impl<'a> Conversation<'a> {
     /// Returns whether the request continues a tool loop.
     #[must_use]
     pub fn ends_with_tool_result(&self) -> bool {
-        match self.turns.last_item().map(Turn::of) {
-            // Some agents append a reminder to the result.
-            Some(Turn::System(_)) => matches!(
-                self.latest_first().find(|turn| !matches!(turn, Turn::System(_))),
-                Some(Turn::ToolResult)
-            ),
-            last => matches!(last, Some(Turn::ToolResult)),
-        }
+        // Some agents append a reminder to the result.
+        matches!(self.latest_first().find(|turn| !matches!(turn, Turn::System(_))), Some(Turn::ToolResult))
     }
 
     /// Returns the user's latest text and its length. A long one lacks its middle.
-    ///
-    /// All turns are visited only if the last one is not the user's.
     #[must_use]
     pub fn question(&self) -> Option<(Cow<'a, str>, usize)> {
-        let of_user = |turn| if let Turn::User(content) = turn { last_text(content) } else { None };
-        let raw =
-            of_user(Turn::of(self.turns.last_item()?)).or_else(|| self.latest_first().find_map(of_user))?;
-        if raw.len() <= 2 * END_BYTES {
-            let text = decode(raw);
-            let length = text.len();
-            return Some((text, length));
-        }
-        let (start, end) =
-            (raw.floor_char_boundary(END_BYTES), raw.ceil_char_boundary(raw.len() - END_BYTES));
-        let text = decode(&[&raw[..start], &raw[end..]].join(" ")).into_owned();
-        // The middle is taken to have as many escapes as the ends.
-        let length = raw.len() * text.len() / (2 * END_BYTES);
-        Some((text.into(), length))
+        Some(ends(self.latest_text()?, END_BYTES))
     }
 
-    fn latest_first(&self) -> impl Iterator<Item = Turn<'a>> {
-        self.turns.items().collect::<Vec<_>>().into_iter().rev().map(Turn::of)
+    /// Returns all that precedes the user's latest text, still encoded. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn preamble(&self) -> [&'a [u8]; 3] {
+        let turns = self.turns.raw().as_bytes();
+        let end = self.latest_text().map_or(0, |text| Node::of_text(text).span(turns).start);
+        [self.tools.raw().as_bytes(), self.system.raw().as_bytes(), &turns[..end]]
     }
+
+    /// Returns the user's texts, the latest first. Each has its length, and the number of questions after its own.
+    /// A long one lacks its middle. It is unstable.
+    #[doc(hidden)]
+    pub fn user_texts(&self) -> impl Iterator<Item = (Cow<'a, str>, usize, usize)> + use<'a> {
+        let (mut n_later, mut has_text) = (0, false);
+        let questions = self.latest_first().filter_map(move |turn| match turn {
+            Turn::User(content) => {
+                has_text |= last_text(content).is_some();
+                Some((content, n_later))
+            }
+            Turn::Reply | Turn::ToolResult => {
+                n_later += usize::from(std::mem::take(&mut has_text));
+                None
+            }
+            Turn::System(_) => None,
+        });
+        questions.flat_map(|(content, n_later)| {
+            let texts = content.items_reversed().filter_map(text_of).map(|raw| ends(raw, TEMPLATE_END_BYTES));
+            texts.map(move |(text, length)| (text, length, n_later))
+        })
+    }
+
+    /// Returns the texts of the system prompt with their lengths. Long ones lack their middle. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn system_texts(&self) -> Vec<(Cow<'a, str>, usize)> {
+        let of_system = |turn| if let Turn::System(content) = Turn::of(turn) { Some(content) } else { None };
+        let contents = [self.system].into_iter().chain(self.turns.items().map_while(of_system));
+        let texts = contents.flat_map(Node::items).filter_map(text_of);
+        let texts: Vec<_> =
+            texts.filter(|it| !it.starts_with(BILLING_LINE)).take(OPENING_TURNS_MAX).collect();
+        let n_long = texts.iter().filter(|raw| raw.len() > OPENING_BYTES).count();
+        texts.into_iter().map(|raw| ends(raw, TEMPLATE_END_BYTES / n_long.max(1))).collect()
+    }
+
+    fn latest_text(&self) -> Option<&'a str> {
+        self.latest_first()
+            .find_map(|turn| if let Turn::User(content) = turn { last_text(content) } else { None })
+    }
+
+    fn latest_first(&self) -> impl Iterator<Item = Turn<'a>> + use<'a> {
+        self.turns.items_reversed().map(Turn::of)
+    }
+}
+
+/// Decodes about `count` bytes at each end of a JSON string, and estimates the length of the whole text.
+fn ends(raw: &str, count: usize) -> (Cow<'_, str>, usize) {
+    if raw.len() <= 2 * count {
+        let text = decode(raw);
+        let length = text.len();
+        return (text, length);
+    }
+    let (start, end) = (raw.floor_char_boundary(count), raw.ceil_char_boundary(raw.len() - count));
+    let text = decode(&[&raw[..start], &raw[end..]].join(" ")).into_owned();
+    // The middle is taken to have as many escapes as the ends.
+    let length = raw.len() * text.len() / (2 * count);
+    (text.into(), length)
 }
 
 impl<'a> Turn<'a> {
@@ -165,14 +212,14 @@ fn is_result(part: Node<'_>) -> bool {
 }
 
 /// Returns the last text of a message's content, as a JSON string.
-fn last_text<'a>(content: Node<'a>) -> Option<&'a str> {
-    if is_string(content) {
-        return Some(content.raw());
-    }
-    let text = |part: Node<'a>| {
-        Some(part.get("text").unwrap_or(part)).filter(|it| is_string(*it) && !it.raw().starts_with(REMINDER))
-    };
-    text(content.last_item()?).or_else(|| content.items().filter_map(text).last()).map(Node::raw)
+fn last_text(content: Node<'_>) -> Option<&str> {
+    if is_string(content) { Some(content.raw()) } else { content.items_reversed().find_map(text_of) }
+}
+
+/// Returns the text of a part, as a JSON string.
+fn text_of(part: Node<'_>) -> Option<&str> {
+    let text = part.get("text").unwrap_or(part);
+    (is_string(text) && !text.raw().starts_with(REMINDER)).then(|| text.raw())
 }
 
 #[cfg(test)]
@@ -212,6 +259,32 @@ mod tests {
                 });
             }
         }
+    }
+
+    #[test]
+    fn texts_are_read_from_the_end_with_the_number_of_later_questions() {
+        let (long, user) =
+            ("{long} ".repeat(40), |content: Value| json!({ "role": "user", "content": content }));
+        let turns = [
+            json!({ "role": "system", "content": [{ "text": "x-anthropic-billing-header: 1" }, { "text": "a" }] }),
+            json!({ "role": "developer", "content": "b" }),
+            json!("bare"),
+            user(json!([{ "text": long }, { "text": "task" }])),
+            json!({ "role": "assistant", "content": long }),
+            json!({ "role": "tool", "content": "result" }),
+            user(json!("yes")),
+            json!({ "role": "assistant" }),
+            user(json!([{ "tool_use_id": "1" }])),
+        ];
+        read(&turns, |it| {
+            let texts: Vec<_> =
+                it.user_texts().map(|(text, _, n_later)| (text.into_owned(), n_later)).collect();
+            assert_eq!(
+                texts,
+                [("yes", 0), ("task", 1), (&long, 1), ("bare", 1)].map(|it| (it.0.to_owned(), it.1))
+            );
+            assert_eq!(it.system_texts(), [("a".into(), 1), ("b".into(), 1)]);
+        });
     }
 
     #[test]

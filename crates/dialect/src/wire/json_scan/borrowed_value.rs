@@ -122,24 +122,41 @@ impl<'a> Node<'a> {
         std::iter::from_fn(move || only.take().or_else(|| children.next_value()))
     }
 
-    /// Returns the last of [`Self::items`]. In an indexed list of objects, it does not visit the others.
-    pub(crate) fn last_item(self) -> Option<Self> {
-        let from_end = || {
-            let (Index { offset, spans }, items) =
-                (self.index?, self.raw.strip_suffix(']')?.trim_ascii_end());
-            let end = offset + items.len();
-            let spans = &spans[..spans.partition_point(|span| (span.start as usize) < end)];
-            // A short object has no span. At most one end of a text is a valid object.
-            let near = items.len().saturating_sub(INDEXED_BYTES_MIN)..items.len();
-            let mut ends = near.filter(|at| items.as_bytes()[*at] == b'{').map(|at| &items[at..]);
-            if let Some(short) = ends.find(|end| serde_json::from_str::<&RawValue>(end).is_ok()) {
-                return Some(Self::of_text(short));
+    /// Returns [`Self::items`] in reverse. In an indexed list of objects, it visits only those that are taken.
+    pub(crate) fn items_reversed(self) -> impl Iterator<Item = Self> {
+        let (mut unread, mut n_read, mut rest) = (self.raw.strip_suffix(']'), 0, None);
+        std::iter::from_fn(move || {
+            if let Some(items) = unread.take()
+                && let Some(item) = self.object_ending(items)
+            {
+                let before = items.trim_ascii_end().strip_suffix(item.raw)?.trim_ascii_end();
+                (unread, n_read) = (before.strip_suffix(','), n_read + 1);
+                rest = unread.is_none().then(Vec::new);
+                return Some(item);
             }
-            let own = spans.iter().rposition(|span| span.end as usize == end)?;
-            let start = spans[own].start as usize;
-            Some(Self::of_text(items.get(start.checked_sub(offset)?..)?).indexed(start, &spans[own + 1..]))
-        };
-        from_end().or_else(|| self.items().last())
+            let earlier = || {
+                let mut all: Vec<_> = self.items().collect();
+                all.truncate(all.len().saturating_sub(n_read));
+                all
+            };
+            rest.get_or_insert_with(earlier).pop()
+        })
+    }
+
+    /// Returns the object with which a beginning of this indexed list ends.
+    fn object_ending(self, items: &'a str) -> Option<Self> {
+        let (Index { offset, spans }, items) = (self.index?, items.trim_ascii_end());
+        let end = offset + items.len();
+        let spans = &spans[..spans.partition_point(|span| (span.start as usize) < end)];
+        // A short object has no span. At most one end of a text is a valid object.
+        let near = items.len().saturating_sub(INDEXED_BYTES_MIN)..items.len();
+        let mut ends = near.filter(|at| items.as_bytes()[*at] == b'{').map(|at| &items[at..]);
+        if let Some(short) = ends.find(|end| serde_json::from_str::<&RawValue>(end).is_ok()) {
+            return Some(Self::of_text(short));
+        }
+        let own = spans.iter().rposition(|span| span.end as usize == end)?;
+        let start = spans[own].start as usize;
+        Some(Self::of_text(items.get(start.checked_sub(offset)?..)?).indexed(start, &spans[own + 1..]))
     }
 
     /// Starts to read the content of a list or an object.
