@@ -17,14 +17,16 @@ impl Rights {
     /// # Errors
     /// The caller is no admin, and loosens an option or changes more than those of keys and tenants.
     pub fn check_extra_changes(&self, catalog: &Catalog, extra: &ExtraChanges) -> Result<(), Denied> {
-        let ExtraChanges { options, services, declarations, secret_ids, prices, agent_login } = extra;
+        let ExtraChanges { options, services, declarations, secret_ids, prices, agent_login, learning } =
+            extra;
         if let Some((id, edit)) = agent_login {
             self.ensure(*edit == AgentLoginEdit::End, "may only end an agent's login")?;
             self.require(Permission::WriteKeys)?;
             let user = catalog.agent_logins().get(*id).map(|login| Subject::User(login.user.clone()));
             user.iter().try_for_each(|user| self.check_scope(catalog, user))?;
         }
-        if !(services.is_empty() && declarations.is_empty() && secret_ids.is_empty() && prices.is_none()) {
+        let edits_tables = !(services.is_empty() && declarations.is_empty() && secret_ids.is_empty());
+        if edits_tables || prices.is_some() || learning.is_some() {
             self.require(Permission::Configure)?;
         }
         options.iter().try_for_each(|(subject, new)| self.check_options(catalog, subject, new))

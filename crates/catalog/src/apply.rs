@@ -17,6 +17,7 @@ pub use track_tenants_moved_between_orgs::{BudgetTransfer, BudgetTransfers};
 use crate::catalog::kinds::{Stored, UndoRecord};
 use crate::command::extra_changes::ExtraChanges;
 use crate::learning::LearningTable;
+use crate::learning::details::LearningDetailTable;
 use crate::options::{ObjectOptionTable, OptionTable};
 use crate::organisation_team_and_user_specs::check_markup;
 use crate::{
@@ -117,6 +118,7 @@ impl Catalog {
             access: Vec::new(),
             mcp_edits: Vec::new(),
             learning: LearningTable::new(),
+            learning_details: LearningDetailTable::new(),
             options: OptionTable::new(),
             services: ObjectOptionTable::new(),
             placements,
@@ -153,6 +155,7 @@ struct Transaction<'a> {
     mcp_edits: Vec<(Name, McpEdit)>,
     /// The edited states of learned routes, which replace the stored ones in [`Self::commit`].
     learning: LearningTable,
+    learning_details: LearningDetailTable,
     /// The new options, which also take effect in [`Self::commit`].
     options: OptionTable,
     /// The same for other objects.
@@ -167,7 +170,9 @@ impl Transaction<'_> {
         self.revoke_dependent_keys()?;
         self.detach_revoked_keys();
         self.empty_unbounded_mcp_lists();
-        let ExtraChanges { options, services, declarations, secret_ids, prices, agent_login } = extra;
+        let ExtraChanges { options, services, declarations, secret_ids, prices, agent_login, learning } =
+            extra;
+        learning.into_iter().try_for_each(|change| self.edit_learning_details(*change))?;
         agent_login.iter().try_for_each(|(id, edit)| self.check_agent_login(*id, edit))?;
         options.into_iter().try_for_each(|(subject, options)| self.put_options(subject, options))?;
         services.into_iter().try_for_each(|(service, options)| self.put_object_options(service, options))?;

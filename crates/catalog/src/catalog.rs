@@ -25,6 +25,7 @@ pub(crate) mod seal_provider_object_ids;
 mod service_options;
 
 use crate::learning::LearningTable;
+use crate::learning::details::LearningDetailTable;
 use crate::options::{ObjectOptionTable, OptionTable};
 use crate::tables::agent_logins::AgentLogins;
 use crate::tables::child_keys::ChildKeys;
@@ -67,6 +68,8 @@ pub struct Catalog {
     pub(crate) mcp: McpTables,
     #[serde(skip)]
     pub(crate) learning: LearningTable,
+    #[serde(skip)]
+    pub(crate) learning_details: LearningDetailTable,
     #[serde(skip)]
     pub(crate) options: Arc<OptionTable>,
     #[serde(skip)]
@@ -123,6 +126,7 @@ impl Catalog {
             receivers: self.receivers.clone(),
             mcp: self.mcp.clone(),
             learning: self.learning.clone(),
+            learning_details: self.learning_details.clone(),
             options: Arc::clone(&self.options),
             services: self.services.clone(),
             files: self.files.clone(),

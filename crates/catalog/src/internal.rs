@@ -7,6 +7,9 @@ pub use crate::catalog::seal_provider_object_ids::item_id_in;
 pub use crate::cluster_level_constants::LEVEL_OPTIONS;
 pub use crate::command::erasure_order::ErasureOrder;
 pub use crate::command::extra_changes::ExtraChanges;
+pub use crate::learning::coverage::{Coverage, TrafficKind, Vocabulary};
+pub use crate::learning::details::{DetailChange, DetailEdit, LearningDetailTable, LearningDetails};
+pub use crate::learning::observations::{Measure, Observations, Sum, Tally};
 pub use crate::options::SmtpOauth;
 pub use crate::options::provider_proxy::{ProviderProxy, ProviderProxyError};
 pub use crate::options::{

@@ -3,7 +3,10 @@
 //! Replicas only store these values. The leader fits a router and proposes the result, so no replica's state
 //! depends on its own floating-point arithmetic. `quorate_routing::learned` has the algorithms.
 
+pub(crate) mod coverage;
+pub(crate) mod details;
 mod evidence;
+pub(crate) mod observations;
 mod route_state;
 mod router;
 

@@ -2,7 +2,8 @@
 
 use super::Transaction;
 use crate::catalog::kinds::UndoRecord;
-use crate::learning::{LearningEdit, RetreatCause, TargetIdentity};
+use crate::learning::details::DetailChange;
+use crate::learning::{LearningEdit, RetreatCause, RouteLearning, TargetIdentity};
 use crate::{ObjectId, Rejection};
 use quorate_domain::{Name, Revision};
 use std::sync::Arc;
@@ -14,20 +15,36 @@ impl Transaction<'_> {
         epoch: Revision,
         edit: LearningEdit,
     ) -> Result<(), Rejection> {
-        let object = ObjectId::Route(name.clone());
-        let current = self.learning.get(&name).or_else(|| self.catalog.learning.get(&name));
-        let Some(mut state) = current.cloned() else { return Err(Rejection::Missing { object }) };
+        let mut state = self.learning_of(&name)?;
         let edited = Arc::make_mut(&mut state).edit(epoch, edit, (self.at, self.revision));
-        edited.map_err(|problem| Rejection::Invalid { object, problem })?;
+        edited.map_err(|problem| Rejection::Invalid { object: ObjectId::Route(name.clone()), problem })?;
         self.learning.insert(name, state);
         Ok(())
+    }
+
+    pub(super) fn edit_learning_details(&mut self, change: DetailChange) -> Result<(), Rejection> {
+        let DetailChange { route, epoch, edit } = change;
+        let mut state = self.learning_of(&route)?;
+        let mut details = self.catalog.learning_details.get(&route).cloned().unwrap_or_default();
+        let edited = Arc::make_mut(&mut details).edit(&mut state, epoch, edit);
+        edited.map_err(|problem| Rejection::Invalid { object: ObjectId::Route(route.clone()), problem })?;
+        self.learning.insert(route.clone(), state);
+        self.learning_details.insert(route, details);
+        Ok(())
+    }
+
+    fn learning_of(&self, name: &Name) -> Result<Arc<RouteLearning>, Rejection> {
+        let current = self.learning.get(name).or_else(|| self.catalog.learning.get(name));
+        current.cloned().ok_or_else(|| Rejection::Missing { object: ObjectId::Route(name.clone()) })
     }
 
     /// Only a new epoch takes a revision. Nodes report every few seconds, and that changes no configuration.
     pub(super) fn commit_learning(&mut self) {
         let catalog = &mut *self.catalog;
-        if self.learning.values().any(|state| state.epoch == self.revision) {
+        catalog.learning_details.append(&mut self.learning_details);
+        for (name, _) in self.learning.iter().filter(|(_, state)| state.epoch == self.revision) {
             catalog.revision = self.revision;
+            catalog.learning_details.get_mut(name).into_iter().for_each(|it| Arc::make_mut(it).start_over());
         }
         catalog.learning.extend(std::mem::take(&mut self.learning));
         for record in &self.undo_log {
@@ -35,6 +52,7 @@ impl Transaction<'_> {
             let route = catalog.routes.get(name);
             if route.is_none() || before.is_none() {
                 catalog.learning.remove(name);
+                catalog.learning_details.remove(name);
             }
             if route.is_some_and(|route| route.spec.learns()) {
                 catalog.learning.entry(name.clone()).or_default();
@@ -55,6 +73,11 @@ impl Transaction<'_> {
                 let state = Arc::make_mut(state);
                 state.targets = targets;
                 state.start_over(RetreatCause::TargetsChanged, (self.at, self.revision));
+                catalog
+                    .learning_details
+                    .get_mut(name)
+                    .into_iter()
+                    .for_each(|it| Arc::make_mut(it).start_over());
             }
         }
     }

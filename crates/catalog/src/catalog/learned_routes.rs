@@ -1,5 +1,6 @@
 //! Looks up the state and the targets of learned routes.
 
+use crate::learning::details::LearningDetailTable;
 use crate::learning::{LearningTable, ListPrice, RouteLearning};
 use crate::{Catalog, Model};
 use quorate_domain::Name;
@@ -16,6 +17,20 @@ impl Catalog {
     #[must_use]
     pub fn with_learning(self, learning: LearningTable) -> Self {
         Self { learning, ..self }
+    }
+
+    /// Returns what routes have measured from level 5 on. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn learning_details(&self) -> &LearningDetailTable {
+        &self.learning_details
+    }
+
+    /// Completes a catalogue that was read from a snapshot. It is unstable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_learning_details(self, learning_details: LearningDetailTable) -> Self {
+        Self { learning_details, ..self }
     }
 
     /// Returns the models that a route chooses among. Only a route that has paused its learning can lack one.

@@ -2,6 +2,7 @@
 
 use crate::Change;
 use crate::cluster_level_constants::LEVEL_OPTIONS;
+use crate::learning::details::DetailChange;
 use crate::options::{ObjectOptionTable, OptionTable, Options};
 use crate::tables::agent_logins::AgentLoginEdit;
 use crate::tables::file_state::Declaration;
@@ -38,6 +39,9 @@ pub struct ExtraChanges {
     /// The change of an agent's login. It changes no revision.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_login: Option<(KeyId, AgentLoginEdit)>,
+    /// The change of a learned route's details. It changes no revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub learning: Option<Box<DetailChange>>,
 }
 
 impl ExtraChanges {
@@ -73,6 +77,7 @@ impl ExtraChanges {
             secret_ids: select(&self.secret_ids, changes.iter().filter_map(rotated_key)),
             prices: None,
             agent_login: None,
+            learning: None,
         }
     }
 }
@@ -80,6 +85,14 @@ impl ExtraChanges {
 impl<T: IntoIterator<Item = (Subject, Options)>> From<T> for ExtraChanges {
     fn from(options: T) -> Self {
         Self { options: options.into_iter().collect(), ..Self::default() }
+    }
+}
+
+impl DetailChange {
+    /// Returns the extra changes that consist of this one.
+    #[must_use]
+    pub fn alone(self) -> ExtraChanges {
+        ExtraChanges { learning: Some(Box::new(self)), ..ExtraChanges::default() }
     }
 }
 

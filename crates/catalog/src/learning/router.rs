@@ -103,6 +103,14 @@ impl Router {
     /// Returns the cheapest setting whose quality is at least `floor`, with confidence.
     #[must_use]
     pub fn point_for(&self, floor: f64) -> Option<&OperatingPoint> {
-        self.curve[..self.curve.partition_point(|point| point.quality_low.get() >= floor)].last()
+        OperatingPoint::cheapest_above(&self.curve, floor)
+    }
+}
+
+impl OperatingPoint {
+    /// Does what [`Router::point_for`] does, for any curve.
+    #[must_use]
+    pub fn cheapest_above(curve: &[Self], floor: f64) -> Option<&Self> {
+        curve[..curve.partition_point(|point| point.quality_low.get() >= floor)].last()
     }
 }

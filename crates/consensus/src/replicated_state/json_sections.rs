@@ -1,9 +1,9 @@
 //! The sections of a snapshot that hold JSON.
 
 use quorate_catalog::internal::{AgentLogins, ErasureTable, FileState, ObjectOptions, Options, PriceTable};
-use quorate_catalog::learning::{LearningTable, RouteLearning};
 use quorate_catalog::{McpTables, ObjectId, Receiver, TenancyTables};
 use quorate_domain::{Name, Subject};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,20 +50,22 @@ pub(crate) struct StoredErasures(#[serde(with = "quorate_catalog::stored::json")
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoredAgentLogins(#[serde(with = "quorate_catalog::stored::json")] pub(crate) AgentLogins);
 
-/// What routes have learned, also as JSON.
+/// A table of what routes have learned, also as JSON.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct StoredLearning(Vec<StoredRouteLearning>);
+#[serde(bound = "T: Serialize + DeserializeOwned + PartialEq")]
+pub(crate) struct StoredLearning<T>(Vec<StoredRouteLearning<T>>);
 
 /// The name is outside the JSON, which would refuse the spaces that a route's name may have.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-struct StoredRouteLearning(Name, #[serde(with = "quorate_catalog::stored::json")] Arc<RouteLearning>);
+#[serde(bound = "T: Serialize + DeserializeOwned + PartialEq")]
+struct StoredRouteLearning<T>(Name, #[serde(with = "quorate_catalog::stored::json")] Arc<T>);
 
-impl StoredLearning {
-    pub(crate) fn of(table: &LearningTable) -> Self {
+impl<T> StoredLearning<T> {
+    pub(crate) fn of(table: &BTreeMap<Name, Arc<T>>) -> Self {
         Self(table.iter().map(|(name, state)| StoredRouteLearning(name.clone(), Arc::clone(state))).collect())
     }
 
-    pub(super) fn into_table(self) -> LearningTable {
+    pub(super) fn into_table(self) -> BTreeMap<Name, Arc<T>> {
         self.0.into_iter().map(|StoredRouteLearning(name, state)| (name, state)).collect()
     }
 }

@@ -140,6 +140,9 @@ impl SnapshotState {
                 .with_receivers(sections.take("receivers")?.map(|StoredReceivers(it)| it).unwrap_or_default())
                 .with_mcp_tables(sections.take("mcp")?.map(|StoredMcp(it)| it).unwrap_or_default())
                 .with_learning(sections.take("learning")?.map(StoredLearning::into_table).unwrap_or_default())
+                .with_learning_details(
+                    sections.take("learning_details")?.map(StoredLearning::into_table).unwrap_or_default(),
+                )
                 .with_options(
                     sections.take::<StoredOptions>("options")?.unwrap_or_default().0.into_iter().collect(),
                 )
@@ -188,6 +191,9 @@ fn put_catalog_tables<'a>(sections: &mut SectionWriter<'a>, catalog: &'a Catalog
     }
     if !catalog.learning().is_empty() {
         sections.put("learning", StoredLearning::of(catalog.learning()));
+    }
+    if !catalog.learning_details().is_empty() {
+        sections.put("learning_details", StoredLearning::of(catalog.learning_details()));
     }
     if !catalog.options().is_empty() {
         sections.put("options", StoredOptions(catalog.options().clone().into_iter().collect()));

@@ -6,9 +6,11 @@ use super::ledger_samples;
 use crate::codec::Kind;
 use crate::command::Command;
 use crate::replicated_state::json_sections::StoredLearning;
+use quorate_audit::Note;
+use quorate_catalog::internal::ExtraChanges;
 use quorate_catalog::{Change, Expected, Outcome};
 use quorate_domain::Name;
-use serde_json::json;
+use serde_json::{Value, json};
 
 const ROUTE: &str = "auto [EU]";
 
@@ -78,4 +80,39 @@ pub(super) fn check(samples: &mut Samples) {
         assert!(matches!(outcome, Outcome::Applied { .. }), "{outcome:?}");
     }
     samples.check("v4_learning", Kind::State, &StoredLearning::of(catalog.learning()));
+
+    let epoch = catalog.learning()[ROUTE].epoch;
+    let extras = detail_edits().map(|edit| {
+        read::<ExtraChanges>(json!({ "learning": { "route": ROUTE, "epoch": epoch, "edit": edit } }))
+    });
+    let commands =
+        extras.clone().map(|extra| Command::ExtendedCatalog(apply(Vec::new()), extra, Note::default()));
+    assert!(commands.iter().all(|command| command.level() == 5));
+    samples.check("v5_learning_edits", Kind::Entry, &commands.to_vec());
+    for extra in extras {
+        let (outcome, _) = catalog.apply_extended(NOW, apply(Vec::new()), extra);
+        assert!(matches!(outcome, Outcome::Applied { .. }), "{outcome:?}");
+    }
+    samples.check("v5_learning_details", Kind::State, &StoredLearning::of(catalog.learning_details()));
+}
+
+fn detail_edits() -> [Value; 4] {
+    let measures = "served_output sampled_output sampled_prompt cache_reads cache_writes loop_steps loop_repeats \
+        loop_additions returns openings unfamiliar no_saving unsampled without_usage paced estimated_saving predicted billed";
+    let all: Value = measures.split(' ').map(|name| (name, json!({ "total": -1, "count": 2 }))).collect();
+    let one = json!({ "billed": { "total": 3, "count": 4 } });
+    let prompt = json!({ "words": [1, 12_287], "bytes": 9, "word_length": 4_000_000 });
+    let example =
+        json!({ "prompt": prompt, "scores": [0, 1], "client": null, "tool_loop": null, "margin": null });
+    let stage = json!({ "stage": { "upload": 5, "offset": 0, "examples": [example] } });
+    let kind = json!({
+        "vocabularies": [{ "client": 2, "frequencies": "#\\~", "absence": 3, "limits": [4] }],
+        "curve": [{ "tolerance": 1, "best_share": 2, "cost": 3, "quality": 4, "quality_low": 5, "quality_high": 6 }],
+    });
+    [
+        stage.clone(),
+        json!({ "cover": { "coverage": [kind], "upload": 5, "restarts_comparison": true } }),
+        json!({ "observe": { "route": all, "targets": { "1": one }, "routed": one, "control": { "19": one } } }),
+        stage,
+    ]
 }

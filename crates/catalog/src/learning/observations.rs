@@ -1,0 +1,112 @@
+//! The sums that nodes report about a learned route's traffic: what its targets cost, and what routing saves.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// A quantity that is summed. Each comment names the [`Sum::total`], and then the [`Sum::count`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Measure {
+    /// The output tokens of a target, over the responses that it has served.
+    ServedOutput,
+    /// The output tokens of a target, over the samples in which all targets reported their usage.
+    SampledOutput,
+    /// The prompt tokens of a target, over the same samples.
+    SampledPrompt,
+    /// The tokens that a target read from its cache, over those that it had seen before.
+    CacheReads,
+    /// The tokens that a target wrote to its cache, over those of long prompts that it did not read from there.
+    CacheWrites,
+    /// The steps of a target's tool loops, over the questions with tools.
+    LoopSteps,
+    /// The prompt tokens that those steps repeated, over the same questions.
+    LoopRepeats,
+    /// The prompt tokens that those steps added, over the same questions.
+    LoopAdditions,
+    /// The prompt tokens that the best target was needed for later, over those that a cheaper one could take.
+    Returns,
+    /// The requests that opened a conversation, over all requests.
+    Openings,
+    /// The requests that were unlike the router's examples, over all questions.
+    Unfamiliar,
+    /// The requests that no cheaper target would have made cheaper, over those that one was good enough for.
+    NoSaving,
+    /// The requests that could not be sampled, over those that were drawn for a sample.
+    Unsampled,
+    /// The responses without usage, over all responses.
+    WithoutUsage,
+    /// The estimated saving in billionths of a dollar, over the requests that pacing moved.
+    Paced,
+    /// The estimated saving in billionths of a dollar, over the requests of routed conversations.
+    EstimatedSaving,
+    /// The best target's predicted cost in billionths of a dollar, over the conversations that joined a group.
+    Predicted,
+    /// The bill in billionths of a dollar, over the requests of a group's conversations.
+    Billed,
+}
+
+/// A total, and the count that it is divided by.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sum {
+    /// The total.
+    pub total: i64,
+    /// The count.
+    pub count: i64,
+}
+
+/// The sums of one target or group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tally(BTreeMap<Measure, Sum>);
+
+impl Tally {
+    /// Returns a sum, which is zero if nothing was added to it.
+    #[must_use]
+    pub fn get(&self, measure: Measure) -> Sum {
+        self.0.get(&measure).copied().unwrap_or_default()
+    }
+
+    /// Adds to a sum.
+    pub fn add(&mut self, measure: Measure, total: i64, count: i64) {
+        let sum = self.0.entry(measure).or_default();
+        *sum = Sum { total: sum.total.saturating_add(total), count: sum.count.saturating_add(count) };
+    }
+
+    fn merge(&mut self, more: &Self) {
+        more.0.iter().for_each(|(measure, sum)| self.add(*measure, sum.total, sum.count));
+    }
+}
+
+/// The sums of a route.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Observations {
+    /// Those of the whole route.
+    pub route: Tally,
+    /// Those of each target, by its index.
+    pub targets: BTreeMap<usize, Tally>,
+    /// Those of the conversations that the router has moved.
+    pub routed: Tally,
+    /// Those of the conversations that it would have moved, in groups whose differences give the interval.
+    pub control: BTreeMap<u8, Tally>,
+}
+
+impl Observations {
+    /// Returns a target's sums for writing.
+    pub fn target(&mut self, index: usize) -> &mut Tally {
+        self.targets.entry(index).or_default()
+    }
+
+    pub(super) fn merge(&mut self, more: &Self) {
+        self.route.merge(&more.route);
+        self.routed.merge(&more.routed);
+        more.targets.iter().for_each(|(index, tally)| self.target(*index).merge(tally));
+        more.control.iter().for_each(|(group, tally)| self.control.entry(*group).or_default().merge(tally));
+    }
+
+    pub(super) fn halve(&mut self) {
+        let groups = self.targets.values_mut().chain(self.control.values_mut());
+        for tally in groups.chain([&mut self.route, &mut self.routed]) {
+            tally.0.values_mut().for_each(|sum| *sum = Sum { total: sum.total / 2, count: sum.count / 2 });
+        }
+    }
+}
